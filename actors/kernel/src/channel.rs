@@ -4,6 +4,7 @@
 //! "SMG1"  has descriptor: u8  length: u64  (length: u64  word)...        little-endian
 //! ```
 
+use crate::lock::Lock;
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, ReturnFlags, SendAncillaryBuffer, SendAncillaryMessage,
     SendFlags,
@@ -13,7 +14,6 @@ use std::io::{self, IoSlice, IoSliceMut};
 use std::mem::MaybeUninit;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
-use std::sync::{Mutex, PoisonError};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
 
@@ -131,18 +131,18 @@ impl ProcessChannel {
 
     /// A sender for all threads, to be used in place of [`Self::send`].
     pub fn blocking_sender(&self) -> io::Result<BlockingSender> {
-        Ok(BlockingSender(Mutex::new(self.socket.get_ref().try_clone()?)))
+        Ok(BlockingSender(Lock::new(self.socket.get_ref().try_clone()?)))
     }
 }
 
 /// Sends frames that the peer can read even if this process is killed right afterwards.
 #[derive(Debug)]
-pub struct BlockingSender(Mutex<UnixStream>);
+pub struct BlockingSender(Lock<UnixStream>);
 
 impl BlockingSender {
     /// Blocks the thread until the kernel has the whole frame.
     pub fn send(&self, words: &[impl AsRef<[u8]>]) -> io::Result<()> {
-        io::Write::write_all(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner), &encode(words, false))
+        io::Write::write_all(&mut *self.0.lock(), &encode(words, false))
     }
 }
 

@@ -207,9 +207,10 @@ fn essential_code_panicked() {}
 mod real {
     use super::Turns;
     use super::busy_poll::BusyPoll;
+    use crate::lock::Lock;
     use crate::processors::{ThreadClock, ThreadTimes};
     use std::io;
-    use std::sync::{Arc, Mutex, OnceLock};
+    use std::sync::{Arc, OnceLock};
     use std::thread::JoinHandle;
 
     use tokio::runtime::{Builder, Handle, Runtime};
@@ -224,7 +225,7 @@ mod real {
         index: usize,
         handle: Handle,
         stop: watch::Sender<bool>,
-        thread: Mutex<Option<JoinHandle<()>>>,
+        thread: Lock<Option<JoinHandle<()>>>,
         turns: Arc<Turns>,
         busy_poll: Arc<BusyPoll>,
         clock: Arc<OnceLock<ThreadClock>>,
@@ -250,7 +251,7 @@ mod real {
                     });
                 },
             )?;
-            Ok(Self { index, handle, stop, thread: Mutex::new(Some(thread)), turns, busy_poll, clock })
+            Ok(Self { index, handle, stop, thread: Lock::new(Some(thread)), turns, busy_poll, clock })
         }
 
         /// Makes the core poll for this long after its last command, before it sleeps.
@@ -281,7 +282,7 @@ mod real {
         /// Ends the core: its tasks are dropped where they wait, and its thread is waited for (unless it is the caller's).
         pub fn stop(&self) {
             self.stop.send_replace(true);
-            let thread = self.thread.lock().unwrap_or_else(|poisoned| poisoned.into_inner()).take();
+            let thread = self.thread.lock().take();
             if let Some(thread) = thread.filter(|thread| thread.thread().id() != std::thread::current().id()) {
                 let _ = thread.join();
             }
@@ -335,8 +336,9 @@ mod real {
 #[cfg(madsim)]
 mod simulated {
     use super::Turns;
+    use crate::lock::Lock;
     use std::io;
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
 
     use madsim::task::AbortHandle;
 
@@ -344,13 +346,13 @@ mod simulated {
     #[derive(Debug)]
     pub struct Core {
         index: usize,
-        tasks: Mutex<Vec<AbortHandle>>,
+        tasks: Lock<Vec<AbortHandle>>,
     }
 
     impl Core {
         /// Starts an empty group.
         pub fn start(_name: &str, index: usize) -> io::Result<Self> {
-            Ok(Self { index, tasks: Mutex::default() })
+            Ok(Self { index, tasks: Lock::default() })
         }
 
         /// The core's number.
@@ -374,7 +376,7 @@ mod simulated {
         /// Runs `task` in this group. The caller is on the same node.
         pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
             let handle = madsim::task::spawn(super::abort_on_panic(task)).abort_handle();
-            let mut tasks = self.tasks.lock().unwrap_or_else(|poisoned| poisoned.into_inner());
+            let mut tasks = self.tasks.lock();
             if tasks.len() == tasks.capacity() {
                 tasks.retain(|task| !task.is_finished());
             }
@@ -383,7 +385,7 @@ mod simulated {
 
         /// Ends the group's tasks where they wait.
         pub fn stop(&self) {
-            let tasks = std::mem::take(&mut *self.tasks.lock().unwrap_or_else(|poisoned| poisoned.into_inner()));
+            let tasks = std::mem::take(&mut *self.tasks.lock());
             for task in tasks {
                 task.abort();
             }

@@ -3,7 +3,7 @@
 //! The first touch of a huge page clears two megabytes. That takes milliseconds in a virtual machine whose host hands out memory
 //! on demand, and every client that needs the thread's locks waits. Memory that is soon freed gains nothing in return.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use crate::lock::{Lock, LockGuard};
 
 /// The process's switch for huge pages, as far as this module has changed it.
 #[derive(Debug)]
@@ -14,11 +14,11 @@ struct Suspension {
     is_allowed: bool,
 }
 
-static SUSPENSION: Mutex<Suspension> = Mutex::new(Suspension { guards: 0, is_active: false, is_allowed: true });
+static SUSPENSION: Lock<Suspension> = Lock::new(Suspension { guards: 0, is_active: false, is_allowed: true });
 
 impl Suspension {
-    fn lock() -> MutexGuard<'static, Self> {
-        SUSPENSION.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock() -> LockGuard<'static, Self> {
+        SUSPENSION.lock()
     }
 
     fn is_wanted(&self) -> bool {

@@ -21,6 +21,7 @@
 //! | `log_queue` | lines of the text log, written by a thread of their own |
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
+//! | [`lock`] | a mutex that ignores poisoning |
 //! | [`actor`] | supervised actors (ractor) |
 //! | [`rehearsal`] | what simulated timelines count and observe in the node |
 
@@ -35,6 +36,7 @@ pub mod huge_pages;
 pub mod interruption;
 #[cfg(not(madsim))]
 pub mod large_move;
+pub mod lock;
 #[cfg(not(madsim))]
 pub mod log_queue;
 pub mod mailbox;

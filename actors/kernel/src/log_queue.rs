@@ -3,8 +3,9 @@
 //! A thread of the queue writes the lines. The caller waits for its line, so a line is in the log before a crash or a
 //! reply that follows it. Once a line takes too long, nobody waits until the queue has caught up.
 
+use crate::lock::{Lock, LockGuard, ignore_poison};
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar};
 use std::time::Duration;
 use tracing::Level;
 
@@ -16,8 +17,8 @@ type Target = Box<dyn FnMut(Level, &[u8]) + Send>;
 
 /// The lines on their way to one target.
 pub struct LogQueue {
-    target: Mutex<Target>,
-    state: Mutex<QueueState>,
+    target: Lock<Target>,
+    state: Lock<QueueState>,
     queued: Condvar,
     written: Condvar,
 }
@@ -39,8 +40,8 @@ impl LogQueue {
     pub fn new(target: impl FnMut(Level, &[u8]) + Send + 'static) -> Arc<Self> {
         let target: Target = Box::new(target);
         Arc::new(Self {
-            target: Mutex::new(target),
-            state: Mutex::default(),
+            target: Lock::new(target),
+            state: Lock::default(),
             queued: Condvar::new(),
             written: Condvar::new(),
         })
@@ -54,12 +55,12 @@ impl LogQueue {
         Ok(())
     }
 
-    fn state(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> LockGuard<'_, QueueState> {
+        self.state.lock()
     }
 
     fn write(&self, level: Level, line: &[u8]) {
-        self.target.lock().unwrap_or_else(PoisonError::into_inner)(level, line);
+        self.target.lock()(level, line);
     }
 
     /// Adds a line. It is dropped and counted if the target is stalled and the queue is full.
@@ -87,10 +88,10 @@ impl LogQueue {
         self.wait_until_written(self.state(), patience);
     }
 
-    fn wait_until_written(&self, state: MutexGuard<'_, QueueState>, patience: Duration) {
+    fn wait_until_written(&self, state: LockGuard<'_, QueueState>, patience: Duration) {
         let wanted = state.queued_count;
         let waited = self.written.wait_timeout_while(state, patience, |state| state.written_count < wanted);
-        let (mut state, outcome) = waited.unwrap_or_else(PoisonError::into_inner);
+        let (mut state, outcome) = ignore_poison(waited);
         state.is_behind |= outcome.timed_out();
     }
 
@@ -114,7 +115,7 @@ impl LogQueue {
     /// Waits for lines. Returns them, and how many were dropped behind them.
     fn take_lines(&self) -> (Vec<(Level, Vec<u8>)>, u64) {
         let waited = self.queued.wait_while(self.state(), |state| state.lines.is_empty());
-        let mut state = waited.unwrap_or_else(PoisonError::into_inner);
+        let mut state = ignore_poison(waited);
         state.bytes = 0;
         (std::mem::take(&mut state.lines), std::mem::take(&mut state.dropped_count))
     }

@@ -12,11 +12,12 @@ pub use gate::AcceptPause;
 
 use gate::AcceptGate;
 use simurgh_kernel::actor::{ActorCell, ActorRef};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, Listener, UnixAccess};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Why a node cannot listen.
 #[derive(Debug, thiserror::Error)]
@@ -63,7 +64,7 @@ pub enum SupervisorMessage {
 /// The sockets that a node listens on.
 #[derive(Debug, Default)]
 pub struct Listening {
-    sockets: Mutex<Option<Sockets>>,
+    sockets: Lock<Option<Sockets>>,
     pub gate: Arc<AcceptGate>,
 }
 
@@ -90,12 +91,12 @@ struct Sockets {
 impl Listening {
     /// Stores the listeners that the node started with.
     pub fn begin(&self, listeners: Vec<Arc<Listener>>, supervisor: ActorRef<SupervisorMessage>) {
-        *self.sockets.lock().unwrap_or_else(PoisonError::into_inner) = Some(Sockets { listeners, supervisor });
+        *self.sockets.lock() = Some(Sockets { listeners, supervisor });
     }
 
     /// Accepts connections from these sockets too.
     pub fn add(&self, new: Vec<Listener>) {
-        let mut listening = self.sockets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listening = self.sockets.lock();
         let Some(Sockets { listeners, supervisor }) = &mut *listening else { return };
         for listener in new.into_iter().map(Arc::new) {
             let _ = supervisor.cast(SupervisorMessage::Listen(listener.clone()));
@@ -105,12 +106,12 @@ impl Listening {
 
     /// The supervisor, once it runs.
     pub fn supervisor(&self) -> Option<ActorCell> {
-        self.sockets.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|it| it.supervisor.get_cell())
+        self.sockets.lock().as_ref().map(|it| it.supervisor.get_cell())
     }
 
     /// DEBUG STOP-SUPERVISOR.
     pub fn stop_supervisor(&self) {
-        if let Some(sockets) = &*self.sockets.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(sockets) = &*self.sockets.lock() {
             sockets.supervisor.stop(None);
         }
     }
@@ -120,7 +121,7 @@ impl Listening {
     /// # Errors
     /// If an address cannot be bound. The previous addresses then stay in use.
     pub fn listen_at(&self, addresses: &ListenAddresses) -> Result<(), BindError> {
-        let mut listening = self.sockets.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut listening = self.sockets.lock();
         let Some(Sockets { listeners, .. }) = &mut *listening else { return Ok(()) };
         if listeners.iter().any(|listener| listener.is_activated() && address_of(listener).is_some()) {
             return Err(BindError::Activated);

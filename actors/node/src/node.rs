@@ -8,6 +8,7 @@ use crate::observers::Observers;
 use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::Core;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::config::LogLevel;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::debug::DebugSwitches;
@@ -21,7 +22,7 @@ use simurgh_store::shards::crowd::Crowd;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// A node.
 pub struct Node {
@@ -45,7 +46,7 @@ pub struct Node {
     pub slots: SlotTable,
     pub tls: NodeTls,
     pub audit: Option<Arc<AuditTrail>>,
-    acl_log: Mutex<AclLog>,
+    acl_log: Lock<AclLog>,
 }
 
 /// How a node was started.
@@ -89,7 +90,7 @@ impl Node {
             slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
             tls: NodeTls::default(),
             audit,
-            acl_log: Mutex::default(),
+            acl_log: Lock::default(),
             store: Arc::new(store),
         }
     }
@@ -100,8 +101,8 @@ impl Node {
     }
 
     /// The entries of ACL LOG.
-    pub fn acl_log(&self) -> MutexGuard<'_, AclLog> {
-        self.acl_log.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn acl_log(&self) -> LockGuard<'_, AclLog> {
+        self.acl_log.lock()
     }
 
     /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.

@@ -255,21 +255,22 @@ impl LogFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::lock::Lock;
     use std::collections::VecDeque;
-    use std::sync::{Arc, Mutex};
+    use std::sync::Arc;
 
     /// A file that fails by script and records its calls.
     #[derive(Default)]
     struct Scripted {
         failures: VecDeque<Option<Failure>>,
         truncation_fails: bool,
-        noted: Arc<Mutex<Vec<String>>>,
+        noted: Arc<Lock<Vec<String>>>,
         done: Option<RawDone>,
     }
 
     impl RawFile for Scripted {
         fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
-            self.noted.lock().unwrap().push(format!("write {} at {offset} {sync:?}", buffer.len()));
+            self.noted.lock().push(format!("write {} at {offset} {sync:?}", buffer.len()));
             let result = self.failures.pop_front().flatten().map_or(Ok(()), Err);
             self.done = Some(RawDone { result, buffer });
         }
@@ -279,12 +280,12 @@ mod tests {
         }
 
         fn set_length(&mut self, length: u64) -> io::Result<()> {
-            self.noted.lock().unwrap().push(format!("cut to {length}"));
+            self.noted.lock().push(format!("cut to {length}"));
             if self.truncation_fails { Err(io::ErrorKind::Other.into()) } else { Ok(()) }
         }
     }
 
-    fn file(failures: Vec<Option<Failure>>, truncation_fails: bool) -> (LogFile, Arc<Mutex<Vec<String>>>) {
+    fn file(failures: Vec<Option<Failure>>, truncation_fails: bool) -> (LogFile, Arc<Lock<Vec<String>>>) {
         let noted = Arc::default();
         let raw = Scripted { failures: failures.into(), truncation_fails, noted: Arc::clone(&noted), done: None };
         (LogFile::new(Box::new(raw), 100), noted)
@@ -312,7 +313,7 @@ mod tests {
         assert!(matches!(append(&mut log, Sync::Data), Err(Failure::Poisoned(_))));
         assert!(matches!(append(&mut log, Sync::No), Err(Failure::Poisoned(_))));
         assert!(matches!(log.set_length(0), Err(Failure::Poisoned(_))));
-        assert_eq!(*noted.lock().unwrap(), ["write 10 at 100 Data"], "nothing reaches a poisoned file");
+        assert_eq!(*noted.lock(), ["write 10 at 100 Data"], "nothing reaches a poisoned file");
     }
 
     /// D4, D6: a full disk leaves no half record, and the file serves again when there is room.
@@ -323,10 +324,7 @@ mod tests {
         assert!(matches!(append(&mut log, Sync::No), Err(Failure::Write(_))));
         assert_eq!(log.length(), 110);
         append(&mut log, Sync::Data).unwrap();
-        assert_eq!(
-            *noted.lock().unwrap(),
-            ["write 10 at 100 No", "write 10 at 110 No", "cut to 110", "write 10 at 110 Data"]
-        );
+        assert_eq!(*noted.lock(), ["write 10 at 100 No", "write 10 at 110 No", "cut to 110", "write 10 at 110 Data"]);
         assert_eq!(log.length(), 120);
     }
 
@@ -353,7 +351,7 @@ mod tests {
         log.cut_room().unwrap();
         assert_eq!((log.length(), log.extent()), (121, 121));
         let writes = ["write 10 at 100 Data", "write 10 at 104 Data", "write 10 at 114 Data", "cut to 114"];
-        assert_eq!(*noted.lock().unwrap(), [&writes[..], &["write 10 at 114 Data", "cut to 121"]].concat());
+        assert_eq!(*noted.lock(), [&writes[..], &["write 10 at 114 Data", "cut to 121"]].concat());
     }
 
     /// D7: a file must be synced before the next increment follows it.

@@ -3,20 +3,17 @@
 //! They belong to the process, like its other descriptors. A start takes the offered sockets in place of binding.
 
 use super::Address;
+use crate::lock::Lock;
 use socket2::{Socket, Type};
 use std::io;
 use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 const FIRST_ACTIVATED: RawFd = 3;
 
-static OFFERED: Mutex<Vec<Arc<BoundSocket>>> = Mutex::new(Vec::new());
-static BOUND: Mutex<Vec<Weak<BoundSocket>>> = Mutex::new(Vec::new());
-
-fn lock<T>(list: &Mutex<T>) -> MutexGuard<'_, T> {
-    list.lock().unwrap_or_else(PoisonError::into_inner)
-}
+static OFFERED: Lock<Vec<Arc<BoundSocket>>> = Lock::new(Vec::new());
+static BOUND: Lock<Vec<Weak<BoundSocket>>> = Lock::new(Vec::new());
 
 /// A listening socket, apart from any event loop.
 #[derive(Debug)]
@@ -35,7 +32,7 @@ impl BoundSocket {
         let address = name.as_socket().map(Address::Tcp).or_else(path);
         let address = address.ok_or_else(|| io::Error::other("it has neither a TCP port nor a path"))?;
         let bound = Arc::new(Self { socket, address, is_activated, is_released: AtomicBool::new(false) });
-        let mut all = lock(&BOUND);
+        let mut all = BOUND.lock();
         all.retain(|earlier| earlier.strong_count() > 0);
         all.push(Arc::downgrade(&bound));
         Ok(bound)
@@ -59,7 +56,7 @@ pub fn offer(descriptor: OwnedFd, is_activated: bool) -> io::Result<()> {
         return Err(io::Error::other("it is not a listening stream socket"));
     }
     socket.set_nonblocking(true)?;
-    lock(&OFFERED).push(BoundSocket::new(socket, is_activated)?);
+    OFFERED.lock().push(BoundSocket::new(socket, is_activated)?);
     Ok(())
 }
 
@@ -86,16 +83,16 @@ pub fn offer_activated() -> io::Result<()> {
 
 /// Closes the offered sockets that a failed start has not taken.
 pub fn withdraw_offers() {
-    lock(&OFFERED).clear();
+    OFFERED.lock().clear();
 }
 
 pub(super) fn take(is_wanted: impl Fn(&Address) -> bool) -> Vec<Arc<BoundSocket>> {
-    lock(&OFFERED).extract_if(.., |offered| is_wanted(&offered.address)).collect()
+    OFFERED.lock().extract_if(.., |offered| is_wanted(&offered.address)).collect()
 }
 
 fn in_use() -> Vec<Arc<BoundSocket>> {
     let is_used = |bound: &Arc<BoundSocket>| !bound.is_released.load(Ordering::Acquire) && bound.is_listening();
-    lock(&BOUND).iter().filter_map(Weak::upgrade).filter(is_used).collect()
+    BOUND.lock().iter().filter_map(Weak::upgrade).filter(is_used).collect()
 }
 
 /// Whether the file of the Unix socket belongs to the service manager.

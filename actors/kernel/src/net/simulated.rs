@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::wires::{self, SharedWire, SimListener, lock, wake};
+use super::wires::{self, SharedWire, SimListener, wake};
 use super::{Address, PeerAddress};
 use crate::time;
 
@@ -70,7 +70,7 @@ impl Listener {
                 own.waker = Some(cx.waker().clone());
                 return Poll::Pending;
             };
-            let [remote, local] = lock(&wire).ends;
+            let [remote, local] = wire.lock().ends;
             let addresses = PeerAddress { remote: Address::Tcp(remote), local: Address::Tcp(local) };
             Poll::Ready(Ok((AcceptedSocket(NetStream::new(wire, 1)), addresses)))
         });
@@ -87,7 +87,7 @@ impl Listener {
         wires::with(|network| {
             if network.listening.get(&self.address).is_some_and(|listening| listening.id == self.id) {
                 let mut listening = network.listening.remove(&self.address).expect("looked up just now");
-                listening.queue.iter().for_each(|wire| lock(wire).close(network, 1));
+                listening.queue.iter().for_each(|wire| wire.lock().close(network, 1));
                 wake(&mut listening.waker);
             }
         });
@@ -216,18 +216,18 @@ impl NetStream {
 
     /// The peer's end.
     pub fn remote_address(&self) -> io::Result<Address> {
-        Ok(Address::Tcp(lock(&self.wire).ends[1 - self.side]))
+        Ok(Address::Tcp(self.wire.lock().ends[1 - self.side]))
     }
 
     /// Our end.
     pub fn local_address(&self) -> io::Result<Address> {
-        Ok(Address::Tcp(lock(&self.wire).ends[self.side]))
+        Ok(Address::Tcp(self.wire.lock().ends[self.side]))
     }
 
     /// Whether a fault drops all traffic. Only judges may ask, because a real peer could not know.
     #[must_use]
     pub fn is_silent(&self) -> bool {
-        lock(&self.wire).is_silent
+        self.wire.lock().is_silent
     }
 
     /// Wakes the task at the moment.
@@ -245,7 +245,7 @@ impl NetStream {
 
 impl Drop for NetStream {
     fn drop(&mut self) {
-        wires::with(|network| lock(&self.wire).close(network, self.side));
+        wires::with(|network| self.wire.lock().close(network, self.side));
     }
 }
 
@@ -259,7 +259,7 @@ impl NetStream {
 impl AsyncRead for NetStream {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let (side, shared, now_ns) = (self.side, self.wire.clone(), time::monotonic_ns());
-        let mut wire = lock(&shared);
+        let mut wire = shared.lock();
         if wire.reset_ns[side].is_some_and(|at_ns| at_ns <= now_ns) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
@@ -304,7 +304,7 @@ impl AsyncRead for NetStream {
 impl AsyncWrite for NetStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let (side, shared, now_ns) = (self.side, self.wire.clone(), time::monotonic_ns());
-        let mut wire = lock(&shared);
+        let mut wire = shared.lock();
         if wire.reset_ns[side].is_some_and(|at_ns| at_ns <= now_ns) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionReset.into()));
         }
@@ -336,7 +336,7 @@ impl AsyncWrite for NetStream {
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        wires::with(|network| lock(&self.wire).finish(network, self.side));
+        wires::with(|network| self.wire.lock().finish(network, self.side));
         Poll::Ready(Ok(()))
     }
 }

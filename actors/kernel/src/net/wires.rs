@@ -7,11 +7,12 @@
 //! The peers of a killed process get an end or a reset. The peers of a machine without power get nothing until it
 //! restarts and resets their connections.
 
+use crate::lock::Lock;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::task::Waker;
 
 use madsim::task::NodeId;
@@ -157,11 +158,7 @@ pub(super) fn wake(waker: &mut Option<Waker>) {
 }
 
 /// A connection, as its ends and the network share it.
-pub(super) type SharedWire = Arc<Mutex<Wire>>;
-
-pub(super) fn lock(wire: &SharedWire) -> MutexGuard<'_, Wire> {
-    wire.lock().unwrap_or_else(PoisonError::into_inner)
-}
+pub(super) type SharedWire = Arc<Lock<Wire>>;
 
 /// A listening socket.
 #[derive(Debug)]
@@ -179,7 +176,7 @@ pub(super) struct SimListener {
 pub(super) struct Network {
     pub listening: BTreeMap<SocketAddr, SimListener>,
     machines: BTreeMap<NodeId, IpAddr>,
-    wires: Vec<Weak<Mutex<Wire>>>,
+    wires: Vec<Weak<Lock<Wire>>>,
     /// Until when nothing goes from one address to another.
     cuts: BTreeMap<(IpAddr, IpAddr), u64>,
     pub faults: Faults,
@@ -267,7 +264,7 @@ impl Network {
         let pipes = [0, 1].map(|_| Pipe { window: self.within(&windows).max(1) as usize, ..Pipe::default() });
         let ends = [SocketAddr::new(from, port), to];
         let wire = Wire { ends, pipes, reset_ns: [None; 2], gone: [false; 2], is_silent: false };
-        let wire = Arc::new(Mutex::new(wire));
+        let wire = Arc::new(Lock::new(wire));
         self.wires.retain(|wire| wire.strong_count() > 0);
         self.wires.push(Arc::downgrade(&wire));
         wire
@@ -279,7 +276,7 @@ impl Network {
         self.listening.retain(|listening, _| listening.ip() != address);
         let wires: Vec<SharedWire> = self.wires.iter().filter_map(Weak::upgrade).collect();
         for wire in wires {
-            let mut wire = lock(&wire);
+            let mut wire = wire.lock();
             for side in [0, 1] {
                 if wire.ends[side].ip() != address {
                     continue;

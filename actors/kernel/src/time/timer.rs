@@ -1,9 +1,10 @@
 //! Sleeping in the simulator. madsim's own sleep sets another timer at every poll and never cancels one. Those timers cost time,
 //! and they wake tasks for no reason, which hides lost wake-ups. This sleep sets one timer, and dropping it cancels the wake-up.
 
+use crate::lock::Lock;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
@@ -11,11 +12,11 @@ use super::Elapsed;
 
 /// The task that a timer wakes.
 #[derive(Debug, Default)]
-struct Alarm(Mutex<Option<Waker>>);
+struct Alarm(Lock<Option<Waker>>);
 
 impl Alarm {
     fn replace(&self, waker: Option<Waker>) -> Option<Waker> {
-        std::mem::replace(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner), waker)
+        std::mem::replace(&mut self.0.lock(), waker)
     }
 }
 

@@ -4,6 +4,7 @@
 
 use crate::access::audit_line::AuditLine;
 use simurgh_kernel::core::{Core, abort_on_panic};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::rotating_file::RotatingFile;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
@@ -12,7 +13,7 @@ use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::ffi::OsStringExt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const QUEUE_BYTES_MAX: usize = 8 << 20;
@@ -51,7 +52,7 @@ pub struct AuditStatus {
 pub struct AuditTrail {
     file: RotatingFile,
     records_writes: bool,
-    queue: Mutex<AuditQueue>,
+    queue: Lock<AuditQueue>,
     has_lines: Notify,
     closed: Notify,
     writer: Core,
@@ -71,7 +72,7 @@ impl AuditTrail {
         let trail = Arc::new(Self {
             file,
             records_writes: values.on(ConfigKey::AuditWrites),
-            queue: Mutex::default(),
+            queue: Lock::default(),
             has_lines: Notify::new(),
             closed: Notify::new(),
             writer: Core::start("audit", 0)?,
@@ -80,8 +81,8 @@ impl AuditTrail {
         Ok(Some(trail))
     }
 
-    fn queue(&self) -> MutexGuard<'_, AuditQueue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    fn queue(&self) -> LockGuard<'_, AuditQueue> {
+        self.queue.lock()
     }
 
     /// Whether runs of this command are recorded.

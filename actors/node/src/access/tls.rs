@@ -1,5 +1,6 @@
 //! The TLS certificates in force. CONFIG SET and changed files replace them for new connections.
 
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::tls::{
     CertificateFacts, ClientCertificates, IdentityFiles, TlsContext, TlsError, TlsSettings,
 };
@@ -14,7 +15,7 @@ use std::io;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::pin::pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long CONFIG SET waits for the files. It holds all shards meanwhile.
@@ -30,7 +31,7 @@ pub struct LoadedTls {
     pub context: TlsContext,
     settings: TlsSettings,
     uses: TlsUses,
-    logged_causes: Mutex<LoggedCauses>,
+    logged_causes: Lock<LoggedCauses>,
 }
 
 /// The kinds of connections that use TLS.
@@ -88,7 +89,7 @@ impl LoadedTls {
     }
 
     fn new(context: TlsContext, settings: TlsSettings, uses: TlsUses) -> Self {
-        Self { context, settings, uses, logged_causes: Mutex::default() }
+        Self { context, settings, uses, logged_causes: Lock::default() }
     }
 
     /// What is known to make handshakes fail, for the kinds of connections that use TLS.
@@ -124,7 +125,7 @@ impl LoadedTls {
     ) -> io::Result<(NetStream, Option<CertificateFacts>)> {
         let outcome = self.context.accept(stream).await;
         if let Some(TlsError(cause)) = outcome.as_ref().err().and_then(TlsError::within)
-            && self.logged_causes.lock().unwrap_or_else(PoisonError::into_inner).admit(cause, time::monotonic_ns())
+            && self.logged_causes.lock().admit(cause, time::monotonic_ns())
         {
             tracing::warn!("The TLS handshake with {remote} failed: {cause}. This cause is logged once an hour");
         }
@@ -183,22 +184,18 @@ fn settings_of(values: &ConfigValues) -> Result<TlsSettings, TlsError> {
 
 /// The TLS context of a node, if it has one.
 #[derive(Default)]
-pub struct NodeTls(Mutex<Option<Arc<LoadedTls>>>);
+pub struct NodeTls(Lock<Option<Arc<LoadedTls>>>);
 
 impl NodeTls {
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<LoadedTls>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn current(&self) -> io::Result<Arc<LoadedTls>> {
-        self.lock().clone().ok_or_else(|| io::Error::other("TLS is switched off"))
+        self.0.lock().clone().ok_or_else(|| io::Error::other("TLS is switched off"))
     }
 
     pub fn replace(&self, loaded: Option<LoadedTls>) {
         if let Some(loaded) = &loaded {
             loaded.log_warnings();
         }
-        *self.lock() = loaded.map(Arc::new);
+        *self.0.lock() = loaded.map(Arc::new);
     }
 
     /// Encrypts a new connection to the server at `host`.
@@ -238,7 +235,7 @@ impl NodeTls {
             return Ok(());
         };
         // CONFIG SET may have replaced the context while the files were read.
-        if let Some(current) = self.lock().as_mut().filter(|current| Arc::ptr_eq(current, &before)) {
+        if let Some(current) = self.0.lock().as_mut().filter(|current| Arc::ptr_eq(current, &before)) {
             *current = Arc::new(LoadedTls::new(context, before.settings.clone(), before.uses));
             tracing::info!("TLS materials reloaded successfully");
             current.log_warnings();

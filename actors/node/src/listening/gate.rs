@@ -1,12 +1,13 @@
 //! When connections are accepted from the sockets of a service manager. Those sockets outlive the server, so a
 //! connection that stays in their queue during a stop and a start is served afterwards.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use simurgh_kernel::lock::{Lock, LockGuard};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 /// Closed until the data is loaded, and while an [`AcceptPause`] exists.
 #[derive(Debug, Default)]
-pub struct AcceptGate(Mutex<GateState>);
+pub struct AcceptGate(Lock<GateState>);
 
 #[derive(Debug, Default)]
 struct GateState {
@@ -21,8 +22,8 @@ struct GateState {
 pub struct AcceptPause(Arc<AcceptGate>);
 
 impl AcceptGate {
-    fn state(&self) -> MutexGuard<'_, GateState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> LockGuard<'_, GateState> {
+        self.0.lock()
     }
 
     fn change(&self, change: impl FnOnce(&mut GateState)) {

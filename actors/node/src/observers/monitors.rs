@@ -1,27 +1,28 @@
 //! The clients that MONITOR shows every command, and the format of their lines.
 
 use crate::registry::shared::ClientShared;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::Command;
 use simurgh_protocol::quoted::quote;
 use simurgh_store::stats::redaction;
 use std::io::Write;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The monitors of a node.
 #[derive(Debug, Default)]
 pub struct Monitors {
-    clients: Mutex<Vec<Arc<ClientShared>>>,
+    clients: Lock<Vec<Arc<ClientShared>>>,
     /// Read for every batch, without the lock.
     has_any: AtomicBool,
 }
 
 impl Monitors {
     /// All monitors, locked.
-    pub fn all(&self) -> MutexGuard<'_, Vec<Arc<ClientShared>>> {
-        self.clients.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn all(&self) -> LockGuard<'_, Vec<Arc<ClientShared>>> {
+        self.clients.lock()
     }
 
     /// Whether there is a monitor.

@@ -1,8 +1,9 @@
 //! The figures of `INFO clients`. They are kept up to date as clients change, so that INFO does not visit every client.
 
+use simurgh_kernel::lock::Lock;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// Totals over all clients of a node, without those that have been told to close.
 #[derive(Debug, Default)]
@@ -31,7 +32,7 @@ pub(super) struct States {
 
 /// One client's share of the totals. Empty before the client is registered and after it is closed.
 #[derive(Debug, Default)]
-pub(super) struct ClientContribution(Mutex<Option<(Arc<ClientCounts>, States)>>);
+pub(super) struct ClientContribution(Lock<Option<(Arc<ClientCounts>, States)>>);
 
 impl ClientCounts {
     fn change(&self, before: States, after: States) {
@@ -49,12 +50,12 @@ impl ClientCounts {
 
 impl ClientContribution {
     pub fn of(counts: &Arc<ClientCounts>) -> Self {
-        Self(Mutex::new(Some((counts.clone(), States::default()))))
+        Self(Lock::new(Some((counts.clone(), States::default()))))
     }
 
     /// `read` runs under the lock, so that the later of two concurrent updates sees both changes.
     pub fn update(&self, read: impl FnOnce() -> States) {
-        if let Some((counts, counted)) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some((counts, counted)) = &mut *self.0.lock() {
             let now = read();
             counts.change(std::mem::replace(counted, now), now);
         }
@@ -62,7 +63,7 @@ impl ClientContribution {
 
     /// Takes the client out of all totals for good.
     pub fn end(&self) {
-        if let Some((counts, counted)) = self.0.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some((counts, counted)) = self.0.lock().take() {
             counts.change(counted, States::default());
         }
     }

@@ -2,10 +2,10 @@
 
 use crate::registry::detached::DetachedSender;
 use crate::registry::push::Push;
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::acl::Denial;
 use simurgh_store::shards::ShardJob;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
 /// How a blocking command ended without being served.
@@ -68,7 +68,7 @@ pub enum ConnectionMessage {
 /// the client is away, and receivers share their bytes.
 #[derive(Debug, Default)]
 pub struct Inbox {
-    state: Mutex<InboxState>,
+    state: Lock<InboxState>,
     /// Nothing has arrived since the waker was stored, so a poll can skip the lock.
     is_quiet: AtomicBool,
 }
@@ -83,10 +83,6 @@ struct InboxState {
 }
 
 impl Inbox {
-    fn lock(&self) -> MutexGuard<'_, InboxState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Sends a message and wakes the connection.
     pub fn send(&self, message: ConnectionMessage) {
         self.put(|state| state.messages.push(message));
@@ -103,7 +99,7 @@ impl Inbox {
 
     fn put<R>(&self, put: impl FnOnce(&mut InboxState) -> R) -> R {
         let (result, waker) = {
-            let mut state = self.lock();
+            let mut state = self.state.lock();
             let result = put(&mut state);
             self.is_quiet.store(false, Ordering::Release);
             (result, state.waker.take())
@@ -117,7 +113,7 @@ impl Inbox {
     /// The bytes of queued pushes, which count against the output limit.
     #[must_use]
     pub fn pushed(&self) -> usize {
-        self.lock().pushed
+        self.state.lock().pushed
     }
 
     /// Returns a client to its connection.
@@ -136,7 +132,7 @@ impl Inbox {
     }
 
     fn take_locked(&self, waker: &Waker, is_client_here: bool) -> Option<Vec<ConnectionMessage>> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.messages.is_empty() && (state.pushes.is_empty() || !is_client_here) {
             match &mut state.waker {
                 Some(known) => known.clone_from(waker),
@@ -150,7 +146,7 @@ impl Inbox {
 
     /// Swaps the queued pushes with the empty `into`, whose capacity is reused.
     pub fn take_pushes(&self, into: &mut Vec<Push>) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.pushed = 0;
         std::mem::swap(&mut state.pushes, into);
     }

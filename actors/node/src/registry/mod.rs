@@ -13,12 +13,13 @@ mod counts;
 
 use crate::registry::shared::ClientShared;
 use counts::{ClientContribution, ClientCounts};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, PeerAddress};
 use simurgh_store::stats::Stats;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Every client, in the order of connecting.
 #[derive(Debug)]
@@ -27,7 +28,7 @@ pub struct Clients {
     /// The memory of all clients, in bytes.
     pub memory: AtomicI64,
     next_id: AtomicU64,
-    registry: Mutex<Registry>,
+    registry: Lock<Registry>,
     pub counts: Arc<ClientCounts>,
 }
 
@@ -47,18 +48,14 @@ impl Clients {
             stats,
             memory: AtomicI64::new(0),
             next_id: AtomicU64::new(0),
-            registry: Mutex::default(),
+            registry: Lock::default(),
             counts: Arc::default(),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Registry> {
-        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Adds a client if fewer than `limit` are connected.
     pub fn add(&self, address: PeerAddress, core: usize, now_ms: i64, limit: usize) -> Option<Arc<ClientShared>> {
-        let mut clients = self.lock();
+        let mut clients = self.registry.lock();
         if clients.by_id.len() >= limit {
             return None;
         }
@@ -86,7 +83,7 @@ impl Clients {
 
     /// Removes a client that has gone.
     pub fn remove(&self, id: u64) {
-        let mut clients = self.lock();
+        let mut clients = self.registry.lock();
         let Some(client) = clients.by_id.remove(&id) else { return };
         client.share.end();
         for address in tcp_addresses(&client) {
@@ -97,7 +94,7 @@ impl Clients {
 
     /// Notes that another core serves a client from now on.
     pub fn move_to(&self, client: &ClientShared, core: usize) {
-        let mut clients = self.lock();
+        let mut clients = self.registry.lock();
         let before = client.core.swap(core, Ordering::Relaxed);
         if clients.by_id.contains_key(&client.id) {
             clients.by_core.entry(before).and_modify(|count| *count -= 1);
@@ -108,7 +105,7 @@ impl Clients {
     /// How many are connected.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.lock().by_id.len()
+        self.registry.lock().by_id.len()
     }
 
     /// Whether no client is connected.
@@ -121,23 +118,23 @@ impl Clients {
     #[must_use]
     pub fn all(&self) -> Vec<Arc<ClientShared>> {
         let stays = |client: &&Arc<ClientShared>| !client.close_asap.load(Ordering::Relaxed);
-        self.lock().by_id.values().filter(stays).cloned().collect()
+        self.registry.lock().by_id.values().filter(stays).cloned().collect()
     }
 
     /// The ids of the clients that are connected from or to `address`.
     pub fn ids_at(&self, address: SocketAddr) -> BTreeSet<u64> {
-        self.lock().by_address.range((address, 0)..=(address, u64::MAX)).map(|(_, id)| *id).collect()
+        self.registry.lock().by_address.range((address, 0)..=(address, u64::MAX)).map(|(_, id)| *id).collect()
     }
 
     /// The number of clients that a core serves.
     pub fn count_on(&self, core: usize) -> usize {
-        self.lock().by_core.get(&core).copied().unwrap_or(0)
+        self.registry.lock().by_core.get(&core).copied().unwrap_or(0)
     }
 
     /// The client with this id.
     #[must_use]
     pub fn get(&self, id: u64) -> Option<Arc<ClientShared>> {
-        self.lock().by_id.get(&id).cloned()
+        self.registry.lock().by_id.get(&id).cloned()
     }
 }
 

@@ -1,10 +1,11 @@
 //! One client's subscriptions. They are shared state, so that the registry can be cleaned up however the connection
 //! ends. Only the client changes them, and their counts can be read without the lock.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The name of a channel or pattern, shared by the registry and the subscribers.
 pub type ChannelName = Arc<[u8]>;
@@ -26,15 +27,15 @@ const SUBSCRIPTION_BYTES: usize = 3 * size_of::<ChannelName>();
 /// The names of one kind.
 #[derive(Debug, Default)]
 struct Names {
-    names: Mutex<BTreeSet<ChannelName>>,
+    names: Lock<BTreeSet<ChannelName>>,
     count: AtomicUsize,
     /// Bytes of the names.
     bytes: AtomicUsize,
 }
 
 impl Names {
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<ChannelName>> {
-        self.names.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> LockGuard<'_, BTreeSet<ChannelName>> {
+        self.names.lock()
     }
 }
 

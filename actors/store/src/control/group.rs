@@ -4,8 +4,9 @@ use super::relay::{OutgoingMessage, RelayQueue};
 use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, Order};
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::core::Core;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Notify, oneshot};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// The outcome of an order. The error is a sentence for the operator.
 pub type OrderOutcome = Result<(), String>;
@@ -24,12 +25,12 @@ pub enum GroupMessage {
 #[derive(Debug, Default)]
 pub struct GroupHandle {
     actor: OnceLock<ActorRef<GroupMessage>>,
-    view: Mutex<Option<Arc<GroupView>>>,
+    view: Lock<Option<Arc<GroupView>>>,
     published: Notify,
     /// Pub/Sub messages for other nodes.
     pub messages: RelayQueue<OutgoingMessage>,
     /// The threads of the group and of its Sentinel port.
-    cores: Mutex<Vec<Core>>,
+    cores: Lock<Vec<Core>>,
 }
 
 impl GroupHandle {
@@ -56,12 +57,12 @@ impl GroupHandle {
 
     /// The group as the actor saw it last. `None` on a node without a group.
     pub fn view(&self) -> Option<Arc<GroupView>> {
-        self.view.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.view.lock().clone()
     }
 
     /// Replaces the view, and returns the one before.
     pub fn publish(&self, view: Arc<GroupView>) -> Option<Arc<GroupView>> {
-        let before = self.view.lock().unwrap_or_else(PoisonError::into_inner).replace(view);
+        let before = self.view.lock().replace(view);
         self.published.notify_waiters();
         before
     }
@@ -83,11 +84,11 @@ impl GroupHandle {
     }
 
     pub fn keep_core(&self, core: Core) {
-        self.cores.lock().unwrap_or_else(PoisonError::into_inner).push(core);
+        self.cores.lock().push(core);
     }
 
     pub fn stop_cores(&self) {
-        let cores = std::mem::take(&mut *self.cores.lock().unwrap_or_else(PoisonError::into_inner));
+        let cores = std::mem::take(&mut *self.cores.lock());
         cores.iter().for_each(Core::stop);
     }
 }

@@ -2,8 +2,9 @@
 
 use crate::stream::embargo::Embargo;
 use bytes::Bytes;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::Notify;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// A message, and who gets it.
 #[derive(Debug)]
@@ -20,13 +21,13 @@ pub struct OutgoingMessage {
 /// A queue with a limit in bytes, and one reader.
 #[derive(Debug)]
 pub struct RelayQueue<T> {
-    waiting: Mutex<(Vec<T>, usize)>,
+    waiting: Lock<(Vec<T>, usize)>,
     filled: Notify,
 }
 
 impl<T> Default for RelayQueue<T> {
     fn default() -> Self {
-        Self { waiting: Mutex::new((Vec::new(), 0)), filled: Notify::new() }
+        Self { waiting: Lock::new((Vec::new(), 0)), filled: Notify::new() }
     }
 }
 
@@ -34,8 +35,8 @@ impl<T> RelayQueue<T> {
     /// What may wait unless `cluster-link-sendbuf-limit` is set.
     const BYTES_MAX: usize = 256 << 20;
 
-    fn waiting(&self) -> MutexGuard<'_, (Vec<T>, usize)> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+    fn waiting(&self) -> LockGuard<'_, (Vec<T>, usize)> {
+        self.waiting.lock()
     }
 
     /// Returns false, and drops the item, if `bytes_max` or more wait already. 0 is the usual limit.

@@ -4,11 +4,12 @@
 use crate::shards::AllShards;
 use simurgh_cluster::group::{GroupId, GroupRecord, Migration, MigrationState, SlotAssignment};
 use simurgh_cluster::{HashSlot, OpenSlot, Ownership, SlotSet};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_storage::{SLOTS, slot_for};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// One version of the routes of a node that is part of a cluster.
 #[derive(Debug)]
@@ -80,16 +81,16 @@ pub struct ExportProgress {
 pub struct SlotTable {
     /// [`Routes::served`], by the keyspace's slots.
     served: Box<[AtomicBool]>,
-    routes: Mutex<Option<Arc<Routes>>>,
-    exports: Mutex<BTreeMap<u64, ExportProgress>>,
+    routes: Lock<Option<Arc<Routes>>>,
+    exports: Lock<BTreeMap<u64, ExportProgress>>,
     /// Incoming slots that another node may already know as this group's.
-    expected: Mutex<SlotSet>,
+    expected: Lock<SlotSet>,
 }
 
 impl SlotTable {
     pub fn new(is_cluster: bool) -> Self {
         let served = (0..if is_cluster { SLOTS } else { 0 }).map(|_| AtomicBool::new(false)).collect();
-        Self { served, routes: Mutex::default(), exports: Mutex::default(), expected: Mutex::default() }
+        Self { served, routes: Lock::default(), exports: Lock::default(), expected: Lock::default() }
     }
 
     /// Whether a primary serves this slot of the keyspace without a further check.
@@ -106,7 +107,7 @@ impl SlotTable {
 
     /// `None` while the node is part of no cluster.
     pub fn routes(&self) -> Option<Arc<Routes>> {
-        self.routes.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.routes.lock().clone()
     }
 
     /// Routes by a new map. The fence of a migration falls with the map that ends it.
@@ -133,7 +134,7 @@ impl SlotTable {
             slots.iter().for_each(|slot| self.served[slot_for(slot)].store(is_served, Relaxed));
         }
         let incoming = new.as_ref().map(|routes| routes.incoming()).unwrap_or_default();
-        *self.routes.lock().unwrap_or_else(PoisonError::into_inner) = new;
+        *self.routes.lock() = new;
         let mut expected = self.expected();
         *expected = expected.intersection(&incoming);
     }
@@ -151,12 +152,12 @@ impl SlotTable {
         self.expected().contains(slot)
     }
 
-    fn expected(&self) -> MutexGuard<'_, SlotSet> {
-        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
+    fn expected(&self) -> LockGuard<'_, SlotSet> {
+        self.expected.lock()
     }
 
     /// The migrations that this node is sending, by their numbers.
-    pub fn exports(&self) -> MutexGuard<'_, BTreeMap<u64, ExportProgress>> {
-        self.exports.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn exports(&self) -> LockGuard<'_, BTreeMap<u64, ExportProgress>> {
+        self.exports.lock()
     }
 }

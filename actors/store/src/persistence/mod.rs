@@ -43,14 +43,15 @@ pub use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file
 
 use crate::stream::StreamHead;
 use crate::stream::log::{AofEvent, FsyncMode, NextIncrement, mode_of};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::SlotSet;
 use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use simurgh_storage::{Shards, slot_for};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// The purpose of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,7 +94,7 @@ pub(crate) struct PendingSnapshot {
     pub is_replicated: bool,
     pub transfer: Option<SyncTransfer>,
     /// The keys that a storage engine has to add.
-    pub cold: Mutex<Option<ColdExport>>,
+    pub cold: Lock<Option<ColdExport>>,
     /// Changes of the keyspace before the cut.
     pub changes: u64,
     /// Yields the increment that takes the records after the cut.
@@ -114,8 +115,8 @@ pub struct Persistence {
     /// Notified when the log writer has closed its file for good.
     pub log_closed: Notify,
     pub sync_queue: sync_queue::SyncQueue,
-    state: Mutex<PersistenceState>,
-    begun: Mutex<Option<PendingSnapshot>>,
+    state: Lock<PersistenceState>,
+    begun: Lock<Option<PendingSnapshot>>,
     /// Wakes the snapshotter.
     pub(crate) wake: Notify,
     save_failed: AtomicBool,
@@ -137,13 +138,13 @@ impl std::fmt::Debug for Persistence {
 
 impl Persistence {
     /// Locks the state.
-    pub fn state(&self) -> MutexGuard<'_, PersistenceState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn state(&self) -> LockGuard<'_, PersistenceState> {
+        self.state.lock()
     }
 
     /// Takes the snapshot that waits for the snapshotter.
     fn take_begun(&self) -> Option<PendingSnapshot> {
-        self.begun.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.begun.lock().take()
     }
 
     /// Whether the last snapshot failed.
@@ -184,7 +185,7 @@ impl Store {
     }
 
     fn hand_to_snapshotter(&self, begun: PendingSnapshot) {
-        *self.persistence.begun.lock().unwrap_or_else(PoisonError::into_inner) = Some(begun);
+        *self.persistence.begun.lock() = Some(begun);
         self.persistence.wake.notify_one();
     }
 
@@ -234,7 +235,7 @@ impl Store {
         self.persistence.is_active.store(true, Ordering::Release);
         state.began(job, now_ms);
         let (begun, waits) = self.pending_snapshot(active, switch, transfer);
-        Some((PendingSnapshot { hints, cold: Mutex::new(cold), ..begun }, waits))
+        Some((PendingSnapshot { hints, cold: Lock::new(cold), ..begun }, waits))
     }
 
     /// Notes all that a snapshot or a checkpoint needs of its cut beside the keys. All shards are held.
@@ -263,7 +264,7 @@ impl Store {
             stream,
             is_replicated: self.stream.is_continuable(),
             transfer,
-            cold: Mutex::default(),
+            cold: Lock::default(),
             changes: self.stats.changes.get(),
             switch,
             ended,

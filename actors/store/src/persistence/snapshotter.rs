@@ -17,8 +17,8 @@ use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan, StepBudget, Stop, Tour};
 use simurgh_storage::{Discarded, Shard};
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 /// How often the schedule is checked.
@@ -236,7 +236,7 @@ pub(super) async fn write(
         linger(store, plan, &mut keys).await;
         core::give_way().await;
     }
-    let cold = begun.cold.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let cold = begun.cold.lock().take();
     if let Some(mut cold) = cold {
         let piece_bytes = Knob::SnapshotBytes.or(PIECE);
         // This thread serves no client, so it may wait for the disk.

@@ -3,9 +3,10 @@
 use super::{SnapshotError, SnapshotOutcome};
 use crate::stream::StreamHead;
 use simurgh_cluster::replication::FieldExpirySupport;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{self, mpsc, oneshot};
 use simurgh_storage::snapshot::SnapshotPlan;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// A snapshot under way for replicas. It is cancelled when the last of them drops it.
 pub struct SyncSnapshot {
@@ -46,11 +47,11 @@ struct QueuedReplica {
 
 /// The waiting replicas. A replica leaves by dropping its receiver.
 #[derive(Default)]
-pub struct SyncQueue(Mutex<Vec<QueuedReplica>>);
+pub struct SyncQueue(Lock<Vec<QueuedReplica>>);
 
 impl SyncQueue {
-    fn replicas(&self) -> MutexGuard<'_, Vec<QueuedReplica>> {
-        let mut replicas = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+    fn replicas(&self) -> LockGuard<'_, Vec<QueuedReplica>> {
+        let mut replicas = self.0.lock();
         replicas.retain(|replica| !replica.share.is_closed());
         replicas
     }

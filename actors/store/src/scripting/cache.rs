@@ -5,15 +5,16 @@
 
 use super::Scripting;
 use super::shortcuts::{Handle, Handles, OwnerId, Shortcuts, publish};
+use simurgh_kernel::lock::LockGuard;
 use simurgh_kernel::time;
 use simurgh_scripting::{Callable, DIGEST_LENGTH, Script, ScriptFlags, sha1_hex};
 use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
-use std::sync::{Arc, MutexGuard, PoisonError};
 
 /// How many scripts of EVAL are kept.
 const EVAL_SCRIPTS_MAX: usize = 500;
@@ -172,7 +173,7 @@ impl Cache {
 impl Scripting {
     /// The scripts that are kept.
     pub fn cache(&self) -> LockedCache<'_> {
-        LockedCache { cache: self.cache.lock().unwrap_or_else(PoisonError::into_inner), scripting: self }
+        LockedCache { cache: self.cache.lock(), scripting: self }
     }
 
     /// The cached script that an EVALSHA names. It is not marked as used.
@@ -200,7 +201,7 @@ impl Scripting {
 
 /// The node's cache under its lock. A flush, or a swap for another cache, is published when the lock is released.
 pub struct LockedCache<'a> {
-    cache: MutexGuard<'a, Cache>,
+    cache: LockGuard<'a, Cache>,
     scripting: &'a Scripting,
 }
 

@@ -11,6 +11,7 @@ use super::plugins::PluginTable;
 use super::shortcuts::publish;
 use super::{Engines, Scripting, with_engine};
 use crate::scripting::write_script_log;
+use simurgh_kernel::lock::LockGuard;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{DeclarationError, PluginCommand};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -21,8 +22,8 @@ use simurgh_storage::rdb::functions::FunctionsError;
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, MutexGuard, PoisonError};
 
 /// How long a library may take to register its functions, in ns.
 const LOAD_NS_MAX: u64 = 500_000_000;
@@ -251,7 +252,7 @@ pub enum Policy {
 impl Scripting {
     /// The libraries of this node.
     pub fn libraries(&self) -> LockedLibraries<'_> {
-        LockedLibraries { locked: self.libraries.lock().unwrap_or_else(PoisonError::into_inner), scripting: self }
+        LockedLibraries { locked: self.libraries.lock(), scripting: self }
     }
 }
 
@@ -264,7 +265,7 @@ pub(super) struct NodeLibraries {
 
 /// The node's libraries under their lock. A change is published when the lock is released.
 pub struct LockedLibraries<'a> {
-    locked: MutexGuard<'a, NodeLibraries>,
+    locked: LockGuard<'a, NodeLibraries>,
     scripting: &'a Scripting,
 }
 

@@ -15,13 +15,13 @@ pub mod wide;
 use crate::scripting::cache::Cache;
 use crate::scripting::functions::NodeLibraries;
 use crate::scripting::running::LongScripts;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rehearsal;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Command;
 use simurgh_scripting::{LogLevel, LuaEngine, ScriptEngine};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
@@ -30,7 +30,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 pub struct Scripting {
     /// Tells the engines of nodes apart that share a thread, as in the simulator.
     seed: u64,
-    cache: Mutex<Cache>,
+    cache: Lock<Cache>,
     /// The script that runs.
     pub running: LongScripts,
     /// Scripts that take all shards.
@@ -41,7 +41,7 @@ pub struct Scripting {
     pub function_engine_bytes: AtomicU64,
     /// DEBUG SET-DISABLE-DENY-SCRIPTS: scripts may call commands about clients and the server.
     pub looks_at_server: AtomicBool,
-    libraries: Mutex<NodeLibraries>,
+    libraries: Lock<NodeLibraries>,
     /// The version of the libraries' plug-ins, for requests to read without the lock.
     plugins_version: AtomicU64,
     next_library: AtomicU64,

@@ -2,11 +2,11 @@
 //!
 //! A script is identified by a hash of the source, digest or name in its request. A collision only reduces parallelism.
 
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::Args;
 use simurgh_storage::Layout;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// The set is cleared when it exceeds this size.
 const WIDE_MAX: usize = 10_000;
@@ -14,14 +14,14 @@ const WIDE_MAX: usize = 10_000;
 /// The scripts that take all shards.
 #[derive(Debug, Default)]
 pub struct Wide {
-    hashes: Mutex<BTreeSet<u64>>,
+    hashes: Lock<BTreeSet<u64>>,
     has_any: AtomicBool,
 }
 
 impl Wide {
     /// Records that a script needed undeclared keys.
     pub fn learn(&self, args: &Args<'_>, layout: &Layout) {
-        let mut hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut hashes = self.hashes.lock();
         if hashes.len() >= WIDE_MAX {
             hashes.clear();
         }
@@ -37,7 +37,7 @@ impl Wide {
 
     /// Whether the script of this request has.
     pub fn has(&self, args: &Args<'_>, layout: &Layout) -> bool {
-        let hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
+        let hashes = self.hashes.lock();
         args.get(1).is_some_and(|name| hashes.contains(&layout.hasher.key(name).hash))
     }
 }

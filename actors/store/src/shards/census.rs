@@ -4,10 +4,10 @@
 //! it begins, so a census needs no hold of those. For a shard that a script or MIGRATE keeps, the figures of its last visit stand in.
 
 use super::{ShardHold, ShardMailboxes, read_each};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::ShardSet;
 use simurgh_storage::{KeySizes, Shard, ShardStats, Shards};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 /// How long a census waits for busy shards.
@@ -85,15 +85,15 @@ impl LastVisit {
 
 /// The last visit of each shard.
 #[derive(Debug)]
-pub struct LastVisits(Box<[Mutex<LastVisit>]>);
+pub struct LastVisits(Box<[Lock<LastVisit>]>);
 
 impl LastVisits {
     pub fn new(shards: usize) -> Self {
-        Self((0..shards).map(|_| Mutex::default()).collect())
+        Self((0..shards).map(|_| Lock::default()).collect())
     }
 
-    fn of(&self, index: usize) -> MutexGuard<'_, LastVisit> {
-        self.0[index].lock().unwrap_or_else(PoisonError::into_inner)
+    fn of(&self, index: usize) -> LockGuard<'_, LastVisit> {
+        self.0[index].lock()
     }
 
     /// The number of keys that the visits have found.

@@ -19,9 +19,9 @@ use crate::shards::ShardMailboxes;
 use crate::shards::reading::MemoryReading;
 use crate::shards::transient::{TransientMemory, TransientUsage};
 use crate::stats::allocator::Allocator;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_storage::Shard;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 
 /// For how long a reading of the allocator serves.
@@ -111,7 +111,7 @@ pub struct Gauge {
     peak: AtomicUsize,
     /// In use when the node began.
     pub startup: AtomicUsize,
-    pub(super) last_reading: Mutex<Option<MemoryReading>>,
+    pub(super) last_reading: Lock<Option<MemoryReading>>,
 }
 
 /// The memory whose purpose is known.
@@ -140,7 +140,7 @@ impl Gauge {
             next_shard: AtomicUsize::new(0),
             passes: AtomicU64::new(0),
             allocator,
-            last_reading: Mutex::default(),
+            last_reading: Lock::default(),
             peak: AtomicUsize::new(0),
             startup: AtomicUsize::new(0),
         }

@@ -6,7 +6,6 @@
 use super::gauge::Gauge;
 use crate::stats::allocator::AllocatorFigures;
 use simurgh_kernel::{process, time};
-use std::sync::PoisonError;
 
 /// The timer renews the reading about once a second.
 const AGE_NS_MAX: u64 = 1_200_000_000;
@@ -51,7 +50,7 @@ impl MemoryReading {
 impl Gauge {
     /// The last reading if memory has hardly changed since, or else a new one.
     pub fn reading(&self, counters: MemoryCounters) -> MemoryReading {
-        let mut last = self.last_reading.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_reading.lock();
         let (page_bytes, at_ns) =
             (self.allocator.map_or(0, |allocator| (allocator.page_bytes)()), time::monotonic_ns());
         last.take_if(|last| !last.is_current(counters, page_bytes, at_ns));
@@ -68,7 +67,7 @@ impl Gauge {
     #[must_use]
     pub fn allocated_bytes(&self) -> Option<usize> {
         let allocator = self.allocator?;
-        let mut last = self.last_reading.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last_reading.lock();
         let Some(last) = &mut *last else { return Some((allocator.allocated)()) };
         let now_ns = time::monotonic_ns();
         if now_ns.wrapping_sub(last.at_ns) > RESIDENT_KEPT_NS {
@@ -91,7 +90,7 @@ impl Gauge {
         if let Some(allocator) = self.allocator {
             (allocator.purge)();
         }
-        *self.last_reading.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        *self.last_reading.lock() = None;
     }
 }
 

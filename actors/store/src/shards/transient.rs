@@ -3,10 +3,11 @@
 //! This memory lies in many buffers on many threads, so no sum of it is exact enough to subtract. The gauge therefore asks only
 //! whether there is any. The sums are estimates for INFO, and they stand in for the allocator in the simulator.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::planted;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
 /// A snapshot fills a piece of this size beside its queue of old values.
 const PIECE_BYTES: usize = 64 << 10;
@@ -72,13 +73,13 @@ pub struct TransientUsage {
 /// The background work of a node that holds memory.
 #[derive(Debug, Default)]
 pub struct TransientMemory {
-    holders: Mutex<Holders>,
+    holders: Lock<Holders>,
     discarded_bytes: AtomicUsize,
 }
 
 impl TransientMemory {
-    fn holders(&self) -> MutexGuard<'_, Holders> {
-        self.holders.lock().unwrap_or_else(PoisonError::into_inner)
+    fn holders(&self) -> LockGuard<'_, Holders> {
+        self.holders.lock()
     }
 
     /// Notes a snapshot that begins.

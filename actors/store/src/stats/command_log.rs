@@ -1,12 +1,12 @@
 //! The command logs: the slowest commands (SLOWLOG), and those with the largest requests and replies.
 
 use crate::stats::redaction::shown;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::time;
 use simurgh_protocol::command::Command;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::{Args, CommandError, Reply};
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The reason for logging a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,19 +69,19 @@ impl CommandLog {
 /// The logs of a node, one for each kind.
 #[derive(Debug, Default)]
 pub struct CommandLogs {
-    slow: Mutex<CommandLog>,
-    large_request: Mutex<CommandLog>,
-    large_reply: Mutex<CommandLog>,
+    slow: Lock<CommandLog>,
+    large_request: Lock<CommandLog>,
+    large_reply: Lock<CommandLog>,
 }
 
 impl CommandLogs {
-    pub fn lock(&self, kind: CommandLogKind) -> MutexGuard<'_, CommandLog> {
+    pub fn lock(&self, kind: CommandLogKind) -> LockGuard<'_, CommandLog> {
         let log = match kind {
             CommandLogKind::Slow => &self.slow,
             CommandLogKind::LargeRequest => &self.large_request,
             CommandLogKind::LargeReply => &self.large_reply,
         };
-        log.lock().unwrap_or_else(PoisonError::into_inner)
+        log.lock()
     }
 }
 

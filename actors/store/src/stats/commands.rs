@@ -4,13 +4,14 @@
 //! lookup. Readers sum the lanes. A histogram has buckets 1/128 wide (two significant digits) and takes 24 KiB, so threads
 //! share one for each command. A thread gets its own only for a command that it runs often.
 
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Command, CommandSpec, top_level};
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
+use std::sync::{LazyLock, OnceLock};
 
 /// Buckets of a power of two.
 const STEPS: u64 = 128;
@@ -199,7 +200,7 @@ pub struct CommandStats {
     /// Threads beyond the expected number share the last lane.
     lanes: Vec<Box<[Counters]>>,
     histograms: AtomicUsize,
-    errors: Mutex<ErrorCodes>,
+    errors: Lock<ErrorCodes>,
 }
 
 /// How often an error with each code was answered.
@@ -251,7 +252,7 @@ impl CommandStats {
         Self {
             lanes: (0..=cores + MORE_LANES).map(of_lane).collect(),
             histograms: AtomicUsize::new(0),
-            errors: Mutex::default(),
+            errors: Lock::default(),
         }
     }
 
@@ -318,13 +319,13 @@ impl CommandStats {
         let begin = &line[..line.len().min(CODE_BYTES_MAX)];
         let code = begin.strip_prefix(b"-").and_then(|rest| Some(&rest[..rest.iter().position(|byte| *byte == b' ')?]));
         let code = code.unwrap_or(b"ERR");
-        self.errors.lock().unwrap_or_else(PoisonError::into_inner).add(&String::from_utf8_lossy(code));
+        self.errors.lock().add(&String::from_utf8_lossy(code));
     }
 
     /// Codes of errors, with how often each was answered.
     #[must_use]
     pub fn errors(&self) -> Vec<(String, u64)> {
-        let errors = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
+        let errors = self.errors.lock();
         errors.counts.iter().map(|(code, count)| (code.clone(), *count)).collect()
     }
 
@@ -381,7 +382,7 @@ impl CommandStats {
             }
             counters.times.get().into_iter().flatten().for_each(|count| count.store(0, Relaxed));
         }
-        *self.errors.lock().unwrap_or_else(PoisonError::into_inner) = ErrorCodes::default();
+        *self.errors.lock() = ErrorCodes::default();
     }
 }
 

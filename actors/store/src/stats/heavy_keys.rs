@@ -3,8 +3,8 @@
 //! A key's hash chooses a small group with a lock of its own. A key with more than 1/17 of its group's weight is always kept.
 //! Its total counts from when it last entered the group, so a total is never too high.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use std::cmp::Reverse;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const GROUPS: usize = 256;
 const GROUP_KEYS: usize = 16;
@@ -21,17 +21,17 @@ struct WeighedKey {
 }
 
 #[derive(Debug)]
-pub struct HeavyKeys(Box<[Mutex<Vec<WeighedKey>>]>);
+pub struct HeavyKeys(Box<[Lock<Vec<WeighedKey>>]>);
 
 impl Default for HeavyKeys {
     fn default() -> Self {
-        Self((0..GROUPS).map(|_| Mutex::default()).collect())
+        Self((0..GROUPS).map(|_| Lock::default()).collect())
     }
 }
 
 impl HeavyKeys {
-    fn group(&self, index: usize) -> MutexGuard<'_, Vec<WeighedKey>> {
-        self.0[index % GROUPS].lock().unwrap_or_else(PoisonError::into_inner)
+    fn group(&self, index: usize) -> LockGuard<'_, Vec<WeighedKey>> {
+        self.0[index % GROUPS].lock()
     }
 
     pub fn add(&self, hash: u64, name: &[u8], weight: u64) {

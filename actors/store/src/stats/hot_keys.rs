@@ -5,8 +5,9 @@
 use crate::configuration::Configuration;
 use crate::stats::BusyCounter;
 use crate::stats::heavy_keys::HeavyKeys;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{process, time};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 /// The options of HOTKEYS START.
 #[derive(Clone, Copy, Debug)]
@@ -92,15 +93,11 @@ impl HotKeySession {
 
 /// The latest session of a node.
 #[derive(Debug, Default)]
-pub struct HotKeys(Mutex<Option<Arc<HotKeySession>>>);
+pub struct HotKeys(Lock<Option<Arc<HotKeySession>>>);
 
 impl HotKeys {
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<HotKeySession>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn latest(&self) -> Option<Arc<HotKeySession>> {
-        self.lock().clone()
+        self.0.lock().clone()
     }
 
     pub fn running(&self, configuration: &Configuration) -> Option<Arc<HotKeySession>> {
@@ -109,7 +106,7 @@ impl HotKeys {
 
     /// Discards the results, and starts a session if there are `options`. Returns false if one is running.
     pub fn replace(&self, options: Option<HotKeyOptions>, configuration: &Configuration) -> bool {
-        let mut latest = self.lock();
+        let mut latest = self.0.lock();
         if let Some(session) = &*latest {
             if session.is_running(configuration) {
                 return false;

@@ -2,9 +2,9 @@
 
 use crate::configuration::Configuration;
 use crate::stats::Stats;
+use simurgh_kernel::lock::LockGuard;
 use simurgh_kernel::time;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{MutexGuard, PoisonError};
 
 /// How many samples of an event are kept.
 pub(crate) const SAMPLES_MAX: usize = 160;
@@ -63,8 +63,8 @@ pub struct LatencyMonitor {
 
 impl Stats {
     /// The recorded events.
-    pub fn latency(&self) -> MutexGuard<'_, LatencyMonitor> {
-        self.latency.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn latency(&self) -> LockGuard<'_, LatencyMonitor> {
+        self.latency.lock()
     }
 
     /// Records an event if it reached the threshold.

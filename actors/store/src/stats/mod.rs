@@ -21,9 +21,10 @@ use crate::stats::samples::Samples;
 use crate::stats::slot_loads::SlotLoads;
 use crate::stats::traces::TraceStats;
 use simurgh_kernel::core::{Turns, TurnsSoFar};
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::command::{Command, DataCommand};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, OnceLock};
 
 /// A counter.
 #[derive(Debug, Default)]
@@ -112,7 +113,7 @@ pub struct Stats {
     pub aof_writes: DurationHistogram,
     pub aof_syncs: DurationHistogram,
     pub http_rejections: Counter,
-    latency: Mutex<LatencyMonitor>,
+    latency: Lock<LatencyMonitor>,
     /// The event loops of the cores, and last that of the listeners and the timer.
     pub turns: OnceLock<Vec<Arc<Turns>>>,
     pub total_connections_received: Counter,

@@ -1,7 +1,7 @@
 //! The timer's samples for INFO: rates over the last one or two seconds, and peak memory.
 
+use simurgh_kernel::lock::Lock;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
 /// How many samples a rate is taken over.
 const SAMPLES: usize = 16;
@@ -61,11 +61,11 @@ struct SampleState {
 
 /// The samples of a node.
 #[derive(Debug, Default)]
-pub struct Samples(Mutex<SampleState>);
+pub struct Samples(Lock<SampleState>);
 
 impl Samples {
     fn with<R>(&self, with: impl FnOnce(&mut SampleState) -> R) -> R {
-        with(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        with(&mut self.0.lock())
     }
 
     /// Takes a sample unless the last one is recent.

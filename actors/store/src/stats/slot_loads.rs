@@ -1,8 +1,9 @@
 //! What the requests for each slot of a cluster have cost, while `cluster-slot-stats-enabled` is on.
 
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::{HashSlot, SlotSet};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Mutex, OnceLock, PoisonError};
 
 /// The cost of one request, or of all requests for a slot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,7 +50,7 @@ impl SharedLoad {
 #[derive(Debug, Default)]
 pub struct SlotLoads {
     loads: OnceLock<Box<[SharedLoad]>>,
-    owned: Mutex<SlotSet>,
+    owned: Lock<SlotSet>,
     replicas: AtomicU64,
 }
 
@@ -78,7 +79,7 @@ impl SlotLoads {
     /// Takes note of the group's slots and replicas. A slot that has come or gone begins at zero.
     pub fn follow_group(&self, slots: &SlotSet, replicas: usize) {
         self.replicas.store(replicas as u64, Relaxed);
-        let mut owned = self.owned.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut owned = self.owned.lock();
         if *owned == *slots {
             return;
         }

@@ -14,6 +14,7 @@ use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
 use crossbeam_utils::CachePadded;
 use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::random;
 use simurgh_protocol::command::Renames;
 use simurgh_protocol::planted;
@@ -22,8 +23,8 @@ use simurgh_storage::Effects;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::mark::StreamMark;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A random id.
 pub fn fresh_id() -> ReplicationId {
@@ -192,7 +193,7 @@ impl StreamState {
 #[derive(Debug)]
 pub struct ChangeStream {
     /// Each commit writes here, and each hold reads the flags below.
-    state: CachePadded<Mutex<StreamState>>,
+    state: CachePadded<Lock<StreamState>>,
     has_backlog: AtomicBool,
     wants_records: AtomicBool,
 }
@@ -216,14 +217,14 @@ impl ChangeStream {
             later_epochs: VecDeque::new(),
         };
         Self {
-            state: Mutex::new(state).into(),
+            state: Lock::new(state).into(),
             has_backlog: AtomicBool::new(false),
             wants_records: AtomicBool::new(false),
         }
     }
 
-    pub(super) fn state(&self) -> MutexGuard<'_, StreamState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(super) fn state(&self) -> LockGuard<'_, StreamState> {
+        self.state.lock()
     }
 
     pub fn head(&self) -> StreamHead {

@@ -7,12 +7,12 @@ use super::log::{AofLog, AofStage, Promise};
 use crate::facts::GroupFact;
 use simurgh_cluster::group::{EpochStart, LogEnd, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::planted;
 use std::sync::atomic::Ordering::{Acquire, Release, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
 /// What a node that is not the primary may show its clients.
@@ -41,7 +41,7 @@ pub struct Commitment {
     is_in_group: AtomicBool,
     copy: AtomicU8,
     needs_full_sync: AtomicBool,
-    leadership: Mutex<Option<Leadership>>,
+    leadership: Lock<Option<Leadership>>,
     /// The highest round of confirmation that a read waits for.
     asked_round: AtomicU64,
     /// No link has sent a higher round.
@@ -51,8 +51,8 @@ pub struct Commitment {
 }
 
 impl Commitment {
-    fn leadership(&self) -> MutexGuard<'_, Option<Leadership>> {
-        self.leadership.lock().unwrap_or_else(PoisonError::into_inner)
+    fn leadership(&self) -> LockGuard<'_, Option<Leadership>> {
+        self.leadership.lock()
     }
 
     /// Whether the node is in a group, or looks for one. This never becomes false again.

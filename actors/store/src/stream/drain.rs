@@ -1,8 +1,9 @@
 //! The wait of a stop for its replicas. Stops that overlap share one wait, so they have one deadline and one SHUTDOWN ABORT ends all.
 
 use super::peers::monotonic_ms;
+use simurgh_kernel::lock::Lock;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// One wait for replicas.
 #[derive(Debug)]
@@ -23,32 +24,28 @@ impl DrainWait {
 
 /// The running wait of a node, if there is one.
 #[derive(Debug, Default)]
-pub struct Drain(Mutex<Option<Arc<DrainWait>>>);
+pub struct Drain(Lock<Option<Arc<DrainWait>>>);
 
 impl Drain {
-    fn lock(&self) -> MutexGuard<'_, Option<Arc<DrainWait>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn running(&self) -> Option<Arc<DrainWait>> {
-        self.lock().clone()
+        self.0.lock().clone()
     }
 
     /// The running wait, or else a new one of `seconds`.
     pub fn join(&self, seconds: u64) -> Arc<DrainWait> {
         let deadline_ms = monotonic_ms().saturating_add_unsigned(seconds.saturating_mul(1000));
-        self.lock().get_or_insert_with(|| Arc::new(DrainWait { deadline_ms, is_aborted: false.into() })).clone()
+        self.0.lock().get_or_insert_with(|| Arc::new(DrainWait { deadline_ms, is_aborted: false.into() })).clone()
     }
 
     /// Returns false if no wait is running.
     pub fn abort(&self) -> bool {
-        let mut running = self.lock();
+        let mut running = self.0.lock();
         running.take().inspect(|wait| wait.is_aborted.store(true, Ordering::Release)).is_some()
     }
 
     /// Ends `wait`, so that it can no longer be aborted. Returns false if it was aborted before.
     pub fn finish(&self, wait: &Arc<DrainWait>) -> bool {
-        self.lock().take_if(|running| Arc::ptr_eq(running, wait));
+        self.0.lock().take_if(|running| Arc::ptr_eq(running, wait));
         !wait.is_aborted()
     }
 }

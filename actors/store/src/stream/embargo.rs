@@ -5,7 +5,8 @@
 //! for example at the end of a script. So all messages of one hold share an embargo, which gets its position then.
 
 use crate::stream::log::Promise;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use simurgh_kernel::lock::Lock;
+use std::sync::{Arc, OnceLock};
 use std::task::Waker;
 
 /// What some messages wait for before they are sent.
@@ -15,13 +16,13 @@ pub struct Embargo {
     promise: Option<Promise>,
     position: OnceLock<u64>,
     /// Connections that wait until the position is known.
-    wakers: Mutex<Vec<Waker>>,
+    wakers: Lock<Vec<Waker>>,
 }
 
 impl Embargo {
     /// An embargo whose position is not known yet.
     pub fn new(promise: Option<Promise>) -> Arc<Self> {
-        Arc::new(Self { promise, position: OnceLock::new(), wakers: Mutex::default() })
+        Arc::new(Self { promise, position: OnceLock::new(), wakers: Lock::default() })
     }
 
     /// The stronger of the publisher's promise and a subscriber's.
@@ -35,7 +36,7 @@ impl Embargo {
 
     /// The position; while it is not known, `waker` is kept and woken when it is.
     pub fn position_or_wake(&self, waker: &Waker) -> Option<u64> {
-        let mut wakers = self.wakers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut wakers = self.wakers.lock();
         let position = self.position();
         if position.is_none() {
             wakers.push(waker.clone());
@@ -46,7 +47,7 @@ impl Embargo {
     /// Sets the position, once.
     pub fn settle(&self, position: u64) {
         self.position.set(position).expect("an embargo is settled once");
-        let wakers = std::mem::take(&mut *self.wakers.lock().unwrap_or_else(PoisonError::into_inner));
+        let wakers = std::mem::take(&mut *self.wakers.lock());
         wakers.into_iter().for_each(Waker::wake);
     }
 }

@@ -1,11 +1,11 @@
 //! Connections to the targets of MIGRATE, kept for the next command.
 
 use super::peers::seconds_since;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const SOCKETS_MAX: usize = 64;
 const IDLE_SECONDS_MAX: u64 = 10;
@@ -28,25 +28,21 @@ struct IdleSocket {
 
 /// The oldest comes first.
 #[derive(Debug, Default)]
-pub struct IdleSockets(Mutex<VecDeque<IdleSocket>>);
+pub struct IdleSockets(Lock<VecDeque<IdleSocket>>);
 
 impl IdleSockets {
-    fn lock(&self) -> MutexGuard<'_, VecDeque<IdleSocket>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn count(&self) -> usize {
-        self.lock().len()
+        self.0.lock().len()
     }
 
     pub fn take(&self, target: &MigrationTarget) -> Option<NetStream> {
-        let mut sockets = self.lock();
+        let mut sockets = self.0.lock();
         let at = sockets.iter().rposition(|idle| idle.target == *target)?;
         sockets.remove(at).map(|idle| idle.socket)
     }
 
     pub fn keep(&self, target: MigrationTarget, socket: NetStream) {
-        let mut sockets = self.lock();
+        let mut sockets = self.0.lock();
         if sockets.len() == SOCKETS_MAX {
             sockets.pop_front();
         }
@@ -54,6 +50,6 @@ impl IdleSockets {
     }
 
     pub fn close_unused(&self) {
-        self.lock().retain(|idle| seconds_since(idle.since_ns) < IDLE_SECONDS_MAX);
+        self.0.lock().retain(|idle| seconds_since(idle.since_ns) < IDLE_SECONDS_MAX);
     }
 }

@@ -24,6 +24,7 @@ pub use stage::AofStage;
 use crate::stream::backoff::Backoff;
 use buffer::AofBuffer;
 use crossbeam_utils::CachePadded;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_protocol::planted;
 use simurgh_storage::Effects;
@@ -31,8 +32,8 @@ use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::future::poll_fn;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
 /// Connections stop reading while the buffer is larger than this, so a slow disk cannot exhaust memory.
@@ -46,7 +47,7 @@ const LEFT_MAX: u32 = 1024;
 #[derive(Default)]
 #[repr(align(64))]
 struct CoreWaiters {
-    wakers: Mutex<Vec<(u64, Promise, Waker)>>,
+    wakers: Lock<Vec<(u64, Promise, Waker)>>,
     relay: Notify,
     /// Something was appended that replies wait for.
     appended: Notify,
@@ -62,8 +63,8 @@ impl CoreWaiters {
         }
     }
 
-    fn wakers(&self) -> MutexGuard<'_, Vec<(u64, Promise, Waker)>> {
-        self.wakers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn wakers(&self) -> LockGuard<'_, Vec<(u64, Promise, Waker)>> {
+        self.wakers.lock()
     }
 }
 
@@ -86,8 +87,8 @@ pub struct AofLog {
     /// In a group: everything before this position is committed, and every round up to this one is confirmed.
     committed: AtomicU64,
     confirmed: AtomicU64,
-    stage: Mutex<AofStage>,
-    buffer: CachePadded<Mutex<AofBuffer>>,
+    stage: Lock<AofStage>,
+    buffer: CachePadded<Lock<AofBuffer>>,
     /// Everything before this position is written, or was refused by the disk.
     attempted: AtomicU64,
     safe: AtomicU64,
@@ -103,13 +104,13 @@ pub struct AofLog {
     /// Wakes the writer.
     pub writer: Notify,
     /// The groups that are left to the writer's thread before a core writes one itself.
-    left_to_writer: Mutex<Backoff<LEFT_MAX>>,
+    left_to_writer: Lock<Backoff<LEFT_MAX>>,
     /// Whether that number is zero.
     is_disk_quick: AtomicBool,
     /// Memory of the buffer that is being written.
     capacity_taken: AtomicU64,
     waiting: Vec<CoreWaiters>,
-    refusal: Mutex<Option<String>>,
+    refusal: Lock<Option<String>>,
     refuses: AtomicBool,
     is_stalled: AtomicBool,
 }
@@ -130,7 +131,7 @@ impl AofLog {
             has_promised_quorum: AtomicBool::new(false),
             committed: AtomicU64::new(0),
             confirmed: AtomicU64::new(0),
-            stage: Mutex::new(AofStage::Loading),
+            stage: Lock::new(AofStage::Loading),
             buffer: CachePadded::default(),
             attempted: AtomicU64::new(0),
             safe: AtomicU64::new(0),
@@ -140,28 +141,28 @@ impl AofLog {
             fill: BufferFill::default(),
             is_congested: AtomicBool::new(false),
             writer: Notify::new(),
-            left_to_writer: Mutex::default(),
+            left_to_writer: Lock::default(),
             is_disk_quick: AtomicBool::new(true),
             capacity_taken: AtomicU64::new(0),
             waiting: (0..cores).map(|_| CoreWaiters::default()).collect(),
-            refusal: Mutex::new(None),
+            refusal: Lock::new(None),
             refuses: AtomicBool::new(false),
             is_stalled: AtomicBool::new(false),
         }
     }
 
-    fn buffer(&self) -> MutexGuard<'_, AofBuffer> {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner)
+    fn buffer(&self) -> LockGuard<'_, AofBuffer> {
+        self.buffer.lock()
     }
 
     /// The state of the append-only file.
     pub fn stage(&self) -> AofStage {
-        *self.stage.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.stage.lock()
     }
 
     /// Applies an event to that state, and returns the state before it.
     pub fn advance(&self, event: AofEvent) -> AofStage {
-        let mut stage = self.stage.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut stage = self.stage.lock();
         let before = *stage;
         *stage = before.after(event);
         self.writer.notify_one();
@@ -300,7 +301,7 @@ impl AofLog {
     /// Notes how long a group took, on a core (`is_here`) or on the writer's thread. The writer's time includes waiting for a
     /// processor, so only a slow write on a core counts against the disk.
     pub(crate) fn note_disk(&self, nanos: u64, is_here: bool) {
-        let mut backoff = self.left_to_writer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut backoff = self.left_to_writer.lock();
         match (nanos <= QUICK_NS, is_here) {
             (true, _) => backoff.succeed(),
             (false, true) => backoff.fail(),
@@ -457,12 +458,12 @@ impl AofLog {
     /// Why writes are refused.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
-        self.refusal.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.refusal.lock().clone()
     }
 
     /// Refuses writes, or allows them again.
     pub(crate) fn set_refusal(&self, refusal: Option<String>) {
         self.refuses.store(refusal.is_some(), Ordering::Release);
-        *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = refusal;
+        *self.refusal.lock() = refusal;
     }
 }

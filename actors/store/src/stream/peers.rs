@@ -6,6 +6,7 @@ use super::old_data::SharedOldData;
 use super::role_messages::RoleHandle;
 use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
@@ -13,7 +14,6 @@ use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::ReplicationId;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Whole seconds since a reading of the monotonic clock.
 pub fn seconds_since(then_ns: u64) -> u64 {
@@ -191,7 +191,7 @@ pub struct LocalKey {
 /// The replication state of a node.
 #[derive(Debug, Default)]
 pub struct Replication {
-    peers: Mutex<ReplicationPeers>,
+    peers: Lock<ReplicationPeers>,
     is_replica: AtomicBool,
     epoch: AtomicU64,
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
@@ -210,8 +210,8 @@ pub struct Replication {
     pub applied: Notify,
     /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
     current_at_ms: AtomicI64,
-    local_expiries: Mutex<BTreeMap<LocalKey, i64>>,
-    increment_index: Mutex<IncrementIndex>,
+    local_expiries: Lock<BTreeMap<LocalKey, i64>>,
+    increment_index: Lock<IncrementIndex>,
     pub idle_sockets: IdleSockets,
 }
 
@@ -225,17 +225,17 @@ impl Replication {
         replication
     }
 
-    pub fn peers(&self) -> MutexGuard<'_, ReplicationPeers> {
-        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn peers(&self) -> LockGuard<'_, ReplicationPeers> {
+        self.peers.lock()
     }
 
     /// When the keys expire that clients have written on this replica.
-    pub fn local_expiries(&self) -> MutexGuard<'_, BTreeMap<LocalKey, i64>> {
-        self.local_expiries.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn local_expiries(&self) -> LockGuard<'_, BTreeMap<LocalKey, i64>> {
+        self.local_expiries.lock()
     }
 
-    pub fn increment_index(&self) -> MutexGuard<'_, IncrementIndex> {
-        self.increment_index.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn increment_index(&self) -> LockGuard<'_, IncrementIndex> {
+        self.increment_index.lock()
     }
 
     /// An upper bound on the age of the oldest write that this replica lacks.

@@ -1,16 +1,16 @@
 //! The connections that wait for their peer. When the port is full, the one that has waited longest makes room, so
 //! idle connections cannot keep a health check out.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::oneshot;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::pin::{Pin, pin};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Poll;
 
 #[derive(Default)]
-pub(super) struct IdleConnections(Mutex<IdleQueue>);
+pub(super) struct IdleConnections(Lock<IdleQueue>);
 
 #[derive(Default)]
 struct IdleQueue {
@@ -29,8 +29,8 @@ impl Drop for Place<'_> {
 }
 
 impl IdleConnections {
-    fn queue(&self) -> MutexGuard<'_, IdleQueue> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn queue(&self) -> LockGuard<'_, IdleQueue> {
+        self.0.lock()
     }
 
     fn join(&self, sender: oneshot::Sender<()>) -> Place<'_> {

@@ -1,5 +1,6 @@
 //! The timer's part in the `maxmemory` of users: it hands new prefixes to the shards, and counts the keys that are already there.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_node::Node;
 use simurgh_node::execution::chore::Chore;
 use simurgh_protocol::ShardSet;
@@ -7,8 +8,8 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_store::configuration::Live;
 use simurgh_store::shards::ShardHold;
 use simurgh_store::shards::chores::ChoreKind;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Keys that one hold of a shard counts: a fraction of a millisecond.
 const STEP_KEYS: usize = 4096;
@@ -19,7 +20,7 @@ const STEPS: usize = 32;
 pub(super) struct PrefixCount {
     /// A shard may have prefixes. Without any, the shards are left alone.
     is_active: bool,
-    progress: Arc<Mutex<Progress>>,
+    progress: Arc<Lock<Progress>>,
 }
 
 /// The shards whose last step has found all their keys counted, and the settings that this holds for.
@@ -30,8 +31,8 @@ struct Progress {
 }
 
 /// Locks the progress, which begins anew if `live` has other prefixes.
-fn progress_under<'a>(progress: &'a Mutex<Progress>, live: &Arc<Live>) -> MutexGuard<'a, Progress> {
-    let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+fn progress_under<'a>(progress: &'a Lock<Progress>, live: &Arc<Live>) -> LockGuard<'a, Progress> {
+    let mut progress = progress.lock();
     if !progress.live.as_ref().is_some_and(|known| Arc::ptr_eq(&known.prefixes, &live.prefixes)) {
         *progress = Progress { live: Some(live.clone()), counted: ShardSet::EMPTY };
     }

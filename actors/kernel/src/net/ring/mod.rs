@@ -17,6 +17,7 @@ mod socket;
 
 pub use socket::RingSocket;
 
+use crate::lock::{Lock, LockGuard};
 use buffers::ProvidedBuffers;
 use channel::{Channel, Operation};
 use io_uring::{IoUring, cqueue, squeue};
@@ -26,7 +27,7 @@ use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -46,7 +47,7 @@ pub fn start() -> io::Result<()> {
     let ring = Ring::new()?;
     // SAFETY: the driver keeps the ring, and so its descriptor, for longer than this registration.
     let descriptor = unsafe { AsyncFd::register_with_interest(ring.queues.as_raw_fd(), Interest::READABLE) }?;
-    let ring = SharedRing(Arc::new(Mutex::new(ring)));
+    let ring = SharedRing(Arc::new(Lock::new(ring)));
     CURRENT.set(Some(ring.clone()));
     crate::core::spawn(crate::core::abort_on_panic(RingDriver { descriptor, ring }.run()));
     Ok(())
@@ -59,12 +60,12 @@ pub(super) fn current() -> Option<SharedRing> {
 
 /// Sockets share their ring with its driver. The lock is contended only while a socket moves to another core.
 #[derive(Clone)]
-pub(super) struct SharedRing(Arc<Mutex<Ring>>);
+pub(super) struct SharedRing(Arc<Lock<Ring>>);
 
 impl SharedRing {
     #[inline]
-    fn lock(&self) -> MutexGuard<'_, Ring> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> LockGuard<'_, Ring> {
+        self.0.lock()
     }
 }
 

@@ -17,6 +17,7 @@ use crate::observers::Observers;
 use crate::registry::push::Push;
 use crate::registry::shared::ClientShared;
 use crate::registry::subscriptions::{ChannelName, SubscriptionKind};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::Reply;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::glob::Glob;
@@ -24,9 +25,9 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_storage::KeyHasher;
 use simurgh_store::stream::embargo::Embargo;
 use std::collections::btree_map::{BTreeMap, Entry};
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// In how many parts the channels are kept.
 const PARTS: usize = 64;
@@ -52,21 +53,21 @@ impl SortedName {
 /// Channels and their subscribers.
 #[derive(Debug)]
 struct Channels {
-    parts: Box<[Mutex<BTreeMap<ChannelName, ChannelSubscribers>>]>,
+    parts: Box<[Lock<BTreeMap<ChannelName, ChannelSubscribers>>]>,
     /// The number of channels.
     count: AtomicUsize,
 }
 
 impl Default for Channels {
     fn default() -> Self {
-        Self { parts: (0..PARTS).map(|_| Mutex::default()).collect(), count: AtomicUsize::new(0) }
+        Self { parts: (0..PARTS).map(|_| Lock::default()).collect(), count: AtomicUsize::new(0) }
     }
 }
 
 impl Channels {
-    fn part(&self, hasher: &KeyHasher, name: &[u8]) -> MutexGuard<'_, BTreeMap<ChannelName, ChannelSubscribers>> {
+    fn part(&self, hasher: &KeyHasher, name: &[u8]) -> LockGuard<'_, BTreeMap<ChannelName, ChannelSubscribers>> {
         let part = hasher.key(name).hash as usize % PARTS;
-        self.parts[part].lock().unwrap_or_else(PoisonError::into_inner)
+        self.parts[part].lock()
     }
 
     fn add(&self, hasher: &KeyHasher, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
@@ -96,7 +97,7 @@ impl Channels {
     fn names(&self, pattern: Option<&Glob>) -> Vec<ChannelName> {
         let mut names = Vec::new();
         for part in &self.parts {
-            let part = part.lock().unwrap_or_else(PoisonError::into_inner);
+            let part = part.lock();
             let is_wanted = |name: &&ChannelName| pattern.is_none_or(|pattern| pattern.matches(name));
             names.extend(part.keys().filter(is_wanted).cloned().map(SortedName::new));
         }
@@ -116,13 +117,13 @@ struct Pattern {
 pub struct PubSub {
     channels: Channels,
     shard_channels: Channels,
-    patterns: Mutex<BTreeMap<SortedName, Pattern>>,
+    patterns: Lock<BTreeMap<SortedName, Pattern>>,
     pattern_count: AtomicUsize,
 }
 
 impl PubSub {
-    fn patterns(&self) -> MutexGuard<'_, BTreeMap<SortedName, Pattern>> {
-        self.patterns.lock().unwrap_or_else(PoisonError::into_inner)
+    fn patterns(&self) -> LockGuard<'_, BTreeMap<SortedName, Pattern>> {
+        self.patterns.lock()
     }
 
     fn of(&self, kind: SubscriptionKind) -> Option<&Channels> {

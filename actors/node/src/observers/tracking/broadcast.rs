@@ -4,11 +4,12 @@
 //! clients. A NOLOOP client gets a version without its own changes.
 
 use crate::registry::shared::ClientShared;
+use simurgh_kernel::lock::Lock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
+use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A changed key and the client that changed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +32,7 @@ type PrefixClients = BTreeMap<u64, Arc<ClientShared>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Prefixes {
-    registry: Mutex<PrefixRegistry>,
+    registry: Lock<PrefixRegistry>,
     count: AtomicUsize,
 }
 
@@ -67,16 +68,12 @@ impl PrefixRegistry {
 }
 
 impl Prefixes {
-    fn lock(&self) -> MutexGuard<'_, PrefixRegistry> {
-        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn count(&self) -> usize {
         self.count.load(Relaxed)
     }
 
     pub fn add(&self, prefix: &[u8], client: &Arc<ClientShared>) {
-        let registry = &mut *self.lock();
+        let registry = &mut *self.registry.lock();
         let entry = registry.by_prefix.entry(prefix.into());
         if registry.by_client.entry(client.id).or_default().insert(entry.key().clone()) {
             entry.or_default().insert(client.id, client.clone());
@@ -87,7 +84,7 @@ impl Prefixes {
 
     /// Removes all prefixes of a client.
     pub fn remove(&self, client: u64) {
-        let mut registry = self.lock();
+        let mut registry = self.registry.lock();
         for prefix in registry.by_client.remove(&client).unwrap_or_default() {
             let Some(clients) = registry.by_prefix.get_mut(&prefix) else { continue };
             if let Some(client) = clients.remove(&client) {
@@ -102,12 +99,12 @@ impl Prefixes {
 
     /// A client's prefixes, in order.
     pub fn of(&self, client: u64) -> Vec<Box<[u8]>> {
-        self.lock().by_client.get(&client).into_iter().flatten().map(|prefix| prefix[..].into()).collect()
+        self.registry.lock().by_client.get(&client).into_iter().flatten().map(|prefix| prefix[..].into()).collect()
     }
 
     /// One message for each prefix that any of these keys has. The keys are sorted.
     pub fn told<'a>(&self, keys: &'a [Changed]) -> Vec<Told<'a>> {
-        let registry = self.lock();
+        let registry = self.registry.lock();
         let matching: BTreeMap<_, _> = keys.iter().flat_map(|changed| registry.prefixes_of(&changed.key)).collect();
         let mut told = Vec::new();
         for (prefix, clients) in matching {
@@ -159,7 +156,7 @@ mod tests {
             chosen().for_each(|prefix| prefixes.add(prefix, &client(1)));
             for key in words {
                 let scanned = chosen().rev().filter(|prefix| key.starts_with(prefix));
-                assert!(prefixes.lock().prefixes_of(key).map(|(prefix, _)| &prefix[..]).eq(scanned));
+                assert!(prefixes.registry.lock().prefixes_of(key).map(|(prefix, _)| &prefix[..]).eq(scanned));
             }
         }
     }

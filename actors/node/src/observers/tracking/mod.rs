@@ -19,9 +19,9 @@ mod table;
 pub(crate) use broadcast::Changed;
 
 use broadcast::Prefixes;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use table::Table;
 
 /// A node's state for client-side caching.
@@ -30,7 +30,7 @@ pub struct Tracking {
     /// How many clients track.
     clients: AtomicUsize,
     /// Held while a client begins or ends. The last one clears the table, and must not erase a newcomer's reads.
-    membership: Mutex<()>,
+    membership: Lock<()>,
     table: Table,
     prefixes: Prefixes,
 }
@@ -45,8 +45,8 @@ pub struct TrackingCounts {
 }
 
 impl Tracking {
-    fn lock_membership(&self) -> MutexGuard<'_, ()> {
-        self.membership.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_membership(&self) -> LockGuard<'_, ()> {
+        self.membership.lock()
     }
 
     /// Whether any client tracks keys.

@@ -3,12 +3,12 @@
 //! The table is split by key hash, with one lock for each part. Beyond `tracking-table-max-keys`, keys are evicted and
 //! invalidated, which costs their readers one extra read.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_storage::KeyHasher;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const PARTS: usize = 64;
 
@@ -19,7 +19,7 @@ type Part = BTreeMap<Box<[u8]>, BTreeSet<u64>>;
 
 #[derive(Debug)]
 pub(super) struct Table {
-    parts: Box<[Mutex<Part>]>,
+    parts: Box<[Lock<Part>]>,
     keys: AtomicUsize,
     items: AtomicUsize,
     /// The next part to evict from.
@@ -29,7 +29,7 @@ pub(super) struct Table {
 impl Default for Table {
     fn default() -> Self {
         Self {
-            parts: (0..PARTS).map(|_| Mutex::default()).collect(),
+            parts: (0..PARTS).map(|_| Lock::default()).collect(),
             keys: AtomicUsize::new(0),
             items: AtomicUsize::new(0),
             next: AtomicUsize::new(0),
@@ -38,8 +38,8 @@ impl Default for Table {
 }
 
 impl Table {
-    fn lock(&self, part: usize) -> MutexGuard<'_, Part> {
-        self.parts[part % PARTS].lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self, part: usize) -> LockGuard<'_, Part> {
+        self.parts[part % PARTS].lock()
     }
 
     pub fn keys(&self) -> usize {

@@ -4,7 +4,7 @@ use super::StorageEngine;
 use bytes::Bytes;
 use simurgh_engines::{Batch, Engine, Error, KeyRange, Records, View};
 use simurgh_kernel::blocking;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// Takes the place of the engine and its view. Whatever still uses them gets an error.
 struct Closed;
@@ -43,8 +43,7 @@ impl StorageEngine {
         // A sweep would publish another view.
         let _writer = self.writer.lock().await;
         self.tier.publish(Arc::new(Closed));
-        let engine =
-            std::mem::replace(&mut *self.engine.lock().unwrap_or_else(PoisonError::into_inner), Arc::new(Closed));
+        let engine = std::mem::replace(&mut *self.engine.lock(), Arc::new(Closed));
         blocking::run(move || drop(engine)).await;
     }
 }

@@ -31,22 +31,23 @@ pub(crate) use spill::{spill, spill_bytes};
 use checkpoint::PendingCheckpoint;
 use fetch::LoadTurns;
 use simurgh_engines::{Engine, EngineKind};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::config::Config;
 use simurgh_storage::cold::{Root, Tier, TierLimits};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use writer::EngineWriter;
 
 /// The engine of a store.
 pub struct StorageEngine {
     pub kind: EngineKind,
     pub tier: Arc<Tier>,
-    engine: Mutex<Arc<dyn Engine>>,
+    engine: Lock<Arc<dyn Engine>>,
     writer: simurgh_kernel::sync::Mutex<EngineWriter>,
-    state: Mutex<EngineState>,
+    state: Lock<EngineState>,
     load_turns: LoadTurns,
     /// Wakes the checkpointer.
     wake: Notify,
@@ -98,12 +99,12 @@ fn limits_of(config: &Config) -> TierLimits {
 }
 
 impl StorageEngine {
-    fn state(&self) -> MutexGuard<'_, EngineState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> LockGuard<'_, EngineState> {
+        self.state.lock()
     }
 
     fn disk(&self) -> Arc<dyn Engine> {
-        self.engine.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.engine.lock().clone()
     }
 
     /// `None` before the first checkpoint.

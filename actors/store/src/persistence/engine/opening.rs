@@ -7,6 +7,7 @@ use crate::persistence::recovery::read_manifest;
 use crate::persistence::{AofLocation, ManifestInstalled, announce_manifest, install_manifest, write_new};
 use simurgh_engines::{Engine, EngineKind, Error, View};
 use simurgh_kernel::disk::Disk;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::{blocking, random};
 use simurgh_protocol::config::Config;
@@ -14,7 +15,7 @@ use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::cold::{EngineMarker, Root, Tier};
 use simurgh_storage::{KeyHasher, replay_journal};
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 /// The engine's folder, within that of the append-only file. So whoever moves or copies the one has the other too.
 pub const ENGINE_FOLDER: &str = "engine";
@@ -42,9 +43,9 @@ impl OpenedEngine {
         StorageEngine {
             kind: self.kind,
             tier: Arc::new(tier),
-            engine: Mutex::new(self.engine),
+            engine: Lock::new(self.engine),
             writer: simurgh_kernel::sync::Mutex::new(EngineWriter::default()),
-            state: Mutex::new(EngineState { root: self.root.map(Arc::new), ..EngineState::default() }),
+            state: Lock::new(EngineState { root: self.root.map(Arc::new), ..EngineState::default() }),
             wake: Notify::new(),
             progress: Notify::new(),
             is_starved: false.into(),

@@ -8,6 +8,7 @@ use super::worker::{BatchedKey, BatchedRecord, LoadBatch, LoadWorker, WorkerMess
 use super::{LoadContext, RecoveryError};
 use crate::shards::placement::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_protocol::knobs::Knob;
@@ -15,7 +16,7 @@ use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, ShardSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::rdb::read::RawKey;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// A batch is sent when it reaches this many bytes or items.
 const BATCH_BYTES: usize = 256 << 10;
@@ -26,7 +27,7 @@ const QUEUE: usize = 4;
 const ALONE: u32 = 1000;
 
 /// The error that stopped a worker.
-pub(super) type WorkerFailure = Arc<Mutex<Option<RecoveryError>>>;
+pub(super) type WorkerFailure = Arc<Lock<Option<RecoveryError>>>;
 
 /// The workers.
 pub(crate) struct WorkerPool {
@@ -242,7 +243,7 @@ impl WorkerPool {
 
     /// The error of the worker that has ended.
     fn take_failure(&self) -> RecoveryError {
-        let failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let failure = self.failure.lock().take();
         failure.expect("a worker that ends while it has a queue says why")
     }
 }

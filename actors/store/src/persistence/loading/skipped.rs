@@ -1,8 +1,8 @@
 //! What loading leaves out, as Redis does: commands that fail on replay, and collections without elements.
 
+use simurgh_kernel::lock::Lock;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 /// The longest part of an error that a warning repeats; a script chooses its own.
 const SHOWN_BYTES: usize = 200;
@@ -11,7 +11,7 @@ const SHOWN_BYTES: usize = 200;
 #[derive(Debug, Default)]
 pub(super) struct SkippedItems {
     /// For each command, how often it failed and one example.
-    commands: Mutex<BTreeMap<&'static str, (u64, String)>>,
+    commands: Lock<BTreeMap<&'static str, (u64, String)>>,
     empty_keys: AtomicU64,
 }
 
@@ -22,7 +22,7 @@ impl SkippedItems {
             let shown = String::from_utf8_lossy(&error[..error.len().min(SHOWN_BYTES)]);
             (0, format!("byte {offset} of {path}: {shown:?}"))
         };
-        self.commands.lock().unwrap_or_else(PoisonError::into_inner).entry(name).or_insert_with(example).0 += 1;
+        self.commands.lock().entry(name).or_insert_with(example).0 += 1;
     }
 
     pub fn empty_key(&self) {
@@ -32,7 +32,7 @@ impl SkippedItems {
     /// One warning for each command, and one for all empty keys.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        for (name, (count, example)) in &*self.commands.lock().unwrap_or_else(PoisonError::into_inner) {
+        for (name, (count, example)) in &*self.commands.lock() {
             warnings.push(format!(
                 "'{name}' failed on replay and was skipped {count} time(s), for example at {example}. Check the keys \
                  concerned; BGREWRITEAOF ends this warning"

@@ -13,7 +13,7 @@ use simurgh_storage::rdb::read::build_value;
 use simurgh_storage::rdb::value::LoadOptions;
 use simurgh_storage::rdb::write::Access;
 use simurgh_storage::{Context, Effects, Key, Random, Shard, Shards};
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// The prefetch distance, in keys.
 const AHEAD: usize = 12;
@@ -138,7 +138,7 @@ impl LoadWorker {
                 }
             };
             if let Err(error) = done {
-                failure.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
+                failure.lock().get_or_insert(error);
                 return;
             }
             core::yield_now().await;

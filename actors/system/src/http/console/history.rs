@@ -3,11 +3,12 @@
 //! The HTTP thread reads counters that requests keep anyway, and holds no shard. The figures are those of `page/client/rates.js`.
 
 use crate::http::HttpServer;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{process, time};
 use simurgh_node::Node;
 use simurgh_protocol::command::CommandSpec;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const PERIOD: Duration = Duration::from_secs(2);
@@ -17,11 +18,11 @@ const POLLING: [&str; 2] = ["info", "latency|histogram"];
 
 /// The newest points, oldest first.
 #[derive(Default)]
-pub(in crate::http) struct History(Mutex<VecDeque<Point>>);
+pub(in crate::http) struct History(Lock<VecDeque<Point>>);
 
 impl History {
     fn add(&self, point: Point) {
-        let mut points = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut points = self.0.lock();
         if points.len() == POINTS_MAX {
             points.pop_front();
         }
@@ -30,7 +31,7 @@ impl History {
 
     /// One line for each point. A line has an age and no time, because the browser's clock may differ from the server's.
     pub(super) fn lines(&self, now_ns: u64) -> String {
-        let points = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let points = self.0.lock();
         points.iter().map(|point| point.line(now_ns)).collect()
     }
 }

@@ -2,12 +2,13 @@
 
 use super::record::{identity_record, record, settings_record};
 use super::{HandoverError, HandoverRecord};
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::config::ConfigValues;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_store::configuration::SettingsMirror;
 use simurgh_store::stream::mirror::{StreamIdentity, StreamMirror};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The upgrade is given up when this much waits for the new process.
 const QUEUED_BYTES_MAX: usize = 1 << 30;
@@ -28,12 +29,12 @@ pub trait RecordSink: Send + Sync + std::fmt::Debug {
 #[derive(Debug)]
 pub(super) struct RecordMirror {
     sink: Arc<dyn RecordSink>,
-    sent_identity: Mutex<Option<StreamIdentity>>,
+    sent_identity: Lock<Option<StreamIdentity>>,
 }
 
 impl RecordMirror {
     pub fn to(sink: Arc<dyn RecordSink>) -> Arc<Self> {
-        Arc::new(Self { sink, sent_identity: Mutex::default() })
+        Arc::new(Self { sink, sent_identity: Lock::default() })
     }
 }
 
@@ -45,7 +46,7 @@ impl SettingsMirror for RecordMirror {
 
 impl StreamMirror for RecordMirror {
     fn changes(&self, identity: StreamIdentity, bytes: &[u8]) {
-        if self.sent_identity.lock().unwrap_or_else(PoisonError::into_inner).replace(identity) != Some(identity) {
+        if self.sent_identity.lock().replace(identity) != Some(identity) {
             self.sink.put(identity_record(identity));
         }
         self.sink.put(record("changes", [bytes.to_vec()]));
@@ -71,7 +72,7 @@ impl StreamMirror for RecordMirror {
 
 /// Records that wait to be sent.
 #[derive(Debug, Default)]
-pub(super) struct RecordQueue(Mutex<QueuedRecords>);
+pub(super) struct RecordQueue(Lock<QueuedRecords>);
 
 #[derive(Debug, Default)]
 struct QueuedRecords {
@@ -82,12 +83,8 @@ struct QueuedRecords {
 }
 
 impl RecordQueue {
-    fn lock(&self) -> MutexGuard<'_, QueuedRecords> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn take(&self) -> Result<Vec<HandoverRecord>, HandoverError> {
-        let mut queued = self.lock();
+        let mut queued = self.0.lock();
         if queued.bytes > QUEUED_BYTES_MAX {
             return Err(HandoverError::TooSlow);
         }
@@ -98,7 +95,7 @@ impl RecordQueue {
 
 impl RecordSink for RecordQueue {
     fn put(&self, record: HandoverRecord) {
-        let mut queued = self.lock();
+        let mut queued = self.0.lock();
         if queued.bytes > QUEUED_BYTES_MAX {
             return;
         }
@@ -115,7 +112,7 @@ impl RecordSink for RecordQueue {
     }
 
     fn memory(&self) -> usize {
-        let queued = self.lock();
+        let queued = self.0.lock();
         queued.bytes + queued.taken_bytes
     }
 }
