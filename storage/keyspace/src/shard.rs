@@ -1,4 +1,4 @@
-//! A shard: the part of the keyspace that one actor owns, over all databases.
+//! A shard: the part of the keyspace that one lock guards, over all databases.
 //!
 //! A shard owns a contiguous range of slots. The caller passes the held shards to a command as [`Shards`]; a command
 //! that names keys of several shards finds them all held, so it is atomic without a coordinator.

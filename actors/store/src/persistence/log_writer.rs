@@ -1,7 +1,8 @@
-//! The log writer actor, which alone appends to the append-only file.
+//! Appending to the append-only file. The open file is an `AofWriter` behind a mutex, which the supervised
+//! `LogWriter` and the cores take in turn.
 //!
-//! It takes the queued records as one group, seals it, writes it (with a sync if the mode needs one) and announces the safe
-//! position. The next group gathers meanwhile, so one sync serves many replies.
+//! The holder takes the queued records as one group, seals it, writes it (with a sync if the mode needs one) and
+//! announces the safe position. The next group gathers meanwhile, so one sync serves many replies.
 //!
 //! A seal is written before its group is synced, so only a later seal can record that sync. After 50 ms without a write, and at a
 //! stop, an empty seal records that everything is synced. Recovery can then tell damage in the last group from a torn write.
@@ -47,10 +48,10 @@ const SYNC_NS: u64 = 1_000_000_000;
 /// Buffers above this are not kept for reuse.
 const KEPT: usize = 4 << 20;
 
-/// The log writer; each message is one turn: wait for records, write a group of them.
+/// The supervised task on the log's thread. In each turn it writes a group of records, or waits for one.
 pub struct LogWriter;
 
-/// Messages of the log writer. Records arrive through the shared buffer, so one wake-up serves a whole group.
+/// The log writer sends this to itself. Records arrive through the shared buffer, so one wake-up serves a whole group.
 pub enum LogMessage {
     /// Write the queued records.
     Write,
@@ -79,7 +80,7 @@ pub struct AofWriter {
     group_commit: GroupCommit,
 }
 
-/// Shared by the writer and the cores, one of which writes at a time.
+/// The lock on the open file. The log writer or a core holds it while it writes.
 pub type SharedAofWriter = Arc<Mutex<AofWriter>>;
 
 /// Runs on each core: writes its clients' records, or wakes the writer.

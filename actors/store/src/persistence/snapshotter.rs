@@ -1,4 +1,4 @@
-//! The snapshotter actor: writes snapshots, and starts the ones that are due.
+//! The snapshotter task: writes snapshots, and starts the ones that are due.
 //!
 //! It holds one shard at a time, encodes a bounded number of keys, releases the shard and writes the piece. After a failure the
 //! visit still runs to its end, so that no shard stays in a snapshot.

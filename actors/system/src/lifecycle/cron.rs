@@ -1,4 +1,4 @@
-//! The timer actor: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
+//! The timer task: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
 
 use crate::lifecycle::balance::Balancer;
 use crate::lifecycle::page_size::PageSize;
@@ -26,7 +26,7 @@ const EXPIRE_STEPS: usize = 64;
 /// Steps for the producers' records of one shard in one second.
 const PRODUCER_STEPS: usize = 1024;
 
-/// The timer actor.
+/// The timer task.
 pub(crate) struct Cron;
 
 /// Messages of the timer.

@@ -1,4 +1,4 @@
-//! The listener actor: accepts connections on one address and deals them out to the cores in turn.
+//! The listener task: accepts connections on one address and deals them out to the cores in turn.
 //!
 //! An `accept` error never stops the listener (CVE-2025-48367). An aborted connection is skipped, and without
 //! descriptors the listener retries after a pause.

@@ -1,4 +1,4 @@
-//! The actors at the sockets: listeners, and one connection for each client.
+//! The work at the sockets: a task for each listener, and a connection actor for each client.
 
 mod buffers;
 pub mod connection;

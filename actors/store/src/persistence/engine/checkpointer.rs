@@ -1,4 +1,4 @@
-//! The checkpointer actor. It has a thread of its own, so that checkpoints go on during a long snapshot or full sync.
+//! The checkpointer task. It has a thread of its own, so that checkpoints go on during a long snapshot or full sync.
 
 use super::{StorageEngine, checkpoint};
 use crate::persistence::{SnapshotJob, Store};

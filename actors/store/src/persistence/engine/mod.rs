@@ -6,7 +6,7 @@
 //! | `closing` | releases it for an upgrade |
 //! | `writer` | the one way by which batches reach the engine |
 //! | `checkpoint` | a rewrite that stores only the changed keys |
-//! | `checkpointer` | the actor that begins and performs them, and deletes dead spaces |
+//! | `checkpointer` | the task that begins and performs them, and deletes dead spaces |
 //! | `pace` | when a checkpoint is due, and when writes wait for it |
 //! | `fetch` | reads cold keys with no shard held |
 //! | `spill` | moves keys to the engine while a file is loaded |
