@@ -2,8 +2,7 @@
 //!
 //! The checks run in Redis's order, because cluster clients act on the first word of the error. `Owner` names a group.
 
-use crate::migration_mistake::MigrationMistake;
-use simurgh_protocol::{HashSlot, SlotSet};
+use simurgh_protocol::{HashSlot, SlotSet, planted};
 use std::collections::BTreeMap;
 
 /// Why a request is not served here. The text is the error reply, if `Owner` prints as an address.
@@ -187,9 +186,10 @@ impl<Owner: Clone + PartialEq> Ownership<Owner> {
         slot: HashSlot,
         other_slots: impl Iterator<Item = HashSlot>,
     ) -> Result<(), RoutingError<Owner>> {
-        let passes = request.access == SlotAccess::Read && MigrationMistake::ReadsPassFence.is_planted();
-        let check_frozen =
-            |slot| if self.frozen.contains(slot) && !passes { Err(RoutingError::InTransit) } else { Ok(()) };
+        let check_frozen = |slot| {
+            planted!(ReadsPassFence if request.access == SlotAccess::Read, return Ok(()));
+            if self.frozen.contains(slot) { Err(RoutingError::InTransit) } else { Ok(()) }
+        };
         check_frozen(slot)?;
         for other in other_slots {
             check_frozen(other)?;

@@ -8,14 +8,13 @@ use crate::primary_link::check_epoch;
 use crate::role::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::rehearsal::ReplicationMistake;
-use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
 use simurgh_node::execution::prefetch::PREFETCHED_TOGETHER;
 use simurgh_node::execution::primary::PrimarySession;
 use simurgh_node::execution::primary_run::PrimaryCommand;
 use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::planted;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_store::shards::{ShardHold, hold_all};
 use simurgh_store::stream::StreamHead;
@@ -24,7 +23,6 @@ use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// How many acknowledged offsets are remembered until the disk has synced them.
 const UNSYNCED_MAX: usize = 64;
@@ -73,8 +71,8 @@ fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold
 
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
-        let is_forgotten = ReplicationMistake::ForgottenDatabase.is_planted();
-        let database = if is_forgotten { 0 } else { node.store.stream.head().database as usize };
+        let database = node.store.stream.head().database as usize;
+        planted!(ForgottenDatabase, let database = 0);
         if database >= node.store.layout.databases {
             return Err(too_few_databases());
         }
@@ -151,15 +149,16 @@ impl StreamApplier {
                     applied = &applied[..applied.len() - left.map(<[u8]>::len).sum::<usize>()];
                     break 'batch;
                 }
-                if ReplicationMistake::HalfTransaction.is_planted() {
+                planted!(HalfTransaction, {
                     drop(held);
-                    time::sleep(Duration::from_millis(1)).await;
+                    simurgh_kernel::time::sleep(std::time::Duration::from_millis(1)).await;
                     held = hold_all(&node.store.shards).await;
-                }
+                });
             }
         }
-        let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
-        session.end_batch(&mut held, if is_dropped { &[] } else { applied });
+        let passed_on = applied;
+        planted!(UncountedPing if commands.bytes == b"*1\r\n$4\r\nPING\r\n", let passed_on = &[]);
+        session.end_batch(&mut held, passed_on);
         node.store.replication.applied.notify_waiters();
         Ok(applied.len())
     }
@@ -174,7 +173,8 @@ impl StreamApplier {
     /// Until that file has its base it says 0: the primary needs one to send the stream, but a crash would lose every write.
     pub async fn acknowledgement(&mut self, is_due: bool) -> Option<Vec<u8>> {
         let is_awaited = self.awaits_sync();
-        let withholds = self.node.store.awaits_base() && !ReplicationMistake::AckWithoutBase.is_planted();
+        let withholds = self.node.store.awaits_base();
+        planted!(AckWithoutBase, let withholds = false);
         if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {
             return None;
         }

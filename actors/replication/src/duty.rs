@@ -2,19 +2,18 @@
 
 use crate::role::change_role;
 use crate::role::redirect_waits;
-use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, GroupMistake, Members, NodeId, Quorum};
+use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_node::Node;
-use simurgh_storage::Shard;
+use simurgh_protocol::planted;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::persistence::Store;
-use simurgh_store::persistence::loading::Loader;
 use simurgh_store::persistence::reload::{Reload, reload};
-use simurgh_store::shards::{AllShards, ShardHold, hold_all};
+use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::{AofStage, Promise};
@@ -39,12 +38,21 @@ pub(super) struct DutyKeeper {
 impl DutyKeeper {
     pub async fn take_on(&mut self, node: &Arc<Node>, Assignment { group, node: id, duty }: Assignment) {
         self.count.fetch_add(1, Ordering::AcqRel);
+        #[allow(unused_mut, reason = "only a planted mistake changes the shards")]
         let mut held = hold_all(&node.store.shards).await;
         let _guard = AbortOnUnwind::new();
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, successor }) => {
                 if !node.store.commitment.leads(MemberClaim { group, epoch, node: id }) {
-                    plant_mistake(node, &mut held).await;
+                    planted!(PromotionEmpties, {
+                        let shards = simurgh_storage::Shard::all(&node.store.layout);
+                        if let Ok(loader) =
+                            simurgh_store::persistence::loading::Loader::start(&node.store, shards).await
+                            && let Ok(empty) = loader.finish().await
+                        {
+                            simurgh_store::persistence::reload::replace(&node.store, &mut held, empty.shards);
+                        }
+                    });
                     lead(node, AllShards::of_hold(&held, &node.store.shards), group, epoch, id, &members);
                 }
                 match successor {
@@ -63,9 +71,8 @@ impl DutyKeeper {
                 redirect_waits(node);
             }
             (_, Duty::Promise { epoch }) => {
-                if !(GroupMistake::PromiseKeepsLink.is_planted() && node.store.replication.is_replica()) {
-                    stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
-                }
+                planted!(PromiseKeepsLink if node.store.replication.is_replica(), return self.promise(node, id, epoch));
+                stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
                 self.promise(node, id, epoch);
             }
             (None, _) | (_, Duty::Idle) => {
@@ -165,15 +172,5 @@ pub(super) async fn restore_copy(store: &Arc<Store>) {
     {
         tracing::warn!("This member cannot load its files again, and takes no part in its group until it can: {error}");
         time::sleep(RELOAD_PAUSE).await;
-    }
-}
-
-async fn plant_mistake(node: &Node, held: &mut ShardHold<'_>) {
-    let store = &node.store;
-    if GroupMistake::PromotionEmpties.is_planted()
-        && let Ok(loader) = Loader::start(store, Shard::all(&store.layout)).await
-        && let Ok(empty) = loader.finish().await
-    {
-        simurgh_store::persistence::reload::replace(store, held, empty.shards);
     }
 }

@@ -7,9 +7,10 @@ use super::apply::StreamApplier;
 use super::primary_link::{Applied, PrimaryLink};
 use super::{LinkError, unless};
 use crate::primary_link::check_epoch;
-use simurgh_cluster::group::{Checkpoints, EpochStart, GroupMistake, LinkReader, LogEnd};
+use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::{rehearsal, time};
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::shards::hold_all;
@@ -117,9 +118,12 @@ impl PrimaryLink<'_> {
         progress.unsynced.push(head.offset, head.file_position);
         progress.uncommitted.push(head.offset, head.file_position);
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let synced = if GroupMistake::AckReceived.is_planted() { head.file_position } else { log.synced() };
+        let synced = log.synced();
+        planted!(AckReceived, let synced = head.file_position);
         let has_file = log.stage() == AofStage::On;
-        if has_file || GroupMistake::AckBeforeBase.is_planted() {
+        let may_acknowledge = has_file;
+        planted!(AckBeforeBase, let may_acknowledge = true);
+        if may_acknowledge {
             progress.synced_offset = progress.unsynced.offset_within(synced).unwrap_or(progress.synced_offset);
             progress.unsynced.forget_before(progress.synced_offset);
         }
@@ -135,9 +139,9 @@ impl PrimaryLink<'_> {
     }
 
     /// Releases the replies of this node's clients up to the committed offset.
-    fn note_commit(&self, progress: &mut MemberProgress, committed_offset: u64, applied: u64) {
+    fn note_commit(&self, progress: &mut MemberProgress, offset: u64, applied: u64) {
         let store = &self.node.store;
-        let offset = if GroupMistake::MemberShowsUncommitted.is_planted() { u64::MAX } else { committed_offset };
+        planted!(MemberShowsUncommitted, let offset = u64::MAX);
         let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
         progress.uncommitted.forget_before(offset);
         if position.is_some_and(|position| store.log.note_commit(position, 0)) {

@@ -13,13 +13,13 @@ use simurgh_cluster::replication::{
 use simurgh_cluster::role::{Role, RoleEvent};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::ancestry::Ancestry;
@@ -274,14 +274,16 @@ impl<'a> PrimaryLink<'a> {
         let user = user_of(self.node);
         self.set_stage(UpstreamStage::Handshake);
         let live = self.node.configuration.current();
-        let (config, slip) = (&live.config.replication, u64::from(ReplicationMistake::PsyncOffByOne.is_planted()));
+        let config = &live.config.replication;
+        let reached = history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset));
+        planted!(PsyncOffByOne, let reached = reached.map(|(id, offset)| (id, offset - 1)));
         let password = password_of(self.node);
         let mut handshake = ReplicaHandshake::new(&Greeting {
             user: user.as_deref(),
             password: password.as_deref(),
             port: config.announced_port,
             address: config.announced_address.as_deref(),
-            history: history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset - slip)),
+            history: reached,
             is_failover,
             member: self.member,
         });

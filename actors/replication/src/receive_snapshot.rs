@@ -7,12 +7,11 @@ use super::primary_link::PrimaryLink;
 use crate::primary_link::check_epoch;
 use crate::role::close_clients;
 use crate::role::retry_waits;
-use simurgh_cluster::group::GroupMistake;
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::core::{self, AbortOnUnwind};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::time;
 use simurgh_protocol::config::DisklessLoad;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::{Shard, Touched};
 use simurgh_store::persistence::loading::{LoadedData, Loader};
@@ -52,10 +51,10 @@ impl PrimaryLink<'_> {
     pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
         let (node, store) = (self.node, &self.node.store);
         self.set_stage(UpstreamStage::Sync { read: 0, total: 0 });
-        if ReplicationMistake::EarlySwap.is_planted() || GroupMistake::DataDroppedEarly.is_planted() {
+        planted!(EarlySwap | DataDroppedEarly, {
             let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
             store.adopt_snapshot(&mut hold_all(&store.shards).await, empty, id, offset);
-        }
+        });
         let frame = PayloadFrame::parse(&self.read_line().await?)?;
         // After a mark, the stream waits for an acknowledgement.
         self.sends_acks |= matches!(frame, PayloadFrame::Mark(_));

@@ -6,14 +6,13 @@
 use super::file_backlog::FileBacklog;
 use super::member_feed::MemberFeed;
 use super::{LinkError, unless};
-use simurgh_cluster::group::GroupMistake;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::net::{Address, AsyncWrite, NetStream};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::HostPort;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::persistence::SnapshotError;
@@ -133,9 +132,8 @@ impl ReplicaLink<'_> {
         let readable_from = if self.profile.needs_new_names() { self.node.store.stream.use_new_names() } else { 0 };
         if self.try_continue(readable_from).await? {
             tracing::info!("Partial resynchronization request from {address} accepted");
-        } else if GroupMistake::NoFullSync.is_planted() && self.request != SyncRequest::Full {
-            return Err(LinkError::Closed);
         } else {
+            planted!(NoFullSync if self.request != SyncRequest::Full, return Err(LinkError::Closed));
             self.node.stats.sync_full.add(1);
             self.send_snapshot().await?;
             tracing::info!("Synchronization with replica {address} succeeded");
@@ -162,9 +160,7 @@ impl ReplicaLink<'_> {
             "+CONTINUE\r\n".to_owned()
         };
         self.write(line.as_bytes()).await?;
-        if ReplicationMistake::SelectAfterContinue.is_planted() {
-            self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?;
-        }
+        planted!(SelectAfterContinue, self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?);
         self.write_from_files(&first_bytes).await?;
         Ok(true)
     }
@@ -208,9 +204,10 @@ impl ReplicaLink<'_> {
     }
 
     async fn write_from_files(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
-        if bytes.is_empty() || GroupMistake::GapInStream.is_planted() {
+        if bytes.is_empty() {
             return Ok(());
         }
+        planted!(GapInStream, return Ok(()));
         let store = &self.node.store;
         self.wait(store.log.until_promised(self.client.core(), self.promise(), store.stream.head().file_position))
             .await?;
@@ -232,9 +229,7 @@ impl ReplicaLink<'_> {
         if let Some(claim) = self.profile.member {
             return self.feed_member(claim).await;
         }
-        if ReplicationMistake::NewlineInStream.is_planted() {
-            self.write(b"\n").await?;
-        }
+        planted!(NewlineInStream, self.write(b"\n").await?);
         loop {
             let read = self.poll_with(|link, cx| {
                 link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)

@@ -11,10 +11,10 @@ use super::slots::SlotKeeper;
 use crate::role::change_role;
 use simurgh_cluster::role::{FailoverOrder, Role, RoleEvent};
 use simurgh_kernel::actor::{Actor, ActorCell, ActorProcessingErr, ActorRef, SupervisionEvent};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
+use simurgh_protocol::planted;
 use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::Arc;
@@ -148,7 +148,10 @@ async fn advance_failover(node: &Node) {
         .online()
         .filter(|replica| replica.address.port != 0)
         .filter(|replica| target.as_ref().is_none_or(|target| target.is_same(&replica.address)))
-        .find(|replica| replica.applied == head.offset || ReplicationMistake::StaleFailoverTarget.is_planted())
+        .find(|replica| {
+            planted!(StaleFailoverTarget, return true);
+            replica.applied == head.offset
+        })
         .map(|replica| replica.address.clone());
     drop(peers);
     let is_late = deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);

@@ -10,12 +10,13 @@ use super::{LinkError, unless};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::huge_pages::SmallPages;
-use simurgh_kernel::rehearsal::{self, ReplicationMistake};
+use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::planted;
 use simurgh_storage::Shards;
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::facts::HistoryOffered;
@@ -146,7 +147,8 @@ impl<'a> ReplicaLink<'a> {
 
     /// A replica looks for the mark in the last bytes that it has read, so the stream waits for its first acknowledgement.
     async fn finish_with(&mut self, mark: &str) -> Result<(), LinkError> {
-        self.has_acknowledged = self.profile.snapshot_only || ReplicationMistake::StreamBeforeAck.is_planted();
+        self.has_acknowledged = self.profile.snapshot_only;
+        planted!(StreamBeforeAck, self.has_acknowledged = true);
         self.set_stage(ReplicaStage::Online);
         self.write(mark.as_bytes()).await?;
         if self.has_acknowledged {
@@ -324,7 +326,8 @@ impl<'a> ReplicaLink<'a> {
 /// `repl-diskless-load` has dropped it, or if the server never had a backlog. A snapshot would give a history that no primary had.
 fn has_data(node: &Node) -> bool {
     let replication = &node.store.replication;
-    let is_flushed = replication.is_flushed.load(Relaxed) && !ReplicationMistake::EmptySnapshot.is_planted();
+    let is_flushed = replication.is_flushed.load(Relaxed);
+    planted!(EmptySnapshot, let is_flushed = false);
     !is_flushed && (!replication.is_replica() || node.store.stream.has_backlog())
 }
 
@@ -352,9 +355,10 @@ fn quoted(key: Option<Vec<u8>>) -> String {
 
 /// Why the replica could not load the snapshot. It would drop its own data before it noticed.
 fn unreadable_key(node: &Node, shards: &mut dyn Shards, support: FieldExpirySupport) -> Option<String> {
-    if support != FieldExpirySupport::Unknown || ReplicationMistake::UnreadableSnapshot.is_planted() {
+    if support != FieldExpirySupport::Unknown {
         return None;
     }
+    planted!(UnreadableSnapshot, return None);
     let mut places =
         (0..node.store.layout.shards).flat_map(|shard| (0..node.store.layout.databases).map(move |at| (shard, at)));
     places.find_map(|(shard, database)| {

@@ -1,9 +1,9 @@
 //! What a node has heard of the others, and how it recognises one that has lost data.
 
 use super::message::Beacon;
-use super::mistake::GroupMistake;
 use super::names::{GroupId, LogEnd, NodeId};
 use super::versions::ProtocolVersion;
+use simurgh_protocol::planted;
 use std::collections::BTreeMap;
 
 /// Room for nodes outside the map, such as those that want to join.
@@ -43,8 +43,8 @@ impl PeerTable {
         let has_less = |memory: &Memory| {
             beacon.life <= memory.version || (beacon.group == memory.group && beacon.end_at_start.lacks(memory.synced))
         };
+        planted!(OldCopyTrusted, return false);
         self.memories.get(&node).is_some_and(|memory| memory.run != run && has_less(memory))
-            && !GroupMistake::OldCopyTrusted.is_planted()
     }
 
     /// `map_nodes` is the size of this node's map.

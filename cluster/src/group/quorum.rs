@@ -4,8 +4,8 @@
 //! [`Checkpoints`] translate between the two.
 
 use super::map::majority_of;
-use super::mistake::GroupMistake;
 use super::names::{Members, NodeId};
+use simurgh_protocol::planted;
 use std::collections::{BTreeMap, VecDeque};
 
 const CHECKPOINTS_MAX: usize = 4096;
@@ -68,6 +68,7 @@ pub struct Quorum {
     /// The end of the epoch's first record. Nothing is committed before that record is: an election prefers the later epoch,
     /// so a write of an earlier one is not safe merely because a majority has it.
     first_offset: u64,
+    #[allow(dead_code, reason = "only a planted mistake reads it")]
     first_position: u64,
     own_position: u64,
     committed_offset: Option<u64>,
@@ -114,7 +115,8 @@ impl Quorum {
     /// The highest value that a majority has reached.
     fn of_majority(&self, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let values = || self.others.values().map(&of).chain([own]);
-        let needed = if GroupMistake::UnsortedPositions.is_planted() { 1 } else { majority_of(self.others.len() + 1) };
+        let needed = majority_of(self.others.len() + 1);
+        planted!(UnsortedPositions, let needed = 1);
         values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }
 
@@ -129,11 +131,12 @@ impl Quorum {
             self.committed_offset = self.committed_offset.max(Some(offset));
             self.committed_position = self.committed_position.max(Some(position));
             self.checkpoints.forget_before(offset);
-        } else if GroupMistake::EarlierEpochCommits.is_planted() && self.committed_offset.is_none() {
+        }
+        planted!(EarlierEpochCommits if self.committed_offset.is_none(), {
             let earlier = self.of_majority(u64::MAX, |progress| progress.synced_offset);
             self.committed_offset = Some(earlier).filter(|earlier| *earlier > 0);
             self.committed_position = self.committed_offset.map(|_| self.first_position);
-        }
+        });
     }
 
     /// The offset that a majority has synced. `None` until that includes the epoch's first record.
@@ -151,7 +154,8 @@ impl Quorum {
     /// The last round that a majority has answered. The primary itself answers every round up to `asked`.
     #[must_use]
     pub fn confirmed_round(&self, asked: u64) -> Option<u64> {
-        let may_read = self.committed_offset.is_some() || GroupMistake::ReadBeforeCommit.is_planted();
+        let may_read = self.committed_offset.is_some();
+        planted!(ReadBeforeCommit, let may_read = true);
         may_read.then(|| self.of_majority(asked, |progress| progress.round))
     }
 

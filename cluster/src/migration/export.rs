@@ -10,7 +10,7 @@
 //!
 //! A source that stops being the primary, and becomes it again without an election, begins anew with `Abandon`.
 
-use super::MigrationMistake;
+use simurgh_protocol::planted;
 
 /// After so many rounds the fence is raised although the target is far behind. Otherwise a busy slot would never move.
 const ROUNDS_MAX: u32 = 8;
@@ -65,6 +65,7 @@ pub enum ExportEvent {
 pub struct ExportMachine {
     step: ExportStep,
     rounds: u32,
+    #[allow(dead_code, reason = "only a planted mistake reads it")]
     marked_offset: u64,
     behind_bytes_max: u64,
 }
@@ -90,12 +91,12 @@ impl ExportMachine {
 
     /// Notes the end of the step.
     pub fn on(&mut self, event: ExportEvent) {
-        self.step = match (&self.step, event) {
-            (ExportStep::Finish { .. }, ExportEvent::Failed(reason))
-                if MigrationMistake::FenceLiftedInDoubt.is_planted() =>
-            {
-                ExportStep::Fail { reason, is_untouched: false }
+        planted!(FenceLiftedInDoubt, {
+            if let (ExportStep::Finish { .. }, ExportEvent::Failed(reason)) = (&self.step, &event) {
+                self.step = ExportStep::Fail { reason: reason.clone(), is_untouched: false };
             }
+        });
+        self.step = match (&self.step, event) {
             // An entry that was proposed may be committed at any time, so it is never taken back.
             (ExportStep::Finish { .. } | ExportStep::Fail { .. } | ExportStep::Abandon, _) => return,
             (step, ExportEvent::Failed(reason)) => {
@@ -104,17 +105,20 @@ impl ExportMachine {
             (ExportStep::Connect, ExportEvent::Done) => ExportStep::Snapshot,
             (ExportStep::Snapshot, ExportEvent::Done) => ExportStep::CatchUp,
             (ExportStep::CatchUp, ExportEvent::Marked { offset, behind_bytes }) => {
-                (self.rounds, self.marked_offset) = (self.rounds + 1, offset);
+                self.rounds += 1;
+                self.marked_offset = offset;
                 let is_near = behind_bytes <= self.behind_bytes_max || self.rounds >= ROUNDS_MAX;
                 if is_near { ExportStep::Fence } else { ExportStep::CatchUp }
-            }
-            (ExportStep::Fence, ExportEvent::Done) if MigrationMistake::TailNotSent.is_planted() => {
-                ExportStep::Finish { offset: self.marked_offset }
             }
             (ExportStep::Fence, ExportEvent::Done) => ExportStep::Drain,
             (ExportStep::Drain, ExportEvent::Marked { offset, .. }) => ExportStep::Finish { offset },
             (step, event) => unreachable!("{event:?} does not end {step:?}"),
         };
+        planted!(TailNotSent, {
+            if self.step == ExportStep::Drain {
+                self.step = ExportStep::Finish { offset: self.marked_offset };
+            }
+        });
     }
 }
 

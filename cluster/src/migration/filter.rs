@@ -2,10 +2,9 @@
 //!
 //! MULTI and EXEC are dropped: no client sees the keys at the target before all changes are there.
 
-use super::MigrationMistake;
 use crate::replication::CommandSplitter;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, each_key, lookup};
-use simurgh_protocol::{Args, HashSlot, SlotSet};
+use simurgh_protocol::{Args, HashSlot, SlotSet, planted};
 
 /// Reads a stream that begins with a SELECT.
 #[derive(Debug)]
@@ -30,7 +29,9 @@ impl SlotFilter {
         let mut used = 0;
         while let Some(commands) = self.splitter.split(&self.input[used..]).map_err(|error| error.to_string())? {
             for (args, raw) in commands.iter() {
-                if args.is(0, "SELECT") && !MigrationMistake::SelectDropped.is_planted() {
+                let is_select = args.is(0, "SELECT");
+                planted!(SelectDropped, let is_select = false);
+                if is_select {
                     raw.clone_into(&mut self.select);
                 } else if concerns(&self.slots, &args)? {
                     out.append(&mut self.select);

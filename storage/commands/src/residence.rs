@@ -3,10 +3,10 @@
 
 use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::Context;
-use simurgh_keyspace::cold::{Backlog, EngineMistake, LoadError, Need};
+use simurgh_keyspace::cold::{Backlog, LoadError, Need};
 use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Origin, ValueNeed, each_key};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_values::primitives::key_hash::Key;
 
 /// How much of its keys a command needs.
@@ -68,8 +68,8 @@ impl Context<'_> {
             are_resident &= shard.database(database).is_resident(&key, need);
             (count, only) = (count + 1, word);
         });
-        let is_skipped = self.origin == Origin::Script && EngineMistake::UndeclaredKeySkipped.is_planted();
-        if !are_resident && !is_skipped {
+        planted!(UndeclaredKeySkipped if self.origin == Origin::Script, are_resident = true);
+        if !are_resident {
             self.load_all(command, args)?;
         }
         Ok((count == 1).then_some(only))

@@ -2,9 +2,8 @@
 
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::{CommandError, Reply};
+use simurgh_protocol::{CommandError, Reply, planted};
 use simurgh_store::stream::log::{AofStage, DurabilityLevel, FsyncMode};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -55,7 +54,8 @@ impl Durability {
 
     /// A write command has changed something. A key that merely expires under a read does not count.
     pub(crate) fn note_write(&mut self) {
-        self.is_next_used = self.next.is_some() && !has(Mistake::LatePromise);
+        self.is_next_used = self.next.is_some();
+        planted!(LatePromise, self.is_next_used = false);
     }
 
     /// Ends the choice for the next write.
@@ -110,9 +110,9 @@ impl Acknowledged {
 
     /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
     fn is_on_disk(&self, node: &Node) -> bool {
-        node.store.log.synced() >= self.position
-            && (node.store.log.stage() == AofStage::On
-                || has(Mistake::EarlyWaitAof) && node.store.log.mode() != FsyncMode::Off)
+        let is_synced = node.store.log.synced() >= self.position;
+        planted!(EarlyWaitAof if node.store.log.mode() != FsyncMode::Off, return is_synced);
+        is_synced && node.store.log.stage() == AofStage::On
     }
 
     /// Whether it asks for an append-only file that is switched off.

@@ -6,11 +6,10 @@ use crate::client::Client;
 use crate::client::pushes::Pushes;
 use crate::client::reply_mode::ReplyMode;
 use crate::registry::limits::clients_max;
-use simurgh_cluster::group::GroupMistake;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
-use simurgh_protocol::Reply;
+use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{Reply, planted};
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::Promise;
 use std::collections::VecDeque;
@@ -105,7 +104,8 @@ impl Client {
         if is_too_much {
             reached(Point::OutputPause);
         }
-        is_too_much && !has(Mistake::UnboundedOutput)
+        planted!(UnboundedOutput, return false);
+        is_too_much
     }
 
     /// Stops building replies at the hard output limit, because they will never be sent.
@@ -125,9 +125,8 @@ impl Client {
     /// Takes the replies together with the count of their sent bytes, which means nothing for another buffer.
     pub(crate) fn lend_replies(&mut self) -> LentReplies {
         let lent = LentReplies { reply: std::mem::take(&mut self.reply), sent: self.output.sent };
-        if !has(Mistake::ScriptHidesOutput) {
-            (self.output.sent, self.output.is_lent) = (0, true);
-        }
+        planted!(ScriptHidesOutput, return lent);
+        (self.output.sent, self.output.is_lent) = (0, true);
         lent
     }
 
@@ -176,7 +175,8 @@ impl Client {
     #[cold]
     pub(crate) fn hold_until_confirmed(&mut self, start: usize) {
         let store = &self.node.store;
-        if !store.replication.is_replica() && !GroupMistake::UnconfirmedReads.is_planted() {
+        if !store.replication.is_replica() {
+            planted!(UnconfirmedReads, return);
             let round = store.commitment.ask_round(&store.log);
             self.hold_from(start, round, Promise::Confirmed);
         }
@@ -184,7 +184,8 @@ impl Client {
 
     /// The message at byte `start` waits for its embargo.
     pub(crate) fn hold_message(&mut self, start: usize, embargo: &Arc<Embargo>) {
-        let Some(promise) = embargo.promise_with(self.promise()).filter(|_| !has(Mistake::EarlyPush)) else { return };
+        let Some(promise) = embargo.promise_with(self.promise()) else { return };
+        planted!(EarlyPush, return);
         if let Some(position) = embargo.position() {
             return self.hold_from(start, position, promise);
         }

@@ -11,9 +11,8 @@ use super::routing::Router;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Asking;
-use simurgh_kernel::rehearsal::ReplicationMistake;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::Command;
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::shards::ShardHold;
 
 /// Cases that matter to `admit` alone. With these, a request that is admitted still takes the short path.
@@ -72,7 +71,8 @@ impl<'a> RunAdmission<'_, 'a> {
             && let permitted @ [_, ..] = self.compared(|| self.client.plainly_permitted(self.incoming, held.set()))
         {
             permitted
-        } else if ADMISSION_ONLY.contains(self.cases) && !ReplicationMistake::ReadExpires.is_planted() {
+        } else if ADMISSION_ONLY.contains(self.cases) {
+            planted!(ReadExpires, return &[]);
             self.admit_by_rules(held.set())
         } else {
             &[]

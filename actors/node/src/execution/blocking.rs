@@ -17,10 +17,10 @@ use crate::execution::execute::HandlerCall;
 use crate::execution::routing::Router;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
-use simurgh_protocol::{Args, Reply, ShardSet};
+use simurgh_protocol::{Args, Reply, ShardSet, planted};
 use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::control::pause::Paused;
@@ -156,28 +156,36 @@ impl Client {
         while let Some(ready) = self.effects.ready.pop_front() {
             let key = self.node.store.layout.hasher.key(&ready.key);
             let index = self.node.store.layout.shard_of(&key);
+            planted!(Overtaking, {
+                let waiters = held.get(index).waiters(ready.database, &key);
+                let _ = waiters.into_iter().rev().all(|waiter| self.serve_waiter(&waiter, held));
+                continue;
+            });
             let mut cursor = WaitCursor::default();
-            let mut overtaking = has(Mistake::Overtaking).then(|| held.get(index).waiters(ready.database, &key));
-            while let Some(waiter) = match &mut overtaking {
-                None => held.get(index).next_waiter(ready.database, &key, &mut cursor),
-                Some(waiters) => waiters.pop_back(),
-            } {
-                let has_shards = held.try_extend(waiter.terms.shards);
-                self.notice_trackers();
-                if !has_shards {
-                    reached(Point::RetryOfWaiter);
-                    if !has(Mistake::ForgottenRetry) {
-                        waiter.ask_back();
-                        self.tell(&waiter, ConnectionMessage::Retry);
-                    }
+            while let Some(waiter) = held.get(index).next_waiter(ready.database, &key, &mut cursor) {
+                if !self.serve_waiter(&waiter, held) {
                     // Later waiters must not overtake this one.
                     break;
                 }
-                if let Some(command) = self.run_waiting(&waiter, held) {
-                    self.outbox.served.push(Served { client: waiter.terms.client, command });
-                }
             }
         }
+    }
+
+    /// Runs the waiter's command. Returns false if one of its shards is busy, and asks its client to retry then.
+    fn serve_waiter(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> bool {
+        let has_shards = held.try_extend(waiter.terms.shards);
+        self.notice_trackers();
+        if !has_shards {
+            reached(Point::RetryOfWaiter);
+            planted!(ForgottenRetry, return false);
+            waiter.ask_back();
+            self.tell(waiter, ConnectionMessage::Retry);
+            return false;
+        }
+        if let Some(command) = self.run_waiting(waiter, held) {
+            self.outbox.served.push(Served { client: waiter.terms.client, command });
+        }
+        true
     }
 
     fn tell(&self, waiter: &Waiter, message: ConnectionMessage) {
@@ -248,7 +256,9 @@ impl Client {
     /// Takes the reply of the command that another client has run. Its changes have joined the stream up to `position`.
     pub fn accept_served(&mut self, served: ServedCommand, position: u64) {
         let Some(wait) = &self.pending.blocked else { return };
-        if writes(&wait.waiter) && !has(Mistake::UnfinishedWaiter) {
+        let is_write = writes(&wait.waiter);
+        planted!(UnfinishedWaiter, let is_write = false);
+        if is_write {
             self.session.durability.logged(position);
         }
         if let Some(promise) = self.promise().filter(|_| !wait.is_silent) {
@@ -260,7 +270,8 @@ impl Client {
     fn answer_served(&mut self, served: ServedCommand) {
         self.answer_wait(served.nanos, |client, waiter| {
             client.reply.buffer().extend_from_slice(&served.reply);
-            if served.succeeded && writes(waiter) && !has(Mistake::UnfinishedWaiter) {
+            if served.succeeded && writes(waiter) {
+                planted!(UnfinishedWaiter, return);
                 client.session.durability.note_write();
             }
         });

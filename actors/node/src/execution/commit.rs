@@ -15,10 +15,9 @@ use crate::execution::hold::assert_committed;
 use crate::node::Node;
 use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::Origin;
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::{Effects, Shard, Shards};
 use simurgh_store::configuration::Live;
 use simurgh_store::shards::{HeldShards, ShardHold};
@@ -201,11 +200,8 @@ impl Client {
         // A write that has chosen less than a quorum gets it, unless another reply follows in this hold.
         let is_waived =
             |promise: &Promise| *promise == Promise::Quorum && self.hold.chosen_until == Some(self.reply.len());
-        let promise = self
-            .promise()
-            .filter(|promise| !is_waived(promise))
-            .max(self.hold.promise)
-            .filter(|_| !has(Mistake::EarlyReply));
+        let promise = self.promise().filter(|promise| !is_waived(promise)).max(self.hold.promise);
+        planted!(EarlyReply, let promise = None);
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
         let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
         let mut needed = 0;
@@ -224,12 +220,11 @@ impl Client {
         }
         if let Some(position) = change {
             self.session.durability.logged(position);
-            if has(Mistake::LatePromise) && self.session.transaction.is_none() {
-                self.session.durability.end_next();
-            }
+            planted!(LatePromise if self.session.transaction.is_none(), self.session.durability.end_next());
         }
         if !self.outbox.served.is_empty() {
-            self.deliver_served(if has(Mistake::HastyServing) { 0 } else { needed });
+            planted!(HastyServing, let needed = 0);
+            self.deliver_served(needed);
         }
         self.settle_messages(Some(held));
     }
@@ -237,7 +232,8 @@ impl Client {
 
 /// The position of the latest change that a read of these shards may have seen.
 fn last_change(held: &mut ShardHold<'_>) -> u64 {
-    let mut positions = held.set().iter().map(|index| held.get(index).log_position);
-    let latest = if has(Mistake::FirstShardOnly) { positions.next() } else { positions.max() };
-    latest.filter(|_| !has(Mistake::UnheldRead)).unwrap_or(0)
+    let positions = held.set().iter().map(|index| held.get(index).log_position);
+    planted!(FirstShardOnly, return positions.take(1).sum());
+    planted!(UnheldRead, return 0);
+    positions.max().unwrap_or(0)
 }

@@ -13,10 +13,9 @@ use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
 use crate::execution::routing::Router;
 use crate::node::Node;
-use simurgh_kernel::rehearsal::{Mistake, ReplicationMistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup};
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::{CommandRules, Context, Shards};
 use simurgh_store::scripting::intent::{declares_writes, may_write};
 use simurgh_store::shards::placement::Placement;
@@ -179,12 +178,13 @@ impl Client {
         } else {
             self.dispatch(command, args, shards)
         };
-        if ReplicationMistake::ReadExpires.is_planted()
-            && command == Command::Data(DataCommand::Pfcount)
-            && !self.rules.is_relayed
-        {
-            self.node.note_local_read(self.session.database, args.at(1), shards);
-        }
+        planted!(ReadExpires, {
+            let is_pfcount = command == Command::Data(DataCommand::Pfcount);
+            if is_pfcount && !self.rules.is_relayed && self.node.store.stream.is_relay() {
+                let (database, name) = (self.session.database, args.at(1).into());
+                self.node.note_local_key(simurgh_store::stream::peers::LocalKey { database, name }, shards);
+            }
+        });
         if self.script.attempt.is_abandoned() || self.awaits_census() {
             self.batch.commands -= 1;
         } else {
@@ -276,7 +276,8 @@ impl Client {
             Expiry::ByPrimary => {
                 effects.is_importing = false;
                 effects.keeps_expired = false;
-                effects.shows_expired = !ReplicationMistake::ReplicaExpires.is_planted();
+                effects.shows_expired = true;
+                planted!(ReplicaExpires, effects.shows_expired = false);
             }
             Expiry::BySource => {
                 effects.is_importing = true;
@@ -285,7 +286,8 @@ impl Client {
             }
         }
         let stamps_changes = self.live.config.max_memory_policy.is_lrm();
-        let writes_expire = effects.is_importing || (effects.keeps_expired && !has(Mistake::StalePause));
+        let writes_expire = effects.is_importing || effects.keeps_expired;
+        planted!(StalePause, let writes_expire = effects.is_importing);
         effects.rules =
             CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout.tier.is_some());
     }

@@ -12,10 +12,9 @@
 
 use crate::client::Client;
 use crate::client::state::{Asking, HoldState, Room, Venue};
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, Lookup, Origin};
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::Effects;
 use simurgh_store::shards::ShardHold;
 use simurgh_store::stream::log::FsyncMode;
@@ -59,7 +58,9 @@ impl Client {
         let Some((held, own)) = held else { return };
         // Only a data command is known to change nothing but the shards of its own keys.
         let is_data = matches!(found, Lookup::Found(Command::Data(_)));
-        if !is_data && !has(Mistake::StalePause) {
+        let may_change_expiry = !is_data;
+        planted!(StalePause, let may_change_expiry = false);
+        if may_change_expiry {
             self.choose_expiry();
         }
         self.commit_request(held, is_data.then_some(own));
@@ -69,7 +70,9 @@ impl Client {
     #[inline]
     pub(super) fn end_hold(&mut self, held: &mut ShardHold<'_>) {
         // A request that goes on in another hold, such as a walk, may have expired a key that a command waits for.
-        if !self.effects.ready.is_empty() && !has(Mistake::ReadyKeysLeft) {
+        let has_ready_keys = !self.effects.ready.is_empty();
+        planted!(ReadyKeysLeft, let has_ready_keys = false);
+        if has_ready_keys {
             self.commit_request(held, None);
         }
         self.commit(held);
@@ -87,7 +90,8 @@ impl Client {
     #[inline]
     pub(super) fn keep_promise(&mut self) {
         let has_promised = self.reply.len() > self.hold.reply_start || self.effects.has_records();
-        if has_promised && !has(Mistake::LatePromise) {
+        planted!(LatePromise, let has_promised = false);
+        if has_promised {
             self.hold.promise = self.hold.promise.max(self.promise());
         }
     }
@@ -130,6 +134,7 @@ pub(super) fn assert_committed(effects: &Effects) {
     debug_assert!(!effects.has_records(), "records are left over");
     debug_assert!(!effects.is_in_transaction(), "the records' transaction is still open");
     debug_assert!(!effects.has_news(), "events or invalidations are left over");
-    debug_assert!(effects.ready.is_empty() || has(Mistake::ReadyKeysLeft), "ready keys are left over");
     debug_assert!(effects.block.is_none() && !effects.has_unusual_reply, "a command's outcome is left over");
+    planted!(ReadyKeysLeft, return);
+    debug_assert!(effects.ready.is_empty(), "ready keys are left over");
 }

@@ -52,14 +52,7 @@ impl Node {
         }
     }
 
-    /// A planted mistake: takes a read on a replica for a local write.
-    pub(super) fn note_local_read(&self, database: usize, name: &[u8], shards: &mut dyn Shards) {
-        if self.store.stream.is_relay() {
-            self.note_local_key(LocalKey { database, name: name.into() }, shards);
-        }
-    }
-
-    fn note_local_key(&self, local: LocalKey, shards: &mut (impl Shards + ?Sized)) {
+    pub(super) fn note_local_key(&self, local: LocalKey, shards: &mut (impl Shards + ?Sized)) {
         let key = self.store.layout.hasher.key(&local.name);
         let index = self.store.layout.shard_of(&key);
         if !shards.held().has(index) {

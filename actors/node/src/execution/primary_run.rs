@@ -3,9 +3,8 @@
 use super::primary::PrimarySession;
 use super::run::{Run, Source};
 use crate::node::Node;
-use simurgh_kernel::rehearsal::ReplicationMistake;
-use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand, Lookup, check_arity};
+use simurgh_protocol::{Args, planted};
 use simurgh_storage::Context;
 use simurgh_store::shards::{HeldShards, ShardHold};
 
@@ -80,7 +79,7 @@ impl PrimarySession {
         {
             return (1, self.run_one(held, &commands[0]));
         }
-        let commands = if ReplicationMistake::HalfTransaction.is_planted() { &commands[..1] } else { commands };
+        planted!(HalfTransaction, let commands = &commands[..1]);
         let client = &mut *self.client;
         let mut run = Run::begin(client, PrimaryStream);
         let unusual = client

@@ -6,9 +6,10 @@
 
 use super::batch::run_with;
 use crate::client::Client;
-use simurgh_kernel::rehearsal::{self, Mistake, Point, has, reached};
+use simurgh_kernel::rehearsal::{self, Point, reached};
 use simurgh_kernel::{blocking, core, random, time};
 use simurgh_protocol::command::{CommandFlags, Lookup};
+use simurgh_protocol::planted;
 use simurgh_store::shards::{ShardHold, ShardJob};
 use std::cell::Cell;
 
@@ -40,9 +41,7 @@ fn spend(nanos: u64) {
 impl ShardJob for Client {
     fn run_queued(self: Box<Self>, held: &mut ShardHold<'_>) {
         self.node.stats.queued_at_shard.add(1);
-        if has(Mistake::LostWakeUp) && self.node.stats.queued_at_shard.get().is_multiple_of(16) {
-            return;
-        }
+        planted!(LostWakeUp if self.node.stats.queued_at_shard.get().is_multiple_of(16), return);
         if has_allowance() { run_here(self, held) } else { send_home(self, held) }
     }
 

@@ -4,9 +4,8 @@
 
 use crate::client::Client;
 use simurgh_cluster::role::Role;
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::command::{Command, CommandFlags};
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_store::scripting::intent::declares_writes;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -31,9 +30,8 @@ impl Client {
 
     /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
     pub(super) fn awaits_failover(&self, command: Command, args: &Args<'_>) -> bool {
-        self.belongs_on_primary(command, args)
-            && self.node.store.replication.peers().role().is_failing_over()
-            && !ReplicationMistake::EarlyRedirect.is_planted()
+        planted!(EarlyRedirect, return false);
+        self.belongs_on_primary(command, args) && self.node.store.replication.peers().role().is_failing_over()
     }
 
     fn belongs_on_primary(&self, command: Command, args: &Args<'_>) -> bool {

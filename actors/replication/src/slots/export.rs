@@ -6,12 +6,13 @@ use super::changes::SlotChanges;
 use super::target_link::TargetLink;
 use super::{review_waits, testify};
 use simurgh_cluster::group::{MapChange, Migration, Order};
-use simurgh_cluster::migration::{ExportEvent, ExportMachine, ExportStep, MigrationMistake};
+use simurgh_cluster::migration::{ExportEvent, ExportMachine, ExportStep};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::planted;
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::control::slots::ExportProgress;
 use simurgh_store::persistence::{SnapshotTarget, SyncTransfer};
@@ -98,7 +99,7 @@ impl Export<'_> {
                 ExportStep::Connect => self.connect().await,
                 ExportStep::Snapshot => self.send_snapshot().await,
                 ExportStep::CatchUp => self.send_changes(false).await,
-                ExportStep::Fence => self.set_fence(!MigrationMistake::NoFence.is_planted()).await,
+                ExportStep::Fence => self.set_fence(true).await,
                 ExportStep::Drain => time::timeout(pause_max, self.send_changes(true)).await.unwrap_or_else(|_| {
                     Err("the target was too slow for cluster-slot-migration-write-pause-timeout".to_owned())
                 }),
@@ -168,9 +169,7 @@ impl Export<'_> {
             self.changes.iter_mut().try_for_each(SlotChanges::collect)?;
             core::yield_now().await;
         }
-        if MigrationMistake::ChangesDuringSnapshotLost.is_planted() {
-            self.changes.iter_mut().for_each(|changes| changes.collected.clear());
-        }
+        planted!(ChangesDuringSnapshotLost, self.changes.iter_mut().for_each(|changes| changes.collected.clear()));
         match ended.await {
             Ok(Ok(())) => Ok(ExportEvent::Done),
             Ok(Err(_)) | Err(_) => Err("the snapshot was given up".to_owned()),
@@ -190,6 +189,7 @@ impl Export<'_> {
     }
 
     async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {
+        planted!(NoFence, let is_raised = false);
         let held = hold_all(&self.node.store.shards).await;
         self.node.slots.set_fence(AllShards::of_hold(&held, &self.node.store.shards), self.number, is_raised);
         testify(self.node);

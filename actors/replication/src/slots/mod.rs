@@ -18,7 +18,6 @@ mod target_link;
 
 use export::{ExportActor, ExportJob};
 use simurgh_cluster::group::SlotAssignment;
-use simurgh_cluster::migration::MigrationMistake;
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_kernel::actor::{Actor, ActorCell, ActorProcessingErr};
 use simurgh_kernel::{core, rehearsal};
@@ -26,8 +25,8 @@ use simurgh_node::Node;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::push::Push;
 use simurgh_node::registry::subscriptions::SubscriptionKind;
-use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
+use simurgh_protocol::{Reply, planted};
 use simurgh_store::control::slots::Routes;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::shards::{AllShards, hold_all};
@@ -101,9 +100,8 @@ impl SlotKeeper {
 /// The slots whose keys the group may store without owning them.
 fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
     let leftovers = map.groups.get(group).map(|group| group.leftovers.clone()).unwrap_or_default();
-    let arriving = map
-        .running_migrations()
-        .filter(|(_, it)| it.to == *group && !MigrationMistake::ArrivingKeysExpire.is_planted());
+    let arriving = map.running_migrations().filter(|(_, it)| it.to == *group);
+    planted!(ArrivingKeysExpire, return leftovers);
     arriving.fold(leftovers, |all, (_, migration)| all.union(&migration.slots))
 }
 
@@ -130,7 +128,8 @@ fn review_waits(node: &Node) {
     for (client, waiter) in node.clients.all().iter().filter_map(|client| Some((client, client.waiter()?))) {
         if waiter.keys.iter().all(|key| may_stay(key)) {
             client.inbox.send(ConnectionMessage::Retry);
-        } else if !MigrationMistake::WaitersKept.is_planted() {
+        } else {
+            planted!(WaitersKept, continue);
             client.unblock(WaitEnd::RoleChange);
         }
     }

@@ -25,7 +25,6 @@ pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSet
 use super::consensus::{self, Consensus, ELECTION_TICKS};
 use super::map::{ClusterMap, GroupRecord, MapEntry, RequestNumber, UserChanges, majority_of};
 use super::message::{Beacon, Message};
-use super::mistake::GroupMistake;
 use super::names::{GroupId, LogEnd, LogPlace, Members, NodeId, mix};
 use super::peers::PeerTable;
 use super::planner::{Decision, Planner};
@@ -34,6 +33,7 @@ use meeting::Meetings;
 use orders::{Handover, PendingRequest};
 use outbox::Addresses;
 use routes::RouteState;
+use simurgh_protocol::planted;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A primary that hears no majority of its members for this many timeouts steps down, so that its clients look elsewhere.
@@ -155,9 +155,11 @@ impl GroupController {
         if self.identity.is_removed {
             return;
         }
+        let has_lost_writes = self.synced_end().lacks(self.identity.synced);
+        planted!(OldCopyTrusted, let has_lost_writes = false);
         if self.raft.is_none() {
             self.take_new_id("its saved state contradicts itself");
-        } else if self.synced_end().lacks(self.identity.synced) && !GroupMistake::OldCopyTrusted.is_planted() {
+        } else if has_lost_writes {
             self.take_new_id("its append-only file has less than it once had");
         } else if self.settings.node_name.is_some() && self.settings.node_name != self.identity.name {
             self.take_new_id("group-node-name has changed, or its folder is a copy of another node's");
@@ -352,7 +354,8 @@ impl GroupController {
         match (group.election, &group.reign) {
             (Some(election), _) => Duty::Promise { epoch: election.epoch },
             (None, Some(reign)) if reign.primary == id => {
-                let is_same_run = reign.run == self.run || GroupMistake::LeadsAfterCrash.is_planted();
+                let is_same_run = reign.run == self.run;
+                planted!(LeadsAfterCrash, let is_same_run = true);
                 if !is_same_run || self.resigned == Some(reign.epoch) {
                     return Duty::Idle;
                 }
@@ -404,8 +407,10 @@ impl GroupController {
         for (node, message) in output.messages {
             self.send(node, Message::Raft { to: node, message });
         }
-        let place = if GroupMistake::SentBeforeSaved.is_planted() { self.actions.len() } else { 0 };
-        self.actions.splice(place..place, save);
+        if let Some(save) = save {
+            self.actions.insert(0, save);
+            planted!(SentBeforeSaved, self.actions.rotate_left(1));
+        }
         if is_tick {
             self.refresh();
         }
@@ -421,7 +426,8 @@ impl GroupController {
     /// restarted.
     fn refresh(&mut self) {
         let is_due = self.now_ms - self.saved_ends.0 >= self.settings.timeout_ms;
-        if is_due && self.known_ends() != self.saved_ends.1 && !GroupMistake::EndsNeverRefreshed.is_planted() {
+        if is_due && self.known_ends() != self.saved_ends.1 {
+            planted!(EndsNeverRefreshed, return);
             let bytes = self.encode_state();
             self.actions.push(GroupAction::Refresh(bytes));
         }

@@ -1,10 +1,9 @@
 //! The changes that nodes and operators ask for. Each is checked when it is applied, so it never rests on an old map.
 
 use super::{ClusterMap, Refusal};
-use crate::group::mistake::GroupMistake;
 use crate::group::names::{GroupId, NodeId};
 use crate::ownership::OpenSlot;
-use simurgh_protocol::{HashSlot, SlotSet};
+use simurgh_protocol::{HashSlot, SlotSet, planted};
 use std::collections::BTreeMap;
 
 /// The most bytes of all users' names and rules.
@@ -125,7 +124,9 @@ impl MapChange {
 impl ClusterMap {
     pub(super) fn fulfil(&mut self, index: u64, by: NodeId, number: RequestNumber, changes: &[MapChange]) {
         let last = self.requests.get(&by).map(|last| last.number);
-        if last >= Some(number) && !GroupMistake::RepeatedRequest.is_planted() {
+        let is_repeated = last >= Some(number);
+        planted!(RepeatedRequest, let is_repeated = false);
+        if is_repeated {
             return;
         }
         let refusal = self.changed_by(index, by, changes).map(|changed| *self = changed).err();
@@ -213,7 +214,9 @@ impl ClusterMap {
         let news: UserChanges =
             changes.clone().into_iter().filter(|(name, rules)| self.users.get(name) != Some(rules)).collect();
         let has_changed = |name| self.users_changed_at.get(name).is_some_and(|index| *index > seen);
-        if news.keys().any(has_changed) && !GroupMistake::RepeatedRequest.is_planted() {
+        let is_conflict = news.keys().any(has_changed);
+        planted!(RepeatedRequest, let is_conflict = false);
+        if is_conflict {
             return Err("another change of the same user came first, so this one was not made. Try again".to_owned());
         }
         self.users_changed_at.extend(news.keys().map(|name| (name.clone(), index)));

@@ -2,8 +2,7 @@
 
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, LogEnd, NodeId};
-use crate::migration_mistake::MigrationMistake;
-use simurgh_protocol::SlotSet;
+use simurgh_protocol::{SlotSet, planted};
 
 /// How many migrations may run at once.
 const RUNNING_MAX: usize = 1024;
@@ -115,16 +114,16 @@ impl ClusterMap {
     }
 
     fn leave_over(&mut self, ended: &Migration) {
-        if let Some(target) = self.groups.get_mut(&ended.to).filter(|_| !MigrationMistake::LeftoversKept.is_planted()) {
+        if let Some(target) = self.groups.get_mut(&ended.to) {
+            planted!(LeftoversKept, return);
             target.leftovers = target.leftovers.union(&ended.slots);
         }
     }
 
     /// A new source has no fence, and a new target may lack keys.
     pub(super) fn fail_migrations_at_election(&mut self, group: GroupId) {
-        if !MigrationMistake::OutlivesElection.is_planted() {
-            self.fail_migrations_of(group, "a group has elected a primary meanwhile");
-        }
+        planted!(OutlivesElection, return);
+        self.fail_migrations_of(group, "a group has elected a primary meanwhile");
     }
 
     pub(super) fn fail_migrations_of(&mut self, group: GroupId, reason: &str) {

@@ -5,8 +5,8 @@
 use super::Planner;
 use crate::group::map::{Election, GroupRecord, MapEntry, Reign, majority_of};
 use crate::group::message::Beacon;
-use crate::group::mistake::GroupMistake;
 use crate::group::names::{LogEnd, Members, NodeId};
+use simurgh_protocol::planted;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -46,17 +46,18 @@ impl ReignPlanner<'_> {
     /// Chooses the primary, once the promises overlap with every majority that may have committed a write.
     fn appoint(&self, election: Election) -> Option<MapEntry> {
         let group = self.group;
-        let skipped = if GroupMistake::NewestMembersOnly.is_planted() { group.member_sets.len() - 1 } else { 0 };
-        let sets = &group.member_sets[skipped..];
+        let sets = group.member_sets.as_slice();
+        planted!(NewestMembersOnly, let sets = &sets[sets.len() - 1..]);
         let candidates: Members = sets.iter().flatten().copied().filter(|node| group.nodes.contains(node)).collect();
         let promise_of = |node: &NodeId| {
             let (epoch, end) = self.beacon(*node)?.promise?;
             (epoch == election.epoch).then_some((*node, end))
         };
         let promises: BTreeMap<NodeId, LogEnd> = candidates.iter().filter_map(promise_of).collect();
-        let spared = usize::from(GroupMistake::OnePromiseTooFew.is_planted());
         let is_covered = |members: &Members| {
-            members.iter().filter(|node| !promises.contains_key(node)).count() < majority_of(members.len()) + spared
+            let missing = members.iter().filter(|node| !promises.contains_key(node)).count();
+            planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
+            missing < majority_of(members.len())
         };
         // A node that is ahead of the winner needs a full sync, so it is worth a short wait.
         let is_near = |node: &NodeId| self.beacon(*node).is_some() && !self.planner.lost.contains(node);
@@ -73,10 +74,8 @@ impl ReignPlanner<'_> {
     }
 
     /// The log decides. The rest only breaks ties.
-    fn rank(&self, node: NodeId, mut end: LogEnd, election: Election) -> impl Ord + use<> {
-        if GroupMistake::LongestLogWins.is_planted() {
-            end.epoch = 0;
-        }
+    fn rank(&self, node: NodeId, end: LogEnd, election: Election) -> impl Ord + use<> {
+        planted!(LongestLogWins, let end = LogEnd { epoch: 0, ..end });
         let priority = self.beacon(node).map_or(0, |beacon| beacon.priority);
         let is_former = self.group.reign.as_ref().is_some_and(|reign| reign.primary == node);
         (
@@ -102,7 +101,9 @@ impl ReignPlanner<'_> {
                 None
             };
         };
-        if self.planner.alive[&reign.primary].run != reign.run && !GroupMistake::LeadsAfterCrash.is_planted() {
+        let has_restarted = self.planner.alive[&reign.primary].run != reign.run;
+        planted!(LeadsAfterCrash, let has_restarted = false);
+        if has_restarted {
             return elect(None);
         }
         if let Some((_, successor)) = primary.resignation.filter(|(epoch, _)| *epoch == reign.epoch) {

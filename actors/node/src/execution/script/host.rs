@@ -6,12 +6,11 @@ use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::routing::{Router, ScriptSlots};
 use crate::execution::script::watchdog::ScriptWatchdog;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Naming, check_arity, lookup, with_name};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::RequestBuffer;
-use simurgh_protocol::{Args, Reply};
+use simurgh_protocol::{Args, Reply, planted};
 use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
 use simurgh_storage::Shards;
 use simurgh_store::scripting::write_script_log;
@@ -113,9 +112,15 @@ impl<'a> ScriptHost<'a> {
             let _ = self.watcher.is_killed();
             self.looked_ticks = time::ticks();
         }
-        if has(Mistake::EarlyRelease) && self.has_acted {
-            self.let_others_in();
-        }
+        planted!(EarlyRelease if self.has_acted, {
+            let held = self.shards.held();
+            // With this mistake, taking no shard releases all.
+            self.shards.try_take(simurgh_protocol::ShardSet::EMPTY);
+            self.watcher.take_turns();
+            while !self.shards.try_take(held) {
+                self.watcher.take_turns();
+            }
+        });
         let placement = place(command, args, &self.client.node.store.layout);
         let lacking = placement.shards() - self.shards.held();
         if !lacking.is_empty() {

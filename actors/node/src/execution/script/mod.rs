@@ -11,8 +11,7 @@ use crate::client::state::{Lack, ScriptAttempt, ScriptRules};
 use crate::execution::script::host::ScriptHost;
 use crate::execution::script::reach::needs_gate;
 use crate::execution::script::watchdog::ScriptWatchdog;
-use simurgh_kernel::rehearsal::{Mistake, has};
-use simurgh_protocol::{CommandError, ShardSet};
+use simurgh_protocol::{CommandError, ShardSet, planted};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
 use simurgh_store::scripting::running::FunctionCall;
@@ -46,7 +45,8 @@ pub fn run_script(
     let reply = &mut lent.reply;
     let database = client.session.database;
     let outer_rules = std::mem::replace(&mut client.rules, Rules::SCRIPT);
-    let is_one = !outer_rules.is_nested && !has(Mistake::SplitScript);
+    let is_one = !outer_rules.is_nested;
+    planted!(SplitScript, let is_one = false);
     if is_one {
         client.effects.begin_transaction();
     }

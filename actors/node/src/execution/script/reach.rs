@@ -8,8 +8,8 @@ use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::script::host::ScriptHost;
 use simurgh_kernel::fiber;
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
-use simurgh_protocol::ShardSet;
+use simurgh_kernel::rehearsal::{Point, reached};
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_scripting::{CallError, KeyReach};
 
 const CANNOT_WAIT: &str = "ERR a key that the script has not declared is in use, and the script cannot wait for it";
@@ -33,7 +33,9 @@ impl ScriptHost<'_> {
     #[cold]
     pub(super) fn reach(&mut self, lacking: ShardSet) -> Result<(), CallError> {
         if !self.shards.try_take(lacking) {
-            if !self.has_acted || has(Mistake::RepeatedScript) {
+            let can_restart = !self.has_acted;
+            planted!(RepeatedScript, let can_restart = true);
+            if can_restart {
                 reached(Point::ScriptAgain);
                 self.restarts = true;
                 return Err(CallError::Ends);
@@ -56,16 +58,5 @@ impl ScriptHost<'_> {
             self.watcher.wait_for_shards();
         }
         Ok(())
-    }
-
-    /// A planted mistake: releases the shards in the middle of the script.
-    #[cold]
-    pub(super) fn let_others_in(&mut self) {
-        let held = self.shards.held();
-        self.shards.try_take(ShardSet::EMPTY);
-        self.watcher.take_turns();
-        while !self.shards.try_take(held) {
-            self.watcher.take_turns();
-        }
     }
 }

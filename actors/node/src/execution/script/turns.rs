@@ -12,8 +12,7 @@ use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::mailbox::Detached;
-use simurgh_kernel::rehearsal::{Mistake, has};
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::scripting::running::LongScript;
 use simurgh_store::shards::{ShardHold, ShardJob};
 use std::cell::Cell;
@@ -78,7 +77,9 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
             if node.scripting.running.look(&script) {
                 turn_away(&node, &script);
             }
-            if node.store.shutdown.is_asked() && script.has_written() && !has(Mistake::HalfAtShutdown) {
+            let stays_suspended = node.store.shutdown.is_asked() && script.has_written();
+            planted!(HalfAtShutdown, let stays_suspended = false);
+            if stays_suspended {
                 // Half a script must not be seen or logged, so it stays suspended until the node exits.
                 node.store.shutdown.has_suspended_script.store(true, Ordering::Release);
                 turn_away(&node, &script);

@@ -3,9 +3,9 @@
 use crate::client::Client;
 use crate::execution::script::turns::note_wait;
 use crate::node::Node;
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{fiber, time};
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_scripting::Watchdog;
 use simurgh_store::scripting::running::{FunctionCall, LongScript, ScriptFate};
 use std::cell::{Cell, OnceCell};
@@ -111,9 +111,10 @@ impl Watchdog for ScriptWatchdog {
     fn is_killed(&self) -> bool {
         let script = self.take_turns();
         // A node that stops waits for no script. One that has changed data is left suspended instead (`turns.rs`).
-        script.is_killed.load(Ordering::Acquire)
-            || (self.node.store.shutdown.is_asked()
-                && (script.decide(ScriptFate::Killed) || has(Mistake::HalfAtShutdown)))
+        let is_killed = script.is_killed.load(Ordering::Acquire)
+            || (self.node.store.shutdown.is_asked() && script.decide(ScriptFate::Killed));
+        planted!(HalfAtShutdown if self.node.store.shutdown.is_asked(), return true);
+        is_killed
     }
 
     fn clock_seconds(&self) -> f64 {
