@@ -2,7 +2,6 @@
 
 pub mod group;
 pub mod migration;
-mod migration_mistake;
 mod ownership;
 pub mod replication;
 pub mod role;

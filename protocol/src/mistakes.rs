@@ -48,7 +48,6 @@ macro_rules! planted {
 }
 
 /// Declares an enum of mistakes, each with its name on the command line.
-#[macro_export]
 macro_rules! plantable_mistakes {
     ($(#[$doc:meta])* $kind:ident { $($(#[$variant_doc:meta])* $variant:ident => $name:literal,)* }) => {
         $(#[$doc])*
@@ -66,14 +65,6 @@ macro_rules! plantable_mistakes {
             #[must_use]
             pub const fn name(self) -> &'static str {
                 Self::ALL[self as usize].1
-            }
-
-            /// Always false outside the simulator.
-            #[cfg(not(madsim))]
-            #[inline(always)]
-            #[must_use]
-            pub const fn is_planted(self) -> bool {
-                false
             }
 
             /// Whether this timeline has the mistake.
@@ -131,13 +122,13 @@ thread_local! {
 /// Whether this timeline's mistake has that name.
 #[cfg(madsim)]
 #[inline]
-pub fn is_planted(name: &str) -> bool {
+fn is_planted(name: &str) -> bool {
     PLANTED.get() == name
 }
 
 /// Chooses this timeline's mistake.
 #[cfg(madsim)]
-pub fn plant(name: &'static str) {
+fn plant(name: &'static str) {
     PLANTED.set(name);
 }
 

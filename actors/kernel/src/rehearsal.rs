@@ -3,7 +3,6 @@
 //! The planted mistakes are in [`simurgh_protocol::mistakes`].
 
 pub use simurgh_protocol::knobs;
-pub use simurgh_protocol::mistakes::{NodeMistake as Mistake, ReplicationMistake};
 
 /// Instructions in one slice of a simulated script. Short slices give as many turns as long ones, for less processor time.
 pub const SLICE: u32 = 2000;
@@ -98,14 +97,7 @@ impl Leak {
 
 #[cfg(not(madsim))]
 mod mode {
-    use super::{Mistake, Point};
-
-    /// Never: nothing is planted outside the simulator.
-    #[inline(always)]
-    #[must_use]
-    pub const fn has(_mistake: Mistake) -> bool {
-        false
-    }
+    use super::Point;
 
     /// Never, outside the simulator.
     #[inline(always)]
@@ -129,7 +121,7 @@ mod mode {
     use std::cell::{Cell, RefCell};
     use std::collections::BTreeMap;
 
-    use super::{Leak, Mistake, Point};
+    use super::{Leak, Point};
 
     type Judge = Box<dyn FnMut(&dyn Any)>;
 
@@ -137,12 +129,6 @@ mod mode {
         static JUDGE: RefCell<Option<Judge>> = const { RefCell::new(None) };
         static LEAKING: Cell<Option<Leak>> = const { Cell::new(None) };
         static REACHED: RefCell<BTreeMap<Point, u64>> = const { RefCell::new(BTreeMap::new()) };
-    }
-
-    /// Whether the mistake is planted in this timeline.
-    #[must_use]
-    pub fn has(mistake: Mistake) -> bool {
-        mistake.is_planted()
     }
 
     /// Whether this is a simulated timeline, where limits that are for large things hold for small ones.

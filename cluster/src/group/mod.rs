@@ -20,7 +20,6 @@
 //! | `quorum` | the primary's count of acknowledgements |
 //! | `link` | the frames on the stream's link to a member |
 //! | `view`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
-//! | `mistake` | what the simulator plants |
 
 mod consensus;
 mod controller;
@@ -28,7 +27,6 @@ mod formats;
 mod link;
 mod map;
 mod message;
-mod mistake;
 mod names;
 mod node_entry;
 mod peers;
@@ -53,7 +51,6 @@ pub use map::{
     users_fit,
 };
 pub use message::{Envelope, LinkReport, NodeLoad};
-pub use mistake::GroupMistake;
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
 pub use node_entry::{Announced, NodeEntry};
 pub use quorum::{Checkpoints, Quorum};

@@ -10,7 +10,6 @@ mod export;
 mod filter;
 mod replies;
 
-pub use crate::migration_mistake::MigrationMistake;
 pub use export::{ExportEvent, ExportMachine, ExportStep};
 pub use filter::{SlotFilter, may_change_keys};
 pub use replies::{MARK_REPLY, TargetReplies};

@@ -47,7 +47,6 @@ pub use listing::{ListedKey, ScanPlace};
 pub use residence::{Fetch, Fetched, LoadError, Need};
 pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
 pub use simurgh_formats::engine::root::{EngineMarker, Root};
-pub use simurgh_protocol::mistakes::EngineMistake;
 pub(crate) use stub::Stub;
 pub use tier::{Backlog, Space, Tier, TierLimits};
 pub(crate) use values::stored_bytes_of;
