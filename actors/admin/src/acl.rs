@@ -16,7 +16,6 @@ use simurgh_storage::Shards;
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
-use std::sync::PoisonError;
 
 const LOCKS_MEMBERS_OUT: CommandError = CommandError::Text(
     "ERR after this change the members could not log in at their primary. First set masteruser and masterauth on all \
@@ -219,7 +218,7 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 pub fn save(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (path, node) = (acl_file(client)?, client.node.clone());
     let write = move || {
-        let _alone = node.configuration.saving.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = node.configuration.saving.lock();
         process::replace_file(&path, &node.configuration.current().settings.users.to_file()).map_err(|error| {
             tracing::warn!("ACL SAVE failed: {}: {error}. The file and its folder must be writable", path.display());
             CommandError::Owned(format!("ERR There was an error trying to save the ACLs: {error}"))

@@ -26,7 +26,7 @@ use simurgh_store::shards::hold_all;
 use simurgh_store::stream::BacklogLimits;
 use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
 use std::path::Path;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 /// CONFIG GET pattern \[pattern ...\].
 pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -44,7 +44,7 @@ pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let words: Vec<&[u8]> = args.from(2).collect();
     let node = client.node.clone();
-    let alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+    let alone = node.configuration.changing.lock();
     let is_local = client.shared.address.remote.is_local();
     let change = node.configuration.current().settings.change(&words, is_local).map_err(refusal)?;
     if BlockingCall::can_defer(client) && change.named.iter().all(|key| is_about_sockets(*key)) {
@@ -88,7 +88,7 @@ fn set_sockets(client: &mut Client, words: Vec<Vec<u8>>) -> Result<(), CommandEr
     let prepare = move || PreparedChange::of(change);
     BlockingCall::start(client, Command::Server(ServerCommand::ConfigSet), prepare, move |client, prepared| {
         let node = client.node.clone();
-        let alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let alone = node.configuration.changing.lock();
         if !Arc::ptr_eq(&before, &node.configuration.current()) {
             drop(alone);
             return set_sockets(client, words);
@@ -223,7 +223,7 @@ pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
         return Ok(());
     }
     let _held = hold_all(&node.store.shards).await;
-    let _alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = node.configuration.changing.lock();
     if !has_failed() {
         return Ok(());
     }
@@ -246,7 +246,7 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
 }
 
 fn rewrite_file(node: &Node, path: &Path) -> Result<(), CommandError> {
-    let _alone = node.configuration.saving.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = node.configuration.saving.lock();
     let old = match process::read_file(path) {
         Ok(old) => old,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),

@@ -9,6 +9,7 @@ use simurgh_cluster::group::wire::{
     Agreement, CHALLENGE_BYTES, GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side, WireError,
 };
 use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, VersionRange, relay};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, Listener, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::{Semaphore, mpsc, oneshot};
 use simurgh_kernel::{core, random, time};
@@ -20,7 +21,7 @@ use simurgh_store::control::group::GroupMessage;
 use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 const INCOMING_MAX: usize = 2 * NODES_MAX;
@@ -53,7 +54,7 @@ pub(super) struct Bus {
     pub timeout: Duration,
     incoming: Arc<Semaphore>,
     /// The lines that were logged, with the time.
-    complaints: Mutex<BTreeMap<String, i64>>,
+    complaints: Lock<BTreeMap<String, i64>>,
 }
 
 /// A connection that this node has opened, after the handshake.
@@ -96,7 +97,7 @@ impl Bus {
             secret: live.settings.text(ConfigKey::GroupSecret),
             timeout: Duration::from_millis(live.config.group_timeout_ms),
             incoming: Arc::new(Semaphore::new(INCOMING_MAX)),
-            complaints: Mutex::default(),
+            complaints: Lock::default(),
         })
     }
 
@@ -106,7 +107,7 @@ impl Bus {
     }
 
     pub fn complain(&self, line: String) {
-        let (mut complaints, now_ms) = (self.complaints.lock().unwrap_or_else(PoisonError::into_inner), monotonic_ms());
+        let (mut complaints, now_ms) = (self.complaints.lock(), monotonic_ms());
         complaints.retain(|_, logged_ms| now_ms - *logged_ms < COMPLAINT_MS);
         if complaints.len() < COMPLAINTS_MAX && !complaints.contains_key(&line) && !self.node.store.shutdown.is_asked()
         {

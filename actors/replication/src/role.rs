@@ -12,7 +12,6 @@ use simurgh_store::control::pause::WriteFence;
 use simurgh_store::shards::AllShards;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::role_messages::RoleMessage;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The only way in which the role changes.
@@ -92,7 +91,7 @@ pub(super) fn redirect_waits(node: &Node) {
 
 /// For CONFIG GET and CONFIG REWRITE.
 fn note_replicaof(node: &Node, primary: Option<HostPort>) {
-    let _alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = node.configuration.changing.lock();
     let words = primary.map_or(["no".into(), "one".into()], |it| [it.host.into(), it.port.to_string().into()]);
     let mut settings = node.configuration.current().settings.clone();
     settings

@@ -2,14 +2,15 @@
 //!
 //! Readers keep an `Arc` and check an atomic version counter, so the data path takes no lock.
 
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::command::{Origin, Renames};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, MaxMemoryPolicy};
 use simurgh_storage::Class;
 use simurgh_storage::access::AccessPolicy;
 use simurgh_storage::rdb::dump::Trust;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 
 /// Settings that only DEBUG changes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -100,13 +101,13 @@ pub struct Configuration {
     /// `rename-command`, which is fixed at the start.
     pub renames: Renames,
     /// Held while the configuration changes.
-    pub changing: Mutex<()>,
+    pub changing: Lock<()>,
     /// Held from reading the settings until they are in a file, so that older settings never replace newer ones.
-    pub saving: Mutex<()>,
+    pub saving: Lock<()>,
     generation: AtomicU64,
-    current: Mutex<Arc<Live>>,
-    debugged: Mutex<Debugged>,
-    mirror: Mutex<Option<Arc<dyn SettingsMirror>>>,
+    current: Lock<Arc<Live>>,
+    debugged: Lock<Debugged>,
+    mirror: Lock<Option<Arc<dyn SettingsMirror>>>,
 }
 
 impl Configuration {
@@ -114,15 +115,15 @@ impl Configuration {
     #[must_use]
     pub fn new(settings: ConfigValues) -> Self {
         let renames = settings.renames().clone();
-        let current = Mutex::new(Arc::new(Live::new(settings, Debugged::default())));
+        let current = Lock::new(Arc::new(Live::new(settings, Debugged::default())));
         Self {
             renames,
-            changing: Mutex::default(),
-            saving: Mutex::default(),
+            changing: Lock::default(),
+            saving: Lock::default(),
             generation: AtomicU64::new(0),
             current,
-            debugged: Mutex::default(),
-            mirror: Mutex::default(),
+            debugged: Lock::default(),
+            mirror: Lock::default(),
         }
     }
 
@@ -136,16 +137,16 @@ impl Configuration {
     /// The current version.
     #[must_use]
     pub fn current(&self) -> Arc<Live> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.current.lock().clone()
     }
 
     /// Publishes a new version.
     pub fn replace(&self, settings: ConfigValues) {
-        if let Some(mirror) = &*self.mirror.lock().unwrap_or_else(PoisonError::into_inner) {
+        if let Some(mirror) = &*self.mirror.lock() {
             mirror.settings(&settings);
         }
-        let debugged = *self.debugged.lock().unwrap_or_else(PoisonError::into_inner);
-        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Live::new(settings, debugged));
+        let debugged = *self.debugged.lock();
+        *self.current.lock() = Arc::new(Live::new(settings, debugged));
         self.announce();
     }
 
@@ -155,13 +156,13 @@ impl Configuration {
     }
 
     pub fn set_mirror(&self, mirror: Option<Arc<dyn SettingsMirror>>) {
-        *self.mirror.lock().unwrap_or_else(PoisonError::into_inner) = mirror;
+        *self.mirror.lock() = mirror;
     }
 
     /// Changes the DEBUG settings.
     pub fn debug(&self, set: impl FnOnce(&mut Debugged)) {
-        let _alone = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        set(&mut self.debugged.lock().unwrap_or_else(PoisonError::into_inner));
+        let _alone = self.changing.lock();
+        set(&mut self.debugged.lock());
         self.replace(self.current().settings.clone());
     }
 }

@@ -12,8 +12,8 @@ use crate::registry::subscriptions::SubscriptionKind::{Channel, Pattern, ShardCh
 use simurgh_protocol::acl::{AclRequest, AclUser, AclUsers};
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::ConfigValues;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, PoisonError};
 
 impl Client {
     /// Ends what this connection's user may no longer do.
@@ -35,7 +35,7 @@ impl Node {
         author: Option<u64>,
         edit: impl FnOnce(&mut ConfigValues) -> Result<R, E>,
     ) -> Result<R, E> {
-        let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.configuration.changing.lock();
         let before = self.configuration.current();
         let mut settings = before.settings.clone();
         let outcome = edit(&mut settings)?;
@@ -74,7 +74,7 @@ impl Node {
     }
 
     fn end_denied_wait(&self, client: &ClientShared, user: &AclUser) {
-        let Some(waiter) = client.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone() else { return };
+        let Some(waiter) = client.waiter.lock().clone() else { return };
         let (database, databases) = (waiter.terms.database, self.store.layout.databases);
         let request = AclRequest { command: Command::Data(waiter.command), args: waiter.args(), database, databases };
         if let Err(denial) = user.check(&request)

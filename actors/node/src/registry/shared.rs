@@ -4,15 +4,16 @@ use super::counts::{ClientContribution, States};
 use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
 use crate::registry::subscriptions::Subscriptions;
 use crate::registry::tracking_mode::TrackingMode;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::net::PeerAddress;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Poll, Waker};
 
 /// Texts that a client has set.
@@ -39,9 +40,9 @@ pub struct ClientShared {
     pub(super) core: AtomicUsize,
     pub connected_ms: i64,
     pub inbox: Inbox,
-    pub texts: Mutex<ClientTexts>,
-    pub(super) user: Mutex<Option<Arc<AclUser>>>,
-    pub watched: Mutex<Option<WatchFlag>>,
+    pub texts: Lock<ClientTexts>,
+    pub(super) user: Lock<Option<Arc<AclUser>>>,
+    pub watched: Lock<Option<WatchFlag>>,
     /// When the client last sent a command, in milliseconds of Unix time.
     pub last_interaction_ms: AtomicI64,
     /// `Command::index() + 1` of its last command; 0 before the first.
@@ -94,9 +95,9 @@ pub struct ClientShared {
     /// The client is in a blocking command.
     pub is_blocked: AtomicBool,
     /// The command that it waits in.
-    pub waiter: Mutex<Option<Arc<Waiter>>>,
+    pub waiter: Lock<Option<Arc<Waiter>>>,
     /// Set during WAIT, WAITAOF and CLIENT AWAIT.
-    pub(super) interruption: Mutex<Option<oneshot::Sender<WaitEnd>>>,
+    pub(super) interruption: Lock<Option<oneshot::Sender<WaitEnd>>>,
     pub close_asap: AtomicBool,
     /// The client is counted as closed for its output. A publisher, the timer and the connection may each notice that.
     pub(super) is_output_cut: AtomicBool,
@@ -119,9 +120,9 @@ impl ClientShared {
             core: AtomicUsize::new(core),
             connected_ms: now_ms,
             inbox: Inbox::default(),
-            texts: Mutex::default(),
-            user: Mutex::default(),
-            watched: Mutex::default(),
+            texts: Lock::default(),
+            user: Lock::default(),
+            watched: Lock::default(),
             last_interaction_ms: AtomicI64::new(now_ms),
             last_command: AtomicU32::new(0),
             database: AtomicU32::new(0),
@@ -155,8 +156,8 @@ impl ClientShared {
             is_primary: AtomicBool::new(false),
             is_monitor: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
-            waiter: Mutex::default(),
-            interruption: Mutex::default(),
+            waiter: Lock::default(),
+            interruption: Lock::default(),
             close_asap: AtomicBool::new(false),
             is_output_cut: AtomicBool::new(false),
             subscriptions: Subscriptions::default(),
@@ -168,7 +169,7 @@ impl ClientShared {
 
     /// Publishes the flag that a change of a watched key sets; `None` without watches.
     pub fn note_watched(&self, flag: Option<WatchFlag>) {
-        *self.watched.lock().unwrap_or_else(PoisonError::into_inner) = flag;
+        *self.watched.lock() = flag;
         self.recount();
     }
 
@@ -184,13 +185,13 @@ impl ClientShared {
             connected: !self.is_replica.load(Relaxed),
             blocked: self.waits(),
             subscribed: self.subscriptions.any(),
-            watching: self.watched.lock().unwrap_or_else(PoisonError::into_inner).is_some(),
+            watching: self.watched.lock().is_some(),
         });
     }
 
     /// Whether a key that the client watches has changed.
     pub(crate) fn has_watched_in_vain(&self) -> bool {
-        self.watched.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(WatchFlag::is_set)
+        self.watched.lock().as_ref().is_some_and(WatchFlag::is_set)
     }
 
     /// Whether the client is blocked or paused.
@@ -209,13 +210,13 @@ impl ClientShared {
     }
 
     /// The texts that the client has set.
-    pub fn texts(&self) -> MutexGuard<'_, ClientTexts> {
-        self.texts.lock().unwrap_or_else(PoisonError::into_inner)
+    pub fn texts(&self) -> LockGuard<'_, ClientTexts> {
+        self.texts.lock()
     }
 
     /// The user as it was when the client signed in.
-    pub(crate) fn user(&self) -> MutexGuard<'_, Option<Arc<AclUser>>> {
-        self.user.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn user(&self) -> LockGuard<'_, Option<Arc<AclUser>>> {
+        self.user.lock()
     }
 
     /// Calls `read` with the name of the user. No user's rules apply to the link to the primary, so that has Redis's name for none.
@@ -236,12 +237,12 @@ impl ClientShared {
 
     /// The client's blocking command.
     pub fn waiter(&self) -> Option<Arc<Waiter>> {
-        self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.waiter.lock().clone()
     }
 
     /// Whether the client is in a blocking command that only reads.
     pub fn waits_to_read(&self) -> bool {
-        let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner);
+        let waiter = self.waiter.lock();
         waiter
             .as_ref()
             .is_some_and(|waiter| Command::Data(waiter.command).spec().flags.contains(CommandFlags::READONLY))
@@ -266,13 +267,13 @@ impl ClientShared {
 
     pub(crate) fn set_waiter(&self, waiter: Option<Arc<Waiter>>) {
         self.is_blocked.store(waiter.is_some(), Relaxed);
-        *self.waiter.lock().unwrap_or_else(PoisonError::into_inner) = waiter;
+        *self.waiter.lock() = waiter;
         self.recount();
     }
 
     /// Cancels the client's blocking command. Returns whether there was one.
     pub(crate) fn stop_wait(&self) -> bool {
-        let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let waiter = self.waiter.lock().clone();
         waiter.is_some_and(|waiter| waiter.end())
     }
 
@@ -288,13 +289,13 @@ impl ClientShared {
     /// Lets CLIENT UNBLOCK end a wait that is not for a key, until the receiver is closed.
     pub fn allow_interruption(&self) -> oneshot::Receiver<WaitEnd> {
         let (sender, receiver) = oneshot::channel();
-        *self.interruption.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        *self.interruption.lock() = Some(sender);
         receiver
     }
 
     /// Ends such a wait. Returns whether there was one.
     pub fn interrupt(&self, ending: WaitEnd) -> bool {
-        let sender = self.interruption.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let sender = self.interruption.lock().take();
         sender.is_some_and(|sender| sender.send(ending).is_ok())
     }
 

@@ -6,14 +6,13 @@ use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::{AofEvent, AofStage, FsyncMode, mode_of};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
-use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 impl Store {
     /// Loading has ended. Applies `appendonly` and `appendfsync`, which CONFIG SET may have changed meanwhile.
     pub(crate) fn aof_loaded(&self, has_file: bool) {
-        let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.configuration.changing.lock();
         let live = self.configuration.current();
         self.log.advance(AofEvent::Loaded { has_file });
         self.log.advance(if live.config.append_only { AofEvent::Enabled } else { AofEvent::Disabled });

@@ -2,10 +2,11 @@
 //!
 //! Shorter scripts are never registered.
 
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, ShardSet, planted};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 
 const BUSY_EVAL: &str = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 const BUSY_FUNCTION: &str = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
@@ -52,7 +53,7 @@ pub struct LongScript {
     pub started_ns: u64,
     pub slow_after_ns: u64,
     /// The shards that it holds, and the gate.
-    pub held: Mutex<ShardSet>,
+    pub held: Lock<ShardSet>,
     pub fate: OnceLock<ScriptFate>,
     pub is_killed: AtomicBool,
     /// The script has exceeded `busy-reply-threshold`.
@@ -66,7 +67,7 @@ impl LongScript {
 
     /// The shards that it holds.
     pub fn held(&self) -> ShardSet {
-        *self.held.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.held.lock()
     }
 
     /// Whether the script has changed data.
@@ -88,7 +89,7 @@ impl LongScript {
 /// All running long scripts.
 #[derive(Debug, Default)]
 pub struct LongScripts {
-    scripts: Mutex<Vec<Arc<LongScript>>>,
+    scripts: Lock<Vec<Arc<LongScript>>>,
     /// One of them is slow.
     is_busy: AtomicBool,
 }
@@ -105,8 +106,8 @@ pub enum NotKilled {
 }
 
 impl LongScripts {
-    fn scripts(&self) -> MutexGuard<'_, Vec<Arc<LongScript>>> {
-        self.scripts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn scripts(&self) -> LockGuard<'_, Vec<Arc<LongScript>>> {
+        self.scripts.lock()
     }
 
     pub fn begin(&self, script: &Arc<LongScript>) {
@@ -224,7 +225,7 @@ mod tests {
             call: None,
             started_ns: 0,
             slow_after_ns: 0,
-            held: Mutex::new(ShardSet::one(2)),
+            held: Lock::new(ShardSet::one(2)),
             fate: OnceLock::new(),
             is_killed: AtomicBool::new(false),
             is_slow: AtomicBool::new(false),

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::execution::script::turns::note_wait;
 use crate::node::Node;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{fiber, time};
 use simurgh_protocol::{ShardSet, planted};
@@ -10,7 +11,7 @@ use simurgh_scripting::Watchdog;
 use simurgh_store::scripting::running::{FunctionCall, LongScript, ScriptFate};
 use std::cell::{Cell, OnceCell};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// A script that waits for a shard still becomes slow, and notices a stop.
@@ -58,7 +59,7 @@ impl ScriptWatchdog {
     pub fn note_held(&self, held: ShardSet) {
         self.held.set(held);
         if let Some(long) = self.long.get() {
-            *long.held.lock().unwrap_or_else(PoisonError::into_inner) = held;
+            *long.held.lock() = held;
         }
     }
 
@@ -88,7 +89,7 @@ impl ScriptWatchdog {
                 call: self.call.clone(),
                 started_ns: self.started_ns,
                 slow_after_ns: self.slow_after_ns,
-                held: Mutex::new(self.held.get()),
+                held: Lock::new(self.held.get()),
                 fate: if self.has_written.get() { ScriptFate::Writes.into() } else { OnceLock::new() },
                 is_killed: AtomicBool::new(false),
                 is_slow: AtomicBool::new(false),
