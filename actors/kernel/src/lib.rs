@@ -22,6 +22,7 @@
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
 //! | [`lock`] | a mutex that ignores poisoning |
+//! | [`queued_lock`] | the shards' locks, whose releasing thread runs a waiter's job |
 //! | [`actor`] | supervised actors (ractor) |
 //! | [`rehearsal`] | what simulated timelines count and observe in the node |
 
@@ -39,7 +40,6 @@ pub mod large_move;
 pub mod lock;
 #[cfg(not(madsim))]
 pub mod log_queue;
-pub mod mailbox;
 pub mod net;
 #[cfg_attr(madsim, path = "probe/simulated.rs")]
 pub mod probe;
@@ -47,6 +47,7 @@ pub mod process;
 pub mod processors;
 #[cfg(not(madsim))]
 pub mod program;
+pub mod queued_lock;
 pub mod random;
 pub mod rehearsal;
 pub mod rotating_file;

@@ -11,7 +11,7 @@ use crate::execution::walk::walk_through_hold;
 use crate::execution::wide_hold::shards_to_ask_for;
 use crate::node::Node;
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::mailbox::Entered;
+use simurgh_kernel::queued_lock::Entered;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, CommandTraits, Lookup, Origin};

@@ -8,7 +8,7 @@ use crate::persistence::engine::{OpenedEngine, StorageEngine};
 use crate::persistence::loading::LoadProgress;
 use crate::scripting::Scripting;
 use crate::shards::gauge::{EvictionFigures, ExemptMemory, Gauge};
-use crate::shards::{ShardHold, ShardMailboxes};
+use crate::shards::{ShardHold, ShardLocks};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
 use crate::stream::commitment::Commitment;
@@ -17,7 +17,7 @@ use crate::stream::peers::Replication;
 use crate::stream::{BacklogLimits, ChangeStream};
 use simurgh_kernel::core::{self, Core};
 use simurgh_kernel::disk::Disk;
-use simurgh_kernel::mailbox::{Mailboxes, Tuning};
+use simurgh_kernel::queued_lock::{QueuedLocks, Tuning};
 use simurgh_kernel::{random, time};
 use simurgh_protocol::SHARDS_MAX;
 use simurgh_protocol::config::{Config, ConfigValues};
@@ -42,7 +42,7 @@ const WIDE_SHARDS: usize = 12;
 /// All that loading and saving need. A store knows no client, so the offline tools use one without a node.
 pub struct Store {
     /// The shards.
-    pub shards: ShardMailboxes,
+    pub shards: ShardLocks,
     /// The numbers of shards and databases, and the hash that places keys.
     pub layout: Layout,
     pub shards_per_core: usize,
@@ -99,7 +99,7 @@ impl Store {
         };
         let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
         Ok(Self {
-            shards: Mailboxes::new(Shard::all(&layout), Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) }),
+            shards: QueuedLocks::new(Shard::all(&layout), Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) }),
             layout,
             shards_per_core: shards / cores,
             hash_seed,

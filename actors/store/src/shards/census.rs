@@ -3,7 +3,7 @@
 //! A census visits idle shards one at a time, and queues for the others. A long command publishes the figures of its shards before
 //! it begins, so a census needs no hold of those. For a shard that a script or MIGRATE keeps, the figures of its last visit stand in.
 
-use super::{ShardHold, ShardMailboxes, read_each};
+use super::{ShardHold, ShardLocks, read_each};
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_protocol::ShardSet;
 use simurgh_storage::{KeySizes, Shard, ShardStats, Shards};
@@ -144,7 +144,7 @@ pub struct Census {
 
 impl Census {
     /// Counts each shard.
-    pub async fn take(shards: &ShardMailboxes, last: &LastVisits, detail: CensusDetail) -> Self {
+    pub async fn take(shards: &ShardLocks, last: &LastVisits, detail: CensusDetail) -> Self {
         let mut census = Self::default();
         let long = shards.held_for_long() & shards.all();
         let published: ShardSet = long.iter().filter(|index| census.add_published(&last.of(*index), detail)).collect();

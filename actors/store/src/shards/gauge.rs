@@ -15,7 +15,7 @@
 //!
 //! The simulator has no allocator. There `rest` is the estimate of transient memory, so the same seed evicts the same keys.
 
-use crate::shards::ShardMailboxes;
+use crate::shards::ShardLocks;
 use crate::shards::reading::MemoryReading;
 use crate::shards::transient::{TransientMemory, TransientUsage};
 use crate::stats::allocator::Allocator;
@@ -238,7 +238,7 @@ impl Gauge {
 
     /// Whether more than `max` is in use, by a reading at most `READING_KEPT_NS` old.
     #[inline]
-    pub(crate) fn is_over(&self, shards: &ShardMailboxes, exempt: impl Fn() -> ExemptMemory, max: usize) -> bool {
+    pub(crate) fn is_over(&self, shards: &ShardLocks, exempt: impl Fn() -> ExemptMemory, max: usize) -> bool {
         let now = time::monotonic_ns();
         if now.wrapping_sub(self.read_at_ns.load(Ordering::Relaxed)) > READING_KEPT_NS || !self.is_primed() {
             self.read(shards, &exempt, max, now);
@@ -249,7 +249,7 @@ impl Gauge {
     /// Takes a new reading from the allocator. The first reading also visits the idle shards. A busy shard is published by its
     /// holder.
     #[cold]
-    fn read(&self, shards: &ShardMailboxes, exempt: &dyn Fn() -> ExemptMemory, max: usize, now: u64) {
+    fn read(&self, shards: &ShardLocks, exempt: &dyn Fn() -> ExemptMemory, max: usize, now: u64) {
         if !self.is_primed() {
             let mut all = true;
             for index in 0..shards.count() {

@@ -1,4 +1,4 @@
-//! The shards of a node behind the kernel's mailboxes, and the ways to hold them.
+//! The shards of a node behind the kernel's queued locks, and the ways to hold them.
 //!
 //! Everybody who meets a busy shard joins one queue. A client waits there as a [`ShardJob`], and a background task in
 //! [`hold_set`]. A panic while a shard is held stops the node, because the shard may contain half a change.
@@ -14,7 +14,7 @@ pub mod stint;
 pub mod transient;
 
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::mailbox::{Held, Job, Mailboxes};
+use simurgh_kernel::queued_lock::{Held, Job, QueuedLocks};
 use simurgh_kernel::time;
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::{Shard, ShardStep, Shards};
@@ -23,7 +23,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 /// All shards of a node.
-pub type ShardMailboxes = Mailboxes<Shard, dyn ShardJob>;
+pub type ShardLocks = QueuedLocks<Shard, dyn ShardJob>;
 /// Exclusive access to some of them.
 pub type ShardHold<'a> = Held<'a, Shard, dyn ShardJob>;
 
@@ -54,18 +54,18 @@ impl Job<Shard> for dyn ShardJob {
 pub struct AllShards<'a>(PhantomData<&'a ()>);
 
 impl<'a> AllShards<'a> {
-    /// Panics unless `held` has all of `mailboxes`.
-    pub fn of_hold(held: &'a ShardHold<'_>, mailboxes: &ShardMailboxes) -> Self {
-        Self::checked(held.set(), mailboxes)
+    /// Panics unless `held` has all of `locks`.
+    pub fn of_hold(held: &'a ShardHold<'_>, locks: &ShardLocks) -> Self {
+        Self::checked(held.set(), locks)
     }
 
     /// The same for a command whose row says `shards = "all"`.
-    pub fn of_command(shards: &'a dyn Shards, mailboxes: &ShardMailboxes) -> Self {
-        Self::checked(shards.held(), mailboxes)
+    pub fn of_command(shards: &'a dyn Shards, locks: &ShardLocks) -> Self {
+        Self::checked(shards.held(), locks)
     }
 
-    fn checked(held: ShardSet, mailboxes: &ShardMailboxes) -> Self {
-        assert!(held.covers(mailboxes.all()), "all shards are held");
+    fn checked(held: ShardSet, locks: &ShardLocks) -> Self {
+        assert!(held.covers(locks.all()), "all shards are held");
         Self(PhantomData)
     }
 }
@@ -107,19 +107,19 @@ impl Shards for HeldShards<'_, '_> {
 
 /// Takes `set` after those who have asked for it earlier. The caller must hold no shard, and no other task of its thread may
 /// block on the disk: the shards would wait for that.
-pub async fn hold_set(shards: &ShardMailboxes, set: ShardSet) -> ShardHold<'_> {
+pub async fn hold_set(shards: &ShardLocks, set: ShardSet) -> ShardHold<'_> {
     shards.claim(set).await
 }
 
 /// [`hold_set`] for all shards.
-pub async fn hold_all(shards: &ShardMailboxes) -> ShardHold<'_> {
+pub async fn hold_all(shards: &ShardLocks) -> ShardHold<'_> {
     shards.claim(shards.all()).await
 }
 
 /// Shows each shard of `set` to `read`: the idle ones one at a time, and then the busy ones together. Returns the shards
 /// that it has not got within `patience`.
 pub async fn read_each(
-    shards: &ShardMailboxes,
+    shards: &ShardLocks,
     set: ShardSet,
     patience: Duration,
     mut read: impl FnMut(&Shard),

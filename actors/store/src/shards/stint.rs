@@ -3,7 +3,7 @@
 //! One step for each wait in the queue would be too little: behind eight commands of 10 ms each, a snapshot of a thousand steps
 //! would take 80 seconds. So a wait earns steps, and the work keeps its hold until it has taken them.
 
-use super::{ShardHold, ShardMailboxes, hold_set};
+use super::{ShardHold, ShardLocks, hold_set};
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 
@@ -13,13 +13,13 @@ const EARNED_STEPS_MAX: u64 = 64;
 
 /// The hold of work that visits shards step by step. It must end before the work awaits anything but [`Stint::hold`].
 pub struct Stint<'a> {
-    shards: &'a ShardMailboxes,
+    shards: &'a ShardLocks,
     held: ShardHold<'a>,
     earned_steps: u64,
 }
 
 impl<'a> Stint<'a> {
-    pub fn new(shards: &'a ShardMailboxes) -> Self {
+    pub fn new(shards: &'a ShardLocks) -> Self {
         Self { shards, held: shards.hold_nothing(), earned_steps: 0 }
     }
 

@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::fiber::{self, Fiber, Turn};
-use simurgh_kernel::mailbox::Detached;
+use simurgh_kernel::queued_lock::Detached;
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::scripting::running::LongScript;
 use simurgh_store::shards::{ShardHold, ShardJob};

@@ -1,7 +1,7 @@
-//! A task's wait for actors.
+//! A task's wait for locks.
 
 use super::queue::Ticket;
-use super::{Held, Job, Mailboxes};
+use super::{Held, Job, QueuedLocks};
 use crate::rehearsal::{Point, reached};
 use simurgh_protocol::ShardSet;
 use std::pin::Pin;
@@ -9,17 +9,17 @@ use std::task::{Context, Poll, ready};
 
 /// Resolves to a hold. It joins the queue when it is first polled, and leaves it when it is dropped.
 ///
-/// Once it is served, its actors wait for the next poll. So its task must not put it aside to await something else, and
+/// Once it is served, its locks wait for the next poll. So its task must not put it aside to await something else, and
 /// its thread must not block.
 #[must_use = "a claim does nothing until it is awaited"]
 pub struct Claim<'a, S: Send, J: Job<S> + ?Sized> {
-    owner: &'a Mailboxes<S, J>,
+    owner: &'a QueuedLocks<S, J>,
     wanted: ShardSet,
     ticket: Option<Ticket>,
 }
 
 impl<'a, S: Send, J: Job<S> + ?Sized> Claim<'a, S, J> {
-    pub(super) fn new(owner: &'a Mailboxes<S, J>, wanted: ShardSet) -> Self {
+    pub(super) fn new(owner: &'a QueuedLocks<S, J>, wanted: ShardSet) -> Self {
         Self { owner, wanted, ticket: None }
     }
 }
@@ -33,7 +33,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Future for Claim<'a, S, J> {
             self.ticket = owner.take_or_join(self.wanted).err();
         }
         if let Some(ticket) = self.ticket {
-            let mut queue = owner.lock();
+            let mut queue = owner.queue();
             ready!(queue.poll(ticket, cx.waker()));
             reached(Point::QueuedTask);
             queue.fetch(ticket).expect("a ticket waits or is served");

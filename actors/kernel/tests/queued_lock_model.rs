@@ -1,5 +1,5 @@
-//! Model check of the mailbox as the server uses it: commands, pipelines of scripts that overtake and turn others away,
-//! waiting commands that take more actors, long commands, and tasks that wait in the queue or give up.
+//! Model check of the queued locks as the server uses them: commands, pipelines of scripts that overtake and turn others away,
+//! waiting commands that take more shards, long commands, and tasks that wait in the queue or give up.
 //!
 //! `tests/model/run` runs it; `SIMURGH_SCHEDULES` sets the number of schedules of all tests together.
 #![cfg(feature = "model-check")]
@@ -9,17 +9,17 @@ use shuttle::rand::{Rng, thread_rng};
 use shuttle::scheduler::PctScheduler;
 use shuttle::sync::{Arc, mpsc};
 use shuttle::thread;
-use simurgh_kernel::mailbox::{Detached, Entered, Held, Job, Mailboxes, Tuning};
+use simurgh_kernel::queued_lock::{Detached, Entered, Held, Job, QueuedLocks, Tuning};
 use simurgh_protocol::ShardSet;
 use std::pin::pin;
 use std::task::{Context, Waker};
 
-const ACTORS: usize = 4;
-const ALL: ShardSet = ShardSet::of_bits((1 << ACTORS) - 1);
+const SHARDS: usize = 4;
+const ALL: ShardSet = ShardSet::of_bits((1 << SHARDS) - 1);
 /// Jobs of each thread.
 const JOBS: usize = 3;
 
-type Boxes = Mailboxes<ModelShard, Work>;
+type Locks = QueuedLocks<ModelShard, Work>;
 type ModelHold<'a> = Held<'a, ModelShard, Work>;
 /// A thread, and the number of one of its jobs.
 type JobId = (usize, usize);
@@ -28,23 +28,23 @@ type JobId = (usize, usize);
 struct ModelShard {
     /// The job that is in the middle of a change.
     inside: Option<JobId>,
-    /// The jobs that have changed this actor, in order.
+    /// The jobs that have changed this shard, in order.
     seen: Vec<JobId>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ThreadRole {
-    /// Changes the actors that it has named.
+    /// Changes the shards that it has named.
     Command,
     /// Then takes more if they are idle, to serve a waiting command.
     Waker,
-    /// Visits other actors beforehand, and then slides on to those of later requests.
+    /// Visits other shards beforehand, and then slides on to those of later requests.
     Pipeline,
-    /// Two scripts in one hold. Each wants more actors after its first change, and turns waiting jobs away between slices.
+    /// Two scripts in one hold. Each wants more shards after its first change, and turns waiting jobs away between slices.
     Scripts,
     /// Takes its hold to its own thread, and lets waiters give way.
     Long,
-    /// A task that waits for all actors, or waits for some and borrows more.
+    /// A task that waits for all shards, or waits for some and borrows more.
     Snapshot,
     /// A task that joins the queue and gives up, as after a time-out.
     Impatient,
@@ -61,32 +61,32 @@ struct Work {
 
 /// How a queued job returns to its thread.
 enum HoldOutcome {
-    /// With the actors that it changed; none if it was turned away.
+    /// With the shards that it changed; none if it was turned away.
     Done(ShardSet),
     /// With its hold, because it may have to wait and the releasing thread must not.
     HandedOver(Box<Work>, Detached),
 }
 
 fn indices(set: ShardSet) -> impl Iterator<Item = usize> {
-    (0..ACTORS).filter(move |index| set.has(*index))
+    (0..SHARDS).filter(move |index| set.has(*index))
 }
 
-fn some_actors() -> ShardSet {
-    ShardSet::of_bits(thread_rng().gen_range(1..1 << ACTORS))
+fn some_shards() -> ShardSet {
+    ShardSet::of_bits(thread_rng().gen_range(1..1 << SHARDS))
 }
 
-fn turn_away(boxes: &Boxes, set: ShardSet) {
-    for work in boxes.turn_away(set, |_| thread_rng().gen_bool(0.5)) {
+fn turn_away(locks: &Locks, set: ShardSet) {
+    for work in locks.turn_away(set, |_| thread_rng().gen_bool(0.5)) {
         work.back.send(HoldOutcome::Done(ShardSet::EMPTY)).expect("its thread waits");
     }
 }
 
 impl Work {
-    /// Begins to change these actors, and lets other threads run.
+    /// Begins to change these shards, and lets other threads run.
     fn begin(&self, set: ShardSet, held: &mut ModelHold<'_>) -> ShardSet {
         for index in indices(set) {
             let before = held.get(index).inside.replace(self.id);
-            assert!(before.is_none_or(|id| id == self.id), "two holders of one actor");
+            assert!(before.is_none_or(|id| id == self.id), "two holders of one shard");
         }
         thread::yield_now();
         set
@@ -95,7 +95,7 @@ impl Work {
     fn finish(&self, set: ShardSet, held: &mut ModelHold<'_>) -> ShardSet {
         for index in indices(set) {
             let state = held.get(index);
-            assert_eq!(state.inside.take(), Some(self.id), "two holders of one actor");
+            assert_eq!(state.inside.take(), Some(self.id), "two holders of one shard");
             state.seen.push(self.id);
         }
         set
@@ -103,7 +103,7 @@ impl Work {
 
     fn command(&self, held: &mut ModelHold<'_>) -> ShardSet {
         let mut changed = self.begin(self.named, held);
-        let more = some_actors();
+        let more = some_shards();
         if self.role == ThreadRole::Waker && held.try_extend(more) {
             changed |= self.begin(more, held);
         }
@@ -113,7 +113,7 @@ impl Work {
         self.finish(changed, held)
     }
 
-    /// Goes on to the `later` actors. Some steps keep the earlier ones, as a hold with records does.
+    /// Goes on to the `later` shards. Some steps keep the earlier ones, as a hold with records does.
     fn slide(&self, mut changed: ShardSet, later: ShardSet, held: &mut ModelHold<'_>) -> ShardSet {
         self.finish(changed, held);
         for index in indices(later - changed) {
@@ -129,20 +129,20 @@ impl Work {
         changed
     }
 
-    fn scripts(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> ShardSet {
+    fn scripts(&self, locks: &Locks, held: &mut ModelHold<'_>) -> ShardSet {
         let end_slice = |held: &mut ModelHold<'_>| {
             let (set, detached) = (held.set_with_gate(), held.detach());
-            boxes.note_long(set);
-            turn_away(boxes, set);
+            locks.note_long(set);
+            turn_away(locks, set);
             thread::yield_now();
             held.absorb(detached);
         };
         let mut changed = self.begin(self.named, held);
-        for more in [some_actors(), some_actors()] {
+        for more in [some_shards(), some_shards()] {
             if !held.try_borrow(more) {
                 while !held.try_overtake(more) {
                     end_slice(held);
-                    block_on(boxes.until_overtaken());
+                    block_on(locks.until_overtaken());
                 }
             }
             changed |= self.begin(more, held);
@@ -151,21 +151,21 @@ impl Work {
         self.finish(changed, held)
     }
 
-    fn at_home(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> ShardSet {
+    fn at_home(&self, locks: &Locks, held: &mut ModelHold<'_>) -> ShardSet {
         if self.role == ThreadRole::Scripts {
-            return self.scripts(boxes, held);
+            return self.scripts(locks, held);
         }
         if self.role == ThreadRole::Long {
-            boxes.note_long(held.set());
+            locks.note_long(held.set());
         }
         self.command(held)
     }
 
-    fn snapshot(&self, boxes: &Boxes) -> ShardSet {
+    fn snapshot(&self, locks: &Locks) -> ShardSet {
         let wanted = if thread_rng().gen_bool(0.5) { ALL } else { self.named };
-        let mut held = block_on(boxes.claim(wanted));
+        let mut held = block_on(locks.claim(wanted));
         self.begin(wanted, &mut held);
-        held.try_borrow(some_actors());
+        held.try_borrow(some_shards());
         let changed = self.begin(held.set(), &mut held);
         self.finish(changed, &mut held)
     }
@@ -183,64 +183,64 @@ impl Job<ModelShard> for Work {
     }
 }
 
-/// Reads some actors in any order, as a prefetch does. None of them may be in the middle of a change.
-fn prefetch(boxes: &Boxes) {
-    let (mut held, first) = (boxes.hold_nothing(), thread_rng().gen_range(0..ACTORS));
+/// Reads some shards in any order, as a prefetch does. None of them may be in the middle of a change.
+fn prefetch(locks: &Locks) {
+    let (mut held, first) = (locks.hold_nothing(), thread_rng().gen_range(0..SHARDS));
     held.try_take_soon(first);
-    held.try_take((first + 1) % ACTORS);
+    held.try_take((first + 1) % SHARDS);
     thread::yield_now();
     let state = held.states();
-    assert!((0..ACTORS).filter_map(state).all(|state| state.inside.is_none()), "a prefetch beside a change");
+    assert!((0..SHARDS).filter_map(state).all(|state| state.inside.is_none()), "a prefetch beside a change");
 }
 
-/// Runs one job to its end, as a connection does. Returns the actors that it changed.
-fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> ShardSet {
+/// Runs one job to its end, as a connection does. Returns the shards that it changed.
+fn perform(locks: &Locks, id: JobId, role: ThreadRole) -> ShardSet {
     let (back, outcomes) = mpsc::channel();
     let named =
-        if role == ThreadRole::Scripts { ShardSet::one(thread_rng().gen_range(0..ACTORS)) } else { some_actors() };
+        if role == ThreadRole::Scripts { ShardSet::one(thread_rng().gen_range(0..SHARDS)) } else { some_shards() };
     let work = Box::new(Work { id, role, named, back });
     let wanted = match role {
         ThreadRole::Command | ThreadRole::Waker | ThreadRole::Long => named,
         ThreadRole::Pipeline => {
-            prefetch(boxes);
+            prefetch(locks);
             named
         }
         ThreadRole::Scripts => named | ShardSet::GATE,
-        ThreadRole::Snapshot => return work.snapshot(boxes),
+        ThreadRole::Snapshot => return work.snapshot(locks),
         ThreadRole::Impatient => {
-            let mut claim = pin!(boxes.claim(named));
+            let mut claim = pin!(locks.claim(named));
             drop(claim.as_mut().poll(&mut Context::from_waker(Waker::noop())));
             thread::yield_now();
             return ShardSet::EMPTY;
         }
         ThreadRole::Outsider => {
-            boxes.note_long(named);
-            turn_away(boxes, ShardSet::GATE | ALL);
+            locks.note_long(named);
+            turn_away(locks, ShardSet::GATE | ALL);
             return ShardSet::EMPTY;
         }
     };
-    if let Entered::Here(mut held, work) = boxes.enter(wanted, work) {
-        return work.at_home(boxes, &mut held);
+    if let Entered::Here(mut held, work) = locks.enter(wanted, work) {
+        return work.at_home(locks, &mut held);
     }
     match outcomes.recv().expect("a queued job is never dropped") {
         HoldOutcome::Done(changed) => changed,
-        HoldOutcome::HandedOver(work, detached) => work.at_home(boxes, &mut boxes.attach(detached)),
+        HoldOutcome::HandedOver(work, detached) => work.at_home(locks, &mut locks.attach(detached)),
     }
 }
 
-/// One thread for each role. In the end each actor has seen exactly the jobs that report a change, in their order.
+/// One thread for each role. In the end each shard has seen exactly the jobs that report a change, in their order.
 fn scenario(roles: &[ThreadRole], spins: u32) {
-    let tuning = Tuning { spins, wide: thread_rng().gen_range(2..=ACTORS + 2) };
-    let boxes = Arc::new(Boxes::new((0..ACTORS).map(|_| ModelShard::default()).collect(), tuning));
+    let tuning = Tuning { spins, wide: thread_rng().gen_range(2..=SHARDS + 2) };
+    let locks = Arc::new(Locks::new((0..SHARDS).map(|_| ModelShard::default()).collect(), tuning));
     let start = |(sender, &role): (usize, &ThreadRole)| {
-        let boxes = boxes.clone();
-        thread::spawn(move || std::array::from_fn(|number| perform(&boxes, (sender, number), role)))
+        let locks = locks.clone();
+        thread::spawn(move || std::array::from_fn(|number| perform(&locks, (sender, number), role)))
     };
     let threads: Vec<_> = roles.iter().enumerate().map(start).collect();
     let changed: Vec<[ShardSet; JOBS]> =
         threads.into_iter().map(|thread| thread.join().expect("a thread ends")).collect();
-    let mut held = boxes.try_hold(ShardSet::GATE | ALL).expect("all actors are idle");
-    for index in 0..ACTORS {
+    let mut held = locks.try_hold(ShardSet::GATE | ALL).expect("all shards are idle");
+    for index in 0..SHARDS {
         for (sender, changed) in changed.iter().enumerate() {
             let seen = held.get(index).seen.iter().filter(|id| id.0 == sender).map(|id| id.1);
             assert!(seen.eq((0..JOBS).filter(|number| changed[*number].has(index))));
@@ -280,7 +280,7 @@ fn pipelines_visit_and_slide_beside_other_holders() {
 }
 
 #[test]
-fn a_task_that_gives_up_loses_no_actor() {
+fn a_task_that_gives_up_loses_no_shard() {
     explore(&[ThreadRole::Impatient, ThreadRole::Command, ThreadRole::Snapshot, ThreadRole::Scripts], 1);
 }
 

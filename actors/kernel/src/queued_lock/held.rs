@@ -1,88 +1,88 @@
-//! A hold: exclusive access to a set of actors.
+//! A hold: exclusive access to the states of a set of locks.
 
 use super::lane::Lanes;
 use super::occupancy::Visits;
-use super::{Job, Mailboxes, members};
+use super::{Job, QueuedLocks, members};
 use simurgh_protocol::ShardSet;
 
-/// A hold without a lifetime, which can move with its job. Dropping it leaves its actors held for ever.
+/// A hold without a lifetime, which can move with its job. Dropping it leaves its locks held for ever.
 #[derive(Debug)]
-#[must_use = "actors that are detached and not attached again stay held"]
+#[must_use = "locks that are detached and not attached again stay held"]
 pub struct Detached {
-    /// The id of its mailboxes.
+    /// The id of its [`QueuedLocks`].
     owner: u64,
     set: ShardSet,
     visits: Visits,
 }
 
 impl Detached {
-    /// The actors that it holds.
+    /// The locks that it holds.
     #[must_use]
     pub fn set(&self) -> ShardSet {
         self.set
     }
 }
 
-impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
+impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     /// Turns the result of [`Held::detach`] back into a hold.
     ///
     /// # Panics
-    /// If `detached` belongs to other mailboxes.
+    /// If `detached` belongs to other locks.
     #[must_use]
     pub fn attach(&self, detached: Detached) -> Held<'_, S, J> {
-        assert!(self.id == detached.owner, "what is attached is of these mailboxes");
+        assert!(self.id == detached.owner, "what is attached is of these locks");
         Held { owner: self, set: detached.set, visits: detached.visits }
     }
 }
 
-/// Exclusive access to a set of actors. Dropping it runs the jobs that came meanwhile.
+/// Exclusive access to the states of a set of locks. Dropping it runs the jobs that came meanwhile.
 pub struct Held<'a, S: Send, J: Job<S> + ?Sized> {
-    owner: &'a Mailboxes<S, J>,
+    owner: &'a QueuedLocks<S, J>,
     set: ShardSet,
     visits: Visits,
 }
 
 impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
     #[inline]
-    pub(super) fn new(owner: &'a Mailboxes<S, J>, set: ShardSet) -> Self {
+    pub(super) fn new(owner: &'a QueuedLocks<S, J>, set: ShardSet) -> Self {
         Self { owner, set, visits: Visits::default() }
     }
 
-    /// The held actors, without the gate.
+    /// The held locks, without the gate.
     #[must_use]
     #[inline]
     pub fn set(&self) -> ShardSet {
         self.set - ShardSet::GATE
     }
 
-    /// Whether actor `index` is held.
+    /// Whether lock `index` is held.
     #[must_use]
     #[inline]
     pub fn has(&self, index: usize) -> bool {
         self.set.has(index)
     }
 
-    /// The held actors, including the gate.
+    /// The held locks, including the gate.
     #[must_use]
     #[inline]
     pub fn set_with_gate(&self) -> ShardSet {
         self.set
     }
 
-    /// Takes further actors up to the first busy one, and returns whether all of `wanted` is held now. What was taken is
+    /// Takes further locks up to the first busy one, and returns whether all of `wanted` is held now. What was taken is
     /// kept after a failure too: releasing it would run other jobs in the middle of this one.
     #[inline]
     pub fn try_extend(&mut self, wanted: ShardSet) -> bool {
         members(wanted - self.set).all(|index| self.try_take(index))
     }
 
-    /// Takes actor `index` if it is idle. It must not be held yet.
+    /// Takes lock `index` if it is idle. It must not be held yet.
     #[inline]
     pub fn try_take(&mut self, index: usize) -> bool {
         self.try_take_within(index, 0)
     }
 
-    /// As [`Held::try_take`], but tries for a moment if the actor is busy. Giving up prevents a deadlock.
+    /// As [`Held::try_take`], but tries for a moment if the lock is busy. Giving up prevents a deadlock.
     pub fn try_take_soon(&mut self, index: usize) -> bool {
         self.try_take_within(index, self.owner.tuning.spins)
     }
@@ -101,34 +101,34 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         is_taken
     }
 
-    /// As [`Held::try_extend`], but also takes actors that are reserved for a waiter. That delays the waiter, so the caller
+    /// As [`Held::try_extend`], but also takes locks that are reserved for a waiter. That delays the waiter, so the caller
     /// must bound how often it does this.
     pub fn try_borrow(&mut self, wanted: ShardSet) -> bool {
         if self.try_extend(wanted) {
             return true;
         }
-        self.set |= self.owner.lock().take_reserved(0, wanted - self.set);
+        self.set |= self.owner.queue().take_reserved(0, wanted - self.set);
         self.try_extend(wanted)
     }
 
     /// Asks for `wanted` ahead of the whole queue, and returns whether it is held now. After a failure the request stays
-    /// open: the caller must repeat the call until it succeeds, and may await [`Mailboxes::until_overtaken`] in between.
+    /// open: the caller must repeat the call until it succeeds, and may await [`QueuedLocks::until_overtaken`] in between.
     ///
     /// # Panics
     /// Without the gate. Two holds that wait in this way could wait for each other.
     pub fn try_overtake(&mut self, wanted: ShardSet) -> bool {
-        assert!(self.has(ShardSet::GATE_INDEX), "only the holder of the gate waits for more actors");
+        assert!(self.has(ShardSet::GATE_INDEX), "only the holder of the gate waits for more locks");
         self.set |= self.owner.with_queue(|queue| queue.overtake(wanted - self.set, self.owner));
         self.set.covers(wanted)
     }
 
-    /// Releases actor `index` in the middle of the hold, unless a job may wait for it, which would have to run now. Returns
+    /// Releases lock `index` in the middle of the hold, unless a job may wait for it, which would have to run now. Returns
     /// whether it did.
     #[inline]
     pub fn try_release(&mut self, index: usize) -> bool {
-        assert!(self.set.has(index), "an actor is released that is not held");
+        assert!(self.set.has(index), "a lock is released that is not held");
         self.leave_states();
-        let is_released = self.owner.boxes[index].lane.release_if_unwatched();
+        let is_released = self.owner.locks[index].lane.release_if_unwatched();
         if is_released {
             self.set.remove(index);
         }
@@ -140,7 +140,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         Detached { owner: self.owner.id, set: std::mem::take(&mut self.set), visits: std::mem::take(&mut self.visits) }
     }
 
-    /// As [`Held::detach`], for those of its actors that are in `part`.
+    /// As [`Held::detach`], for those of its locks that are in `part`.
     pub fn detach_part(&mut self, part: ShardSet) -> Detached {
         self.owner.occupancy.leave(&mut self.visits);
         let set = self.set & part;
@@ -151,23 +151,23 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
     /// Adds a detached hold to this one.
     ///
     /// # Panics
-    /// If `detached` belongs to other mailboxes.
+    /// If `detached` belongs to other locks.
     pub fn absorb(&mut self, detached: Detached) {
         let mut other = self.owner.attach(detached);
         self.set |= std::mem::take(&mut other.set);
         self.visits.absorb(&mut other.visits);
     }
 
-    /// Releases all actors and runs the jobs that become ready. The hold can be reused.
+    /// Releases all locks and runs the jobs that become ready. The hold can be reused.
     #[inline(always)]
     pub fn let_go(&mut self) {
         self.leave_states();
         self.owner.release(&mut self.set);
     }
 
-    /// Ends the hold, and returns the actors that `owner` has to release. A job can swap its hold for one of other
-    /// mailboxes, which then releases itself.
-    pub(super) fn end_for(mut self, owner: &Mailboxes<S, J>) -> ShardSet {
+    /// Ends the hold, and returns the locks that `owner` has to release. A job can swap its hold for one of other
+    /// locks, which then releases itself.
+    pub(super) fn end_for(mut self, owner: &QueuedLocks<S, J>) -> ShardSet {
         if self.owner.id != owner.id {
             return ShardSet::EMPTY;
         }
@@ -183,28 +183,28 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         self.owner.occupancy.leave(&mut self.visits);
     }
 
-    /// Lets several states be read at once. The function returns `None` for an actor that is not held.
+    /// Lets several states be read at once. The function returns `None` for a lock that is not held.
     #[inline]
     pub fn states<'s>(&'s mut self) -> impl Fn(usize) -> Option<&'s S>
     where
         S: Sync,
     {
-        let (set, boxes) = (&self.set, &self.owner.boxes[..]);
+        let (set, locks) = (&self.set, &self.owner.locks[..]);
         // SAFETY: as in `get`. The hold stays borrowed for `'s`, so `get` makes no other reference meanwhile.
-        move |index| boxes.get(index).filter(|_| set.has(index)).map(|mailbox| unsafe { &*mailbox.content.get() })
+        move |index| locks.get(index).filter(|_| set.has(index)).map(|lock| unsafe { &*lock.content.get() })
     }
 
-    /// The state of actor `index`.
+    /// The state of lock `index`.
     ///
     /// # Panics
-    /// When that actor is not held.
+    /// When that lock is not held.
     #[inline]
     pub fn get(&mut self, index: usize) -> &mut S {
-        assert!(self.set.has(index), "an actor is used that is not held");
+        assert!(self.set.has(index), "a lock is used that is not held");
         self.owner.occupancy.enter(index, &mut self.visits);
-        // SAFETY: one hold at a time has an actor, and `&mut self` keeps that hold to one reference. A bit enters `set` by
-        // winning IDLE -> HELD, or it moves there out of one of the queue's sets, under the queue's lock.
-        unsafe { &mut *self.owner.boxes[index].content.get() }
+        // SAFETY: one hold at a time has a lock, and `&mut self` keeps that hold to one reference. A bit enters `set` by
+        // winning IDLE -> HELD, or it moves there out of one of the queue's sets, under the queue's mutex.
+        unsafe { &mut *self.owner.locks[index].content.get() }
     }
 }
 

@@ -1,16 +1,16 @@
-//! The one queue of all who wait for actors, in the order of their arrival.
+//! The one queue of all who wait for locks, in the order of their arrival.
 //!
-//! A waiter asks for all its actors at once. A released actor is *reserved* for the first waiter that lacks it, so a
-//! waiter waits only for the holds and waiters that were there before it. Actors move as sets: handing over 256 of them
+//! A waiter asks for all its locks at once. A released lock is *reserved* for the first waiter that lacks it, so a
+//! waiter waits only for the holds and waiters that were there before it. Locks move as sets: handing over 256 of them
 //! costs the same as handing over one.
 //!
 //! Two rules soften the order:
 //!
-//! * A waiter *gives way* while an actor that it wants is held for long. It leaves its other actors to later
+//! * A waiter *gives way* while a lock that it wants is held for long. It leaves its other locks to later
 //!   waiters, and keeps its place.
-//! * Nobody uses a reserved actor, so a holder can take it from its waiter. The waiter gets it back with the release.
+//! * Nobody uses a reserved lock, so a holder can take it from its waiter. The waiter gets it back with the release.
 //!
-//! The actors of a wide hold that nobody waits for stay here as *spare*, so the next wide hold need not touch their lanes.
+//! The locks of a wide hold that nobody waits for stay here as *spare*, so the next wide hold need not touch their lanes.
 
 use super::lane::Lanes;
 use crate::rehearsal::{Point, reached};
@@ -18,10 +18,10 @@ use simurgh_protocol::ShardSet;
 use std::collections::VecDeque;
 use std::task::{Poll, Waker};
 
-/// How often a waiter gives up all its actors. After that it keeps each actor for whose long hold it has waited, so that a
+/// How often a waiter gives up all its locks. After that it keeps each lock for whose long hold it has waited, so that a
 /// series of long holds cannot starve it.
 const GIVING_WAY_MAX: u8 = 3;
-/// In a longer queue, finding the actors that nobody else waits for costs more than it saves.
+/// In a longer queue, finding the locks that nobody else waits for costs more than it saves.
 const SHORT_QUEUE: usize = 16;
 
 /// A place in the queue. Lower tickets come first.
@@ -33,7 +33,7 @@ impl Ticket {
     pub const OVERTAKING: Self = Self(0);
 }
 
-/// Who gets a waiter's actors.
+/// Who gets a waiter's locks.
 enum Recipient<J: ?Sized> {
     Job(Box<J>),
     /// The owner of the ticket, who fetches them.
@@ -44,9 +44,9 @@ struct Waiter<J: ?Sized> {
     ticket: Ticket,
     wanted: ShardSet,
     reserved: ShardSet,
-    /// The rest of `wanted`. While the waiter gives way, only the actors that it waits for meanwhile.
+    /// The rest of `wanted`. While the waiter gives way, only the locks that it waits for meanwhile.
     missing: ShardSet,
-    /// The actors that it does not give up.
+    /// The locks that it does not give up.
     kept: ShardSet,
     /// How often it may still give way without keeping any.
     patience: u8,
@@ -70,7 +70,7 @@ impl<J: ?Sized> Waiter<J> {
         self.reserved | self.missing != self.wanted
     }
 
-    /// If it is missing an actor that is held for `long`, waits for that first, and adds its other actors to `free`.
+    /// If it is missing a lock that is held for `long`, waits for that first, and adds its other locks to `free`.
     fn give_way(&mut self, long: ShardSet, free: &mut ShardSet) {
         let stalled = self.missing & long;
         let Some(last) = stalled.iter().last() else { return };
@@ -87,7 +87,7 @@ impl<J: ?Sized> Waiter<J> {
         }
     }
 
-    /// The actors that it keeps while it gives way. To other waiters they are like actors that are held for long.
+    /// The locks that it keeps while it gives way. To other waiters they are like locks that are held for long.
     fn unused_for_long(&self) -> ShardSet {
         if self.gives_way() { self.reserved } else { ShardSet::EMPTY }
     }
@@ -101,7 +101,7 @@ impl<J: ?Sized> Waiter<J> {
     }
 }
 
-/// Waiters that have all their actors. The caller runs or wakes them after it has unlocked the queue.
+/// Waiters that have all their locks. The caller runs or wakes them after it has unlocked the queue.
 pub(super) struct Ready<J: ?Sized> {
     pub jobs: VecDeque<(Box<J>, ShardSet)>,
     pub tasks: Vec<Waker>,
@@ -114,12 +114,12 @@ impl<J: ?Sized> Default for Ready<J> {
 }
 
 pub(super) struct Queue<J: ?Sized> {
-    /// By ticket. No waiter is missing an actor that is spare, or reserved for a later waiter.
+    /// By ticket. No waiter is missing a lock that is spare, or reserved for a later waiter.
     waiters: VecDeque<Waiter<J>>,
-    /// The actors of served tasks, until they are fetched.
+    /// The locks of served tasks, until they are fetched.
     granted: Vec<(Ticket, ShardSet)>,
     next: Ticket,
-    /// The actors whose lanes are watched: at least those that are missing, reserved, spare or held for long.
+    /// The locks whose lanes are watched: at least those that are missing, reserved, spare or held for long.
     watched: ShardSet,
     spare: ShardSet,
     long: ShardSet,
@@ -163,7 +163,7 @@ impl<J: ?Sized> Queue<J> {
         self.insert(self.waiters.len(), Waiter::new(ticket, wanted, ShardSet::EMPTY), lanes)
     }
 
-    /// Asks for `wanted` ahead of all waiters, unless such a request is open. Returns the actors of the request once it
+    /// Asks for `wanted` ahead of all waiters, unless such a request is open. Returns the locks of the request once it
     /// has all of them, and until then none.
     pub fn overtake(&mut self, wanted: ShardSet, lanes: &impl Lanes) -> ShardSet {
         if let Some(granted) = self.fetch(Ticket::OVERTAKING) {
@@ -174,7 +174,7 @@ impl<J: ?Sized> Queue<J> {
         if waits { ShardSet::EMPTY } else { wanted }
     }
 
-    /// Returns the waiter's ticket, or nothing if it has got its actors at once.
+    /// Returns the waiter's ticket, or nothing if it has got its locks at once.
     fn insert(&mut self, place: usize, waiter: Waiter<J>, lanes: &impl Lanes) -> Option<Ticket> {
         let ticket = waiter.ticket;
         self.waiters.insert(place, waiter);
@@ -187,7 +187,7 @@ impl<J: ?Sized> Queue<J> {
         Some(ticket)
     }
 
-    /// Lets `job` wait in the place of `ticket`. Returns the job if the ticket is served: the caller holds the actors then.
+    /// Lets `job` wait in the place of `ticket`. Returns the job if the ticket is served: the caller holds the locks then.
     pub fn leave_job(&mut self, ticket: Ticket, job: Box<J>) -> Option<Box<J>> {
         let Some(place) = self.place_of(ticket) else {
             self.fetch(ticket).expect("a ticket waits or is served");
@@ -204,13 +204,13 @@ impl<J: ?Sized> Queue<J> {
         Poll::Pending
     }
 
-    /// Gives the caller the actors of a served ticket.
+    /// Gives the caller the locks of a served ticket.
     pub fn fetch(&mut self, ticket: Ticket) -> Option<ShardSet> {
         let place = self.granted.iter().position(|(served, _)| *served == ticket)?;
         Some(self.granted.swap_remove(place).1)
     }
 
-    /// Ends a task's wait. Returns the actors that it has got so far, for the caller to release.
+    /// Ends a task's wait. Returns the locks that it has got so far, for the caller to release.
     pub fn cancel(&mut self, ticket: Ticket) -> ShardSet {
         match self.place_of(ticket).and_then(|place| self.waiters.remove(place)) {
             Some(waiter) => waiter.reserved,
@@ -218,7 +218,7 @@ impl<J: ?Sized> Queue<J> {
         }
     }
 
-    /// Removes the picked jobs that want an actor of `set`. Returns them, and their actors for the caller to release.
+    /// Removes the picked jobs that want a lock of `set`. Returns them, and their locks for the caller to release.
     pub fn remove_jobs(&mut self, set: ShardSet, mut pick: impl FnMut(&J) -> bool) -> (Vec<Box<J>>, ShardSet) {
         let mut jobs = Vec::new();
         let mut reserved = ShardSet::EMPTY;
@@ -234,7 +234,7 @@ impl<J: ?Sized> Queue<J> {
         (jobs, reserved)
     }
 
-    /// Gives the caller actor `index`, if it is spare.
+    /// Gives the caller lock `index`, if it is spare.
     pub fn take_spare(&mut self, index: usize, lanes: &impl Lanes) -> bool {
         let is_spare = self.spare.has(index);
         if is_spare {
@@ -245,7 +245,7 @@ impl<J: ?Sized> Queue<J> {
         is_spare
     }
 
-    /// Gives the caller the actors of `set` that are reserved for the waiters from `place` on.
+    /// Gives the caller the locks of `set` that are reserved for the waiters from `place` on.
     pub fn take_reserved(&mut self, place: usize, set: ShardSet) -> ShardSet {
         let mut left = set;
         for waiter in self.waiters.range_mut(place..) {
@@ -284,7 +284,7 @@ impl<J: ?Sized> Queue<J> {
         self.distribute(free, lanes, ready);
     }
 
-    /// Reserves each actor of `free` for the first waiter that is missing it.
+    /// Reserves each lock of `free` for the first waiter that is missing it.
     fn distribute(&mut self, mut free: ShardSet, lanes: &impl Lanes, ready: &mut Ready<J>) {
         let is_wide = free.count() >= self.wide;
         let mut place = 0;
@@ -323,7 +323,7 @@ impl<J: ?Sized> Queue<J> {
         self.waiters[place].reserve(free);
     }
 
-    /// Watches `set`, and takes those of its actors that are idle or spare.
+    /// Watches `set`, and takes those of its locks that are idle or spare.
     fn take_idle(&mut self, set: ShardSet, lanes: &impl Lanes) -> ShardSet {
         let idle: ShardSet = (set - self.watched).iter().filter(|index| lanes.lane(*index).watch()).collect();
         let spare = set & self.spare;
@@ -343,11 +343,11 @@ impl<J: ?Sized> Queue<J> {
         }
     }
 
-    /// Removes a waiter that has all its actors. Those that nobody else waits for are no longer watched, so that the next
+    /// Removes a waiter that has all its locks. Those that nobody else waits for are no longer watched, so that the next
     /// job spins for them, and the queue can stay empty.
     fn remove_served(&mut self, place: usize, lanes: &impl Lanes) -> Waiter<J> {
         let waiter = self.waiters.remove(place).expect("the caller has found it");
-        assert_eq!(waiter.reserved, waiter.wanted, "a waiter is served with all its actors");
+        assert_eq!(waiter.reserved, waiter.wanted, "a waiter is served with all its locks");
         self.long -= waiter.wanted;
         if waiter.wanted.count() < self.wide && self.waiters.len() - place <= SHORT_QUEUE {
             let unwanted = self.waiters.range(place..).fold(waiter.wanted, |set, later| set - later.missing);

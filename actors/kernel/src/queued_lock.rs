@@ -1,16 +1,16 @@
-//! Mailboxes whose jobs run on the sender's thread. Each is a lock around an actor's state, and all share one queue.
+//! Locks that share one queue, in which a waiter can leave a job for the releasing thread to run. Each guards a state.
 //!
-//! A job for idle actors runs at once: same thread, arguments still borrowed, no queue and no wake-up. Any other job
-//! waits in the queue (`queue.rs`), and the thread that releases its last actor calls it. A task waits in the same
+//! A job for idle locks runs at once: same thread, arguments still borrowed, no queue and no wake-up. Any other job
+//! waits in the queue (`queue.rs`), and the thread that releases its last lock calls it. A task waits in the same
 //! queue with a [`Claim`], and is woken instead.
 //!
-//! There is no deadlock, because nobody waits while it uses an actor, and the queue serves in one order. The one
-//! exception is the holder of the *gate*, a stateless actor: it may wait for more actors, and overtakes the whole queue
+//! There is no deadlock, because nobody waits while it holds a lock, and the queue serves in one order. The one
+//! exception is the holder of the *gate*, a stateless lock: it may wait for more locks, and overtakes the whole queue
 //! ([`Held::try_overtake`]).
 //!
 //! The queue is bounded by its senders, each of which has a fixed number of jobs under way.
 //!
-//! `tests/mailbox_model.rs` explores the interleavings of this module with shuttle.
+//! `tests/queued_lock_model.rs` explores the interleavings of this module with shuttle.
 #![allow(unsafe_code)]
 
 mod claim;
@@ -35,15 +35,15 @@ use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use std::cell::UnsafeCell;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
-/// Work for one or several actors with state `S`.
+/// Work that needs one or several locks, each of which guards a state `S`.
 pub trait Job<S: Send>: Send {
-    /// Runs the job with all its actors held. The job itself must notify its sender.
+    /// Runs the job with all its locks held. The job itself must notify its sender.
     ///
-    /// The calling thread goes on for as long as released actors make further jobs ready. A job ends that chain by
+    /// The calling thread goes on for as long as released locks make further jobs ready. A job ends that chain by
     /// taking its hold elsewhere ([`Held::detach`]).
     fn run(self: Box<Self>, held: &mut Held<'_, S, Self>);
 
-    /// Checks the state of an actor whose hold ends. Only builds with debug assertions call this.
+    /// Checks the state of a lock whose hold ends. Only builds with debug assertions call this.
     fn check_released(_state: &mut S) {}
 }
 
@@ -52,19 +52,19 @@ pub trait Job<S: Send>: Send {
 pub struct Tuning {
     /// Rounds of a spin loop for which a job waits on its own thread, if nobody else waits.
     pub spins: u32,
-    /// A hold of this many actors or more is *wide*. It gets them from the queue, and returns them, as one set.
+    /// A hold of this many locks or more is *wide*. It gets them from the queue, and returns them, as one set.
     pub wide: usize,
 }
 
-/// One actor's lane and state, on cache lines of its own. The first 56 bytes of the state share the lane's line, so they come
+/// One lock's lane and state, on cache lines of its own. The first 56 bytes of the state share the lane's line, so they come
 /// to a core with the lock.
 #[repr(C, align(128))]
-struct Mailbox<S> {
+struct QueuedLock<S> {
     lane: Lane,
     content: UnsafeCell<S>,
 }
 
-/// The queue, with two hints that can be read without its lock.
+/// The queue, with two hints that can be read without its mutex.
 #[repr(align(128))]
 struct SharedQueue<J: ?Sized> {
     queue: Mutex<Queue<J>>,
@@ -73,57 +73,57 @@ struct SharedQueue<J: ?Sized> {
     first: AtomicU64,
 }
 
-/// The mailboxes of a group of actors.
-pub struct Mailboxes<S, J: ?Sized> {
-    /// Unique in the process. An address would not do: later mailboxes may get the same one.
+/// A set of locks with their queue.
+pub struct QueuedLocks<S, J: ?Sized> {
+    /// Unique in the process. An address would not do: a later set of locks may get the same one.
     id: u64,
     occupancy: Occupancy,
     /// The gate and the queue are boxed, so that their users do not write to the cache line that every hold reads.
-    gate: Box<Mailbox<()>>,
+    gate: Box<QueuedLock<()>>,
     shared: Box<SharedQueue<J>>,
-    boxes: Box<[Mailbox<S>]>,
+    locks: Box<[QueuedLock<S>]>,
     tuning: Tuning,
 }
 
-// SAFETY: `content` is reached only through `Held`, which exists once for each mailbox at a time (see `Held::get`);
+// SAFETY: `content` is reached only through `Held`, which exists once for each lock at a time (see `Held::get`);
 // jobs move between threads, hence `J: Send`.
-unsafe impl<S: Send, J: Send + ?Sized> Sync for Mailboxes<S, J> {}
+unsafe impl<S: Send, J: Send + ?Sized> Sync for QueuedLocks<S, J> {}
 
-/// The result of [`Mailboxes::enter`].
+/// The result of [`QueuedLocks::enter`].
 pub enum Entered<'a, S: Send, J: Job<S> + ?Sized> {
-    /// The actors are held: run the job here.
+    /// The locks are held: run the job here.
     Here(Held<'a, S, J>, Box<J>),
-    /// An actor was busy, so the job waits in the queue.
+    /// A lock was busy, so the job waits in the queue.
     Queued,
 }
 
-impl<S, J: ?Sized> Lanes for Mailboxes<S, J> {
+impl<S, J: ?Sized> Lanes for QueuedLocks<S, J> {
     #[inline]
     fn lane(&self, index: usize) -> &Lane {
-        if index == ShardSet::GATE_INDEX { &self.gate.lane } else { &self.boxes[index].lane }
+        if index == ShardSet::GATE_INDEX { &self.gate.lane } else { &self.locks[index].lane }
     }
 }
 
-impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
-    /// One mailbox for each state.
+impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
+    /// One lock for each state.
     ///
     /// # Panics
     /// With more than [`SHARDS_MAX`] states.
     #[must_use]
     pub fn new(states: Vec<S>, tuning: Tuning) -> Self {
-        assert!(states.len() <= SHARDS_MAX, "a set has one bit for each mailbox");
-        let boxes = states.into_iter().map(|state| Mailbox { lane: Lane::new(), content: UnsafeCell::new(state) });
+        assert!(states.len() <= SHARDS_MAX, "a set has one bit for each lock");
+        let locks = states.into_iter().map(|state| QueuedLock { lane: Lane::new(), content: UnsafeCell::new(state) });
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         Self {
             id: NEXT_ID.fetch_add(1, Relaxed),
             occupancy: Occupancy::new(),
-            gate: Box::new(Mailbox { lane: Lane::new(), content: UnsafeCell::new(()) }),
+            gate: Box::new(QueuedLock { lane: Lane::new(), content: UnsafeCell::new(()) }),
             shared: Box::new(SharedQueue {
                 queue: Mutex::new(Queue::new(tuning.wide)),
                 has_spare: AtomicBool::new(false),
                 first: AtomicU64::new(0),
             }),
-            boxes: boxes.collect(),
+            locks: locks.collect(),
             tuning,
         }
     }
@@ -131,13 +131,13 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
     /// How many there are.
     #[must_use]
     pub fn count(&self) -> usize {
-        self.boxes.len()
+        self.locks.len()
     }
 
     /// The set of all, without the gate.
     #[must_use]
     pub fn all(&self) -> ShardSet {
-        ShardSet::below(self.boxes.len())
+        ShardSet::below(self.locks.len())
     }
 
     /// Takes `wanted` for `job`, or leaves the job in the queue.
@@ -145,7 +145,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
     pub fn enter(&self, wanted: ShardSet, job: Box<J>) -> Entered<'_, S, J> {
         let served = match self.take_or_join(wanted) {
             Ok(()) => Some(job),
-            Err(ticket) => self.lock().leave_job(ticket, job),
+            Err(ticket) => self.queue().leave_job(ticket, job),
         };
         match served {
             Some(job) => Entered::Here(Held::new(self, wanted), job),
@@ -156,30 +156,30 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         }
     }
 
-    /// Takes `wanted` for a task, which waits in the queue if an actor is busy.
+    /// Takes `wanted` for a task, which waits in the queue if a lock is busy.
     pub fn claim(&self, wanted: ShardSet) -> Claim<'_, S, J> {
         Claim::new(self, wanted)
     }
 
-    /// Waits until the actors that [`Held::try_overtake`] lacked can be taken by calling it again.
+    /// Waits until the locks that [`Held::try_overtake`] lacked can be taken by calling it again.
     pub async fn until_overtaken(&self) {
-        std::future::poll_fn(|cx| self.lock().poll(Ticket::OVERTAKING, cx.waker())).await;
+        std::future::poll_fn(|cx| self.queue().poll(Ticket::OVERTAKING, cx.waker())).await;
     }
 
-    /// Prepares for taking actor `index` soon. Another core may have its lock in its cache.
+    /// Prepares for taking lock `index` soon. Another core may have its lane in its cache.
     #[inline]
     pub fn prefetch(&self, index: usize) {
-        self.boxes.get(index).inspect(|mailbox| mailbox.lane.prefetch());
+        self.locks.get(index).inspect(|lock| lock.lane.prefetch());
     }
 
-    /// A hold without actors, to be extended.
+    /// A hold without locks, to be extended.
     #[must_use]
     #[inline]
     pub fn hold_nothing(&self) -> Held<'_, S, J> {
         Held::new(self, ShardSet::EMPTY)
     }
 
-    /// Takes `wanted` if all of it is idle. An actor for which somebody waits is never idle.
+    /// Takes `wanted` if all of it is idle. A lock for which somebody waits is never idle.
     #[must_use]
     #[inline]
     pub fn try_hold(&self, wanted: ShardSet) -> Option<Held<'_, S, J>> {
@@ -187,15 +187,15 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         held.try_extend(wanted).then_some(held)
     }
 
-    /// Takes actor `index` if it is idle.
+    /// Takes lock `index` if it is idle.
     #[must_use]
     #[inline]
     pub fn try_hold_one(&self, index: usize) -> Option<Held<'_, S, J>> {
-        let is_taken = self.boxes[index].lane.hold() || self.take_contended(index, 0);
+        let is_taken = self.locks[index].lane.hold() || self.take_contended(index, 0);
         is_taken.then(|| Held::new(self, ShardSet::one(index)))
     }
 
-    /// Says that the present hold of `set` will last long. Waiters for it then leave their other actors to later jobs,
+    /// Says that the present hold of `set` will last long. Waiters for it then leave their other locks to later jobs,
     /// which may run within this call.
     pub fn note_long(&self, set: ShardSet) {
         let mut ready = Ready::default();
@@ -203,13 +203,13 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         self.run(ready);
     }
 
-    /// The actors whose present holds last long.
+    /// The locks whose present holds last long.
     #[must_use]
     pub fn held_for_long(&self) -> ShardSet {
-        self.lock().long()
+        self.queue().long()
     }
 
-    /// Takes the jobs that want an actor of `set`, and that `pick` picks, out of the queue. The caller answers them
+    /// Takes the jobs that want a lock of `set`, and that `pick` picks, out of the queue. The caller answers them
     /// instead of running them.
     pub fn turn_away(&self, set: ShardSet, pick: impl FnMut(&J) -> bool) -> Vec<Box<J>> {
         let (jobs, reserved) = self.with_queue(|queue| queue.remove_jobs(set, pick));
@@ -217,20 +217,20 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         jobs
     }
 
-    fn lock(&self) -> MutexGuard<'_, Queue<J>> {
-        self.shared.queue.lock().expect("no job runs under this lock")
+    fn queue(&self) -> MutexGuard<'_, Queue<J>> {
+        self.shared.queue.lock().expect("no job runs under the queue's mutex")
     }
 
     /// Changes the queue, and renews its hints.
     fn with_queue<R>(&self, change: impl FnOnce(&mut Queue<J>) -> R) -> R {
-        let mut queue = self.lock();
+        let mut queue = self.queue();
         let result = change(&mut queue);
         self.shared.has_spare.store(queue.has_spare(), Relaxed);
         self.shared.first.store(queue.first().0, Relaxed);
         result
     }
 
-    /// Takes an actor whose lane was not idle, if it is spare or becomes idle within `spins`.
+    /// Takes a lock whose lane was not idle, if it is spare or becomes idle within `spins`.
     #[cold]
     fn take_contended(&self, index: usize, spins: u32) -> bool {
         let lane = self.lane(index);
@@ -249,7 +249,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         let mut taken = ShardSet::EMPTY;
         for index in members(wanted) {
             if !self.lane(index).hold() && !self.take_contended(index, self.tuning.spins) {
-                // An earlier waiter may want these actors too.
+                // An earlier waiter may want these locks too.
                 self.release(&mut taken);
                 return self.join(wanted, 0);
             }
@@ -280,7 +280,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         }
     }
 
-    /// Releases actors up to the first that the queue watches. Returns whether none is left in `set`.
+    /// Releases locks up to the first that the queue watches. Returns whether none is left in `set`.
     #[inline]
     fn release_unwatched(&self, set: &mut ShardSet) -> bool {
         while let Some(index) = set.pop_first() {

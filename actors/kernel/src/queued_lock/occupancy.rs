@@ -1,6 +1,6 @@
-//! A second, independent check that one hold at a time uses an actor, in builds with debug assertions.
+//! A second, independent check that one hold at a time uses a lock, in builds with debug assertions.
 //!
-//! An actor records the thread whose hold first touches its state, until that hold ends. If another hold touches the
+//! A lock records the thread whose hold first touches its state, until that hold ends. If another hold touches the
 //! state meanwhile, the node stops. Release builds have empty types here, and pay nothing.
 
 pub(super) use mode::{Occupancy, Visits};
@@ -13,10 +13,10 @@ mod mode {
 
     const VACANT: usize = 0;
 
-    /// The thread that is using each actor. Relaxed, so that the check adds no ordering that could hide a fault.
+    /// The thread that is using each lock. Relaxed, so that the check adds no ordering that could hide a fault.
     pub struct Occupancy([AtomicUsize; SHARDS_MAX]);
 
-    /// The actors that one hold has touched.
+    /// The locks that one hold has touched.
     #[derive(Debug, Default)]
     pub struct Visits(ShardSet);
 
@@ -34,7 +34,7 @@ mod mode {
         pub fn enter(&self, index: usize, visits: &mut Visits) {
             if let Err(other) = self.try_enter(index, visits) {
                 let _stop = AbortOnUnwind::new();
-                panic!("two holders of actor {index}: thread {:#x} entered beside thread {other:#x}", this_thread());
+                panic!("two holders of lock {index}: thread {:#x} entered beside thread {other:#x}", this_thread());
             }
         }
 

@@ -1,12 +1,12 @@
-//! The lock of one actor: a state byte.
+//! The byte that says whether one lock is held.
 //!
 //! ```text
 //! IDLE <──hold, release──> HELD        any thread, by one compare-and-swap
 //!   ^                       ^
-//!   └───────> WATCHED <─────┘          only under the queue's lock
+//!   └───────> WATCHED <─────┘          only under the queue's mutex
 //! ```
 //!
-//! A watched actor changes hands only through the queue.
+//! A watched lock changes hands only through the queue.
 
 #[cfg(feature = "model-check")]
 use shuttle::sync::atomic::AtomicU8;
@@ -19,12 +19,12 @@ const IDLE: u8 = 0;
 const HELD: u8 = 1;
 const WATCHED: u8 = 2;
 
-/// The lanes of all actors.
+/// The lanes of all locks.
 pub(super) trait Lanes {
     fn lane(&self, index: usize) -> &Lane;
 }
 
-/// Whether an actor is idle, held, or watched by the queue.
+/// Whether a lock is idle, held, or watched by the queue.
 pub(super) struct Lane {
     state: AtomicU8,
 }
@@ -49,7 +49,7 @@ impl Lane {
         self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed).is_ok()
     }
 
-    /// Tries so many times to take an actor that was busy. A watched actor ends the tries, because others come first.
+    /// Tries so many times to take a lock that was busy. A watched lock ends the tries, because others come first.
     pub fn hold_within(&self, spins: u32) -> bool {
         for _ in 0..spins {
             match self.state.load(Ordering::Relaxed) {
@@ -61,7 +61,7 @@ impl Lane {
         false
     }
 
-    /// Releases the actor. Returns false if it is watched: the caller still holds it, and must give it to the queue.
+    /// Releases the lock. Returns false if it is watched: the caller still holds it, and must give it to the queue.
     #[inline]
     pub fn release_if_unwatched(&self) -> bool {
         self.state.compare_exchange(HELD, IDLE, Ordering::Release, Ordering::Relaxed).is_ok()
@@ -72,19 +72,19 @@ impl Lane {
         self.state.load(Ordering::Relaxed) == WATCHED
     }
 
-    /// Makes the actor watched. Returns true if it was idle, and so belongs to the queue now.
+    /// Makes the lock watched. Returns true if it was idle, and so belongs to the queue now.
     #[inline]
     pub fn watch(&self) -> bool {
         self.state.swap(WATCHED, Ordering::Acquire) == IDLE
     }
 
-    /// The queue gives up an actor that it owns, to a holder that will release it without the queue.
+    /// The queue gives up a lock that it owns, to a holder that will release it without the queue.
     #[inline]
     pub fn set_held(&self) {
         self.state.store(HELD, Ordering::Relaxed);
     }
 
-    /// The queue gives up an actor that it owns, to nobody.
+    /// The queue gives up a lock that it owns, to nobody.
     #[inline]
     pub fn set_idle(&self) {
         self.state.store(IDLE, Ordering::Release);
