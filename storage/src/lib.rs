@@ -3,17 +3,14 @@
 //! This crate is pure: time and random numbers come in as arguments, replies and effects go out as values. The caller holds the
 //! shards that a command needs and passes them in through [`Shards`].
 //!
-//! Each folder imports only from those below it.
+//! It has no code of its own. It offers these crates under one name, and each of them uses only those below it.
 //!
-//! | folder | holds |
+//! | crate | holds |
 //! | --- | --- |
-//! | `commands` | the handlers, by data type |
-//! | `context` | a handler's access to keys, its reply and its effects |
+//! | `commands` | the handlers by data type, and their access to keys, reply and effects |
 //! | `keyspace` | shards, databases, expiry, eviction, blocked commands, snapshots, cold keys |
 //! | `formats` | RDB files, DUMP payloads, the append-only file, the records of a storage engine |
-//! | `values` | entries and the representations of each data type |
-//! | `codec` | RDB's lengths, strings, compression and checksum |
-//! | `primitives` | key hashing, random numbers |
+//! | `values` | entries, the representations of each data type, RDB's encodings, key hashing |
 
 pub use simurgh_commands as commands;
 pub use simurgh_values as values;

@@ -2,7 +2,7 @@
 //!
 //! A handler is `fn(client, args, shards) -> Result<(), CommandError>`; `shards` are those that the command's row asks for.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod acl;
 pub mod client;

@@ -15,7 +15,7 @@
 //! The group has a thread of its own, so a slow command does not make a node look dead. What concerns the data is in
 //! `replication`: `duty`, `member_feed` and `member_link`.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod actor;
 mod bus;

@@ -1,6 +1,17 @@
 //! The state of a node and of its clients, and the execution of requests.
+//!
+//! A module may use only the modules below it in this table.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `execution` | `admit`, `execute`, `commit`; batches, waiting commands, running scripts, eviction |
+//! | `client` | the state of one connection: requests, replies, transaction |
+//! | `node`, `status` | the state that all connections share; its summary for the simulator |
+//! | `observers` | Pub/Sub, keyspace events, client-side caching, monitors |
+//! | `access`, `listening` | access control; the bound sockets |
+//! | `registry` | connected clients as other threads see and reach them |
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod access;
 pub mod client;

@@ -23,7 +23,7 @@
 //! The role changes only while all shards are held, and each change starts a new epoch. The link to a primary checks its epoch
 //! while it holds the shards, so nothing from a former primary is applied after REPLICAOF has answered.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod apply;
 mod duty;

@@ -65,7 +65,7 @@ impl PrimaryLink<'_> {
             HandshakeStep::Continue(Some(id)) => {
                 let (id, store) = (checked(&id)?, &self.node.store);
                 let _held = hold_all(&store.shards).await;
-                check_epoch(&self.node, self.epoch)?;
+                check_epoch(self.node, self.epoch)?;
                 store.stream.expect_epochs(&store.log, claim.group, self.ancestry.ids().chain([id]));
                 Ok(())
             }
@@ -82,7 +82,7 @@ impl PrimaryLink<'_> {
             let applied = self.apply_input(&mut splitter, &mut applier).await?;
             let head = store.stream.marked_head(&store.log).ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
-            check_epoch(&self.node, self.epoch)?;
+            check_epoch(self.node, self.epoch)?;
             let has_file = self.note_head(&mut progress, &head);
             self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
             self.note_health(&progress, has_file && applied != Applied::UntilStall);

@@ -260,8 +260,8 @@ impl<'a> PrimaryLink<'a> {
             Err(_) => return step,
         };
         let held = hold_all(&self.node.store.shards).await;
-        check_epoch(&self.node, self.epoch)?;
-        change_role(&self.node, AllShards::of_hold(&held, &self.node.store.shards), event);
+        check_epoch(self.node, self.epoch)?;
+        change_role(self.node, AllShards::of_hold(&held, &self.node.store.shards), event);
         step
     }
 
@@ -313,7 +313,7 @@ impl<'a> PrimaryLink<'a> {
         }
         if let HandshakeStep::Continue(Some(id)) = step {
             let _held = hold_all(&self.node.store.shards).await;
-            check_epoch(&self.node, self.epoch)?;
+            check_epoch(self.node, self.epoch)?;
             self.node.store.stream.continue_as(parse_id(&id)?);
             self.node.store.stream.learn_ancestry(&self.ancestry);
         }

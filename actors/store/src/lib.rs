@@ -1,6 +1,15 @@
 //! The shards of a node with their change stream, files and settings.
+//!
+//! A module may use only the modules below it in this table.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `persistence` | the `Store`: shards with their append-only file, snapshots and recovery |
+//! | `scripting` | script cache, function libraries, engines |
+//! | `shards`, `stream` | placing keys and holding shards; the stream of changes |
+//! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod configuration;
 pub mod control;

@@ -1,6 +1,6 @@
 //! The command line, and the tools that work on data files or running servers.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod arguments;
 mod check_aof;

@@ -1,6 +1,6 @@
 //! Shards and their databases: expiry, eviction, blocked commands, snapshots, cold keys, and the effects of a change.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod audit;
 pub mod blocking;

@@ -36,6 +36,7 @@ impl ExtensionValue {
     }
 
     /// The keyspace sees the whole value as one element.
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
     pub fn len(&self) -> usize {
         usize::from(!self.0.is_void())
     }

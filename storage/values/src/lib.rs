@@ -1,6 +1,6 @@
 //! Values in memory: entries, and the representations of each data type.
 
-#![allow(missing_docs)]
+#![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod access;
 #[cfg(any(test, feature = "fixture"))]

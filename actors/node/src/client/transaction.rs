@@ -120,6 +120,7 @@ impl Transaction {
 
     /// How many commands are queued.
     #[must_use]
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
     pub fn len(&self) -> usize {
         self.commands.len()
     }

@@ -31,6 +31,7 @@ pub enum Push {
 impl Push {
     /// The length in bytes.
     #[must_use]
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
     pub fn len(&self) -> usize {
         match self {
             Self::Line(bytes) | Self::Message(bytes, _) | Self::Invalidation { resp3: bytes, .. } => bytes.len(),

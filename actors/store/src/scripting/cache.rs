@@ -155,6 +155,7 @@ impl Cache {
     }
 
     /// How many scripts are kept.
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
     pub fn len(&self) -> usize {
         self.scripts.len()
     }

@@ -232,6 +232,7 @@ unsafe fn deallocate(buckets: *mut Bucket, count: usize) {
 
 impl<E: Element> SlotTable<E> {
     /// Number of elements.
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
     pub fn len(&self) -> usize {
         self.len as usize
     }
