@@ -386,8 +386,9 @@ fn acknowledged_writes_survive_scripts_that_exceed_limits() {
 fn keys_and_libraries_are_not_removed_under_a_running_script() {
     let mut server = start(&["--busy-reply-threshold", "50", "--enable-debug-command", "yes"]);
     let (mut script, mut client) = (connect(&server), connect(&server));
-    let library =
-        "#!lua name=l\nredis.register_function('f', function(keys) while true do redis.call('get', keys[1]) end end)";
+    let body = "redis.log(redis.LOG_WARNING, 'the script runs') while true do redis.call('get', KEYS[1]) end";
+    let library = &format!("#!lua name=l\nredis.register_function('f', function(KEYS) {body} end)");
+    let starts = || server.log().lines().filter(|line| line.ends_with("the script runs")).count();
     let takers: [&[&str]; 7] = [
         &["DEBUG", "RELOAD"],
         &["FLUSHALL"],
@@ -397,15 +398,15 @@ fn keys_and_libraries_are_not_removed_under_a_running_script() {
         &["FUNCTION", "DELETE", "l"],
         &["FUNCTION", "LOAD", "REPLACE", library],
     ];
-    let calls: [(&[&str], &str); 2] = [
-        (&["EVAL", "while true do redis.call('get', KEYS[1]) end", "1", "x"], "SCRIPT"),
-        (&["FCALL", "f", "1", "x"], "FUNCTION"),
-    ];
+    let calls: [(&[&str], &str); 2] = [(&["EVAL", body, "1", "x"], "SCRIPT"), (&["FCALL", "f", "1", "x"], "FUNCTION")];
     for (call, kill) in calls {
         for taker in takers {
             assert_eq!(ask(&mut client, &["FUNCTION", "LOAD", "REPLACE", library]), "l");
             assert_eq!(ask(&mut client, &["SET", "x", "1"]), "OK");
+            let earlier = starts();
             send(&mut script, call);
+            // Otherwise another connection could remove the function before it is called.
+            wait_until("the script runs", || starts() > earlier);
             // At once, before the script counts as slow, and again when it does.
             let mut others: Vec<TestClient> = (0..2).map(|_| connect(&server)).collect();
             send(&mut others[0], taker);

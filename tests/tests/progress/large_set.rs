@@ -44,7 +44,7 @@ fn a_replica_follows_while_it_serves_the_readers() {
         add_large_set(&primary);
         let replica = start_replica(threads, &primary);
         let readers = start_readers(&replica);
-        assert_follows(&primary, &replica);
+        assert_follows(&primary, &replica, 5);
         readers.assert_every_client_advances();
     });
 }

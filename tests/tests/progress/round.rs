@@ -25,7 +25,9 @@ impl Round {
         let load = step("the load begins", || Load::start(&self.server, clients, batches));
         step("new clients", || self.assert_new_clients_are_served());
         let replica = step("a full sync", || start_replica(self.threads, &self.server));
-        step("the replica follows", || assert_follows(&self.server, &replica));
+        // A primary with more threads may write faster than its replica applies. Each further write would then wait
+        // several times as long as the last, although the replica never rests.
+        step("the replica follows", || assert_follows(&self.server, &replica, 1));
         step("a save", || assert_saves(&self.server));
         step("the load advances", || load.assert_every_client_advances());
         step("the stop", || assert_stops(&mut self.server));
@@ -69,16 +71,16 @@ fn connect_aside(server: &Server) -> TestClient {
     client
 }
 
-/// The replica acknowledges several writes, one after the other, and then has them.
-pub fn assert_follows(primary: &Server, replica: &Server) {
+/// The replica acknowledges that many writes, one after the other, and then has them.
+pub fn assert_follows(primary: &Server, replica: &Server, writes: u32) {
     let mut client = connect_aside(primary);
     let mut written = ask_ok(&mut client, "INCR {large}:followed");
     // All writes share one time-out, because a starving replica finds its shard idle now and then.
-    wait_until("the replica acknowledges five writes", || {
+    wait_until("the replica acknowledges the writes", || {
         if ask_ok(&mut client, "WAIT 1 1000") == "0" {
             return false;
         }
-        if written == "5" {
+        if written == writes.to_string() {
             return true;
         }
         written = ask_ok(&mut client, "INCR {large}:followed");
