@@ -10,70 +10,44 @@ use std::path::{Path, PathBuf};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
 
-/// Each crate, where it lives, and which of ours it may use. The order is that of the floors, from the ground up.
-const FLOORS: &[(&str, &str, &[&str])] = &[
-    ("simurgh-protocol", "protocol", &[]),
-    ("simurgh-extension", "storage/types/extension", &[]),
-    ("simurgh-sketches", "storage/types/sketches", &["simurgh-extension"]),
-    ("simurgh-arrays", "storage/types/arrays", &["simurgh-protocol", "simurgh-extension"]),
-    ("simurgh-engines", "storage/engines", &[]),
-    (
-        "simurgh-storage",
-        "storage",
-        &["simurgh-protocol", "simurgh-extension", "simurgh-sketches", "simurgh-arrays", "simurgh-engines"],
-    ),
-    ("simurgh-cluster", "cluster", &["simurgh-protocol"]),
-    ("simurgh-kernel", "actors/kernel", &["simurgh-protocol"]),
-    ("simurgh-scripting", "actors/scripting", &["simurgh-protocol"]),
-    (
-        "simurgh-system",
-        "actors/system",
-        &[
-            "simurgh-protocol",
-            "simurgh-engines",
-            "simurgh-storage",
-            "simurgh-cluster",
-            "simurgh-kernel",
-            "simurgh-scripting",
-        ],
-    ),
-    (
-        "simurgh",
-        "actors/server",
-        &[
-            "simurgh-protocol",
-            "simurgh-engines",
-            "simurgh-storage",
-            "simurgh-cluster",
-            "simurgh-kernel",
-            "simurgh-scripting",
-            "simurgh-system",
-        ],
-    ),
-    ("simurgh-judges", "sim/judges", &[]),
+/// Which of our crates a crate may use.
+enum Uses {
+    AllBelow,
+    Only(&'static [&'static str]),
+}
+
+/// Each crate, where it lives, and what it may use. The order is that of the floors, from the ground up.
+const FLOORS: &[(&str, &str, Uses)] = &[
+    ("simurgh-protocol", "protocol", Uses::AllBelow),
+    ("simurgh-engines", "storage/engines", Uses::Only(&[])),
+    ("simurgh-extension", "storage/types/extension", Uses::Only(&[])),
+    ("simurgh-sketches", "storage/types/sketches", Uses::Only(&["simurgh-extension"])),
+    ("simurgh-arrays", "storage/types/arrays", Uses::Only(&["simurgh-protocol", "simurgh-extension"])),
+    ("simurgh-values", "storage/values", Uses::AllBelow),
+    ("simurgh-formats", "storage/formats", Uses::AllBelow),
+    ("simurgh-keyspace", "storage/keyspace", Uses::AllBelow),
+    ("simurgh-commands", "storage/commands", Uses::AllBelow),
+    ("simurgh-storage", "storage", Uses::AllBelow),
+    ("simurgh-cluster", "cluster", Uses::Only(&["simurgh-protocol"])),
+    ("simurgh-scripting", "actors/scripting", Uses::Only(&["simurgh-protocol"])),
+    ("simurgh-kernel", "actors/kernel", Uses::Only(&["simurgh-protocol"])),
+    ("simurgh-store", "actors/store", Uses::AllBelow),
+    ("simurgh-node", "actors/node", Uses::AllBelow),
+    ("simurgh-replication", "actors/replication", Uses::AllBelow),
+    ("simurgh-group", "actors/group", Uses::AllBelow),
+    ("simurgh-admin", "actors/admin", Uses::AllBelow),
+    ("simurgh-system", "actors/system", Uses::AllBelow),
+    ("simurgh-tools", "actors/tools", Uses::AllBelow),
+    ("simurgh", "actors/server", Uses::AllBelow),
+    ("simurgh-judges", "sim/judges", Uses::Only(&[])),
     // Its tests read the command table.
-    ("simurgh-grammar", "tests/grammar", &["simurgh-protocol"]),
-    (
-        "simurgh-sim",
-        "sim",
-        &[
-            "simurgh-protocol",
-            "simurgh-engines",
-            "simurgh-storage",
-            "simurgh-cluster",
-            "simurgh-kernel",
-            "simurgh-scripting",
-            "simurgh-system",
-            "simurgh",
-            "simurgh-judges",
-            "simurgh-grammar",
-        ],
-    ),
+    ("simurgh-grammar", "tests/grammar", Uses::Only(&["simurgh-protocol"])),
+    ("simurgh-sim", "sim", Uses::AllBelow),
     // The product from outside; cases run against the keyspace itself too.
     (
         "simurgh-tests",
         "tests",
-        &["simurgh-protocol", "simurgh-storage", "simurgh-cluster", "simurgh-judges", "simurgh-grammar"],
+        Uses::Only(&["simurgh-protocol", "simurgh-storage", "simurgh-cluster", "simurgh-judges", "simurgh-grammar"]),
     ),
 ];
 
@@ -81,6 +55,10 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
 const PURE: &[&str] = &[
     "protocol",
     "storage",
+    "storage/commands",
+    "storage/keyspace",
+    "storage/formats",
+    "storage/values",
     "storage/engines",
     "storage/types/extension",
     "storage/types/sketches",
@@ -99,8 +77,8 @@ const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
     ("io_uring", &["actors/kernel"]),
     // The knobs and the planted mistakes only ask whether this is the simulator's build.
-    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/mistakes.rs"]),
-    ("ractor", &["actors/kernel", "actors/system"]),
+    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/mistakes.rs", "protocol/src/mistakes"]),
+    ("ractor", &["actors/kernel"]),
 ];
 
 /// Parts of `std` that reach the world.
@@ -160,12 +138,16 @@ fn complain(what: &str, complaints: &[String]) {
 #[test]
 fn dependencies_only_go_down() {
     let mut complaints = Vec::new();
-    for (name, folder, allowed) in FLOORS {
+    for (floor, (name, folder, uses)) in FLOORS.iter().enumerate() {
+        let allowed: Vec<&str> = match uses {
+            Uses::AllBelow => FLOORS[..floor].iter().map(|(below, ..)| *below).collect(),
+            Uses::Only(names) => names.to_vec(),
+        };
         let text = std::fs::read_to_string(repository().join(folder).join("Cargo.toml")).unwrap();
         let manifest: toml::Table = text.parse().unwrap();
         assert_eq!(manifest["package"]["name"].as_str(), Some(*name));
         for dependency in dependencies(&manifest) {
-            let ours = FLOORS.iter().any(|(other, ..)| *other == dependency);
+            let ours = dependency.starts_with("simurgh");
             if ours && dependency != *name && !allowed.contains(&dependency.as_str()) {
                 complaints.push(format!("{name} uses {dependency}"));
             }
@@ -190,7 +172,8 @@ fn dependencies(table: &toml::Table) -> Vec<String> {
 
 #[test]
 fn no_import_circle_crosses_two_folders() {
-    for root in ["actors/system/src/", "storage/src/", "cluster/src/"] {
+    for root in ["actors/system/src/", "actors/node/src/", "actors/store/src/", "storage/formats/src/", "cluster/src/"]
+    {
         let mut uses = module_graph(root);
         // Modules that use none of the rest, or that none of the rest uses, are in no circle.
         while let Some(free) = uses.keys().find(|module| {

@@ -1,4 +1,4 @@
-//! REPLCONF, PSYNC and SYNC: a connection becomes a replica. `replication/replica_link.rs` serves it from then on.
+//! REPLCONF, PSYNC and SYNC: a connection becomes a replica. `actors/replication/src/replica_link.rs` serves it from then on.
 
 use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
 use simurgh_node::client::Client;

@@ -1,6 +1,6 @@
 //! What the time of a data command grows with: the `effort` of its row, where `first_value` stands for [`Effort::FirstValue`].
 
-/// What a command's time grows with, besides the number of its arguments. `storage/src/commands/effort` turns it into an estimate.
+/// What a command's time grows with, besides the number of its arguments. `storage/commands/src/effort` turns it into an estimate.
 ///
 /// A *source* is a key that the command does not overwrite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

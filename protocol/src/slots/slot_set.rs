@@ -1,12 +1,10 @@
 //! A set of slots, kept as ranges.
 
 use super::HashSlot;
-use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// A set of slots. It prints as CLUSTER NODES does: `0-99 105`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "Vec<u16>")]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SlotSet(
     /// In ascending order: the first slot of each range, and the slot behind its last.
     Vec<u16>,

@@ -10,7 +10,7 @@ use simurgh_kernel::signal::Signals;
 use simurgh_kernel::simulation::{Machine, Task};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::config::ConfigValues;
-use simurgh_system::{Node, NodeOptions};
+use simurgh_system::NodeOptions;
 
 use super::node::{SimNode, address_of, name_of};
 use super::{CrashAt, SimWorld};

@@ -5,7 +5,7 @@
 //! LFU: [ minutes of Unix time, low 16 bits, of the last decay ][ logarithmic counter, 8 bits ]
 //! ```
 //!
-//! Under the policies `*-lrm` it has LRU's form, but only a change renews it (`commands/execute.rs`).
+//! Under the policies `*-lrm` it has LRU's form, but only a change renews it (`storage/commands/src/execute.rs`).
 //!
 //! The counter grows with probability `1 / ((counter - 5) * lfu-log-factor + 1)` and loses one for every `lfu-decay-time`
 //! minutes (<https://redis.io/docs/latest/develop/reference/eviction/>).

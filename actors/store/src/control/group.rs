@@ -1,4 +1,4 @@
-//! The way to the group's actor (`group/actor.rs`), and the view that it publishes.
+//! The way to the group's actor (`actors/group/src/actor.rs`), and the view that it publishes.
 
 use super::relay::{OutgoingMessage, RelayQueue};
 use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, Order};

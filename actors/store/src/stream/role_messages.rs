@@ -1,4 +1,4 @@
-//! The way to the role's actor (`replication/role_actor.rs`), for the code below it.
+//! The way to the role's actor (`actors/replication/src/role_actor.rs`), for the code below it.
 
 use simurgh_cluster::group::{Assignment, SlotAssignment};
 use simurgh_kernel::actor::{ActorCell, ActorRef};

@@ -1,4 +1,4 @@
-//! Borrows several sets at once, from any shards (see `commands/sources.rs`).
+//! Borrows several sets at once, from any shards (see `storage/commands/src/sources.rs`).
 
 use crate::context::Context;
 use crate::sources;

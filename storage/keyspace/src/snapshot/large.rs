@@ -1,4 +1,4 @@
-//! Which collections a snapshot writes in steps, and how it begins with one. `values/handover` has the steps.
+//! Which collections a snapshot writes in steps, and how it begins with one. `storage/values/src/handover` has the steps.
 
 use super::encode;
 use simurgh_values::collection::Collection;

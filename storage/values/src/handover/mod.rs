@@ -1,6 +1,6 @@
 //! A value's part in a running snapshot: before unwritten elements change, their old contents are handed over.
 //!
-//! `keyspace/snapshot` drives the snapshot. Each large representation has a `handover.rs` that builds on these types.
+//! `storage/keyspace/src/snapshot` drives the snapshot. Each large representation has a `handover.rs` that builds on these types.
 
 mod piece;
 mod plan;

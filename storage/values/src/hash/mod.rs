@@ -5,7 +5,7 @@
 //! room for them, as in Redis.
 //!
 //! An expired field is invisible at once, even before its removal: reads take `now_ms` and return live fields only. A
-//! command that names the field, or the timer, removes it and records `HDEL` (`commands/hash/expired.rs`). HLEN counts
+//! command that names the field, or the timer, removes it and records `HDEL` (`storage/commands/src/hash/expired.rs`). HLEN counts
 //! it until then, as in Redis. A replay treats all fields as live, because removals are recorded.
 
 pub mod packed;

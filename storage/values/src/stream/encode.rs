@@ -1,4 +1,4 @@
-//! The parts of a stream in RDB form. `formats/rdb/value/stream.rs` describes the layout.
+//! The parts of a stream in RDB form. `storage/formats/src/rdb/value/stream.rs` describes the layout.
 
 use super::{ConsumerGroup, Entries, PendingEntry, Producer, Producers, Stream, StreamConsumer, StreamId};
 use crate::codec::length::write_length;

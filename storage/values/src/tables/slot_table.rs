@@ -12,7 +12,7 @@
 //! (every element present throughout is returned at least once). The hash bits kept in the word let a table grow without
 //! touching an element.
 //!
-//! A slot's table stays small, because a crowded one is split (`keyspace/tables.rs`). So growing one is never a stall.
+//! A slot's table stays small, because a crowded one is split (`storage/keyspace/src/tables.rs`). So growing one is never a stall.
 //!
 //! The `unsafe` code relies on two rules. Buckets are written only in this module, and both rules hold after a panic too.
 //!
