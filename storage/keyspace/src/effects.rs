@@ -395,6 +395,7 @@ impl Effects {
     }
 
     /// Whether there are records to be logged.
+    #[inline]
     #[must_use]
     pub fn has_records(&self) -> bool {
         self.records > 0
