@@ -125,6 +125,8 @@ pub struct Server {
     /// The command line in front of the program.
     wrapper: Vec<String>,
     failing_disk: Option<PathBuf>,
+    /// Unless this is set, an internal error in the log fails the test when the server is dropped.
+    pub may_panic: bool,
     child: Option<Child>,
 }
 
@@ -216,6 +218,7 @@ impl Server {
             checked_options: None,
             wrapper: Vec::new(),
             failing_disk: None,
+            may_panic: false,
             child: None,
         }
     }
@@ -314,16 +317,20 @@ impl Server {
 
     /// The end of what it logged.
     pub fn log(&self) -> String {
-        let text = std::fs::read(self.folder.join("server.log")).unwrap_or_default();
-        let text = String::from_utf8_lossy(&text);
+        let text = self.whole_log();
         let lines: Vec<&str> = text.lines().collect();
         lines[lines.len().saturating_sub(30)..].join("\n")
     }
 
     /// Whether it has logged `text`, however long ago.
     pub fn has_logged(&self, text: &str) -> bool {
+        self.whole_log().contains(text)
+    }
+
+    /// What it has logged in all its runs.
+    pub fn whole_log(&self) -> String {
         let log = std::fs::read(self.folder.join("server.log")).unwrap_or_default();
-        String::from_utf8_lossy(&log).contains(text)
+        String::from_utf8_lossy(&log).into_owned()
     }
 
     /// `kill -9`, and waits until the process is gone.
@@ -389,8 +396,17 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.kill();
-        if !self.folder.as_os_str().is_empty() {
-            let _ = std::fs::remove_dir_all(&self.folder);
+        if self.folder.as_os_str().is_empty() {
+            return;
+        }
+        let log = self.whole_log();
+        let _ = std::fs::remove_dir_all(&self.folder);
+        // A failed actor is restarted and clients reconnect, so nothing else may show the error.
+        if let Some(start) = log.find("internal error, please report it")
+            && !self.may_panic
+            && !std::thread::panicking()
+        {
+            panic!("{} has logged an {:.2000}", self.program.name(), &log[start..]);
         }
     }
 }

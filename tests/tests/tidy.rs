@@ -77,7 +77,7 @@ const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
     ("io_uring", &["actors/kernel"]),
     // The knobs and the planted mistakes only ask whether this is the simulator's build.
-    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/mistakes.rs", "protocol/src/mistakes"]),
+    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/mistakes.rs"]),
     ("ractor", &["actors/kernel"]),
 ];
 

@@ -173,12 +173,22 @@ fn doomed_ids(client: &mut TestClient) -> Vec<String> {
     doomed.filter_map(|line| Some(line.strip_prefix("id=")?.split(' ').next()?.to_owned())).collect()
 }
 
+#[test]
+#[should_panic(expected = "has logged an internal error")]
+fn a_panic_that_the_server_survives_fails_the_test() {
+    let server = start(&["--enable-debug-command", "yes"]);
+    let mut doomed = connect(&server);
+    doomed.send(b"DEBUG PANIC-CONNECTION\r\n").expect("it reads");
+    wait_until("the panic is logged", || server.has_logged("a client asked for it"));
+}
+
 /// A panic in a connection must not affect other clients, acknowledged writes, or an orderly stop.
 #[test]
 fn after_a_panic_in_a_connection_sigterm_ends_the_process() {
     for threads in ["1", "2"] {
         let options = ["--appendonly", "yes", "--enable-debug-command", "yes", "--threads", threads];
         let mut server = start(&options);
+        server.may_panic = true;
         let mut other = connect(&server);
         assert_eq!(other.ask(&["SET", "before", "1"]).expect("a reply"), RespValue::Simple(b"OK".to_vec()));
         for _ in 0..4 {

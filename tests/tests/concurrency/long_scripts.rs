@@ -388,7 +388,7 @@ fn keys_and_libraries_are_not_removed_under_a_running_script() {
     let (mut script, mut client) = (connect(&server), connect(&server));
     let body = "redis.log(redis.LOG_WARNING, 'the script runs') while true do redis.call('get', KEYS[1]) end";
     let library = &format!("#!lua name=l\nredis.register_function('f', function(KEYS) {body} end)");
-    let starts = || server.log().lines().filter(|line| line.ends_with("the script runs")).count();
+    let starts = || server.whole_log().lines().filter(|line| line.ends_with("the script runs")).count();
     let takers: [&[&str]; 7] = [
         &["DEBUG", "RELOAD"],
         &["FLUSHALL"],
