@@ -35,6 +35,21 @@ counted() {
   if ((bad > 0)); then echo "$output"; else grep '^EXCLUDED BUT PASSES' <<<"$output"; fi
 }
 
+# check_end PID LOG: a server that this shell has started and asked to end must do so with status 0, and without a panic.
+check_end() {
+  local pid=$1 log=$2 status="still running"
+  for _ in $(seq 100); do
+    if ! kill -0 "$pid" 2>/dev/null; then
+      wait "$pid"
+      status=$?
+      break
+    fi
+    sleep 0.05
+  done
+  check "the server ends with status 0 when asked" 0 echo "$status"
+  check "the server has not panicked" "" grep -A3 "internal error, please report it" "$log"
+}
+
 conclude() {
   echo "$passed passed, $failed failed"
   ((failed == 0 && passed > 0))

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from pykit import ORACLES, Connection, ErrorReply, Server, encode, program, wait_for
+from pykit import ORACLES, Connection, ErrorReply, Server, encode, kill_all, program, wait_for
 
 SLOTS = 16384
 REDIS, VALKEY = "redis-8.8.0", "valkey-9.1.2"
@@ -59,6 +59,7 @@ class Node:
 
     def start(self) -> None:
         if self._starts:
+            self.kill()
             self.server.log.rename(self._folder / f"start-{self._starts}.log")
         self._starts += 1
         self.server: Server = Server(self._program, *self._options, folder=self._folder, port=self.port)
@@ -119,8 +120,7 @@ class Cluster:
         return self
 
     def __exit__(self, *_: object) -> None:
-        for node in self._started:
-            node.kill()
+        kill_all(node.server for node in self._started)
 
     def start_node(self) -> Node:
         """Starts an empty node, which has yet to be introduced to the others."""

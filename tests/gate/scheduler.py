@@ -1,6 +1,7 @@
-"""Starts each stage once its inputs exist and its lane has room."""
+"""Starts each stage once its inputs exist and its lane has room, and ends it at its deadline."""
 
 import os
+import signal
 import subprocess
 import time
 from dataclasses import dataclass
@@ -13,6 +14,8 @@ from .result import Cost, Result, judge
 from .stage import Lane, Stage
 from .summary import announce
 
+_POLL_SECONDS = 0.02
+
 
 @dataclass
 class _Running:
@@ -20,18 +23,31 @@ class _Running:
     process: subprocess.Popen[bytes]
     began: float
     cpu: float = 0
+    # Why the scheduler has killed it, if it has.
+    cut_short: str = ""
 
 
 class Scheduler:
     """Prefers earlier stages to later ones. An input that is not among the stages is taken to exist."""
 
-    def __init__(self, stages: list[Stage], logs: Path) -> None:
+    def __init__(self, stages: list[Stage], logs: Path, stage_seconds_max: float) -> None:
         self._names = {stage.name for stage in stages}
         self._waiting = list(stages)
         self._running: dict[int, _Running] = {}
         self._results: dict[str, Result] = {}
         self._logs = logs
         self._began = time.monotonic()
+        self._stage_seconds_max = stage_seconds_max
+        self._interruption = ""
+
+    def stop_on_signals(self) -> None:
+        """After such a signal, `run` kills the running stages, and returns them and the waiting ones as failed."""
+        for ending in signal.SIGINT, signal.SIGTERM, signal.SIGHUP:
+            if signal.getsignal(ending) != signal.SIG_IGN:
+                signal.signal(ending, self._interrupt)
+
+    def _interrupt(self, number: int, _frame: object) -> None:
+        self._interruption = f"the run was stopped by {signal.Signals(number).name}"
 
     def run(self) -> list[Result]:
         self._logs.mkdir(parents=True, exist_ok=True)
@@ -39,14 +55,17 @@ class Scheduler:
         try:
             self._start_ready()
             while self._running:
-                self._await_one()
-                self._start_ready()
+                self._kill_overdue()
+                if self._collect_one():
+                    self._start_ready()
+                else:
+                    time.sleep(_POLL_SECONDS)
         finally:
             for pid in self._running:
                 end_session(pid)
         for stage in self._waiting:
-            reason = f"{FAILED}not run, for want of {', '.join(self._missing(stage))}"
-            self._results[stage.name] = Result(stage.name, 0, 1, [reason], Cost(self._now()))
+            reason = self._interruption or f"for want of {', '.join(self._missing(stage))}"
+            self._results[stage.name] = Result(stage.name, 0, 1, [f"{FAILED}not run, {reason}"], Cost(self._now()))
         return list(self._results.values())
 
     def _now(self) -> float:
@@ -63,6 +82,8 @@ class Scheduler:
         return lane.width - sum(it.stage.width for it in self._running.values() if it.stage.lane is lane)
 
     def _start_ready(self) -> None:
+        if self._interruption:
+            return
         for lane in Lane:
             for stage in [it for it in self._waiting if it.lane is lane and not self._missing(it)]:
                 # Narrow stages must not overtake a wide one for ever.
@@ -72,22 +93,34 @@ class Scheduler:
                 process = launch(stage, self._log(stage))
                 self._running[process.pid] = _Running(stage, process, self._now())
 
-    def _await_one(self) -> None:
+    def _kill_overdue(self) -> None:
+        for pid, running in self._running.items():
+            if self._interruption or self._now() - running.began > self._stage_seconds_max:
+                running.cut_short = self._interruption or f"it did not end within {self._stage_seconds_max:g} s"
+                end_session(pid)
+
+    def _collect_one(self) -> bool:
+        """Returns whether a process had ended."""
         # An orphan's session tells which stage it belongs to, and can be read only before it is collected.
-        child = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
-        assert child
+        child = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT | os.WNOHANG)
+        if not child:
+            return False
         owner = self._running.get(os.getsid(child.si_pid))
         pid, status, usage = os.wait4(child.si_pid, 0)
         if owner:
             owner.cpu += usage.ru_utime + usage.ru_stime
         if pid in self._running:
             self._finish(self._running.pop(pid), status)
+        return True
 
     def _finish(self, ended: _Running, status: int) -> None:
         ended.process.returncode = os.waitstatus_to_exitcode(status)
         end_session(ended.process.pid)
         cost = Cost(ended.began, self._now() - ended.began, ended.cpu)
         log = self._log(ended.stage)
+        if ended.cut_short and status:
+            with log.open("a") as out:
+                print(f"\n{FAILED}killed, {ended.cut_short}", file=out)
         result = judge(ended.stage, log.read_text(errors="replace"), ended.process.returncode, cost)
         self._results[result.name] = result
         announce(result, log)

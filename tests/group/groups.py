@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from network import Host, Network
-from pykit import Connection, ErrorReply, Server, program, wait_for
+from pykit import Connection, ErrorReply, Server, kill_all, program, wait_for
 
 NAME = "mymaster"
 PORT, SENTINEL_PORT, HTTP_PORT = 6379, 26379, 9121
@@ -83,6 +83,7 @@ class Node:
 
     def start(self) -> None:
         if self._starts:
+            self.kill()
             self.server.log.rename(self._folder / f"start-{self._starts}.log")
         self._starts += 1
         settings = {"folder": self._folder, "port": self.address[1], "launcher": self._launcher}
@@ -111,6 +112,10 @@ class Group(ABC):
             return self._settled_primary()
 
         return wait_for(primary, "a settled group", pause=0.1, passing=(AssertionError, OSError))
+
+    def end(self) -> None:
+        """Kills the nodes, and fails if one has panicked."""
+        kill_all(node.server for node in self.nodes)
 
     @abstractmethod
     def _settled_primary(self) -> Node | None: ...

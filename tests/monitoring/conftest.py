@@ -4,6 +4,7 @@ import subprocess
 import pytest
 from nodes import Node
 from pykit import ENVIRONMENT, OURS, free_port, wait_for
+from pykit.server import panic_in
 
 
 @pytest.fixture
@@ -26,6 +27,7 @@ def spawn(tmp_path):
         process.kill()
         process.wait()
         print(process.output()[-4000:])
+    assert not [panic for process in processes if (panic := panic_in(process.output()))]
 
 
 @pytest.fixture

@@ -9,7 +9,7 @@ from .isolation import on_own_loopback, run_isolated
 from .ports import free_port, port_block
 from .programs import ENVIRONMENT, ORACLES, OURS, REPOSITORY, program
 from .selection import select
-from .server import Server, StartError
+from .server import Server, StartError, kill_all
 from .waiting import wait_for
 
 __all__ = [
@@ -24,6 +24,7 @@ __all__ = [
     "StartError",
     "encode",
     "free_port",
+    "kill_all",
     "on_own_loopback",
     "port_block",
     "program",

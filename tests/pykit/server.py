@@ -4,7 +4,8 @@ import shutil
 import subprocess
 import tempfile
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, Self
 
@@ -13,6 +14,8 @@ from .ports import free_port
 from .programs import ENVIRONMENT
 from .waiting import wait_for
 
+# Our server logs this for a panic, also for one that ends only a connection.
+PANIC = "internal error, please report it"
 _START_SECONDS_MAX = 600
 # Short, because benchmarks report how long a start takes.
 _START_PAUSE = 0.005
@@ -20,6 +23,16 @@ _START_PAUSE = 0.005
 
 class StartError(RuntimeError):
     """The server ended at its start, or did not get ready. The text has the end of its log."""
+
+
+class PanicError(RuntimeError):
+    """The server's log has a panic."""
+
+
+def panic_in(log: str) -> str:
+    """Returns the first panic and what follows it, or an empty text."""
+    _, panic, rest = log.partition(PANIC)
+    return panic + rest[:1500]
 
 
 class Server:
@@ -33,6 +46,7 @@ class Server:
     * `tls` makes the port a TLS port, and closes the plain one.
     * `until` is a text in the log to wait for, in place of an answer to PING.
     * `may_fail` accepts a server that ends at its start.
+    * `may_panic` accepts a panic in the log. Without it, `stop` and `kill` raise a PanicError.
     """
 
     def __init__(
@@ -46,7 +60,9 @@ class Server:
         tls: bool = False,
         until: str | None = None,
         may_fail: bool = False,
+        may_panic: bool = False,
     ) -> None:
+        self._checks_log = not may_panic
         self.port = port or free_port()
         self._owns_folder = folder is None
         self.folder = Path(folder or tempfile.mkdtemp(prefix="simurgh-")).resolve()
@@ -86,6 +102,7 @@ class Server:
         except AssertionError:
             pass
         output = self.output()
+        self._checks_log = False
         self.kill()
         raise StartError(f"{self.process.args!r} did not start:\n{output[-2000:]}")
 
@@ -125,5 +142,17 @@ class Server:
         self.process.wait()
         if self._connection:
             self._connection.close()
+        panic = panic_in(self.output()) if self._checks_log and self.log.exists() else ""
+        # A server may be ended twice.
+        self._checks_log = False
         if self._owns_folder:
             shutil.rmtree(self.folder, ignore_errors=True)
+        if panic:
+            raise PanicError(f"the server of {self.log} has panicked: {panic}")
+
+
+def kill_all(servers: Iterable[Server]) -> None:
+    """Ends every server, even if one of them has panicked."""
+    with ExitStack() as stack:
+        for server in servers:
+            stack.callback(server.kill)

@@ -9,10 +9,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from .outcome import Outcome
-from .server import Server
-
-# Our server logs this for a panic, also for one that ends only a connection.
-PANIC = "internal error, please report it"
+from .server import Server, panic_in
 
 
 def run_suite(
@@ -35,9 +32,9 @@ def run_suite(
 
 
 def note_crash(server: Server, outcome: Outcome) -> None:
-    """Fails the outcome if the server has ended or panicked."""
+    """Fails the outcome if the server has ended or panicked. Start it with `may_panic`, since this reports it."""
     log = server.output()
     if server.has_ended():
         outcome.break_off("(the server)", f"it ended with {server.process.returncode}:\n{log[-1500:]}")
-    elif PANIC in log:
-        outcome.break_off("(the server)", log[log.index(PANIC) :][:1500])
+    elif panic := panic_in(log):
+        outcome.break_off("(the server)", panic)

@@ -1,6 +1,8 @@
 """The gate's order of stages, its verdicts and its summary."""
 
 import os
+import subprocess
+import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,6 +13,7 @@ from gate.scheduler import Scheduler
 from gate.stage import Lane, Network, Stage, with_inputs
 from gate.summary import summarise
 from gate.table import all_stages
+from pykit import REPOSITORY
 
 
 @pytest.fixture(autouse=True)
@@ -26,8 +29,8 @@ def counting(command: str) -> Stage:
     return replace(stub("tests", command), counts_tests=True)
 
 
-def run(*stages: Stage) -> list[Result]:
-    return Scheduler(list(stages), Path("logs")).run()
+def run(*stages: Stage, seconds: float = 600) -> list[Result]:
+    return Scheduler(list(stages), Path("logs"), seconds).run()
 
 
 @pytest.mark.parametrize(
@@ -79,6 +82,37 @@ def test_the_summary_names_each_failure_and_counts_second_attempts(capsys: pytes
     names = [f"tests: FAILED {number}" for number in range(1, 51)]
     ending = ["tests: SECOND ATTEMPT x", *names, "second attempts: 1", "1 passed, 50 failed"]
     assert capsys.readouterr().out.splitlines()[-len(ending) :] == ending
+
+
+def test_a_stage_is_killed_at_its_deadline_and_the_next_has_its_own() -> None:
+    hanging = replace(counting("echo 3 passed, 0 failed; sleep 600"), width=Lane.SERVERS.width)
+    killed, later = run(hanging, stub("later", "sleep 0.1"), seconds=3)
+    assert killed.failures() == ["FAILED killed, it did not end within 3 s"]
+    assert not later.failed
+
+
+INTERRUPTED_RUN = """
+import runpy, signal, sys
+import gate.table, pykit
+from gate.stage import Lane, Stage
+
+name = sys.argv.pop()
+signal.signal(signal.Signals[name], signal.SIG_DFL)
+commands = {"done": "echo 1 passed", "running": f"kill -{name} $PPID; sleep 60", "waiting": "echo 1 passed"}
+gate.table.all_stages = lambda _: [Stage(*it, Lane.CHECKS, niceness=0) for it in commands.items()]
+script, pykit.REPOSITORY = pykit.REPOSITORY / "tests/run", "."
+runpy.run_path(str(script), run_name="__main__")
+"""
+
+
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGINT"])
+def test_a_signal_fails_the_unfinished_stages_and_prints_the_summary(name: str) -> None:
+    environment = os.environ | {"PYTHONPATH": str(REPOSITORY / "tests")}
+    command = [sys.executable, "-B", "-c", INTERRUPTED_RUN, name]
+    done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert f"running: FAILED killed, the run was stopped by {name}" in done.stdout
+    assert done.stdout.endswith("1 passed, 2 failed\n")
 
 
 def test_a_run_without_stages_fails() -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from pykit import REPOSITORY, Checks
+from pykit.server import PANIC
 
 CARGO = "".join(f"test {engine}::a ... ok\n" for engine in ["model", "fjall", "rocksdb", "lmdb"])
 CARGO += "test result: ok. 4 passed; 0 failed"
@@ -59,6 +60,12 @@ def test_fuzzing_needs_its_corpus_and_sound_targets(corpus: int, target: int, tr
     put_program(tree / "target/debug/fuzz_corpus", status=corpus)
     put_program(tree / "target/fuzz/release/a", status=target)
     assert passes("tests/fuzz/run", tree) == (corpus == target == 0)
+
+
+@pytest.mark.parametrize("log, status, expected", [("bye", 0, True), ("bye", 134, False), (PANIC, 0, False)])
+def test_the_server_of_the_clients_must_end_well(log: str, status: int, expected: bool, tree: Path) -> None:
+    put_program(tree / "bin/server", log, status)
+    assert passes("source tests/clients/counting.sh; server >log & check_end $! log; conclude", tree) == expected
 
 
 def test_the_checks_of_a_script_need_a_pass_and_no_failure(tmp_path: Path) -> None:

@@ -5,7 +5,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import pytest
-from pykit.suite import PANIC, run_suite
+from pykit.server import PANIC
+from pykit.suite import run_suite
 from stubs import CLOCK, Attempt, Stubs
 
 
@@ -116,6 +117,27 @@ def test_an_exclusion_is_named_if_it_passes(runner: Runner) -> None:
     runner.command += " --stale"
     assert name in runner.ends_with("1 passed, 0 failed", from_tcl([name], []))
     assert name not in runner.ends_with("1 passed, 0 failed", from_tcl([], [name]))
+
+
+@only("tcl")
+def test_a_file_without_a_test_fails_unless_its_tests_are_excluded(runner: Runner) -> None:
+    runner.command += " --file unit/auth --jobs 1"
+    good = from_tcl(["a"], [])
+    output = runner.ends_with("1 passed, 1 failed", good, Attempt("[ignore]: Tag: slow denied\nThe End", 0))
+    assert "FAILED redis-8.2 unit/auth: (the file)" in output
+    runner.ends_with("1 passed, 0 failed", good, Attempt("[skip]: b\nThe End", 0))
+
+
+@only("tcl")
+def test_a_built_in_file_must_be_in_some_suite(runner: Runner) -> None:
+    other = runner.folder / "suites/valkey/tests/unit/commandlog.tcl"
+    other.parent.mkdir(parents=True)
+    other.touch()
+    stubs = Stubs(runner.folder, 2 * [from_tcl(["a"], [])])
+    assert stubs.run("tests/tcl/run", "--suite", "redis-8.2", "--jobs", "1") == 1
+    output = runner.capture.readouterr().out
+    assert "FAILED no suite has the file unit/expire" in output
+    assert "unit/commandlog" not in output
 
 
 def test_a_program_is_ended_at_its_time_limit(tmp_path: Path) -> None:

@@ -45,15 +45,17 @@ def files(tests):
     return list(matching(tests, WHOLE_FILES) | parts)
 
 
+def is_guessed(file: str) -> bool:
+    """Whether only REPLICATES has selected the file. It may match outside any test."""
+    return file.startswith("unit/") and file not in WHOLE_FILES
+
+
 def prepare(tests, suite, file):
     path = tests / f"{file}.tcl"
     code = path.read_bytes()
     for name, setup in SETUP.items():
         start = f"test {{{name}}}".encode()
         code = code.replace(start, f"{setup}\n".encode() + start)
-    if file == "unit/maxmemory":
-        # The clean-up after an excluded test would wait for a process that the test has stopped.
-        code = code.replace(b"resume_process $slave_pid", b"exec kill -SIGCONT $slave_pid")
     if file == "unit/hashexpire":
         # A helper reads this field of INFO keyspace, which has Redis's name here.
         code = code.replace(b"{keys_with_volatile_items=", b"{subexpiry=")

@@ -12,7 +12,7 @@ import threading
 
 import pytest
 import redis
-from pykit import ORACLES, OURS, REPOSITORY, Server, free_port, program, wait_for
+from pykit import ORACLES, OURS, REPOSITORY, Server, free_port, kill_all, program, wait_for
 
 HERE = pathlib.Path(__file__).resolve().parent
 REDIS = program("redis-8.8.0")
@@ -78,8 +78,8 @@ def start(certificates, tmp_path, monkeypatch):
 
     yield start_server
     for server in servers:
-        server.kill()
         print(server.output())
+    kill_all(servers)
 
 
 @pytest.mark.parametrize("identity", ["client", None])
