@@ -6,7 +6,7 @@ use simurgh_node::client::wait::Wait;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::Store;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::peers::SyncRequest;

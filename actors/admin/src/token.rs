@@ -8,7 +8,7 @@ use simurgh_node::client::wait::{TokenWait, Wait};
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::stream::ancestry::parse_place;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -11,7 +11,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::VecDeque;
 use std::time::Duration;

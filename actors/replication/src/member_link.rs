@@ -11,7 +11,7 @@ use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::shards::hold_all;
 use simurgh_store::stream::StreamHead;

@@ -20,7 +20,7 @@ use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};

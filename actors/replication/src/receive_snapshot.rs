@@ -12,7 +12,7 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
 use simurgh_protocol::config::DisklessLoad;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::{Shard, Touched};
 use simurgh_store::persistence::loading::{LoadedData, Loader};
 use simurgh_store::shards::hold_all;

@@ -13,7 +13,7 @@ use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::persistence::SnapshotError;
 use simurgh_store::stream::ancestry::Ancestry;

@@ -6,4 +6,5 @@ pub mod aof;
 pub mod engine;
 #[cfg(test)]
 mod fixture;
+pub mod lineage;
 pub mod rdb;

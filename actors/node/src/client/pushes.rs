@@ -105,7 +105,7 @@ impl Client {
         self.output.pushes.taken = taken;
     }
 
-    /// This client as the source of a message. [`Client::settle_messages`] must follow.
+    /// This client as the source of a message. `Client::settle_messages` must follow.
     pub fn publisher(&mut self) -> Publisher {
         if self.output.pushes.embargo.is_none() && self.node.store.log.mode() != FsyncMode::Off {
             self.output.pushes.embargo = Some(Embargo::new(self.promise()));

@@ -1,6 +1,6 @@
 //! Admission: every check that may refuse a command, in the order in which Redis makes them.
 //!
-//! The client's `Rules` choose the checks. A new rule is one flag in [`SpecialCases`] and one line in [`Client::admit`].
+//! The client's `Rules` choose the checks. A new rule is one flag in `SpecialCases` and one line in [`Client::admit`].
 //! Checks change no state, so a request may be checked twice. `refusal.rs` counts and answers refusals.
 
 use crate::client::Client;

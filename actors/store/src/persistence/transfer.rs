@@ -8,7 +8,7 @@ use crate::stream::StreamHead;
 use crate::stream::log::AofStage;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::{SlotSet, planted};
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::rdb::write::RdbWriter;
 use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
 use simurgh_storage::{Shard, Shards};

@@ -5,7 +5,7 @@
 
 use super::change_stream::{ChangeStream, StreamState};
 use super::log::{AofLog, FsyncMode};
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 
 /// More ids than this are forgotten, oldest first.
 const ANCESTORS_MAX: usize = 32;

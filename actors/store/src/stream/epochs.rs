@@ -7,7 +7,7 @@ use super::change_stream::{ChangeStream, StreamHead, StreamState};
 use super::log::AofLog;
 use simurgh_cluster::group::{EpochStart, GroupId, LogPlace};
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
+use simurgh_storage::lineage::{Lineage, ReplicationId};
 
 fn id_of(start: EpochStart) -> ReplicationId {
     ReplicationId::parse(start.replication_id().as_bytes()).expect("an epoch's id has forty digits")

@@ -6,7 +6,7 @@
 use super::ancestry::Ancestry;
 use super::change_stream::{ChangeStream, StreamState};
 use simurgh_storage::Effects;
-use simurgh_storage::aof::lineage::Lineage;
+use simurgh_storage::lineage::Lineage;
 use std::sync::Arc;
 
 /// The stream's ids, and whether other servers may continue them.

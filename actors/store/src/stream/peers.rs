@@ -11,7 +11,7 @@ use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::lineage::ReplicationId;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 

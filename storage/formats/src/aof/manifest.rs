@@ -17,8 +17,8 @@
 //! into history (`h`), which is deleted. It covers the canonical form of [`Manifest::lines`], so spelling does not
 //! matter.
 
-use super::lineage::{Lineage, ReplicationId};
 use super::whole::FileChecksum;
+use crate::lineage::{Lineage, ReplicationId};
 use simurgh_protocol::quoted::{quote, split_quoted};
 use simurgh_values::codec::crc64::crc64;
 

@@ -8,7 +8,7 @@
 //!
 //! The seal's checksum covers the line. Readers that do not know it skip it like any other annotation.
 
-use super::lineage::ReplicationId;
+use crate::lineage::ReplicationId;
 use simurgh_protocol::number::parse_i64;
 
 const PREFIX: &[u8] = b"#OFFSET:";

@@ -11,7 +11,6 @@
 mod before;
 pub mod check;
 pub mod groups;
-pub mod lineage;
 pub mod manifest;
 pub mod mark;
 pub mod record;

@@ -84,7 +84,7 @@ pub enum Parsed {
 ///
 /// ```
 /// let mut out = Vec::new();
-/// simurgh_storage::aof::record::encode(&mut out, [&b"SET"[..], b"k", b"v"]);
+/// simurgh_formats::aof::record::encode(&mut out, [&b"SET"[..], b"k", b"v"]);
 /// assert_eq!(out, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n");
 /// ```
 pub fn encode<'a, I>(out: &mut Vec<u8>, arguments: I)

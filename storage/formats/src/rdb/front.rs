@@ -1,7 +1,7 @@
 //! Reads the auxiliary fields from the first bytes of a snapshot.
 
 use super::read::{RawItem, RdbItem, RdbReader};
-use crate::aof::lineage::ReplicationId;
+use crate::lineage::ReplicationId;
 
 /// Bytes that hold the auxiliary fields of any known server.
 pub const FRONT_BYTES: usize = 4096;

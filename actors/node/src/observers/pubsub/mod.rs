@@ -5,7 +5,7 @@
 //!             (locked meanwhile)     └──> patterns that fit ──> inbox of each subscriber
 //! ```
 //!
-//! Channels and shard channels are each spread over [`PARTS`] locked maps. Patterns share one lock, because every
+//! Channels and shard channels are each spread over `PARTS` locked maps. Patterns share one lock, because every
 //! message is matched against all of them. PUBLISH holds the lock while it puts a pointer into each inbox, so all
 //! subscribers get a channel's messages in the same order. Without subscribers, a message costs two relaxed loads.
 //!

@@ -6,9 +6,9 @@
 use crate::stream::{StreamStart, fresh_id};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::aof::mark::{SealedMark, StreamMark};
+use simurgh_storage::lineage::{Lineage, ReplicationId};
 
 /// What the loaded files say about the change stream.
 #[derive(Debug, Default)]

@@ -11,9 +11,9 @@ use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::lineage::{Lineage, ReplicationId};
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::io;
 

@@ -2,7 +2,7 @@
 
 use super::HandoverError;
 use simurgh_protocol::config::ConfigValues;
-use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
+use simurgh_storage::lineage::{Lineage, ReplicationId};
 use simurgh_store::stream::mirror::StreamIdentity;
 
 /// The words of a record.

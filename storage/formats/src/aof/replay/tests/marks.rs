@@ -1,9 +1,9 @@
 //! Tests of the change stream's offset in a file.
 
-use crate::aof::lineage::ReplicationId;
 use crate::aof::mark::{SealedMark, StreamMark};
 use crate::aof::replay::{Replay, ReplayOptions};
 use crate::aof::seal::Sealer;
+use crate::lineage::ReplicationId;
 
 const RECORD: &[u8] = b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
 
