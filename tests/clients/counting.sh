@@ -47,7 +47,7 @@ check_end() {
     sleep 0.05
   done
   check "the server ends with status 0 when asked" 0 echo "$status"
-  check "the server has not panicked" "" grep -A3 "internal error, please report it" "$log"
+  check "the server has not panicked" "" grep -A3 -e "panicked at " -e "internal error, please report it" "$log"
 }
 
 conclude() {

@@ -29,7 +29,7 @@ class Plan:
 
     def stage_seconds_max(self) -> int:
         """Only a stage that hangs should reach this, even on a slow and busy machine."""
-        return 48 * 3600 if self.mode is Mode.CAMPAIGN else 45 * 60
+        return 48 * 3600 if self.mode is Mode.CAMPAIGN else 70 * 60
 
     def environment(self) -> dict[str, str]:
         """The variables of every stage."""

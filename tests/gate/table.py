@@ -74,9 +74,9 @@ def workspace_builds(plan: Plan) -> Iterator[Stage]:
     yield build("released", "tests/released/build", needs=("build-tests",))
     for commit in OLDER_RELEASES:
         yield build(f"released-{commit}", f"tests/released/build {commit}", needs=("build-tests",), since=CAMPAIGN)
-    yield Stage("documentation", "cargo test --workspace --doc", Lane.DEBUG)
+    yield Stage("documentation", "cargo test --workspace --doc --no-fail-fast", Lane.DEBUG)
     yield step("lints", "cargo clippy --workspace --all-targets -- -D warnings", Lane.DEBUG)
-    yield step("api-docs", "RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps", Lane.DEBUG)
+    yield step("api-docs", "RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --keep-going", Lane.DEBUG)
     long = partial(Stage, lane=Lane.DEBUG, needs=("build-tests", "oracles"), since=CAMPAIGN, niceness=0)
     yield long("other-engines", f"tests/engines/server {plan.seed} 200")
     yield long("memcheck", "tests/memcheck/run")

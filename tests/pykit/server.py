@@ -14,8 +14,9 @@ from .ports import free_port
 from .programs import ENVIRONMENT
 from .waiting import wait_for
 
-# Our server logs this for a panic, also for one that ends only a connection.
-PANIC = "internal error, please report it"
+# Rust prints this for a panic, also for one that ends only a connection.
+PANIC = "panicked at "
+INTERNAL_ERROR = "internal error, please report it"
 _START_SECONDS_MAX = 600
 # Short, because benchmarks report how long a start takes.
 _START_PAUSE = 0.005
@@ -31,7 +32,7 @@ class PanicError(RuntimeError):
 
 def panic_in(log: str) -> str:
     """Returns the first panic and what follows it, or an empty text."""
-    _, panic, rest = log.partition(PANIC)
+    _, panic, rest = log.partition(PANIC if PANIC in log else INTERNAL_ERROR)
     return panic + rest[:1500]
 
 

@@ -402,11 +402,11 @@ impl Drop for Server {
         let log = self.whole_log();
         let _ = std::fs::remove_dir_all(&self.folder);
         // A failed actor is restarted and clients reconnect, so nothing else may show the error.
-        if let Some(start) = log.find("internal error, please report it")
+        if let Some(start) = log.find("panicked at ").or_else(|| log.find("internal error, please report it"))
             && !self.may_panic
             && !std::thread::panicking()
         {
-            panic!("{} has logged an {:.2000}", self.program.name(), &log[start..]);
+            panic!("{} has logged an internal error: {:.2000}", self.program.name(), &log[start..]);
         }
     }
 }

@@ -40,6 +40,14 @@ WAITS = {
             "[regexp -all -line {flags=b .* cmd=blpop} [r client list]] == 2",
         ),
     ],
+    "unit/maxmemory": [
+        (
+            "proc test_slave_buffers",
+            "set info_str [$master info memory]",
+            # The killed link frees its buffer on its own core.
+            "[s -1 mem_clients_slaves] == 0",
+        ),
+    ],
     "unit/obuf-limits": [
         (
             "No response for multi commands in pipeline if client output buffer limit is enforced",
