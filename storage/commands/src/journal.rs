@@ -82,7 +82,7 @@ impl Scratch {
     }
 }
 
-/// The [`JournalReplay`](crate::cold::JournalReplay) of a server.
+/// The [`JournalReplay`](simurgh_keyspace::cold::JournalReplay) of a server.
 pub fn replay_journal(value: Value, parts: &[Bytes], packing: &Packing, hasher: &KeyHasher) -> Result<Value, Error> {
     let layout = Layout { shards: 1, databases: DATABASE + 1, hasher: hasher.clone(), tier: None };
     let settings = HandlerSettings {

@@ -195,7 +195,7 @@ impl Databases {
         self.parked_bytes + self.open.bytes()
     }
 
-    /// [`Database::content_bytes`] of all of them.
+    /// `Database::content_bytes` of all of them.
     pub fn content_bytes(&self) -> usize {
         self.parked_content_bytes + self.open.content_bytes()
     }

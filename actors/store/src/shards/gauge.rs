@@ -1,7 +1,7 @@
 //! A cheap estimate of the memory in use.
 //!
 //! `maxmemory` is checked before every command, but asking the allocator takes microseconds. So its reading is cached
-//! for [`READING_KEPT_NS`], and corrected by the exact size that each shard publishes after a write:
+//! for `READING_KEPT_NS`, and corrected by the exact size that each shard publishes after a write:
 //!
 //! ```text
 //! rest  =  allocated - keyspace - exempt buffers,  at the last reading

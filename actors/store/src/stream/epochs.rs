@@ -43,7 +43,7 @@ impl StreamState {
 }
 
 impl ChangeStream {
-    /// As [`StreamState::marked_head`]. `None` if the files name no stream that could be continued.
+    /// As `StreamState::marked_head`. `None` if the files name no stream that could be continued.
     pub fn marked_head(&self, log: &AofLog) -> Option<StreamHead> {
         let state = self.state();
         state.marks_id.then(|| state.marked_head(log))

@@ -5,7 +5,7 @@
 //! class of the length. A change within the class asks the allocator for nothing, and the classes are at least an eighth apart,
 //! which keeps growth amortised.
 //!
-//! All `unsafe` code of the packed values is here. The invariant behind it: a [`PackedBlock`] points to a live allocation of exactly
+//! All `unsafe` code of the packed values is here. The invariant behind it: a `PackedBlock` points to a live allocation of exactly
 //! `size_class(header().size())` bytes, owned by that `PackedBlock` alone, of which the first `header().size()` are initialised. Safe
 //! code cannot break it, since the header is written by this file only.
 #![allow(unsafe_code)]
