@@ -19,6 +19,7 @@ pub mod outcome;
 pub mod pattern;
 pub mod resp;
 pub mod server;
+pub mod signal;
 pub mod text;
 pub mod writes;
 

@@ -7,6 +7,14 @@ from pathlib import Path
 
 # For each file: a test, a line of it, and the condition to wait for before that line.
 WAITS = {
+    "support/util": [
+        (
+            "proc verify_log_message",
+            "set result [exec tail",
+            # A line reaches the file through the log's thread and the adapter.
+            "[string match $pattern [exec tail -n +$from_line < [srv $srv_idx stdout]]]",
+        ),
+    ],
     "unit/introspection": [
         (
             "CLIENT INFO input/output/cmds-processed stats for blocking command",

@@ -4,6 +4,7 @@ use simurgh_protocol::HashSlot;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, info, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, our_tool};
+pub use simurgh_tests::signal::signal;
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
@@ -26,10 +27,6 @@ fn free_ports() -> u16 {
     let found = blocks
         .find(|&first| (first..first + NODES_MAX).all(|port| is_free(port) && is_free(port + GROUP_PORT_DISTANCE)));
     found.expect("free ports")
-}
-
-pub fn signal(name: &str, process: &str) {
-    assert!(Command::new("kill").arg(format!("-{name}")).arg(process).status().unwrap().success());
 }
 
 pub struct RunningTool {

@@ -56,7 +56,7 @@ impl GroupNode {
 
     pub fn signal(&self, signal: &str) {
         let process = self.server.process_id().expect("the server runs").to_string();
-        assert!(std::process::Command::new("kill").args([signal, &process]).status().unwrap().success());
+        simurgh_tests::signal::signal(signal.trim_start_matches('-'), &process);
     }
 }
 

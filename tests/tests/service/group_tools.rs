@@ -6,6 +6,7 @@ use simurgh_tests::kit::{
     ask, assert_has, connect, failing_tool, info, info_field, start, tool, wait_for_reply, wait_until,
 };
 use simurgh_tests::server::our_tool;
+use simurgh_tests::signal::signal;
 use std::net::{SocketAddr, TcpListener};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -106,10 +107,6 @@ impl Drop for LocalCluster {
             self.end_with("TERM");
         }
     }
-}
-
-fn signal(name: &str, process: &str) {
-    assert!(Command::new("kill").arg(format!("-{name}")).arg(process).status().unwrap().success());
 }
 
 #[test]

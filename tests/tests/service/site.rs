@@ -140,7 +140,7 @@ impl Site {
     }
 
     pub fn signal(&self, name: &str) {
-        assert!(Command::new("kill").args([format!("-{name}"), self.pid().to_string()]).status().unwrap().success());
+        simurgh_tests::signal::signal(name, &self.pid().to_string());
     }
 
     fn status(&mut self) -> Option<ExitStatus> {

@@ -2,6 +2,7 @@
 
 use simurgh_tests::kit::{assert_has, connect, info, wait_until};
 use simurgh_tests::server::{Program, Server};
+pub use simurgh_tests::signal::signal;
 use std::io::{BufRead, BufReader, PipeReader, Read};
 use std::path::PathBuf;
 use std::process::{Child, Command};
@@ -104,11 +105,6 @@ pub fn roll_back(server: &Server, meanwhile: impl FnOnce()) {
 
 pub fn serving_process(server: &Server) -> String {
     info(&mut connect(server), "process_id")
-}
-
-#[track_caller]
-pub fn signal(name: &str, process: &str) {
-    assert!(Command::new("kill").args([&format!("-{name}"), process]).status().unwrap().success());
 }
 
 #[track_caller]
