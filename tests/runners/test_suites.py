@@ -50,7 +50,8 @@ class Runner:
 
 @pytest.fixture(params=RUNNERS)
 def runner(request: pytest.FixtureRequest, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Runner:
-    for name in "unit/keyspace.tcl", "unit/auth.tcl", "support/aofmanifest.tcl", "support/util.tcl", "assets/default.conf":
+    support = "support/aofmanifest.tcl", "support/util.tcl", "assets/default.conf"
+    for name in "unit/keyspace.tcl", "unit/auth.tcl", *support:
         path = tmp_path / "suites/redis-8.2/tests" / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.touch()
