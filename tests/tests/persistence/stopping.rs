@@ -1,7 +1,7 @@
 //! SHUTDOWN and signals while the append-only file starts or the disk is full.
 
 use crate::fixture::DiskFixture;
-use std::process::Command;
+use simurgh_tests::signal::signal;
 
 const REFUSED: &str = "ERR Errors trying to SHUTDOWN. Check logs.";
 
@@ -67,7 +67,7 @@ fn a_second_sigint_ends_a_stop_that_hangs() {
     let mut fixture = DiskFixture::with(&["--appendonly", "no", "--save", "3600 1"]);
     let info = fixture.ask("INFO server");
     let id = info.lines().find_map(|line| line.strip_prefix("process_id:")).expect("INFO has it");
-    let interrupt = || assert!(Command::new("kill").args(["-INT", id]).status().expect("kill runs").success());
+    let interrupt = || signal("INT", id);
     fixture.disk("sync -1");
     interrupt();
     fixture.await_log("the disk hangs");

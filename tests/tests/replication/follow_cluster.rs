@@ -5,6 +5,7 @@ use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info_number, is_silent, send, start_program};
 use simurgh_tests::kit::{wait_for_info, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, Server, free_address};
+use simurgh_tests::signal::signal;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
@@ -325,7 +326,7 @@ fn a_target_that_refuses_or_differs_ends_the_move_and_the_source_writes_on() {
 
     let mut tool = Follower::start(&old, &new);
     tool.proposal();
-    assert!(Command::new("kill").arg(tool.child.id().to_string()).status().unwrap().success());
+    signal("TERM", &tool.child.id().to_string());
     tool.expect_failure(&mut new, "stopped by a signal");
 }
 
