@@ -13,12 +13,15 @@ fn a_failed_checkpoint_loses_nothing() {
     server.limit_files(1 << 20).unwrap();
     let mut client = connect(&server);
     let replies = for_each(&mut client, 40_000, |number| format!("SET key:{number} {}", value_of(number, 1000)));
-    // A known fault: a retry takes the backlog at its cut, so later writes are accepted until it has failed too.
-    let refusal = replies.iter().find(|reply| *reply != "OK").expect("a write is refused");
-    assert_has(refusal, "MISCONF Errors writing a checkpoint");
+    assert_has(replies.last().unwrap(), "MISCONF Errors writing a checkpoint");
     wait_for_info(&mut client, "engine_last_checkpoint_status", "err");
     let written = replies.iter().take_while(|reply| *reply == "OK").count();
     assert_filled(&mut client, written, 1000);
+    // Each write arrives right behind the cut of a retry.
+    for _ in 0..3 {
+        ask(&mut client, "BGREWRITEAOF");
+        assert_has(&ask(&mut client, "SET another 1"), "MISCONF Errors writing a checkpoint");
+    }
     assert_has(&ask(&mut client, "SHUTDOWN SAVE"), "Errors trying to SHUTDOWN");
     server.make_room().unwrap();
     // Such an engine takes batches again only after a restart.

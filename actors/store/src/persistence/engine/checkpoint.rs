@@ -64,7 +64,7 @@ impl StorageEngine {
             return None;
         }
         let former = self.root().map(|root| root.spaces.clone()).unwrap_or_default();
-        let (spaces, backlog) = (cold::cut(shards, &store.layout, &former), self.tier.take_backlog());
+        let (spaces, backlog) = (cold::cut(shards, &store.layout, &former), self.take_backlog());
         // Only its flag for a cancellation is used.
         let plan = Arc::new(SnapshotPlan::new(SnapshotFormat::Rdb, None, false, &store.layout.hasher));
         let switch = store.switch_increment(&plan, mode_of(&store.configuration.current().config));
@@ -155,6 +155,7 @@ pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending:
     let mut checkpoint = Checkpoint { store, engine, spaces, token, changes: Vec::new(), stored: None };
     let outcome = crate::persistence::rewrite::rewrite(store, &mut begun, Some(&mut checkpoint)).await;
     checkpoint.end(outcome.is_ok()).await;
+    engine.settle_backlog(outcome.is_ok());
     match &outcome {
         Ok(()) => {
             engine.figures.last_checkpoint_keys.store(backlog.keys, Relaxed);
@@ -162,9 +163,8 @@ pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending:
             engine.is_failing.store(false, Relaxed);
             tracing::debug!(keys = backlog.keys, "Checkpoint stored");
         }
-        Err(SnapshotError::Cancelled) => engine.tier.add_backlog(backlog),
+        Err(SnapshotError::Cancelled) => {}
         Err(error) => {
-            engine.tier.add_backlog(backlog);
             engine.state().failure = error.to_string().replace(['\r', '\n'], " ");
             engine.is_failing.store(true, Relaxed);
             tracing::error!(

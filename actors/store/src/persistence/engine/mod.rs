@@ -34,7 +34,7 @@ use simurgh_engines::{Engine, EngineKind};
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::config::Config;
-use simurgh_storage::cold::{Root, Tier, TierLimits};
+use simurgh_storage::cold::{Backlog, Root, Tier, TierLimits};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -65,6 +65,8 @@ pub struct StorageEngine {
     is_far_too_large: AtomicBool,
     /// The last checkpoint has failed.
     is_failing: AtomicBool,
+    /// The backlog that a running checkpoint has taken at its cut.
+    taken_backlog: Lock<Backlog>,
     pub figures: EngineFigures,
 }
 

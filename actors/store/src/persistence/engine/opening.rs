@@ -55,6 +55,7 @@ impl OpenedEngine {
             is_far_too_large: false.into(),
             is_full: false.into(),
             is_failing: false.into(),
+            taken_backlog: Default::default(),
             figures: Default::default(),
         }
     }

@@ -65,7 +65,37 @@ impl StorageEngine {
     #[inline]
     pub fn is_behind(&self, config: &Config) -> bool {
         let cache = if self.is_starved.load(Relaxed) { Cache::Starved } else { Cache::Roomy };
-        reaches(self.tier.backlog(), config, cache, 2)
+        let backlog = if self.is_failing() { self.unstored_backlog() } else { self.tier.backlog() };
+        reaches(backlog, config, cache, 2)
+    }
+
+    /// The backlog together with that of a running checkpoint. A retry may fail too, so its cut makes no room for writes.
+    #[cold]
+    fn unstored_backlog(&self) -> Backlog {
+        let taken = self.taken_backlog.lock();
+        let later = self.tier.backlog();
+        Backlog {
+            keys: taken.keys + later.keys,
+            pinned_bytes: taken.pinned_bytes + later.pinned_bytes,
+            largest_bytes: taken.largest_bytes.max(later.largest_bytes),
+            written_bytes: taken.written_bytes + later.written_bytes,
+        }
+    }
+
+    /// Gives the backlog to the checkpoint that makes its cut.
+    pub(super) fn take_backlog(&self) -> Backlog {
+        let mut taken = self.taken_backlog.lock();
+        *taken = self.tier.take_backlog();
+        *taken
+    }
+
+    /// The checkpoint has ended. Its backlog returns unless it is stored.
+    pub(super) fn settle_backlog(&self, is_stored: bool) {
+        let mut taken = self.taken_backlog.lock();
+        if !is_stored {
+            self.tier.add_backlog(*taken);
+        }
+        *taken = Backlog::default();
     }
 
     /// Whether writes wait for a checkpoint or for eviction.
