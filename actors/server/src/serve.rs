@@ -93,7 +93,7 @@ async fn run(
         drop(small_pages);
         files.claim(&process.config);
     };
-    let running = match unless(stops.next(), start_node_with(options, on_listening)).await {
+    let running = match unless(stops.next(), start_node_with(options, Box::new(on_listening))).await {
         None => {
             tracing::warn!("Received shutdown signal during loading, exiting now.");
             return Ok(ExitCode::SUCCESS);

@@ -103,7 +103,10 @@ impl Tool {
     }
 
     /// Runs the tool. Returns false if it found a problem.
-    pub fn run(&self, out: &mut impl Write) -> anyhow::Result<bool> {
+    ///
+    /// With a generic `out`, all tools would be compiled as a part of the binary, at its level of optimisation.
+    pub fn run(&self, mut out: &mut dyn Write) -> anyhow::Result<bool> {
+        let out = &mut out;
         match self {
             Self::CheckAof { repair, file } => check_aof(file, *repair, out),
             Self::CheckRdb { file } => check_rdb(file, out),

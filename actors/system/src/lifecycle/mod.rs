@@ -37,8 +37,12 @@ use simurgh_store::persistence::recovery::{RecoveredAof, load_checkpoint, load_s
 use simurgh_store::shards::hold_all;
 use simurgh_store::stats::allocator::Allocator;
 use std::io;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+
+/// The result of a function that starts actors. As an `async fn`, it would be compiled again by the calling crate, with all those actors.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The inputs for starting a node.
 pub struct NodeOptions {
@@ -89,18 +93,22 @@ pub enum StartError {
 /// # Errors
 /// [`StartError`].
 pub async fn start_node(options: NodeOptions) -> Result<Running, StartError> {
-    start_node_with(options, || ()).await
+    start_node_with(options, Box::new(|| ())).await
 }
 
 /// As [`start_node`]; `on_listening` runs when the folder is locked and the sockets are bound, before data is loaded.
-pub async fn start_node_with(options: NodeOptions, on_listening: impl FnOnce()) -> Result<Running, StartError> {
-    let lock = lock_folder(options.disk.as_ref()).await?;
-    let engine = open_configured_engine(&options).await?;
-    let mut starting = StartingNode::new(options, None, engine)?;
-    let mut group = PreparedGroup::at_start(&starting.node).await?;
-    let supervisor = starting.listen(bind(&starting.config)?).await?;
-    on_listening();
-    let aof = load_data(&starting.node, &starting.config).await.inspect_err(|_| {
+pub fn start_node_with<'a>(
+    options: NodeOptions,
+    on_listening: Box<dyn FnOnce() + Send + 'a>,
+) -> BoxFuture<'a, Result<Running, StartError>> {
+    Box::pin(async move {
+        let lock = lock_folder(options.disk.as_ref()).await?;
+        let engine = open_configured_engine(&options).await?;
+        let mut starting = StartingNode::new(options, None, engine)?;
+        let mut group = PreparedGroup::at_start(&starting.node).await?;
+        let supervisor = starting.listen(bind(&starting.config)?).await?;
+        on_listening();
+        let aof = load_data(&starting.node, &starting.config).await.inspect_err(|_| {
         if starting.node.store.loading.is_member.load(Ordering::Relaxed) {
             tracing::warn!(
                 "This node is in a group. If its files are damaged and the other nodes have the data, start it with an \
@@ -108,15 +116,16 @@ pub async fn start_node_with(options: NodeOptions, on_listening: impl FnOnce()) 
             );
         }
     })?;
-    if let Some(group) = &mut group {
-        group.note_loaded(&starting.node).await;
-    }
-    let running = starting.run(supervisor, aof, lock);
-    running.start_replication();
-    if let Some(group) = group {
-        group.start(&running.node, None);
-    }
-    Ok(running)
+        if let Some(group) = &mut group {
+            group.note_loaded(&starting.node).await;
+        }
+        let running = starting.run(supervisor, aof, lock);
+        running.start_replication();
+        if let Some(group) = group {
+            group.start(&running.node, None);
+        }
+        Ok(running)
+    })
 }
 
 /// Loads the data, from the append-only file if there is one, else from the last snapshot. Returns where records go on.

@@ -2,6 +2,7 @@
 
 use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
+use crate::lifecycle::BoxFuture;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::{NodeOptions, StartError, StartingNode};
 use crate::session::connection::serve_client;
@@ -35,20 +36,22 @@ pub struct PausedNode {
 
 impl NodeImage {
     /// Starts a node with this image. Its changes and settings also go to `sink`. After an error the image is unchanged.
-    pub async fn take_over(
+    pub fn take_over(
         &mut self,
         options: NodeOptions,
         lock: DirectoryLock,
         sink: Option<Arc<dyn RecordSink>>,
-    ) -> Result<PausedNode, StartError> {
-        let listeners = bind(&options.settings.config())?;
-        let running = if self.has_engine() {
-            self.reopen(options, lock, sink).await?
-        } else {
-            self.start_from_memory(options, lock, sink).await?
-        };
-        let connections = std::mem::take(&mut self.connections);
-        Ok(PausedNode { running, listeners, connections, last_client_id: self.last_client_id })
+    ) -> BoxFuture<'_, Result<PausedNode, StartError>> {
+        Box::pin(async move {
+            let listeners = bind(&options.settings.config())?;
+            let running = if self.has_engine() {
+                self.reopen(options, lock, sink).await?
+            } else {
+                self.start_from_memory(options, lock, sink).await?
+            };
+            let connections = std::mem::take(&mut self.connections);
+            Ok(PausedNode { running, listeners, connections, last_client_id: self.last_client_id })
+        })
     }
 
     async fn start_from_memory(
@@ -113,26 +116,29 @@ impl NodeImage {
 
 impl PausedNode {
     /// Serves the connections and accepts new ones. All are rebuilt first, so that no subscriber misses a message.
-    pub async fn resume(self) -> Running {
-        let node = self.running.node.clone();
-        let mut held = hold_all(&node.store.shards).await;
-        let rebuild =
-            |(index, connection)| reattach(&node, connection, index % node.process.cores, &mut HeldShards(&mut held));
-        let clients: Vec<_> = self.connections.into_iter().enumerate().filter_map(rebuild).collect();
-        drop(held);
-        node.clients.skip_ids(self.last_client_id);
-        node.store.pause.lift_fence(WriteFence::Upgrade);
-        for (client, socket) in clients {
-            self.running.cores[client.shared.core()].spawn(async move {
-                match socket.open() {
-                    Ok(stream) => serve_client(client, stream).await,
-                    Err(_) => client.node.forget_client(&client.shared),
-                }
-            });
-        }
-        node.listening.add(self.listeners);
-        self.running.start_replication();
-        self.running
+    pub fn resume(self) -> BoxFuture<'static, Running> {
+        Box::pin(async move {
+            let node = self.running.node.clone();
+            let mut held = hold_all(&node.store.shards).await;
+            let rebuild = |(index, connection)| {
+                reattach(&node, connection, index % node.process.cores, &mut HeldShards(&mut held))
+            };
+            let clients: Vec<_> = self.connections.into_iter().enumerate().filter_map(rebuild).collect();
+            drop(held);
+            node.clients.skip_ids(self.last_client_id);
+            node.store.pause.lift_fence(WriteFence::Upgrade);
+            for (client, socket) in clients {
+                self.running.cores[client.shared.core()].spawn(async move {
+                    match socket.open() {
+                        Ok(stream) => serve_client(client, stream).await,
+                        Err(_) => client.node.forget_client(&client.shared),
+                    }
+                });
+            }
+            node.listening.add(self.listeners);
+            self.running.start_replication();
+            self.running
+        })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::record::RecordReader;
 use super::{HandoverError, HandoverRecord, NodeImage};
+use crate::lifecycle::BoxFuture;
 use simurgh_cluster::replication::CommandSplitter;
 use simurgh_kernel::{blocking, core};
 use simurgh_protocol::number::parse_i64;
@@ -35,24 +36,26 @@ pub struct Standby<'a> {
 
 impl<'a> Standby<'a> {
     /// `store` is that of the image.
-    pub async fn start(store: &'a Arc<Store>, mut image: NodeImage) -> Result<Self, HandoverError> {
-        if store.engine.is_some() {
-            // The keys are only a cache of the files, which the other process is about to change.
-            let cache = std::mem::replace(&mut image.shards, Shard::all(&store.layout));
-            core::spawn(blocking::run(move || drop(cache)));
-        }
-        let mut loader = Loader::start(store, std::mem::take(&mut image.shards)).await?;
-        loader.functions = PendingLibraries::beside(store, Collision::Refuse);
-        Ok(Self {
-            backlog_bytes: image.settings.config().replication.backlog_bytes.min(StreamTail::BACKLOG_BYTES_MAX)
-                as usize,
-            snapshot: loader.begin_rdb().await?,
-            source: "the data of the other process".into(),
-            unapplied: Vec::new(),
-            splitter: CommandSplitter::default(),
-            expected: None,
-            image,
-            loader,
+    pub fn start(store: &'a Arc<Store>, mut image: NodeImage) -> BoxFuture<'a, Result<Self, HandoverError>> {
+        Box::pin(async move {
+            if store.engine.is_some() {
+                // The keys are only a cache of the files, which the other process is about to change.
+                let cache = std::mem::replace(&mut image.shards, Shard::all(&store.layout));
+                core::spawn(blocking::run(move || drop(cache)));
+            }
+            let mut loader = Loader::start(store, std::mem::take(&mut image.shards)).await?;
+            loader.functions = PendingLibraries::beside(store, Collision::Refuse);
+            Ok(Self {
+                backlog_bytes: image.settings.config().replication.backlog_bytes.min(StreamTail::BACKLOG_BYTES_MAX)
+                    as usize,
+                snapshot: loader.begin_rdb().await?,
+                source: "the data of the other process".into(),
+                unapplied: Vec::new(),
+                splitter: CommandSplitter::default(),
+                expected: None,
+                image,
+                loader,
+            })
         })
     }
 
