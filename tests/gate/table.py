@@ -111,7 +111,7 @@ def simulations(plan: Plan) -> Iterator[Stage]:
     seeds = plan.amount("0..20", "0..1200 --reach-all", f"{plan.seed}..{plan.seed + 20_000} --reach-all")
     yield simulate("simulator", f"run --seeds {seeds}")
     yield simulate("simulator-finds-mistakes", f"mutants 0..{plan.amount(0, 400, 5000)}", FULL)
-    yield simulate("replication-mistakes", "mutants 0..800 --scenario replication", FULL)
+    yield simulate("replication-mistakes", "mutants 0..5000 --scenario replication", CAMPAIGN)
     for scenario, count in {
         "replication": plan.amount(5, 30, 10_000),
         "group": plan.amount(5, 100, 50_000),
