@@ -187,7 +187,7 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
         ("dataset.bytes", picture.dataset()),
     ];
     let allocator = [
-        ("allocator.allocated", figures.allocated),
+        ("allocator.allocated", figures.handed_out()),
         ("allocator.active", figures.active),
         ("allocator.resident", figures.resident),
         ("allocator.muzzy", figures.muzzy),
@@ -213,8 +213,8 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     reply.double(100.0 * ratio(picture.used, picture.peak));
     allocator.into_iter().for_each(|pair| number(reply, pair));
     reply.bulk(b"allocator-fragmentation.ratio");
-    reply.double(ratio(figures.active, figures.allocated));
-    number(reply, ("allocator-fragmentation.bytes", figures.active.saturating_sub(figures.allocated)));
+    reply.double(ratio(figures.active, figures.handed_out()));
+    number(reply, ("allocator-fragmentation.bytes", figures.active.saturating_sub(figures.handed_out())));
     reply.bulk(b"allocator-rss.ratio");
     reply.double(ratio(figures.resident, figures.active));
     number(reply, ("allocator-rss.bytes", figures.resident.saturating_sub(figures.active)));
@@ -248,7 +248,7 @@ fn diagnose(picture: &Picture) -> String {
              later use; MEMORY PURGE gives it back to the system.",
         );
     }
-    if ratio(picture.allocator.active, picture.allocator.allocated) > 1.4 {
+    if ratio(picture.allocator.active, picture.allocator.handed_out()) > 1.4 {
         found.push(
             "Fragmentation: the pages in use hold more than 1.4 times what is allocated in them, as after many keys were \
              removed or have changed their size.",

@@ -110,8 +110,7 @@ pub fn start_background_thread() {
 
 /// Bytes that the process has allocated and not freed.
 fn allocated() -> usize {
-    let _ = epoch::advance();
-    stats::allocated::read().unwrap_or(0)
+    figures().allocated
 }
 
 /// The allocator as the node uses it.
@@ -124,8 +123,12 @@ fn page_bytes() -> usize {
 
 fn figures() -> AllocatorFigures {
     let _ = epoch::advance();
+    // jemalloc counts the threads' caches as allocated. Evicting a key fills them, and would seem to free nothing.
+    // SAFETY: this control has the type `size_t`.
+    let cached: usize = unsafe { tikv_jemalloc_ctl::raw::read(b"stats.arenas.4096.tcache_bytes\0") }.unwrap_or(0);
     AllocatorFigures {
-        allocated: stats::allocated::read().unwrap_or(0),
+        allocated: stats::allocated::read().unwrap_or(0).saturating_sub(cached),
+        cached,
         active: stats::active::read().unwrap_or(0),
         resident: stats::resident::read().unwrap_or(0),
         muzzy: 0,

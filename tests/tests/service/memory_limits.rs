@@ -188,6 +188,26 @@ fn with_eviction_nothing_is_refused() {
     assert!((100..600).contains(&keys), "{keys} keys of ten kilobytes in six megabytes");
 }
 
+/// Each evicted key frees one kilobyte, and causes messages of ten.
+#[test]
+fn the_messages_of_an_eviction_evict_no_further_keys() {
+    let server = start(&["--maxmemory-policy", "allkeys-lru", "--appendonly", "no", "--notify-keyspace-events", "Ee"]);
+    let mut client = connect(&server);
+    let mut listeners = [(); 10].map(|()| connect(&server));
+    for listener in &mut listeners {
+        ask(listener, "SUBSCRIBE __keyevent@0__:evicted");
+    }
+    for key in 0..1000 {
+        assert_eq!(ask(&mut client, &format!("SET {key:01000} x")), "OK");
+    }
+    let limit = info_number(&mut client, "used_memory") - 100_000;
+    assert_eq!(ask(&mut client, &format!("CONFIG SET maxmemory {limit}")), "OK");
+    wait_until("keys are evicted", || info_number(&mut client, "evicted_keys") > 0);
+    std::thread::sleep(Duration::from_secs(1));
+    let evicted = info_number(&mut client, "evicted_keys");
+    assert!(evicted < 300, "{evicted} keys were evicted where 100 make room");
+}
+
 /// While CLIENT PAUSE holds writes back nothing is evicted, neither by requests nor by the timer; afterwards it is.
 #[test]
 fn a_pause_of_writes_holds_eviction_back_too() {

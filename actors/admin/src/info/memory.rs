@@ -24,7 +24,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("used_memory_dataset", dataset);
     lines.field("used_memory_dataset_perc", percent(dataset, used.saturating_sub(startup)));
     let figures = figures.unwrap_or_default();
-    lines.field("allocator_allocated", used.max(figures.allocated as u64));
+    lines.field("allocator_allocated", used.max(figures.handed_out() as u64));
     lines.field("allocator_active", figures.active);
     lines.field("allocator_resident", figures.resident);
     lines.field("allocator_muzzy", figures.muzzy);
@@ -32,7 +32,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     scripts(node, lines);
     lines.bytes("maxmemory", live.config.max_memory_bytes);
     lines.field("maxmemory_policy", live.config.max_memory_policy.name());
-    let (allocated, active, mapped) = (figures.allocated as u64, figures.active as u64, figures.resident as u64);
+    let (allocated, active, mapped) = (figures.handed_out() as u64, figures.active as u64, figures.resident as u64);
     excess(lines, ["allocator_frag_ratio", "allocator_frag_bytes"], active, allocated);
     excess(lines, ["allocator_rss_ratio", "allocator_rss_bytes"], mapped, active);
     excess(lines, ["rss_overhead_ratio", "rss_overhead_bytes"], resident, mapped);

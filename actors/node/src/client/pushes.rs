@@ -13,6 +13,9 @@ use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::FsyncMode;
 use std::sync::Arc;
 
+/// After a burst, a client keeps room for at most this many pushes.
+const PUSHES_KEPT: usize = 32;
+
 /// A client's pushes on their way from the inbox to the replies.
 #[derive(Debug, Default)]
 pub struct Pushes {
@@ -89,6 +92,7 @@ impl Client {
         let (is_leaving, is_shown_lines) =
             (self.pending.close.is_some(), self.session.is_monitor && !self.output.mode.is_silent());
         let (protocol, is_subscriber) = (self.reply.protocol(), self.session.is_subscriber);
+        out.reserve(taken.iter().map(Push::len).sum());
         for push in taken.drain(..) {
             let is_wanted = match &push {
                 Push::Line(_) => is_shown_lines,
@@ -102,7 +106,9 @@ impl Client {
                 push.write(out, protocol);
             }
         }
-        self.output.pushes.taken = taken;
+        if taken.capacity() <= PUSHES_KEPT {
+            self.output.pushes.taken = taken;
+        }
     }
 
     /// This client as the source of a message. `Client::settle_messages` must follow.

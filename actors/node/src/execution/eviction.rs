@@ -291,6 +291,9 @@ impl<'a> Pass<'a> {
             if keys > 0 {
                 gauge.note_eviction(keys, max);
             }
+            if effects.has_news() {
+                gauge.grace.ask();
+            }
             keys > 0
         })
     }

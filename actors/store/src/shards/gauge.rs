@@ -12,10 +12,12 @@
 //!
 //! * The buffers of the log and of replication, and the latency histograms, are *exempt*: their sizes are subtracted.
 //! * While background work holds *transient* memory (`transient.rs`), `rest` cannot rise above its last value without any.
+//! * While the messages of an eviction are on their way (`grace.rs`), `rest` cannot rise.
 //!
 //! The simulator has no allocator. There `rest` is the estimate of transient memory, so the same seed evicts the same keys.
 
 use crate::shards::ShardLocks;
+use crate::shards::grace::Grace;
 use crate::shards::reading::MemoryReading;
 use crate::shards::transient::{TransientMemory, TransientUsage};
 use crate::stats::allocator::Allocator;
@@ -95,6 +97,7 @@ pub struct Gauge {
     /// `rest` at the last reading without transient memory.
     ceiling: AtomicI64,
     pub transient: TransientMemory,
+    pub grace: Grace,
     evicted_keys: AtomicU64,
     unused_bytes_max: AtomicUsize,
     /// The time of the last reading.
@@ -133,6 +136,7 @@ impl Gauge {
             rest: AtomicI64::new(0),
             ceiling: AtomicI64::new(NO_CEILING),
             transient: TransientMemory::default(),
+            grace: Grace::default(),
             evicted_keys: AtomicU64::new(0),
             unused_bytes_max: AtomicUsize::new(0),
             read_at_ns: AtomicU64::new(0),
@@ -228,6 +232,7 @@ impl Gauge {
         self.is_primed.store(false, Ordering::Relaxed);
         self.stocks.iter().for_each(|stock| stock.store(Stock::Unknown as u8, Ordering::Relaxed));
         self.ceiling.store(NO_CEILING, Ordering::Relaxed);
+        self.grace.end();
     }
 
     /// The allocator's name, for INFO.
@@ -273,6 +278,7 @@ impl Gauge {
             }
             None => after.transient.bytes as i64,
         };
+        let measured = if self.grace.covers(now) { measured.min(self.rest.load(Ordering::Relaxed)) } else { measured };
         let is_held = before.transient.is_held || after.transient.is_held;
         self.rest
             .store(self.limit_rest(measured, TransientUsage { is_held, ..after.transient }, max), Ordering::Relaxed);

@@ -8,6 +8,7 @@ pub mod chores;
 pub mod contention;
 pub mod crowd;
 pub mod gauge;
+pub mod grace;
 pub mod placement;
 pub mod reading;
 pub mod stint;

@@ -4,10 +4,21 @@
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(missing_docs, reason = "the names that INFO and MEMORY STATS give")]
 pub struct AllocatorFigures {
+    /// What the process has allocated and not freed.
     pub allocated: usize,
+    /// Free memory that threads keep for their next allocations.
+    pub cached: usize,
     pub active: usize,
     pub resident: usize,
     pub muzzy: usize,
+}
+
+impl AllocatorFigures {
+    /// What the allocator has handed to threads. As in Redis, fragmentation is measured against this.
+    #[must_use]
+    pub fn handed_out(&self) -> usize {
+        self.allocated + self.cached
+    }
 }
 
 /// The allocator of the process.

@@ -29,6 +29,8 @@ const LARGE_WRITE: usize = 1 << 20;
 const TURN_BYTES_MAX: usize = 1 << 20;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
+/// The same for a client that has no request under way.
+const LISTENER_REPLY_KEPT: usize = 1024;
 
 /// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
 /// nothing were read meanwhile, both would wait for each other. One read can double the input, so this stays well below the limit
@@ -83,7 +85,9 @@ impl Connection {
                     self.shared.net_output.store(self.out_total, Relaxed);
                     self.node.stats.total_net_output_bytes.add(count as u64);
                     self.node.stats.total_writes_processed.add(1);
-                    let is_idle = client.reply.is_empty() && client.reply.buffer().capacity() > REPLY_KEPT;
+                    // A client that only listens sends no request after which its buffer would go back to the pool.
+                    let kept_bytes = if client.incoming.is_lent() { REPLY_KEPT } else { LISTENER_REPLY_KEPT };
+                    let is_idle = client.reply.is_empty() && client.reply.capacity() > kept_bytes;
                     if is_idle && !self.node.debug.keeps_reply_buffers.load(Relaxed) {
                         *client.reply.buffer() = Vec::new();
                     }
