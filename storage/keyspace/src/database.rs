@@ -157,7 +157,7 @@ impl Database {
         self.slots.clone()
     }
 
-    fn table(&self, hash: u64) -> Option<&SlotTable> {
+    pub(crate) fn table(&self, hash: u64) -> Option<&SlotTable> {
         self.tables.get(self.tables.index_of(self.own_slot(hash), hash))
     }
 

@@ -128,19 +128,27 @@ enum EvictionOrder {
 /// How many keys are drawn in place of a victim that is hidden.
 const HIDDEN_DRAWS_MAX: usize = 64;
 
-/// A key that may go, as it was when it was drawn.
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Candidate {
+/// The key that is to go.
+struct Victim {
     database: usize,
     key: Vec<u8>,
-    access: u32,
-    expires_at: Option<i64>,
 }
 
-impl Candidate {
-    fn new(database: usize, entry: EntryRef<'_>) -> Self {
-        Self { database, key: entry.key().to_vec(), access: entry.access(), expires_at: entry.expires_at() }
+impl Victim {
+    fn new((database, entry): (usize, EntryRef<'_>)) -> Self {
+        Self { database, key: entry.key().to_vec() }
     }
+}
+
+/// A key that may go, as it was when it was drawn.
+///
+/// It is known by its hash. Copies of long names in the pools of all shards would take more memory than eviction frees.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Candidate {
+    database: usize,
+    hash: u64,
+    access: u32,
+    expires_at: Option<i64>,
 }
 
 /// The best candidates met so far; each shard has its pool.
@@ -172,11 +180,12 @@ impl Eviction<'_> {
     pub fn evict_one(&self, shard: &mut Shard, random: &mut Random, effects: &mut Effects) -> Option<usize> {
         let victim = match (self.policy, self.policy.order()) {
             (EvictionPolicy::NoEviction, _) => None,
-            (_, EvictionOrder::None) => self.draw(shard, random),
+            (_, EvictionOrder::None) => self.draw(shard, random).map(Victim::new),
             (_, EvictionOrder::Expiry) => soonest(shard),
             (_, EvictionOrder::Idle | EvictionOrder::Frequency) => self.choose(shard, random),
         }?;
-        let others = std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten();
+        let others =
+            std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten().map(Victim::new);
         let victim = [victim].into_iter().chain(others).find(|victim| !shard.hidden.has_key(&victim.key))?;
         self.evict(shard, victim.database, &self.hasher.key(&victim.key), effects)
     }
@@ -234,7 +243,7 @@ impl Eviction<'_> {
     }
 
     /// Draws some keys into the pool and takes its best one that is still as it was.
-    fn choose(&self, shard: &mut Shard, random: &mut Random) -> Option<Candidate> {
+    fn choose(&self, shard: &mut Shard, random: &mut Random) -> Option<Victim> {
         let mut pool = std::mem::take(&mut shard.eviction_pool);
         if pool.policy != self.policy {
             pool = Pool { policy: self.policy, candidates: Vec::new() };
@@ -253,8 +262,9 @@ impl Eviction<'_> {
     /// Draws keys; each takes a free place in the pool, or that of the worst candidate if it is better.
     fn fill(&self, pool: &mut Pool, shard: &Shard, random: &mut Random) {
         for _ in 0..self.samples.max(1) {
-            let Some(drawn) = self.draw(shard, random) else { return };
-            pool.candidates.retain(|other| other.database != drawn.database || other.key != drawn.key);
+            let Some((database, entry)) = self.draw(shard, random) else { return };
+            let drawn = self.candidate(database, entry);
+            pool.candidates.retain(|other| other.database != drawn.database || other.hash != drawn.hash);
             if pool.candidates.len() < POOL {
                 pool.candidates.push(drawn);
             } else if let Some(worst) = pool.candidates.iter_mut().min_by_key(|candidate| self.rank(candidate))
@@ -266,16 +276,31 @@ impl Eviction<'_> {
     }
 
     /// Takes candidates out of the pool, best first, until one is still as it was.
-    fn take_best(&self, pool: &mut Pool, shard: &Shard) -> Option<Candidate> {
+    fn take_best(&self, pool: &mut Pool, shard: &Shard) -> Option<Victim> {
         while let Some((best, _)) = pool.candidates.iter().enumerate().max_by_key(|(_, candidate)| self.rank(candidate))
         {
             let candidate = pool.candidates.swap_remove(best);
-            let entry = shard.database(candidate.database).get(&self.hasher.key(&candidate.key));
-            if entry.is_some_and(|entry| Candidate::new(candidate.database, entry) == candidate) {
-                return Some(candidate);
+            let victim = self.find_unchanged(shard, candidate);
+            if victim.is_some() {
+                return victim;
             }
         }
         None
+    }
+
+    fn find_unchanged(&self, shard: &Shard, candidate: Candidate) -> Option<Victim> {
+        let mut found = None;
+        shard.database(candidate.database).table(candidate.hash)?.scan_hash(candidate.hash, |entry| {
+            if self.candidate(candidate.database, entry) == candidate {
+                found = Some(Victim::new((candidate.database, entry)));
+            }
+        });
+        found
+    }
+
+    fn candidate(&self, database: usize, entry: EntryRef<'_>) -> Candidate {
+        let hash = self.hasher.key(entry.key()).hash;
+        Candidate { database, hash, access: entry.access(), expires_at: entry.expires_at() }
     }
 
     /// How much a candidate deserves to go.
@@ -284,7 +309,7 @@ impl Eviction<'_> {
     }
 
     /// A key drawn from all databases, each that may go as likely as any other.
-    fn draw(&self, shard: &Shard, random: &mut Random) -> Option<Candidate> {
+    fn draw<'s>(&self, shard: &'s Shard, random: &mut Random) -> Option<(usize, EntryRef<'s>)> {
         let volatile = self.policy.is_volatile();
         let population = |database: &Database| if volatile { database.expiries.len() } else { database.len };
         let total: usize = shard.used_databases().map(|(_, database)| population(database)).sum();
@@ -295,7 +320,7 @@ impl Eviction<'_> {
         for (number, database) in shard.used_databases() {
             if rank < population(database) {
                 let entry = if volatile { database.nth_expiring(rank) } else { database.nth(rank) };
-                return entry.map(|entry| Candidate::new(number, entry));
+                return entry.map(|entry| (number, entry));
             }
             rank -= population(database);
         }
@@ -304,10 +329,10 @@ impl Eviction<'_> {
 }
 
 /// The key of the shard that expires first.
-fn soonest(shard: &Shard) -> Option<Candidate> {
+fn soonest(shard: &Shard) -> Option<Victim> {
     let (_, database) = shard.databases.next_key_expiry()?;
-    let (at, key) = shard.database(database).next_to_expire()?;
-    Some(Candidate { database, key, access: 0, expires_at: Some(at) })
+    let (_, key) = shard.database(database).next_to_expire()?;
+    Some(Victim { database, key })
 }
 
 #[cfg(test)]

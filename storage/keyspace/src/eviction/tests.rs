@@ -149,8 +149,8 @@ fn random_draws_are_even_over_databases_and_keys() {
         };
         let mut drawn = [0usize; 1000];
         for _ in 0..100_000 {
-            let candidate = eviction.draw(&world.shard, &mut world.random).unwrap();
-            drawn[number(std::str::from_utf8(&candidate.key).unwrap())] += 1;
+            let (_, entry) = eviction.draw(&world.shard, &mut world.random).unwrap();
+            drawn[number(std::str::from_utf8(entry.key()).unwrap())] += 1;
         }
         let mean = if policy.is_volatile() { 200 } else { 100 };
         for (index, count) in drawn.into_iter().enumerate() {
