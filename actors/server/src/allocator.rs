@@ -124,7 +124,7 @@ fn page_bytes() -> usize {
 fn figures() -> AllocatorFigures {
     let _ = epoch::advance();
     // jemalloc counts the threads' caches as allocated. Evicting a key fills them, and would seem to free nothing.
-    // SAFETY: this control has the type `size_t`.
+    // SAFETY: this control has the type `size_t`. Arena 4096 stands for all arenas.
     let cached: usize = unsafe { tikv_jemalloc_ctl::raw::read(b"stats.arenas.4096.tcache_bytes\0") }.unwrap_or(0);
     AllocatorFigures {
         allocated: stats::allocated::read().unwrap_or(0).saturating_sub(cached),
@@ -160,6 +160,12 @@ fn purge() {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn freed_memory_counts_as_cached() {
+        drop(std::hint::black_box(vec![1_u8; 4096]));
+        assert!(figures().cached > 0);
+    }
 
     #[test]
     fn every_small_size_gets_its_alignment_and_the_class_that_is_counted() {

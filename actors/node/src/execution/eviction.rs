@@ -291,7 +291,7 @@ impl<'a> Pass<'a> {
             if keys > 0 {
                 gauge.note_eviction(keys, max);
             }
-            if effects.has_news() {
+            if effects.has_news() && node.observers.has_listeners() {
                 gauge.grace.ask();
             }
             keys > 0

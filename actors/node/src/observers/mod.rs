@@ -73,6 +73,11 @@ impl Observers {
         if self.tell_events(live, effects, &author.runner) { heard.max(Heard::Change) } else { heard }
     }
 
+    /// Whether any client may be told of a change.
+    pub(crate) fn has_listeners(&self) -> bool {
+        self.tracking.is_active() || !self.pubsub.is_silent()
+    }
+
     /// Ends all that `client` observes.
     pub fn forget(&self, client: &ClientShared) {
         self.pubsub.unsubscribe_all(&self.hasher, client);
