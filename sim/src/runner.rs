@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::Context;
+use simurgh_judges::picture::Picture;
 use simurgh_kernel::core::{NodeStopped, PanicAsked};
 use simurgh_kernel::{rehearsal, simulation, time};
 
@@ -112,15 +113,18 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
 
 /// Where the picture of a timeline goes.
 #[derive(Debug, Clone)]
-struct PictureFile {
-    path: PathBuf,
-    title: String,
+pub(crate) struct PictureFile {
+    pub path: PathBuf,
+    pub title: String,
 }
 
 impl PictureFile {
-    #[allow(clippy::disallowed_methods, reason = "the file is outside of every simulation")]
     fn write(&self, findings: Vec<String>) -> anyhow::Result<()> {
-        let picture = recording::picture(self.title.clone(), findings).context("nothing was recorded")?;
+        self.save(&recording::picture(self.title.clone(), findings).context("nothing was recorded")?)
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "the file is outside of every simulation")]
+    pub fn save(&self, picture: &Picture) -> anyhow::Result<()> {
         std::fs::write(&self.path, picture.html()).with_context(|| format!("write {}", self.path.display()))?;
         println!("The picture is in {}.", self.path.display());
         Ok(())
@@ -139,7 +143,7 @@ fn tally_of(lasted_ms: u64) -> TimelineTally {
 
 /// Actors catch panics, and a restarted actor hides them; in a simulation every panic is a finding.
 #[allow(clippy::disallowed_methods, reason = "the run is over, and nothing of it may go on")]
-fn fail_on_panic(picture: Option<PictureFile>) {
+pub(crate) fn fail_on_panic(picture: Option<PictureFile>) {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         if panic.payload().is::<NodeStopped>() || panic.payload().is::<PanicAsked>() {
@@ -155,7 +159,7 @@ fn fail_on_panic(picture: Option<PictureFile>) {
 
 /// Errors that the server logs. None may be there that no injected fault explains.
 #[derive(Debug, Clone, Default)]
-struct Errors(Arc<Mutex<Vec<String>>>);
+pub(crate) struct Errors(Arc<Mutex<Vec<String>>>);
 
 /// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one.
 const EXPLAINED: [&str; 5] =
@@ -163,7 +167,7 @@ const EXPLAINED: [&str; 5] =
 
 impl Errors {
     /// Listens to the server; `print` shows all its words, between the events.
-    fn catch(&self, print: bool) {
+    pub fn catch(&self, print: bool) {
         let level = if print {
             tracing_subscriber::filter::LevelFilter::INFO
         } else {

@@ -1,6 +1,8 @@
 //! Shrinks a failing timeline: removes one part at a time, and keeps the removal if the same kind of failure remains.
 //! Every removal changes the schedule, so each must be run.
 
+use std::process::Output;
+
 use crate::campaign::{CampaignPlan, ending_of};
 use crate::runner::TimelineResult;
 
@@ -12,24 +14,15 @@ pub fn shrink(seed: u64, mut plan: CampaignPlan) -> anyhow::Result<TimelineResul
         return Ok(TimelineResult::Passed);
     }
     let mut tries = 1;
-    loop {
-        let before = plan.without.len();
-        for part in plan.options(seed)?.parts() {
-            if plan.without.contains(&part) {
-                continue;
-            }
-            let smaller =
-                CampaignPlan { without: plan.without.iter().cloned().chain([part.clone()]).collect(), ..plan.clone() };
-            tries += 1;
-            if ending_of(&smaller.one(seed)?) == wanted {
-                println!("{wanted:?} without {part}");
-                plan = smaller;
-            }
+    let still_fails = |part: &str, output: Output| {
+        tries += 1;
+        let is_same = ending_of(&output) == wanted;
+        if is_same {
+            println!("{wanted:?} without {part}");
         }
-        if plan.without.len() == before {
-            break;
-        }
-    }
+        is_same
+    };
+    remove_parts(seed, &mut plan, |plan| Ok(plan.options(seed)?.parts()), still_fails)?;
     println!("{tries} timelines tried; what is left:");
     println!("    {}", plan.options(seed)?);
     let output = plan.one(seed)?;
@@ -38,4 +31,29 @@ pub fn shrink(seed: u64, mut plan: CampaignPlan) -> anyhow::Result<TimelineResul
     }
     println!("replay with `{} --trace`", plan.replay_line(seed));
     Ok(wanted)
+}
+
+/// Tries the seed without each of its parts, until no further one can be removed from `plan`.
+pub(crate) fn remove_parts(
+    seed: u64,
+    plan: &mut CampaignPlan,
+    parts: impl Fn(&CampaignPlan) -> anyhow::Result<Vec<String>>,
+    mut still_fails: impl FnMut(&str, Output) -> bool,
+) -> anyhow::Result<()> {
+    loop {
+        let before = plan.without.len();
+        for part in parts(plan)? {
+            if plan.without.contains(&part) {
+                continue;
+            }
+            let smaller =
+                CampaignPlan { without: plan.without.iter().cloned().chain([part.clone()]).collect(), ..plan.clone() };
+            if still_fails(&part, smaller.one(seed)?) {
+                *plan = smaller;
+            }
+        }
+        if plan.without.len() == before {
+            return Ok(());
+        }
+    }
 }

@@ -27,7 +27,7 @@ pub(crate) use ending::compare_copies;
 pub(crate) use invariants::Invariants;
 pub(crate) use journal::Journal;
 pub(crate) use nodes::{SimGroup, try_ask};
-pub(crate) use steps::GroupDirector;
+pub(crate) use steps::{GroupDirector, OUTAGE_MS_MAX};
 
 /// A command that no node knows. A primary is told to send it, so its members log an error.
 pub const SPOILED_COMMAND: &str = "spoiled-command";

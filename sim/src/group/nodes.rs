@@ -20,6 +20,8 @@ use crate::world::{Finding, SimWorld};
 #[derive(Default)]
 pub struct NodeState {
     is_alive: bool,
+    /// What it starts with.
+    pub settings: ConfigValues,
     /// For how long it stays down after its next end.
     pub down_ms: u64,
     /// It has lost data, so it may come back under a new id.
@@ -42,7 +44,6 @@ pub struct SimGroup {
     pub data_nodes: usize,
     /// Wakes the director when a node begins an epoch.
     pub epoch_begun: Notify,
-    settings: Vec<ConfigValues>,
     state: Mutex<SharedState>,
 }
 
@@ -104,14 +105,13 @@ impl SimGroup {
         let count = world.nodes.len();
         let data_nodes = count - usize::from(random.chance(4) && world.options.groups == 1);
         let settings = (0..count).map(|node| draw_settings(world, node, node >= data_nodes, &mut random)).collect();
-        let state = SharedState { nodes: (0..count).map(|_| NodeState::default()).collect(), ..SharedState::default() };
-        Arc::new(Self {
-            world: world.clone(),
-            data_nodes,
-            epoch_begun: Notify::new(),
-            settings,
-            state: Mutex::new(state),
-        })
+        Self::new(world, data_nodes, settings)
+    }
+
+    pub fn new(world: &SimWorld, data_nodes: usize, settings: Vec<ConfigValues>) -> Arc<Self> {
+        let nodes = settings.into_iter().map(|settings| NodeState { settings, ..NodeState::default() }).collect();
+        let state = SharedState { nodes, ..SharedState::default() };
+        Arc::new(Self { world: world.clone(), data_nodes, epoch_begun: Notify::new(), state: Mutex::new(state) })
     }
 
     pub fn state(&self) -> MutexGuard<'_, SharedState> {
@@ -141,7 +141,8 @@ impl SimGroup {
         while self.world.findings().is_empty() {
             let injected = place.platter.injected();
             self.state().nodes[node].is_alive = true;
-            let outcome = self.world.start(place, self.settings[node].clone()).output().await;
+            let settings = self.state().nodes[node].settings.clone();
+            let outcome = self.world.start(place, settings).output().await;
             let (is_alive, is_damaged, down_ms) = {
                 let own = &self.state().nodes[node];
                 (own.is_alive, own.is_damaged, own.down_ms)

@@ -23,12 +23,12 @@ use crate::trouble::{self, TroubleKind};
 use crate::world::{Finding, SimWorld};
 
 /// About the time of a failover, and more.
-const OUTAGE_MS_MAX: u64 = 2500;
+pub const OUTAGE_MS_MAX: u64 = 2500;
 
 pub struct GroupDirector {
     group: Arc<SimGroup>,
     world: SimWorld,
-    random: SeededRandom,
+    pub random: SeededRandom,
     user_changes: u64,
 }
 
@@ -173,7 +173,7 @@ impl GroupDirector {
         core::spawn(async move { drop(time::timeout(Duration::from_secs(6), broken).await) });
     }
 
-    fn stop(&mut self, node: usize) {
+    pub fn stop(&mut self, node: usize) {
         self.note(node, "gets SIGTERM");
         self.group.state().nodes[node].down_ms = self.random.below(OUTAGE_MS_MAX);
         if self.world.nodes[node].is_serving() {
@@ -216,7 +216,7 @@ impl GroupDirector {
     }
 
     /// The primary's last writes reach only some members, and then it dies, freezes or stays cut off.
-    async fn strand(&mut self, primary: usize) {
+    pub async fn strand(&mut self, primary: usize) {
         let ms = self.random.between(1200, 2 * OUTAGE_MS_MAX);
         self.note(primary, &format!("reaches only some nodes for {ms} ms"));
         for other in 0..self.world.nodes.len() {
@@ -237,7 +237,7 @@ impl GroupDirector {
         }
     }
 
-    fn fail_disk(&mut self, node: usize) {
+    pub fn fail_disk(&mut self, node: usize) {
         let calm = self.world.options.faults.clone();
         let faults = match self.random.below(5) {
             0 => DiskFaults { write_fails_one_in: 3, ..calm },
