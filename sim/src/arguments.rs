@@ -51,6 +51,7 @@ pub struct SimArguments {
 pub const USAGE: &str =
     "cargo sim -- run --seeds A..B [--reach-all] | replay SEED [--trace] [--html FILE] | shrink SEED
     | check-replay A..B | mutants A..B | canaries A..B | score A..B | regressions
+    [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
     [--scenario node | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
      engine | engine-NAME |
                 mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";

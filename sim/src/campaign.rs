@@ -36,6 +36,8 @@ pub struct CampaignPlan {
     pub directory: Option<PathBuf>,
     /// Whether the campaign fails unless it uses every command and directive.
     pub must_reach_all: bool,
+    /// Further arguments for each seed's process.
+    pub passed_on: Vec<String>,
 }
 
 impl CampaignPlan {
@@ -62,6 +64,7 @@ impl CampaignPlan {
         let program = std::env::current_exe().context("find this program")?;
         let mut command = Command::new(program);
         command.args(["replay", &seed.to_string(), "--scenario", &self.scenario.to_string()]);
+        command.args(&self.passed_on);
         if !self.without.is_empty() {
             command.args(["--without", &self.without.join(",")]);
         }

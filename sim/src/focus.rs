@@ -36,6 +36,7 @@ pub fn apply(options: &mut TimelineOptions) {
         Scenario::Flawed(_) => "ledger rewriter power always",
         Scenario::Leaking(_) => "expiry teller bank kills busy-shards",
         Scenario::Toy => return,
+        Scenario::Custom => return options.director = Director::Faults,
         Scenario::Node => {
             if let Some((_, parts)) = regressions().find(|(seed, _)| *seed == options.seed) {
                 add_all(options, parts);

@@ -13,6 +13,8 @@ pub mod client;
 #[cfg(madsim)]
 pub mod cluster;
 pub mod coverage;
+#[cfg(madsim)]
+pub mod custom;
 pub mod disk;
 pub mod engine;
 pub mod flawed;

@@ -129,6 +129,7 @@ impl ServerMachine {
         self.task = Some(match self.world.options.scenario {
             Scenario::Node
             | Scenario::Swarm
+            | Scenario::Custom
             | Scenario::Mutant(_)
             | Scenario::Leaking(_)
             | Scenario::Replication(_)

@@ -4,13 +4,25 @@
 fn main() -> anyhow::Result<std::process::ExitCode> {
     use simurgh_sim::arguments::{self, SimTask};
     use simurgh_sim::scenario::Scenario;
-    use simurgh_sim::{campaign, runner, score, shrink, twice};
+    use simurgh_sim::{campaign, custom, runner, score, shrink, twice};
 
-    let arguments = arguments::parse(std::env::args().skip(1))?;
+    let mut words: Vec<String> = std::env::args().skip(1).collect();
+    let workload = custom::CustomArguments::take(&mut words)?;
+    let arguments = arguments::parse(words.into_iter())?;
     let planted = Scenario::with_mistakes();
-    let (scenario, jobs, without) = (arguments.scenario, arguments.jobs, arguments.without);
-    let plan =
-        campaign::CampaignPlan { scenario, jobs, without, directory: None, must_reach_all: arguments.must_reach_all };
+    let (scenario, jobs, without) = (arguments.scenario, arguments.jobs, arguments.without.clone());
+    let plan = campaign::CampaignPlan {
+        scenario,
+        jobs,
+        without,
+        directory: None,
+        must_reach_all: arguments.must_reach_all,
+        passed_on: Vec::new(),
+    };
+    if let Some(workload) = workload {
+        return Ok(custom::run(&workload, &arguments, plan).into());
+    }
+    anyhow::ensure!(scenario != Scenario::Custom, "this scenario needs --workload FILE");
     let ending = match arguments.task {
         SimTask::Run(seeds) => campaign::run(seeds, &plan)?,
         SimTask::Replay(seed) => runner::one(seed, &plan, arguments.trace, arguments.html)?,

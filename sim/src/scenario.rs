@@ -31,6 +31,8 @@ pub enum Scenario {
     Cluster(Option<MigrationMistake>),
     /// Nodes with a storage engine, with or without a planted mistake.
     Engine(Option<EngineMistake>),
+    /// Whole nodes under the workload that `--workload` names.
+    Custom,
 }
 
 /// A mistake that a node makes with its files.
@@ -134,6 +136,7 @@ impl Scenario {
         match self {
             Self::Node
             | Self::Swarm
+            | Self::Custom
             | Self::Mutant(_)
             | Self::Flawed(_)
             | Self::Leaking(_)
@@ -156,7 +159,7 @@ impl FromStr for Scenario {
                 .chain(Self::with_replication_mistakes())
                 .chain(Self::with_group_mistakes())
                 .chain(Self::with_migration_mistakes())
-                .chain([Self::Engine(None)])
+                .chain([Self::Engine(None), Self::Custom])
                 .chain(Self::with_engine_mistakes())
                 .chain(Self::with_mistakes())
                 .chain(Self::leaking());
@@ -180,6 +183,7 @@ impl fmt::Display for Scenario {
             Self::Engine(None) => f.write_str("engine"),
             Self::Engine(Some(mistake)) => write!(f, "engine-{}", mistake.name()),
             Self::Swarm => f.write_str("swarm"),
+            Self::Custom => f.write_str("workload"),
             Self::Toy => f.write_str("toy"),
             Self::Mutant(mistake) => write!(f, "mutant-{}", mistake.name()),
             Self::Flawed(flaw) => {
