@@ -116,6 +116,9 @@ impl CustomClient {
         let word = outcome.as_ref().map_or_else(CallError::word, |_| "ok");
         if self.role.kind == RoleKind::Clients {
             report::count(format!("{}{word}", report::CALLS), 1);
+            // One timeline may starve a kind of client, so only a whole run is judged by this.
+            let served = format!("{}a call succeeds for {} ({})", report::SOMETIMES, self.role.name, self.role.place);
+            report::count(served, outcome.is_ok().into());
         }
         let commands: Vec<String> = requests.iter().map(|request| request::text(request)).collect();
         let result = outcome.as_ref().map_or_else(|error| error.reason().to_owned(), |reply| format!("{reply:?}"));

@@ -14,9 +14,25 @@ use crate::client::{SimClient, is_redirect, text};
 use crate::random::SeededRandom;
 use crate::request::{self, Request};
 
-/// Errors besides redirects which say that a command has not run, and may run later.
-const REFUSALS: [&str; 8] =
-    ["LOADING ", "MASTERDOWN ", "TRYAGAIN ", "READONLY ", "NOREPLICAS ", "MISCONF ", "BUSY Redis", "UNBLOCKED force"];
+/// Errors besides redirects which say that a command has not run, and may run later. Where the code is a common word, it is not
+/// enough: a user's script may answer with it after a write.
+const REFUSALS: [&str; 15] = [
+    "BUSY Redis",
+    "CLUSTERDOWN ",
+    "LOADING Redis is",
+    "LOADING This node",
+    "LOADING the append-only file",
+    "MASTERDOWN ",
+    "MISCONF ",
+    "NOREPLICAS ",
+    "READONLY You can't",
+    "TRYAGAIN Multiple keys",
+    "TRYAGAIN Slot ",
+    "TRYAGAIN The slot",
+    "TRYAGAIN This replica",
+    "TRYAGAIN this node",
+    "UNBLOCKED force",
+];
 const RETRY_MS_MAX: u64 = 100;
 /// Without it, a primary that has become a replica would answer reads with old data.
 pub const ASK_FOR_REDIRECTS: &str = "CLIENT CAPA REDIRECT";
@@ -67,7 +83,9 @@ impl CallError {
     fn of(reply: &Value) -> Option<Self> {
         let error = matches!(reply, Value::Error(_)).then(|| text(reply))?;
         let cause = error.trim_start_matches("EXECABORT Transaction discarded because of: ");
-        let is_refusal = is_redirect(cause.as_bytes()) || REFUSALS.iter().any(|code| cause.starts_with(code));
+        let ends_in_port = cause.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        let names_other_node = is_redirect(cause.as_bytes()) && ends_in_port;
+        let is_refusal = names_other_node || REFUSALS.iter().any(|start| cause.starts_with(start));
         Some(if is_refusal { Self::Refused(error) } else { Self::Error(error) })
     }
 

@@ -147,17 +147,17 @@ pub fn print(failure: Option<&Failure>, picture: &Picture) {
     match failure {
         Some(failure) => {
             println!("{failure}");
-            print_story(picture);
+            print_story(failure, picture);
         }
         None => println!("Passed."),
     }
     COUNTS.with_borrow(|counts| print!("{COUNTS_HEADING}{counts}"));
 }
 
-/// The faults, and the last calls on the keys that the failure names.
-fn print_story(picture: &Picture) {
-    let is_named =
-        |call: &&Operation| picture.keys.is_empty() || call.keys.iter().any(|key| picture.keys.contains(key));
+/// The faults, and the last calls on the keys or values that the failure names.
+fn print_story(failure: &Failure, picture: &Picture) {
+    let names = subjects(failure, picture);
+    let is_named = |call: &&Operation| names.is_empty() || names.iter().any(|name| mentions(call, name));
     let calls = picture.operations.iter().rev().filter(is_named).take(CALLS_SHOWN);
     let mut events: Vec<_> = calls.map(|call| (call.begin_ns, &call.client, describe(call))).collect();
     let faults = picture.faults.iter().rev().filter(|fault| fault.what != "life").take(FAULTS_SHOWN);
@@ -165,12 +165,26 @@ fn print_story(picture: &Picture) {
     events.reverse();
     events.sort_by_key(|(at_ns, ..)| *at_ns);
     if !events.is_empty() {
-        let keys = if picture.keys.is_empty() { String::new() } else { format!(" on {}", picture.keys.join(", ")) };
+        let keys = if names.is_empty() { String::new() } else { format!(" on {}", names.join(", ")) };
         println!("\nThe faults, and the last calls{keys}:");
     }
     for (at_ns, who, what) in events {
         println!("{:>9} ms  {who:<10} {what}", at_ns / 1_000_000);
     }
+}
+
+/// Values come before keys, because all calls of a queue have the same key, and few have the job that was lost.
+fn subjects<'a>(failure: &'a Failure, picture: &'a Picture) -> Vec<&'a str> {
+    let keys: Vec<&str> = picture.keys.iter().map(String::as_str).collect();
+    let mut values: Vec<&str> = failure.text.split('`').skip(1).step_by(2).collect();
+    values.retain(|name| !keys.contains(name) && picture.operations.iter().any(|call| mentions(call, name)));
+    if values.is_empty() { keys } else { values }
+}
+
+fn mentions(call: &Operation, name: &str) -> bool {
+    call.keys.iter().any(|key| key == name)
+        || call.request.split(' ').any(|word| word == name)
+        || call.reply.contains(&format!("\"{name}\""))
 }
 
 fn describe(call: &Operation) -> String {

@@ -58,7 +58,10 @@ local function requests_of(commands)
   for index = 1, table.maxn(commands) do
     local command, words = commands[index], {}
     need(type(command) == "table", SHAPE)
-    for position = 1, math.max(command.n or table.maxn(command), 1) do
+    local last = math.max(command.n or table.maxn(command), 1)
+    local ends_in_call = command[last - 1] == "ok" and command[last] == false
+    need(not ends_in_call, "a call as the last word also passes its outcome: put its reply into a variable first")
+    for position = 1, last do
       words[position] = word_of(command[position], position)
       bytes = bytes + #words[position]
     end
@@ -248,9 +251,14 @@ function sim.sometimes(name, holds)
   host.sometimes(name, holds)
 end
 
-sandbox.env.sim = setmetatable(sim, {
+sandbox.env.sim = setmetatable({}, {
   __index = function(_, name)
+    return sim[name] or need_known(sim, name, "function of sim")
+  end,
+  -- A check written as `function sim.finally(db)` would never run.
+  __newindex = function(_, name)
     need_known(sim, name, "function of sim")
+    need(false, "sim.%s cannot be assigned: call it, as in sim.%s(...)", name, name)
   end,
 })
 
@@ -266,12 +274,19 @@ function driver.begin_file(name, text)
   end)
 end
 
+local function run_role(role, db)
+  local result = role.body(db)
+  if result == false and (role.kind == "always" or role.kind == "finally") then
+    error(role.place .. ": this check returns false, but only assert and error break an invariant", 0)
+  end
+end
+
 function driver.begin_round(name, role, index, round)
   local db = dbs[name] or setmetatable({ name = name, index = index }, DB)
   dbs[name] = db
   db.round = round
   threads[name] = coroutine.create(function()
-    declared.roles[role].body(db)
+    run_role(declared.roles[role], db)
   end)
 end
 

@@ -186,11 +186,12 @@ fn read_yield(lua: &Lua, what: &str, detail: mlua::Value) -> mlua::Result<Yielde
     Ok(Yielded::Call(kind, requests_of(lua.unpack(detail)?)))
 }
 
-/// The reply, the outcome's word, and the reason if there is no reply.
+/// The reply, the outcome's word, and the reason if there is no reply. With a reply the reason is `false`, which also shows at the end
+/// of a list: a call that is written as the last word of a command must not silently add the word "ok".
 fn results_of(lua: &Lua, outcome: Outcome) -> mlua::Result<MultiValue> {
     match outcome {
-        Ok(Value::Null) => (mlua::Nil, "ok").into_lua_multi(lua),
-        Ok(reply) => (host::reply_to_lua(lua, reply)?, "ok").into_lua_multi(lua),
+        Ok(Value::Null) => (mlua::Nil, "ok", false).into_lua_multi(lua),
+        Ok(reply) => (host::reply_to_lua(lua, reply)?, "ok", false).into_lua_multi(lua),
         Err(failed) => (mlua::Nil, failed.word(), failed.reason()).into_lua_multi(lua),
     }
 }

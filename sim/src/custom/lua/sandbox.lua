@@ -13,7 +13,7 @@ function sandbox.need(holds, message, ...)
 end
 local need = sandbox.need
 
-local KEPT = "getmetatable ipairs math rawequal rawget rawset select setmetatable string table type unpack"
+local KEPT = "getmetatable ipairs math rawequal rawget rawset select string table type unpack"
 for name in KEPT:gmatch("%S+") do
   env[name] = _G[name]
 end
@@ -68,6 +68,12 @@ function env.pairs(items)
   return env.next, items, nil
 end
 
+function env.setmetatable(items, meta)
+  local is_weak = type(meta) == "table" and rawget(meta, "__mode")
+  need(not is_weak, "a weak table loses its entries at no repeatable time: leave out __mode")
+  return setmetatable(items, meta)
+end
+
 -- In tonumber(db:call(...)), the outcome is not meant as a base.
 function env.tonumber(value, base)
   return tonumber(value, tonumber(base))
@@ -118,11 +124,20 @@ function env.error(value, level)
 end
 
 -- In assert(db:call(...)), the outcome stands in the place of the message.
-local NO_REPLY = { ok = "the reply is null", refused = "the call was refused", unknown = "the call got no reply" }
+local NO_REPLY = {
+  ok = "the reply is null",
+  refused = "the call was refused",
+  unknown = "the call got no reply",
+  error = "the call failed",
+}
 
 function env.assert(holds, ...)
   if not holds then
-    env.error(NO_REPLY[(...)] or (...) or "an assertion failed")
+    local message, why = ...
+    if NO_REPLY[message] and why ~= nil then
+      message = NO_REPLY[message] .. (why and ": " .. env.tostring(why) or "")
+    end
+    env.error(message or "an assertion failed")
   end
   return holds, ...
 end
