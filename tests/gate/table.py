@@ -107,6 +107,7 @@ def simulations(plan: Plan) -> Iterator[Stage]:
     # Clippy also checks each crate of the workspace that the simulator depends on.
     yield step("lints-simulated", f"cargo clippy -p simurgh-sim {settings} -- -D warnings", Lane.SIMULATOR, since=FULL)
     yield simulate("simulator-regressions", "regressions")
+    yield Stage("workloads", "tests/workloads/run target/sim/debug/simurgh-sim", Lane.SIMULATOR, ("build-simulator",))
     # With fewer seeds than the gate's, it would be luck whether every command and directive is used.
     seeds = plan.amount("0..20", "0..1200 --reach-all", f"{plan.seed}..{plan.seed + 20_000} --reach-all")
     yield simulate("simulator", f"run --seeds {seeds}")
