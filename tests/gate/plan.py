@@ -1,5 +1,6 @@
 """The size and the seed of a run."""
 
+import getpass
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import TypeVar
@@ -36,6 +37,8 @@ class Plan:
         variables = {
             "CARGO_TERM_COLOR": "never",
             "CARGO_TERM_PROGRESS_WHEN": "never",
+            # In its namespace a stage is root, so pytest would otherwise want the real root's temporary folder.
+            "LOGNAME": getpass.getuser(),
             "RUST_BACKTRACE": "0",
             "PROPTEST_RNG_SEED": str(self.seed),
             "PROGRESS_SEED": str(self.seed),
