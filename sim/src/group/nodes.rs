@@ -122,6 +122,12 @@ impl SimGroup {
         self.world.find(Finding::Broken, what);
     }
 
+    /// A node that takes itself for Raft's leader.
+    pub fn raft_leader(&self) -> Option<usize> {
+        let leads = |view: &GroupView| view.leader == Some(view.own_id);
+        self.state().nodes.iter().position(|node| node.view.as_deref().is_some_and(leads))
+    }
+
     /// Ends the node's life at once, if it has one. It starts again after `down_ms`.
     pub fn crash(&self, node: usize, crash: Crash, down_ms: u64) {
         let was_alive = {

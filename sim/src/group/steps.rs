@@ -127,7 +127,7 @@ impl GroupDirector {
             10..13 => self.strand(self.primary()).await,
             13 | 14 => self.fail_disk(node),
             15 => self.order(node),
-            16 => self.change_user(),
+            16 => self.change_user().await,
             17 | 18 => self.outrun_backlog().await,
             19 => self.lose_disk(node).await,
             20 => self.restore_old_copy(node).await,
@@ -279,13 +279,35 @@ impl GroupDirector {
     }
 
     /// Two nodes change one user. The first hears nothing for a while, so it sends its request again.
-    fn change_user(&mut self) {
+    async fn change_user(&mut self) {
+        let count = self.world.nodes.len();
         let first = self.any_node();
-        (0..self.world.nodes.len()).for_each(|other| self.cut(other, first, 600));
-        for node in [first, (first + 1) % self.world.nodes.len()] {
-            self.user_changes += 1;
-            self.send(node, format!("ACL SETUSER app reset on ~{}", self.user_changes));
+        if let Some(leader) = self.group.raft_leader().filter(|leader| *leader != first) {
+            return self.change_user_across_leaders(first, leader).await;
         }
+        (0..count).for_each(|other| self.cut(other, first, 600));
+        self.send_user_change(first);
+        self.send_user_change((first + 1) % count);
+    }
+
+    /// A leader drops the repeats of a request that it has taken, so only its successor can put one into the log. The slow network
+    /// gives `first` the time for a repeat, between hearing of the successor and getting the entries that it has missed.
+    async fn change_user_across_leaders(&mut self, first: usize, leader: usize) {
+        self.world.set_resting(true);
+        self.cut(leader, first, 2 * OUTAGE_MS_MAX);
+        for node in [first, leader] {
+            self.send_user_change(node);
+            time::sleep(Duration::from_millis(150)).await;
+        }
+        self.group.crash(leader, Crash::Kill, OUTAGE_MS_MAX);
+        wires::set_faults(Faults { latency_ns: 50_000_000..70_000_000, ..Faults::default() });
+        time::sleep(Duration::from_millis(OUTAGE_MS_MAX)).await;
+        wires::set_faults(self.world.options.network.clone());
+    }
+
+    fn send_user_change(&mut self, node: usize) {
+        self.user_changes += 1;
+        self.send(node, format!("ACL SETUSER app reset on ~{}", self.user_changes));
     }
 
     /// A member misses more than a small backlog holds, so it continues from the primary's files or makes a full sync. It often
