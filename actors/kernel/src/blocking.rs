@@ -10,8 +10,13 @@
 //! # std::io::Result::Ok(())
 //! ```
 
+#[cfg(not(madsim))]
 use std::cell::Cell;
 
+#[cfg(madsim)]
+pub use crate::simulation::threads::{is_serving_thread, mark_serving_thread};
+
+#[cfg(not(madsim))]
 thread_local! {
     static IS_SERVING: Cell<bool> = const { Cell::new(false) };
 }
@@ -28,11 +33,11 @@ pub async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -
     }
 }
 
-/// Runs `call` after the core's other tasks have had a turn. Nothing blocks in the simulator.
+/// Runs `call` on another simulated thread, after the core's other tasks have had a turn.
 #[cfg(madsim)]
 pub async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -> T {
     crate::core::yield_now().await;
-    call()
+    crate::simulation::threads::run_aside(call).await
 }
 
 /// As [`run`], for a read from a device. In the simulator some of these take milliseconds, so that other requests overtake them.
@@ -65,17 +70,19 @@ pub async fn compute<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(work:
 pub async fn compute<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(work: F) -> T {
     let moment = std::time::Duration::from_micros(100);
     crate::time::sleep(moment).await;
-    let result = work();
+    let result = crate::simulation::threads::run_aside(work).await;
     crate::time::sleep(moment).await;
     result
 }
 
 /// Declares that the calling thread serves clients. The real disk then reads and deletes its files on other threads.
+#[cfg(not(madsim))]
 pub fn mark_serving_thread() {
     IS_SERVING.set(true);
 }
 
 /// Whether the calling thread serves clients.
+#[cfg(not(madsim))]
 #[must_use]
 pub fn is_serving_thread() -> bool {
     IS_SERVING.get()

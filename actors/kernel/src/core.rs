@@ -1,6 +1,6 @@
 //! A core: one thread with one single-threaded event loop, which owns the tasks spawned on it. There is no work
 //! stealing, so a core's data stays in its processor's caches. In the simulator a core is a group of tasks on the
-//! simulated node that started it; there are no threads.
+//! simulated node that started it, and a blocking call of one task stops them all.
 //!
 //! A panic in a connection ends only that task. A panic in a shard or the log writer may leave half a change, so the
 //! node must crash and recover from its files. Such code uses [`abort_on_panic`] or [`AbortOnUnwind`].
@@ -337,6 +337,7 @@ mod real {
 mod simulated {
     use super::Turns;
     use crate::lock::Lock;
+    use crate::simulation::threads::Thread;
     use std::io;
     use std::sync::Arc;
 
@@ -346,13 +347,14 @@ mod simulated {
     #[derive(Debug)]
     pub struct Core {
         index: usize,
+        thread: Thread,
         tasks: Lock<Vec<AbortHandle>>,
     }
 
     impl Core {
         /// Starts an empty group.
         pub fn start(_name: &str, index: usize) -> io::Result<Self> {
-            Ok(Self { index, tasks: Lock::default() })
+            Ok(Self { index, thread: Thread::default(), tasks: Lock::default() })
         }
 
         /// The core's number.
@@ -368,14 +370,15 @@ mod simulated {
             Arc::default()
         }
 
-        /// Nothing, because a simulated core has no thread.
+        /// Nothing, because a simulated core uses no processor.
         pub fn times(&self) -> Option<crate::processors::ThreadTimes> {
             None
         }
 
         /// Runs `task` in this group. The caller is on the same node.
         pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-            let handle = madsim::task::spawn(super::abort_on_panic(task)).abort_handle();
+            let task = self.thread.adopt(Box::pin(super::abort_on_panic(task)));
+            let handle = madsim::task::spawn(task).abort_handle();
             let mut tasks = self.tasks.lock();
             if tasks.len() == tasks.capacity() {
                 tasks.retain(|task| !task.is_finished());
@@ -392,9 +395,9 @@ mod simulated {
         }
     }
 
-    /// Runs `task` on the node of the caller.
+    /// Runs `task` on the thread of the caller.
     pub fn spawn(task: impl Future<Output = ()> + Send + 'static) {
-        madsim::task::spawn(super::abort_on_panic(task));
+        madsim::task::spawn(Thread::current().adopt(Box::pin(super::abort_on_panic(task))));
     }
 }
 

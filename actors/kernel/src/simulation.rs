@@ -1,6 +1,8 @@
 //! Simulated machines that can be killed, paused and cut off, with time and scheduling from a seed. Only the simulator
 //! uses this module.
 
+pub mod threads;
+
 use std::net::IpAddr;
 
 use madsim::runtime::{Handle, Runtime};
@@ -9,6 +11,7 @@ use madsim::task::NodeId;
 use crate::net::faults::Faults;
 use crate::net::wires;
 use crate::time;
+use threads::Thread;
 
 /// Runs `main` to its end in a new world. Only a process's first world is reproducible, because it leaves state behind.
 ///
@@ -16,7 +19,14 @@ use crate::time;
 /// When a task panics, or when nothing can happen any more although `main` still waits.
 pub fn run<F: Future>(seed: u64, network: Faults, main: impl FnOnce() -> F) -> F::Output {
     wires::begin(seed, network);
+    async_std::task::set_wrapper(|task| Box::pin(Thread::current().adopt(task)));
     Runtime::with_seed_and_config(seed, madsim::Config::default()).block_on(async move { main().await })
+}
+
+/// The number of tasks on the machine with this name.
+#[must_use]
+pub fn tasks_of(machine: &str) -> usize {
+    Handle::current().metrics().num_tasks_by_node().get(machine).copied().unwrap_or(0)
 }
 
 /// A computer of the simulated world.
@@ -33,13 +43,13 @@ impl Machine {
         Self { id: node.id() }
     }
 
-    /// Starts a task on it. Cores, listeners and connections that the task opens are the machine's.
+    /// Starts a task on a new thread of it. Cores, listeners and connections that the task opens are the machine's.
     ///
     /// # Panics
     /// When the machine is not there (it always is, once built).
     pub fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> Task<T> {
         let node = Handle::current().get_node(self.id).expect("a machine that was built");
-        Task(node.spawn(crate::core::abort_on_panic(task)))
+        Task(node.spawn(Thread::default().adopt(Box::pin(crate::core::abort_on_panic(task)))))
     }
 
     /// Ends the machine's tasks and closes its connections; new tasks may then start. The old tasks are dropped

@@ -14,12 +14,26 @@ pub mod future {
 
 /// Tasks.
 pub mod task {
+    use std::any::Any;
+    use std::cell::Cell;
     use std::future::Future;
     use std::io;
     use std::pin::Pin;
     use std::task::{Context, Poll, ready};
 
     pub use madsim::time::sleep;
+
+    /// A task with any result.
+    pub type AnyTask = Pin<Box<dyn Future<Output = Box<dyn Any + Send>> + Send>>;
+
+    thread_local! {
+        static WRAPPER: Cell<fn(AnyTask) -> AnyTask> = const { Cell::new(std::convert::identity) };
+    }
+
+    /// Passes each new task through `wrapper`. With that, the kernel puts an actor on the simulated thread that starts it.
+    pub fn set_wrapper(wrapper: fn(AnyTask) -> AnyTask) {
+        WRAPPER.set(wrapper);
+    }
 
     /// A task's result; dropping it leaves the task running.
     #[derive(Debug)]
@@ -40,7 +54,9 @@ pub mod task {
 
     /// Starts a task on the current node.
     pub fn spawn<F: Future<Output: Send + 'static> + Send + 'static>(future: F) -> JoinHandle<F::Output> {
-        JoinHandle(madsim::task::spawn(future))
+        let future = Box::pin(future);
+        let task = WRAPPER.get()(Box::pin(async move { Box::new(future.await) as Box<dyn Any + Send> }));
+        JoinHandle(madsim::task::spawn(async move { *task.await.downcast().expect("a wrapper keeps the result") }))
     }
 
     /// Starts a task that need not be `Send`.

@@ -150,8 +150,9 @@ pub async fn connect_tcp(address: SocketAddr) -> io::Result<NetStream> {
     if hangs == Some(true) {
         return std::future::pending().await;
     }
+    let arrival_ns = |from, to| wires::with(|network| network.arrival_ns(from, to, address.port())).expect(in_world);
     loop {
-        time::sleep_until(wires::with(|network| network.arrival_ns(own, address.ip())).expect(in_world)).await;
+        time::sleep_until(arrival_ns(own, address.ip())).await;
         let met = wires::with(|network| {
             let Some(listening) = network.listening.get(&address) else { return Some(None) };
             if listening.queue.len() >= listening.backlog {
@@ -168,7 +169,7 @@ pub async fn connect_tcp(address: SocketAddr) -> io::Result<NetStream> {
             continue;
         };
         // The answer's way back.
-        time::sleep_until(wires::with(|network| network.arrival_ns(address.ip(), own)).expect(in_world)).await;
+        time::sleep_until(arrival_ns(address.ip(), own)).await;
         return met.ok_or_else(|| io::ErrorKind::ConnectionRefused.into());
     }
 }

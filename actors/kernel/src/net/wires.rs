@@ -79,7 +79,7 @@ impl Wire {
     fn arrival_ns(&self, network: &mut Network, side: usize, bytes: usize) -> u64 {
         let (from, to) = (self.ends[side].ip(), self.ends[1 - side].ip());
         let carried_ns = (bytes as u64 * 1_000_000_000).checked_div(network.faults.bandwidth).unwrap_or(0);
-        network.arrival_ns(from, to).max(self.pipes[side].last_ns) + carried_ns
+        network.arrival_ns(from, to, self.ends[1].port()).max(self.pipes[side].last_ns) + carried_ns
     }
 
     /// Sends bytes, which have room.
@@ -177,8 +177,8 @@ pub(super) struct Network {
     pub listening: BTreeMap<SocketAddr, SimListener>,
     machines: BTreeMap<NodeId, IpAddr>,
     wires: Vec<Weak<Lock<Wire>>>,
-    /// Until when nothing goes from one address to another.
-    cuts: BTreeMap<(IpAddr, IpAddr), u64>,
+    /// Until when nothing goes from one address to another: on all connections, or on those that were made to one port.
+    cuts: BTreeMap<(IpAddr, IpAddr, Option<u16>), u64>,
     pub faults: Faults,
     pub counts: Counts,
     random: u64,
@@ -236,10 +236,11 @@ impl Network {
         1 + (self.bits() % length.min(63) as u64) as usize
     }
 
-    /// The arrival time of a packet sent now.
-    pub fn arrival_ns(&mut self, from: IpAddr, to: IpAddr) -> u64 {
+    /// The arrival time of a packet sent now, on a connection that was made to `port`.
+    pub fn arrival_ns(&mut self, from: IpAddr, to: IpAddr, port: u16) -> u64 {
         let at_ns = self.now_ns() + self.latency_ns();
-        match self.cuts.get(&(from, to)).copied() {
+        let cut_until = |port| self.cuts.get(&(from, to, port)).copied();
+        match cut_until(None).max(cut_until(Some(port))) {
             Some(until_ns) if until_ns > self.now_ns() => {
                 self.counts.held_up += 1;
                 until_ns.saturating_add(self.within(&(0..RESEND_NS))).max(at_ns)
@@ -309,8 +310,13 @@ pub(crate) fn power_lost(machine: NodeId) {
 
 /// Blocks traffic in one direction until `until_ns`. An existing longer cut stays.
 pub fn cut(from: IpAddr, to: IpAddr, until_ns: u64) {
+    cut_port(from, to, None, until_ns);
+}
+
+/// As [`cut`]. With a `port`, it blocks only the connections that either side has made to that port.
+pub fn cut_port(from: IpAddr, to: IpAddr, port: Option<u16>, until_ns: u64) {
     with(|network| {
-        let until = network.cuts.entry((from, to)).or_default();
+        let until = network.cuts.entry((from, to, port)).or_default();
         *until = until_ns.max(*until);
     });
 }
@@ -323,6 +329,17 @@ pub fn heal() {
 /// Replaces the fault rates.
 pub fn set_faults(faults: Faults) {
     with(|network| network.faults = faults);
+}
+
+/// The peer of each socket that is open at this address.
+#[must_use]
+pub fn peers_of(address: IpAddr) -> Vec<IpAddr> {
+    let peer_of = |wire: SharedWire| {
+        let wire = wire.lock();
+        let side = (0..2).find(|side| wire.ends[*side].ip() == address && !wire.gone[*side])?;
+        Some(wire.ends[1 - side].ip())
+    };
+    with(|network| network.wires.iter().filter_map(Weak::upgrade).filter_map(peer_of).collect()).unwrap_or_default()
 }
 
 /// The faults so far.

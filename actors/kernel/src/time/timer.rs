@@ -9,6 +9,7 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use super::Elapsed;
+use crate::simulation::threads;
 
 /// The task that a timer wakes.
 #[derive(Debug, Default)]
@@ -69,7 +70,10 @@ pub async fn timeout<F: Future>(limit: Duration, future: F) -> Result<F::Output,
     let (mut future, mut timer) = (pin!(future), None);
     poll_fn(|cx| match future.as_mut().poll(cx) {
         Poll::Ready(output) => Poll::Ready(Ok(output)),
-        Poll::Pending => Pin::new(timer.get_or_insert_with(|| sleep(limit))).poll(cx).map(|()| Err(Elapsed)),
+        Poll::Pending => {
+            let timer = Pin::new(timer.get_or_insert_with(|| sleep(limit)));
+            if threads::is_in_blocking_call() { Poll::Pending } else { timer.poll(cx).map(|()| Err(Elapsed)) }
+        }
     })
     .await
 }
