@@ -144,6 +144,7 @@ fn shows_in_toy(mistake: Toy) -> &'static str {
 
 fn add_all(options: &mut TimelineOptions, parts: &str) {
     options.director = Director::Faults;
+    options.is_disk_blocking = false;
     parts.split_whitespace().for_each(|part| add(options, part));
     if !options.may_rot() {
         options.crashes.retain(|crash| *crash != Crash::Rot);

@@ -89,6 +89,8 @@ pub struct TimelineOptions {
     pub is_planted: bool,
     /// The disk answers at once unless it stalls, so that cores write the log themselves.
     pub is_disk_quick: bool,
+    /// A call of the disk stops its thread. Otherwise the thread's other tasks go on, which gives more orders of events.
+    pub is_disk_blocking: bool,
     /// The database that the workloads share.
     pub database: u64,
     /// How many clients run each workload, by its name.
@@ -150,6 +152,7 @@ impl TimelineOptions {
             has_knobs: is_node && !SeededRandom::of(seed, "knobs").chance(3),
             is_planted: true,
             is_disk_quick: is_node && SeededRandom::of(seed, "quick disk").chance(5),
+            is_disk_blocking: is_node && SeededRandom::of(seed, "blocking disk").chance(2),
             database: if is_node { *SeededRandom::of(seed, "database").pick(&[0, 0, 1, 7]) } else { 0 },
             clients: workload::draw(seed, is_node),
             crashes: Vec::new(),
@@ -269,6 +272,7 @@ impl TimelineOptions {
             "mistake" => self.is_planted = false,
             "knobs" => self.has_knobs = false,
             "quick-disk" => self.is_disk_quick = false,
+            "blocking-disk" => self.is_disk_blocking = false,
             "company" => self.clients.values_mut().for_each(|count| *count = 1.min(*count)),
             "failed-syncs" => self.faults.sync_fails_one_in = 0,
             "lying-syncs" => self.faults.sync_lies_one_in = 0,
@@ -316,6 +320,7 @@ impl TimelineOptions {
             "short-calls",
             "full-disk",
             "quick-disk",
+            "blocking-disk",
             "busy-shards",
             "cores",
             "shards",
@@ -386,7 +391,7 @@ impl fmt::Display for TimelineOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "seed {} scenario {} director {:?} nodes {} steps {} knobs {} database {} quick disk {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
+            "seed {} scenario {} director {:?} nodes {} steps {} knobs {} database {} quick disk {} blocking disk {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
             self.seed,
             self.scenario,
             self.director,
@@ -395,6 +400,7 @@ impl fmt::Display for TimelineOptions {
             self.has_knobs,
             self.database,
             self.is_disk_quick,
+            self.is_disk_blocking,
             self.mode.word(),
             self.clients,
             self.crashes,

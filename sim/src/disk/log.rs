@@ -8,7 +8,8 @@ use std::task::{Context, Poll, ready};
 use simurgh_kernel::disk::{Failure, RawDone, RawFile, Sync, transfer};
 
 use super::names::Inode;
-use super::{INJECTED, SimDisk, pass, size};
+use super::timing::CallKind;
+use super::{INJECTED, SimDisk, size};
 use crate::tally;
 
 /// An open file in one life of the process.
@@ -95,12 +96,12 @@ impl RawFile for SimFile {
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
         let offset = size(offset);
         let written = self.first_step(offset, &buffer);
-        let mut delay = self.disk.alive().map(|mut state| state.delay()).unwrap_or_default();
+        let kind = if sync == Sync::Data { CallKind::Sync } else { CallKind::Plain };
+        let delay = self.disk.alive().map(|mut state| state.delay(kind)).unwrap_or_default();
         if let (Sync::Data, Ok(mut state)) = (sync, self.disk.alive()) {
             state.syncing += 1;
-            delay += state.sync_time;
         }
-        let delay = Box::pin(pass(delay));
+        let delay = Box::pin(delay.pass());
         let submitted = Submitted { buffer, offset, written, sync, delay };
         self.early_result = self.syncs_early.then(|| self.second_step(&submitted));
         self.submitted = Some(submitted);

@@ -7,24 +7,24 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile, Operation, transfer};
-use simurgh_kernel::{core, time};
 
 use crate::random::SeededRandom;
 use crate::tally;
 
+mod batch;
 mod damage;
 mod faults;
 mod file;
 mod log;
 mod names;
+mod timing;
 
+pub use batch::BatchFailure;
 pub use damage::DiskDamage;
 pub use faults::DiskFaults;
 use file::{FileSectors, SECTOR};
 use names::{Inode, Namespace, normal, parent};
-
-/// Longer than any life.
-const HANG: Duration = Duration::from_secs(100_000);
+use timing::CallKind;
 
 /// The text of an injected error.
 pub const INJECTED: &str = "injected input/output error";
@@ -53,7 +53,8 @@ struct DiskState {
     /// No operation completes.
     hangs: bool,
     is_quick: bool,
-    /// Added to each sync of an open file.
+    is_blocking: bool,
+    /// Added to each sync.
     sync_time: Duration,
     /// Sectors that cannot be read.
     unreadable: BTreeSet<(Inode, usize)>,
@@ -89,6 +90,7 @@ impl Platter {
             syncing: 0,
             hangs: false,
             is_quick: false,
+            is_blocking: false,
             sync_time: Duration::ZERO,
             unreadable: BTreeSet::new(),
         })))
@@ -185,29 +187,9 @@ impl Platter {
         (state.lies, state.is_betrayed) = (0, false);
     }
 
-    /// From here on nothing that begins comes to an end, as long as this life lasts.
-    pub fn hang(&self) {
-        self.state().hangs = true;
-    }
-
     /// Whether a power loss followed a lying sync, which leaves the contents unknown.
     pub fn is_betrayed(&self) -> bool {
         self.state().is_betrayed
-    }
-
-    /// Makes each sync of an open file take this much longer.
-    pub fn set_sync_time(&self, time: Duration) {
-        self.state().sync_time = time;
-    }
-
-    /// Whether syncs have been given a time, so that a judge can count them.
-    pub fn has_sync_time(&self) -> bool {
-        !self.state().sync_time.is_zero()
-    }
-
-    /// Whether operations that do not stall take no time.
-    pub fn set_quick(&self, is_quick: bool) {
-        self.state().is_quick = is_quick;
     }
 
     /// Changes what goes wrong from here on.
@@ -328,25 +310,6 @@ impl DiskState {
         let reachable = self.names.reachable();
         self.files.retain(|inode, _| reachable.contains(inode));
     }
-
-    /// How long an operation takes.
-    fn delay(&mut self) -> Duration {
-        let usual = Duration::from_micros(self.random.between(20, 400));
-        if self.hangs {
-            tally::fired("S6");
-            return HANG;
-        }
-        if self.random.chance(self.faults.stall_one_in) {
-            let stall_ms_max = self.faults.stall_ms_max.max(1);
-            let stall_ms = self.random.between(1, stall_ms_max);
-            tally::fired("S6");
-            if stall_ms > 1000 {
-                tally::reach("the disk stalled for over a second");
-            }
-            return usual + Duration::from_millis(stall_ms);
-        }
-        if self.is_quick { Duration::ZERO } else { usual }
-    }
 }
 
 impl SimDisk {
@@ -359,11 +322,12 @@ impl SimDisk {
     /// Takes the time a disk takes, then acts, if the process is still alive by then.
     fn after_delay<'a, T: Send + 'a>(
         &'a self,
+        kind: CallKind,
         act: impl FnOnce(&mut DiskState) -> io::Result<T> + Send + 'a,
     ) -> Operation<'a, T> {
         Box::pin(async move {
-            let delay = self.alive()?.delay();
-            pass(delay).await;
+            let delay = self.alive()?.delay(kind);
+            delay.pass().await;
             act(&mut *self.alive()?)
         })
     }
@@ -371,11 +335,6 @@ impl SimDisk {
     fn log_file(&self, inode: Inode, length: usize) -> LogFile {
         LogFile::new(Box::new(log::SimFile::new(self.clone(), inode)), length as u64)
     }
-}
-
-/// A simulated sleep lasts a millisecond at least, so an operation without a delay only lets other tasks run.
-async fn pass(delay: Duration) {
-    if delay.is_zero() { core::yield_now().await } else { time::sleep(delay).await }
 }
 
 fn dead() -> io::Error {
@@ -388,30 +347,30 @@ fn size(number: u64) -> usize {
 
 impl Disk for SimDisk {
     fn read<'a>(&'a self, path: &'a str) -> Operation<'a, Vec<u8>> {
-        self.after_delay(move |state| state.read(path, 0, usize::MAX))
+        self.after_delay(CallKind::Movable, move |state| state.read(path, 0, usize::MAX))
     }
 
     fn read_range<'a>(&'a self, path: &'a str, offset: u64, length: usize) -> Operation<'a, Vec<u8>> {
-        self.after_delay(move |state| state.read(path, size(offset), length))
+        self.after_delay(CallKind::Movable, move |state| state.read(path, size(offset), length))
     }
 
     fn length<'a>(&'a self, path: &'a str) -> Operation<'a, u64> {
-        self.after_delay(move |state| Ok(state.file(path)?.bytes().len() as u64))
+        self.after_delay(CallKind::Movable, move |state| Ok(state.file(path)?.bytes().len() as u64))
     }
 
     fn list<'a>(&'a self, directory: &'a str) -> Operation<'a, Vec<String>> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Plain, move |state| {
             let directory = state.directory(directory)?;
             Ok(state.names.list(&directory))
         })
     }
 
     fn create<'a>(&'a self, path: &'a str) -> Operation<'a, LogFile> {
-        self.after_delay(move |state| Ok(self.log_file(state.create(path)?, 0)))
+        self.after_delay(CallKind::Plain, move |state| Ok(self.log_file(state.create(path)?, 0)))
     }
 
     fn append<'a>(&'a self, path: &'a str) -> Operation<'a, LogFile> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Plain, move |state| {
             let inode = state.inode(path)?;
             let length = state.by_inode(inode)?.bytes().len();
             Ok(self.log_file(inode, length))
@@ -419,7 +378,7 @@ impl Disk for SimDisk {
     }
 
     fn truncate<'a>(&'a self, path: &'a str, length: u64) -> Operation<'a, ()> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Sync, move |state| {
             let inode = state.inode(path)?;
             state.by_inode(inode)?.set_length(size(length));
             state.sync(inode)
@@ -427,7 +386,7 @@ impl Disk for SimDisk {
     }
 
     fn rename<'a>(&'a self, from: &'a str, to: &'a str) -> Operation<'a, ()> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Plain, move |state| {
             let to = normal(to);
             state.directory(parent(&to))?;
             let moved = state.names.rename(normal(from), to);
@@ -436,14 +395,14 @@ impl Disk for SimDisk {
     }
 
     fn unlink<'a>(&'a self, path: &'a str) -> Operation<'a, ()> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Movable, move |state| {
             let found = state.names.unlink(normal(path));
             if found { Ok(()) } else { Err(ErrorKind::NotFound.into()) }
         })
     }
 
     fn sync_directory<'a>(&'a self, directory: &'a str) -> Operation<'a, ()> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Sync, move |state| {
             let directory = state.directory(directory)?;
             state.names.sync(&directory);
             Ok(())
@@ -451,14 +410,14 @@ impl Disk for SimDisk {
     }
 
     fn create_directory<'a>(&'a self, directory: &'a str) -> Operation<'a, ()> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Plain, move |state| {
             state.names.create_directory(&normal(directory));
             Ok(())
         })
     }
 
     fn lock_directory<'a>(&'a self, directory: &'a str) -> Operation<'a, DirectoryLock> {
-        self.after_delay(move |state| {
+        self.after_delay(CallKind::Plain, move |state| {
             let directory = state.directory(directory)?;
             if !state.locks.insert(directory.clone()) {
                 return Err(ErrorKind::WouldBlock.into());

@@ -1,5 +1,5 @@
 //! The model engine on a simulated disk. Its records are one file, which each batch replaces at once and durably. So they are
-//! copied, wiped and damaged with the other files.
+//! copied, wiped and damaged with the other files. A batch meets the disk's stalls, its errors and its lack of room.
 
 use std::cell::Cell;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,7 +10,7 @@ use simurgh_system::EngineOpener;
 use simurgh_system::offline::ENGINE_FOLDER;
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::disk::{INJECTED, Platter};
+use crate::disk::{BatchFailure, INJECTED, Platter};
 use crate::random::SeededRandom;
 use crate::tally;
 
@@ -103,15 +103,28 @@ struct SimEngine {
     faults: SharedFaults,
 }
 
+impl SimEngine {
+    /// A fault of the engine itself, or else of its disk.
+    fn draw_failure(&self, batch: &Batch) -> Option<BatchFailure> {
+        if let Some(is_kept) = draw(&self.faults, |faults| faults.batches_one_in) {
+            return Some(BatchFailure { error: std::io::Error::other(INJECTED), is_kept });
+        }
+        let lengths =
+            batch.changes().iter().map(|change| change.key.len() + change.value.as_ref().map_or(0, bytes::Bytes::len));
+        self.platter.write_batch(lengths.sum()).err()
+    }
+}
+
 impl Engine for SimEngine {
     fn view(&self) -> Result<Arc<dyn View>, Error> {
         Ok(Arc::new(SimView { view: self.engine.view()?, faults: self.faults.clone() }))
     }
 
     fn apply(&self, batch: &Batch) -> Result<(), Error> {
-        let fault = draw(&self.faults, |faults| faults.batches_one_in).map(|is_kept| {
+        let fault = self.draw_failure(batch).map(|BatchFailure { error, is_kept }| {
+            let error = Error::from(error);
             tally::reach(if is_kept { "an engine kept a batch that failed" } else { "an engine lost a batch" });
-            if is_kept { ApplyFault::FailAndKeep(injected()) } else { ApplyFault::FailAndLose(injected()) }
+            if is_kept { ApplyFault::FailAndKeep(error) } else { ApplyFault::FailAndLose(error) }
         });
         self.model.set_next_apply(fault);
         let outcome = self.engine.apply(batch);

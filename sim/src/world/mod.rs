@@ -73,6 +73,7 @@ impl SimWorld {
         let node = |index: usize| {
             let platter = crate::disk::Platter::new(options.seed ^ ((index as u64) << 56), options.faults.clone());
             platter.set_quick(options.is_disk_quick);
+            platter.set_blocking(options.is_disk_blocking);
             SimNode::new(index, platter)
         };
         Self {
