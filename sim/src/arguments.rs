@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 
-use crate::options::Scenario;
+use crate::options::{LastingChoice, Scenario};
 
 /// What to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,6 +43,8 @@ pub struct SimArguments {
     pub html: Option<PathBuf>,
     /// `--reach-all`: a campaign must use every command and directive.
     pub must_reach_all: bool,
+    /// `--lasting[=NAME]`.
+    pub lasting: LastingChoice,
     /// `--without PART,PART`: the parts to remove.
     pub without: Vec<String>,
 }
@@ -54,13 +56,14 @@ pub const USAGE: &str =
     [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
     [--scenario node | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
      engine | engine-NAME |
-                mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
+                mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART] [--lasting[=NAME]]";
 
 /// Reads the words after the program's name.
 pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArguments> {
     let (mut positional, mut seeds, mut without) = (Vec::new(), None, Vec::new());
     let (mut scenario, mut jobs, mut trace) = (Scenario::Node, 2, false);
     let (mut html, mut must_reach_all) = (None, false);
+    let mut lasting = LastingChoice::Share;
     while let Some(word) = words.next() {
         let mut value = || words.next().with_context(|| format!("{word} needs a value"));
         match word.as_str() {
@@ -70,10 +73,14 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
             "--without" => without.extend(value()?.split(',').map(str::to_owned)),
             "--html" => html = Some(PathBuf::from(value()?)),
             "--reach-all" => must_reach_all = true,
+            "--lasting" => lasting = LastingChoice::All,
             "--trace" => trace = true,
             // The alias in .cargo/config.toml already ends cargo's own options, and people end them again.
             "--" => {}
-            _ => positional.push(word),
+            _ => match word.strip_prefix("--lasting=") {
+                Some(name) => lasting = LastingChoice::Only(name.parse()?),
+                None => positional.push(word),
+            },
         }
     }
     let task = match positional.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
@@ -93,7 +100,20 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
     if must_reach_all && !matches!(task, SimTask::Run(_)) {
         bail!("--reach-all needs `run --seeds A..B`");
     }
-    Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, without })
+    if lasting != LastingChoice::Share {
+        check_lasting(&task, scenario)?;
+    }
+    Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, lasting, without })
+}
+
+fn check_lasting(task: &SimTask, scenario: Scenario) -> anyhow::Result<()> {
+    if matches!(task, SimTask::Regressions | SimTask::Mutants(_) | SimTask::Canaries(_)) {
+        bail!("--lasting needs run, replay, shrink, check-replay or score");
+    }
+    if !matches!(scenario, Scenario::Node | Scenario::Group(_) | Scenario::Engine(_)) {
+        bail!("--lasting needs the scenario node, group or engine");
+    }
+    Ok(())
 }
 
 fn range(text: &str) -> anyhow::Result<Range<u64>> {
@@ -107,6 +127,16 @@ mod tests {
 
     fn read(line: &str) -> anyhow::Result<SimArguments> {
         parse(line.split_whitespace().map(str::to_owned))
+    }
+
+    #[test]
+    fn a_lasting_fault_is_taken_only_where_it_has_an_effect() {
+        for word in ["--lasting", "--lasting=cut-bus"] {
+            assert_eq!(read(&format!("replay 7 {word}")).unwrap().lasting.argument().unwrap(), word);
+        }
+        for wrong in ["replay 7 --lasting=", "replay 7 --lasting --scenario toy", "regressions --lasting"] {
+            assert!(read(wrong).is_err(), "{wrong}");
+        }
     }
 
     #[test]

@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 
 use crate::coverage::Coverage;
-use crate::options::{Scenario, TimelineOptions};
+use crate::group::{OPEN_FAULTS, OpenFault};
+use crate::options::{LastingChoice, Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
@@ -32,6 +33,8 @@ pub struct CampaignPlan {
     pub jobs: usize,
     /// The parts removed from each timeline.
     pub without: Vec<String>,
+    /// Which timelines get a lasting fault.
+    pub lasting: LastingChoice,
     /// Where the processes run, if not here.
     pub directory: Option<PathBuf>,
     /// Whether the campaign fails unless it uses every command and directive.
@@ -47,12 +50,15 @@ impl CampaignPlan {
         if !self.without.is_empty() {
             line += &format!(" --without {}", self.without.join(","));
         }
+        if let Some(argument) = self.lasting.argument() {
+            line += &format!(" {argument}");
+        }
         line
     }
 
     /// The options of a seed, without the removed parts.
     pub fn options(&self, seed: u64) -> anyhow::Result<TimelineOptions> {
-        let mut options = TimelineOptions::draw(seed, self.scenario);
+        let mut options = TimelineOptions::draw_with(seed, self.scenario, self.lasting);
         for part in &self.without {
             options.without(part)?;
         }
@@ -68,6 +74,7 @@ impl CampaignPlan {
         if !self.without.is_empty() {
             command.args(["--without", &self.without.join(",")]);
         }
+        command.args(self.lasting.argument());
         if let Some(directory) = &self.directory {
             command.current_dir(directory);
         }
@@ -183,11 +190,13 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     let seeds: Vec<u64> = seeds.collect();
     let mut progress = CampaignProgress::new(seeds.len() as u64);
     let (mut worst, mut coverage) = (TimelineResult::Passed, Coverage::default());
+    let mut open = 0;
     plan.each(seeds.iter().copied(), |seed, output| {
         let ending = ending_of(output);
-        progress.step(ending != TimelineResult::Passed);
+        progress.step(ending.is_failure());
+        open += u64::from(ending == TimelineResult::Open);
         coverage.note(tally_of(output).as_ref());
-        if ending != TimelineResult::Passed {
+        if ending.is_failure() {
             report(seed, plan, ending, output);
             worst = if worst.code() > ending.code() { worst } else { ending };
         }
@@ -223,8 +232,13 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
         "{operations} operations answered, {linearized} judged for linearizability, {undecided} undecided, {serialized} steps of \
          transactions judged for serializability"
     );
+    for OpenFault { name, story, .. } in OPEN_FAULTS {
+        if let Some(timelines) = sum.open.get(*name) {
+            println!("open fault {name} in {timelines} timelines: {story}");
+        }
+    }
     let summary = format!(
-        "{} seeds of {}, {} failed, {:.0} a minute",
+        "{} seeds of {}, {} failed, {open} met an open fault of the server, {:.0} a minute",
         progress.done,
         plan.scenario,
         progress.failed,
@@ -232,7 +246,7 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     );
     println!("{summary}");
     note_in_ledger(&format!("{}: {summary}; {sum}; timelines: {}", seeds_line(&seeds), coverage.classes()));
-    println!("{} passed, {} failed", progress.done - progress.failed, progress.failed);
+    println!("{} passed, {} failed", progress.done - progress.failed - open, progress.failed);
     Ok(worst)
 }
 
@@ -255,9 +269,30 @@ pub fn note_in_ledger(what: &str) {
     }
 }
 
-/// The seeds that have found something before: the numbers at which lines of `sim/seeds.txt` begin.
-pub fn regressions() -> impl Iterator<Item = u64> {
-    crate::focus::regressions().map(|(seed, _)| seed)
+/// The seed of each open fault must still show it, and the seeds of `sim/seeds.txt` must pass.
+pub fn regressions(plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
+    let mut are_all_shown = true;
+    for fault in OPEN_FAULTS {
+        are_all_shown &= is_still_open(fault, plan)?;
+    }
+    let ending = run(crate::focus::regressions().map(|(seed, _)| seed), plan)?;
+    Ok(if are_all_shown || ending.is_failure() { ending } else { TimelineResult::Broken })
+}
+
+fn is_still_open(fault: &OpenFault, plan: &CampaignPlan) -> anyhow::Result<bool> {
+    let (seed, lasting) = fault.shown_by;
+    let plan = CampaignPlan { scenario: Scenario::Group(None), lasting: LastingChoice::Only(lasting), ..plan.clone() };
+    let output = plan.one(seed)?;
+    let ending = ending_of(&output);
+    let is_shown =
+        ending == TimelineResult::Open && tally_of(&output).is_some_and(|tally| tally.open.contains_key(fault.name));
+    if is_shown {
+        println!("open fault {}: `{}`", fault.name, plan.replay_line(seed));
+    } else {
+        println!("The seed of the open fault {} ends otherwise. If the fault is mended, remove its entry.", fault.name);
+        report(seed, &plan, ending, &output);
+    }
+    Ok(is_shown)
 }
 
 /// Prints a seed's result, its output, and the command that replays it.
@@ -265,7 +300,7 @@ pub fn report(seed: u64, plan: &CampaignPlan, ending: TimelineResult, output: &O
     println!("{ending:?}: replay with `{} --trace`", plan.replay_line(seed));
     for text in [&output.stdout, &output.stderr] {
         for line in String::from_utf8_lossy(text).lines() {
-            println!("    {}", line.chars().take(300).collect::<String>());
+            println!("    {}", line.chars().take(500).collect::<String>());
         }
     }
 }

@@ -19,6 +19,17 @@ pub fn regressions() -> impl Iterator<Item = (u64, &'static str)> {
 
 /// Aims the timeline at its planted mistake or at its story, if it has one.
 pub fn apply(options: &mut TimelineOptions) {
+    // No planted mistake needs a blocked thread, and a free one gives more orders of events.
+    if matches!(
+        options.scenario,
+        Scenario::Mutant(_)
+            | Scenario::Replication(Some(_))
+            | Scenario::Group(Some(_))
+            | Scenario::Cluster(Some(_))
+            | Scenario::Engine(Some(_))
+    ) {
+        options.is_disk_blocking = false;
+    }
     let parts = match options.scenario {
         Scenario::Mutant(mistake) if shows_in_node(mistake).starts_with("swarm") => {
             return options.director = Director::Swarm;
@@ -159,6 +170,9 @@ fn add(options: &mut TimelineOptions, part: &str) {
             (options.scenario, options.director) = (Scenario::Engine(None), crate::engine::draw_director(options.seed));
         }
         "group" => options.director = Director::Group,
+        _ if part.starts_with("lasting=") => {
+            options.lasting = Some(part.trim_start_matches("lasting=").parse().expect("the name of a lasting fault"));
+        }
         "replication" => options.director = Director::Replication,
         "swarm" => options.director = Director::Swarm,
         "always" => options.mode = DurabilityMode::Always,

@@ -17,9 +17,11 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         without,
         directory: None,
         must_reach_all: arguments.must_reach_all,
+        lasting: arguments.lasting,
         passed_on: Vec::new(),
     };
     if let Some(workload) = workload {
+        anyhow::ensure!(plan.lasting.argument().is_none(), "--lasting does not work with --workload");
         return Ok(custom::run(&workload, &arguments, plan).into());
     }
     anyhow::ensure!(scenario != Scenario::Custom, "this scenario needs --workload FILE");
@@ -27,7 +29,7 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         SimTask::Run(seeds) => campaign::run(seeds, &plan)?,
         SimTask::Replay(seed) => runner::one(seed, &plan, arguments.trace, arguments.html)?,
         SimTask::Shrink(seed) => shrink::shrink(seed, plan)?,
-        SimTask::Regressions => campaign::run(campaign::regressions(), &plan)?,
+        SimTask::Regressions => campaign::regressions(&plan)?,
         SimTask::Mutants(seeds) if scenario == Scenario::Replication(None) => {
             campaign::mutants(&seeds, Scenario::with_replication_mistakes(), &plan)?
         }

@@ -2,6 +2,7 @@
 //! no fault always hides another. [`TimelineOptions::without`] removes parts for shrinking.
 
 mod director;
+mod lasting;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -15,6 +16,7 @@ use crate::swarm::plan::SwarmPlan;
 use crate::trouble::Trouble;
 use crate::{focus, workload};
 pub use director::Director;
+pub use lasting::{LastingChoice, LastingFault};
 
 /// When the server must have an effect on the disk before it answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,6 +83,8 @@ pub struct TimelineOptions {
     pub groups: usize,
     /// How many steps the director of a group or a swarm takes.
     pub steps: usize,
+    /// The fault that stays after those steps.
+    pub lasting: Option<LastingFault>,
     /// The swarm's clients, commands and directives.
     pub swarm: SwarmPlan,
     /// Whether some of the server's constants are drawn small.
@@ -127,8 +131,13 @@ pub struct Busy {
 impl TimelineOptions {
     /// Draws a timeline's options.
     pub fn draw(seed: u64, scenario: Scenario) -> Self {
+        Self::draw_with(seed, scenario, LastingChoice::Share)
+    }
+
+    /// As [`TimelineOptions::draw`], with any choice of lasting faults.
+    pub fn draw_with(seed: u64, scenario: Scenario, lasting: LastingChoice) -> Self {
         let mut options = Self::draw_ordinary(seed, scenario);
-        focus::apply(&mut options);
+        options.aim(lasting);
         options = options.fit_director();
         focus::narrow_swarm(&mut options);
         options
@@ -148,11 +157,12 @@ impl TimelineOptions {
             nodes: 1,
             groups: 1,
             steps: 0,
+            lasting: None,
             swarm: SwarmPlan::default(),
             has_knobs: is_node && !SeededRandom::of(seed, "knobs").chance(3),
             is_planted: true,
             is_disk_quick: is_node && SeededRandom::of(seed, "quick disk").chance(5),
-            is_disk_blocking: is_node && SeededRandom::of(seed, "blocking disk").chance(2),
+            is_disk_blocking: is_node && SeededRandom::of(seed, "blocking disk").chance(4),
             database: if is_node { *SeededRandom::of(seed, "database").pick(&[0, 0, 1, 7]) } else { 0 },
             clients: workload::draw(seed, is_node),
             crashes: Vec::new(),
@@ -258,6 +268,7 @@ impl TimelineOptions {
             return Ok(());
         }
         if let Some(count) = numbered("nodes-beyond-").filter(|count| *count > 0) {
+            anyhow::ensure!(self.lasting.is_none() || count >= 3, "a lasting fault needs three nodes");
             self.nodes = self.nodes.min(usize::try_from(count).unwrap_or(usize::MAX));
             return Ok(());
         }
@@ -265,10 +276,12 @@ impl TimelineOptions {
             return Ok(());
         }
         match part {
+            "focus" if self.lasting.is_some() => {}
             "focus" => {
                 let is_planted = self.is_planted;
                 *self = Self { is_planted, ..Self::draw_ordinary(self.seed, self.scenario).fit_director() };
             }
+            "lasting" => self.lasting = None,
             "mistake" => self.is_planted = false,
             "knobs" => self.has_knobs = false,
             "quick-disk" => self.is_disk_quick = false,
@@ -330,7 +343,8 @@ impl TimelineOptions {
         let crashes = (0..self.crashes.len()).map(|count| format!("crashes-beyond-{count}"));
         let operations = [100, 300, 1000, 3000].map(|count| format!("operations-beyond-{count}"));
         let steps = (0..self.steps).map(|count| format!("steps-beyond-{count}"));
-        let nodes = (1..self.nodes).filter(|_| self.groups == 1).map(|count| format!("nodes-beyond-{count}"));
+        let may_lose_nodes = self.groups == 1 && self.lasting.is_none();
+        let nodes = (1..self.nodes).filter(|_| may_lose_nodes).map(|count| format!("nodes-beyond-{count}"));
         let swarm = if self.director == Director::Swarm { self.swarm.parts() } else { Vec::new() };
         let parts = workloads.chain(steps).chain(nodes).chain(swarm).chain(faults.map(str::to_owned));
         parts.chain(crashes).chain(operations).collect()
@@ -412,6 +426,9 @@ impl fmt::Display for TimelineOptions {
             self.trouble,
             self.busy
         )?;
+        if let Some(fault) = self.lasting {
+            write!(f, " lasting {fault}")?;
+        }
         if self.director == Director::Swarm { write!(f, " {:?}", self.swarm) } else { Ok(()) }
     }
 }

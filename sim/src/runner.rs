@@ -37,9 +37,16 @@ pub enum TimelineResult {
     Crashed,
     /// The same seed did not give the same trace.
     Divergent,
+    /// All findings are listed as open faults of the server.
+    Open,
 }
 
 impl TimelineResult {
+    /// Whether a campaign fails for it.
+    pub fn is_failure(self) -> bool {
+        !matches!(self, Self::Passed | Self::Open)
+    }
+
     /// The exit code.
     pub fn code(self) -> u8 {
         match self {
@@ -48,6 +55,7 @@ impl TimelineResult {
             TimelineResult::Stuck => 11,
             TimelineResult::Crashed => 12,
             TimelineResult::Divergent => 13,
+            TimelineResult::Open => 14,
         }
     }
 
@@ -57,6 +65,7 @@ impl TimelineResult {
             Some(0) => TimelineResult::Passed,
             Some(10) => TimelineResult::Broken,
             Some(11) => TimelineResult::Stuck,
+            Some(14) => TimelineResult::Open,
             Some(_) | None => TimelineResult::Crashed,
         }
     }
@@ -106,6 +115,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     }
     Ok(match findings.iter().map(|(finding, _)| *finding).min() {
         None => TimelineResult::Passed,
+        Some(Finding::Open) => TimelineResult::Open,
         Some(Finding::Broken) => TimelineResult::Broken,
         Some(Finding::Stuck) => TimelineResult::Stuck,
     })

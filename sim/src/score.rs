@@ -42,6 +42,9 @@ impl Score {
             sum.serialized,
             per(sum.lasted_ms) / 1000
         );
+        for (name, timelines) in &sum.open {
+            let _ = writeln!(text, "{timelines} timelines met the open fault `{name}` of the server.\n");
+        }
         text += "| fault | what | timelines that it struck | strikes |\n| --- | --- | --- | --- |\n";
         for (class, what) in CLASSES {
             let timelines = self.coverage.class(class);
@@ -64,7 +67,7 @@ pub fn write(seeds: Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineR
     let mut progress = CampaignProgress::new(seeds.end.saturating_sub(seeds.start));
     plan.each(seeds.clone(), |seed, output| {
         let ending = ending_of(output);
-        let has_failed = ending != TimelineResult::Passed;
+        let has_failed = ending.is_failure();
         if has_failed {
             report(seed, plan, ending, output);
         }

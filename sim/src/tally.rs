@@ -73,7 +73,11 @@ pub const POINTS: [&str; 30] = [
 ];
 
 /// The points that only the director of a group reaches.
-pub const GROUP_POINTS: [&str; 6] = [
+pub const GROUP_POINTS: [&str; 10] = [
+    "a group was judged under a lasting fault",
+    "the promises of an asynchronous group were judged",
+    "a full primary was judged",
+    "the growth of a group at rest was judged",
     "a member of a group refused its damaged files",
     "a member's log was cut while all nodes were down",
     "a primary was struck at the start of its epoch",
@@ -109,6 +113,8 @@ pub struct TimelineTally {
     pub reached: BTreeMap<String, u64>,
     /// The commands and directives that the swarm has used.
     pub used: BTreeMap<String, u64>,
+    /// The open faults of the server that have shown.
+    pub open: BTreeMap<String, u64>,
     /// Operations that clients had answers to, and that the judges have seen.
     pub operations: u64,
     /// Operations checked for linearizability.
@@ -139,8 +145,8 @@ impl TimelineTally {
     /// Adds what one timeline has counted.
     pub fn add(&mut self, tally: &Self) {
         self.numbers_mut().into_iter().zip(tally.numbers()).for_each(|((_, into), (_, from))| *into += from);
-        let counts = [&mut self.fired, &mut self.reached, &mut self.used];
-        for (into, from) in counts.into_iter().zip([&tally.fired, &tally.reached, &tally.used]) {
+        let counts = [&mut self.fired, &mut self.reached, &mut self.used, &mut self.open];
+        for (into, from) in counts.into_iter().zip([&tally.fired, &tally.reached, &tally.used, &tally.open]) {
             from.iter().for_each(|(name, count)| *into.entry(name.clone()).or_default() += count);
         }
     }
@@ -211,6 +217,11 @@ pub fn used(name: &str) {
     TALLY.with_borrow_mut(|tally| tally.used.insert(name.into(), 1));
 }
 
+/// An open fault of the server has shown.
+pub fn open_fault(name: &str) {
+    TALLY.with_borrow_mut(|tally| tally.open.insert(name.into(), 1));
+}
+
 /// Operations were judged for linearizability.
 pub fn linearized(operations: usize) {
     TALLY.with_borrow_mut(|tally| tally.linearized += operations as u64);
@@ -241,7 +252,7 @@ impl fmt::Display for TimelineTally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbers = self.numbers().map(|(name, number)| format!("{name} {number}"));
         f.write_str(&numbers.join(" "))?;
-        for (marker, counts) in [('!', &self.fired), ('@', &self.reached), ('+', &self.used)] {
+        for (marker, counts) in [('!', &self.fired), ('@', &self.reached), ('+', &self.used), ('?', &self.open)] {
             for (name, count) in counts {
                 write!(f, "; {marker}{name} = {count}")?;
             }
@@ -271,6 +282,7 @@ impl FromStr for TimelineTally {
             let (name, count) = part.rsplit_once(" = ").ok_or(())?;
             let counts = match name.chars().next() {
                 Some('!') => &mut tally.fired,
+                Some('?') => &mut tally.open,
                 Some('+') => &mut tally.used,
                 _ => &mut tally.reached,
             };
@@ -292,6 +304,7 @@ mod tests {
             fired,
             reached,
             used: counts("client|list"),
+            open: counts("slow-stop"),
             operations: 7,
             linearized: 5,
             undecided: 1,

@@ -1,5 +1,5 @@
 //! One timeline: a director starts and troubles the nodes, clients work on another machine, and the judges check what
-//! they saw. Safety is checked under faults, and liveness after they are healed.
+//! they saw. Safety is checked under faults, and liveness after they are healed or while one lasts.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
@@ -57,7 +57,7 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
         Director::Swarm => _ = machine.spawn(swarm::run(world.clone())).output().await,
     }
     count(&world);
-    world.findings()
+    world.all_findings()
 }
 
 /// Counts what went wrong in the network, and how the clock was.

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anyhow::Context;
 
 use crate::campaign::{CampaignPlan, Enough, note_in_ledger};
+use crate::options::LastingChoice;
 use crate::runner::TimelineResult;
 use crate::scenario::Scenario;
 
@@ -20,7 +21,7 @@ pub fn check(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<Timeline
     let mut ending = TimelineResult::Passed;
     if plan.scenario == Scenario::Node {
         for scenario in Scenario::leaking() {
-            let leaking = CampaignPlan { scenario, ..plan.clone() };
+            let leaking = CampaignPlan { scenario, lasting: LastingChoice::Share, ..plan.clone() };
             let seen = (0..LEAK_SEEDS).try_fold(None, |seen, seed| match seen {
                 Some(seed) => Ok(Some(seed)),
                 None => Ok::<_, anyhow::Error>(divergent(&(seed..seed + 1), &leaking, false)?.first().map(|_| seed)),

@@ -115,6 +115,7 @@ impl CustomPlan {
     /// The options of a world in which only the planned faults happen.
     pub fn options(&self) -> TimelineOptions {
         let mut options = TimelineOptions::draw(self.seed, Scenario::Custom);
+        options.is_disk_blocking = false;
         options.nodes = self.topology.nodes();
         options.groups = self.topology.groups();
         options.faults = DiskFaults::default();

@@ -69,7 +69,7 @@ pub fn fail(world: &SimWorld, failure: Failure) {
 pub fn first_failure(world: &SimWorld) -> Option<Failure> {
     let (finding, text) = world.findings().into_iter().next()?;
     let kind = match finding {
-        Finding::Stuck => FailureKind::Stuck,
+        Finding::Stuck | Finding::Open => FailureKind::Stuck,
         _ if IS_MISTAKE.get() => FailureKind::Mistake,
         _ => FailureKind::Broken,
     };

@@ -19,6 +19,10 @@ pub struct DiskFaults {
     pub stall_ms_max: u64,
     /// How many bytes fit.
     pub capacity: usize,
+    /// Overwriting needs room too, so a full disk also refuses writes into a preallocated file.
+    pub is_copy_on_write: bool,
+    /// A snapshot does not fit, although the slowly growing log does.
+    pub lacks_snapshot_room: bool,
 }
 
 impl Default for DiskFaults {
@@ -32,6 +36,8 @@ impl Default for DiskFaults {
             stall_one_in: 0,
             stall_ms_max: 0,
             capacity: usize::MAX,
+            is_copy_on_write: false,
+            lacks_snapshot_room: false,
         }
     }
 }

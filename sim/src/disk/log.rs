@@ -41,7 +41,7 @@ impl SimFile {
     /// Writes into the cache what fits on the disk.
     fn write(&self, offset: usize, bytes: &[u8]) -> io::Result<()> {
         let mut state = self.disk.alive()?;
-        let room = state.room();
+        let room = state.room_in(self.inode);
         let fails_one_in = state.faults.write_fails_one_in;
         if !bytes.is_empty() && state.random.chance(fails_one_in) {
             let part = state.random.index(bytes.len());
@@ -50,8 +50,8 @@ impl SimFile {
             tally::fired("S3");
             return Err(io::Error::other(INJECTED));
         }
-        let file = state.by_inode(self.inode)?;
-        let overwritten = file.bytes().len().saturating_sub(offset);
+        let length = state.by_inode(self.inode)?.bytes().len();
+        let overwritten = if state.faults.is_copy_on_write { 0 } else { length.saturating_sub(offset) };
         let fits = bytes.len().min(room.saturating_add(overwritten));
         transfer::write_all(&bytes[..fits], offset as u64, |bytes, offset| {
             let length = state.part(bytes.len())?;

@@ -174,6 +174,12 @@ impl Platter {
         self.state().files.values().rev().any(|file| holds(file.bytes()))
     }
 
+    /// The bytes of all files that have a name.
+    pub fn used_bytes(&self) -> usize {
+        let state = self.state();
+        state.names.all().filter_map(|(_, inode)| state.files.get(&inode)).map(|file| file.bytes().len()).sum()
+    }
+
     /// The paths of all files.
     pub fn paths(&self) -> Vec<String> {
         self.state().names.all().map(|(path, _)| path).collect()
@@ -236,6 +242,12 @@ impl DiskState {
     fn room(&self) -> usize {
         let used: usize = self.files.values().map(|file| file.bytes().len()).sum();
         self.faults.capacity.saturating_sub(used)
+    }
+
+    /// By how many bytes this file can grow.
+    fn room_in(&self, file: Inode) -> usize {
+        let is_snapshot = |(path, inode): (String, Inode)| inode == file && path.ends_with("dump.rdb");
+        if self.faults.lacks_snapshot_room && self.names.all().any(is_snapshot) { 0 } else { self.room() }
     }
 
     fn create(&mut self, path: &str) -> io::Result<Inode> {

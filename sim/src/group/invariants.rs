@@ -7,7 +7,8 @@ use std::sync::Arc;
 use simurgh_cluster::group::{
     ClusterMap, EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of,
 };
-use simurgh_system::facts::GroupFact;
+use simurgh_kernel::time;
+use simurgh_system::facts::{GroupFact, HistoryOffered};
 
 use super::copies::would_keep;
 use super::nodes::SimGroup;
@@ -62,6 +63,9 @@ impl Invariants {
     }
 
     pub fn judge(&mut self, fact: &dyn Any) {
+        if fact.is::<HistoryOffered>() {
+            self.group.state().full_syncs += 1;
+        }
         let Some(fact) = fact.downcast_ref::<GroupFact>() else { return };
         let verdict = match fact {
             GroupFact::Stepped { view, is_vetted } => self.judge_step(view, view.map.as_deref(), *is_vetted),
@@ -172,6 +176,9 @@ impl Invariants {
             && self.epochs.last_key_value().is_some_and(|(newest, _)| *newest == epoch)
         {
             self.group.world.set_primary(*index);
+            if self.promises.contains_key(&epoch) {
+                self.group.state().elections.push((time::monotonic_ns(), *index));
+            }
             self.group.world.note_event(
                 &self.group.world.nodes[*index],
                 &format!("leads epoch {epoch} after {after:?}"),

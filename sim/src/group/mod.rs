@@ -7,8 +7,10 @@
 //! | `steps` | faults and operators' orders, which overlap |
 //! | `clients`, `journal` | clients that stay with one node whatever its role, and the judge of what they are told |
 //! | `invariants`, `copies` | the judges of what nodes testify after each step |
+//! | `lasting` | a fault that stays, and the judges of service meanwhile |
 //! | `ending` | what must hold once all faults have ended |
 //! | `cost` | the trips and syncs of a write and of a read |
+//! | `resources` | memory at its limit; tasks, sockets and files at rest |
 
 mod clients;
 mod copies;
@@ -16,7 +18,9 @@ mod cost;
 mod ending;
 mod invariants;
 mod journal;
+mod lasting;
 mod nodes;
+mod resources;
 mod steps;
 
 use simurgh_kernel::{core, rehearsal};
@@ -26,6 +30,7 @@ pub(crate) use clients::{DATABASE, start_swarm};
 pub(crate) use ending::compare_copies;
 pub(crate) use invariants::Invariants;
 pub(crate) use journal::Journal;
+pub(crate) use lasting::{OPEN_FAULTS, OpenFault};
 pub(crate) use nodes::{SimGroup, try_ask};
 pub(crate) use steps::{GroupDirector, OUTAGE_MS_MAX};
 
@@ -46,11 +51,19 @@ pub async fn run(world: SimWorld) {
     }
     clients::start(&group);
     GroupDirector::new(group.clone()).run().await;
+    if let Some(fault) = world.options.lasting
+        && !world.is_stopping()
+    {
+        lasting::run(&group, fault).await;
+    }
     if world.findings().is_empty() {
         ending::judge(&group).await;
     }
     if world.findings().is_empty() && world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN) {
         cost::judge(&group).await;
+    }
+    if world.findings().is_empty() && world.options.lasting.is_some() {
+        resources::judge(&group).await;
     }
     world.stop();
 }

@@ -11,7 +11,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::journal::Journal;
 use crate::client::SimClient;
-use crate::options::Crash;
+use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings, yes_or_no};
 use crate::tally;
@@ -36,6 +36,10 @@ pub struct NodeState {
 pub struct SharedState {
     pub nodes: Vec<NodeState>,
     pub journal: Journal,
+    /// When each epoch that followed an election began, and its primary.
+    pub elections: Vec<(u64, usize)>,
+    /// How many full syncs have begun.
+    pub full_syncs: usize,
 }
 
 pub struct SimGroup {
@@ -103,7 +107,8 @@ impl SimGroup {
     pub fn draw(world: &SimWorld) -> Arc<Self> {
         let mut random = SeededRandom::of(world.options.seed, "nodes of the group");
         let count = world.nodes.len();
-        let data_nodes = count - usize::from(random.chance(4) && world.options.groups == 1);
+        let needs_all = world.options.groups > 1 || world.options.lasting.is_some_and(LastingFault::needs_three_copies);
+        let data_nodes = count - usize::from(random.chance(4) && !needs_all);
         let settings = (0..count).map(|node| draw_settings(world, node, node >= data_nodes, &mut random)).collect();
         Self::new(world, data_nodes, settings)
     }

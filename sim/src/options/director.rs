@@ -50,6 +50,9 @@ impl TimelineOptions {
             Director::Cluster => self.fit_cluster(),
             Director::Swarm => self.fit_swarm(),
         }
+        if let Some(fault) = self.lasting {
+            self.fit_lasting(fault);
+        }
         self
     }
 

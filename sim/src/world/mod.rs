@@ -25,8 +25,10 @@ use promises::Promises;
 pub enum Finding {
     /// A client saw wrong data or missed promised data.
     Broken,
-    /// There was no progress after all faults had ended.
+    /// There was no progress although the faults allowed it, or it cost too much.
     Stuck,
+    /// The same, for a reason that is listed as an open fault of the server. The timeline goes on.
+    Open,
 }
 
 /// A moment at which a life of a server ended.
@@ -43,6 +45,7 @@ pub struct CrashAt {
 #[derive(Debug, Default)]
 struct WorldState {
     findings: Vec<(Finding, String)>,
+    open_findings: Vec<(Finding, String)>,
     crashes: Vec<CrashAt>,
     troubles: Vec<(u64, u64)>,
     stop: bool,
@@ -178,7 +181,9 @@ impl SimWorld {
     pub fn find(&self, finding: Finding, what: String) {
         self.trace.note("judge", format_args!("{finding:?}: {what}"));
         let mut shared = self.shared();
-        if finding == Finding::Broken || shared.findings.is_empty() {
+        if finding == Finding::Open {
+            shared.open_findings.push((finding, what));
+        } else if finding == Finding::Broken || shared.findings.is_empty() {
             shared.findings.push((finding, what));
         }
     }
@@ -193,7 +198,13 @@ impl SimWorld {
         }
     }
 
-    /// Everything found.
+    /// Everything found, with the open faults.
+    pub fn all_findings(&self) -> Vec<(Finding, String)> {
+        let shared = self.shared();
+        [&shared.findings[..], &shared.open_findings].concat()
+    }
+
+    /// The findings that end the timeline.
     pub fn findings(&self) -> Vec<(Finding, String)> {
         self.shared().findings.clone()
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::signal::Signals;
-use simurgh_kernel::simulation::{Machine, Task};
+use simurgh_kernel::simulation::{self, Machine, Task};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_system::NodeOptions;
@@ -29,12 +29,21 @@ pub const EXIT_CODE_1: &str = "exit code 1: writes are not on the disk";
 /// A server process, which ends with its exit status.
 pub type Process = Task<io::Result<()>>;
 
+fn machine_name(node: usize) -> String {
+    format!("node{node}")
+}
+
 impl SimNode {
     /// A node on a new machine, with no server yet.
     pub fn new(index: usize, platter: Platter) -> Self {
         let address = address_of(index);
-        let machine = Machine::new(&format!("node{index}"), address.ip());
+        let machine = Machine::new(&machine_name(index), address.ip());
         Self { index, address, platter, machine, state: Arc::default() }
+    }
+
+    /// The number of tasks on its machine.
+    pub fn tasks(&self) -> usize {
+        simulation::tasks_of(&machine_name(self.index))
     }
 
     /// Waits until the process serves. The error is how it ended instead.

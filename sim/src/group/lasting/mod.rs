@@ -1,0 +1,51 @@
+//! A fault stays while clients work, and the rest of the group must serve. It is healed only after the verdict, so that the judges
+//! of safety get their turn too.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `strikes` | how each fault is made, and what it may cost |
+//! | `watch` | the probes, and what they have seen |
+//! | `symptoms` | the judges |
+//! | `open` | the faults of the server that are known and not mended |
+
+mod open;
+mod strikes;
+mod symptoms;
+mod watch;
+
+use std::sync::Arc;
+
+use super::nodes::SimGroup;
+use crate::options::LastingFault;
+use crate::tally;
+use crate::world::Finding;
+pub use open::{OPEN_FAULTS, OpenFault};
+use strikes::Striker;
+use symptoms::{SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
+use watch::Watch;
+
+/// How long a fault stays. It exceeds each bound of the judges.
+fn lasts_ms(fault: LastingFault) -> u64 {
+    2000 + if fault == LastingFault::SlowSurvivors { SLOW_DISKS_MS_MAX } else { SLOW_FAILOVER_MS_MAX }
+}
+
+pub async fn run(group: &Arc<SimGroup>, fault: LastingFault) {
+    let world = &group.world;
+    let Some(mut striker) = Striker::prepare(group, fault).await else { return };
+    let watch = Watch::begin(group).await;
+    let allowance = striker.strike().await;
+    let seen = watch.finish(fault, striker.victims()).await;
+    world.trace.note("lasting", format_args!("{seen:?}"));
+    tally::reach("a group was judged under a lasting fault");
+    for symptom in symptoms::judge(&seen, allowance) {
+        let what = format!("{} under the lasting fault {fault}: {seen:?}", symptom.describe(&seen));
+        match OPEN_FAULTS.iter().find(|open| open.explains(symptom, &seen)) {
+            Some(open) => {
+                tally::open_fault(open.name);
+                world.find(Finding::Open, format!("{}: {what}", open.name));
+            }
+            None => world.find(symptom.finding(), what),
+        }
+    }
+    striker.mend();
+}

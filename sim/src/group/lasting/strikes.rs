@@ -1,0 +1,312 @@
+//! Makes each lasting fault in a whole group, says what it may cost, and mends it after the verdict.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simurgh_kernel::net::wires;
+use simurgh_kernel::{core, time};
+
+use super::lasts_ms;
+use super::symptoms::{Allowance, FAILOVER_MS_MAX, SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
+use crate::client::SimClient;
+use crate::disk::DiskFaults;
+use crate::group::clients::DATABASE;
+use crate::group::nodes::{SimGroup, try_ask};
+use crate::group::steps::GroupDirector;
+use crate::options::{Crash, LastingFault};
+use crate::random::SeededRandom;
+use crate::world::SimNode;
+
+const SLOW_SYNC: Duration = Duration::from_millis(600);
+/// Longer than the three time-outs for which a link may be silent.
+const LONG_COMMAND: Duration = Duration::from_secs(5);
+/// Each key takes a minute to save, which stands for much data.
+const SLOW_SNAPSHOTS: &str = "CONFIG SET rdb-key-save-delay 60000000";
+/// The group port is so much above the client port.
+const BUS_PORT_OFFSET: u16 = 10_000;
+
+/// Clients hardly notice.
+const NOTHING: Allowance =
+    Allowance { outage_ms: Some(1000), elections: Some(0), full_syncs: Some(0), may_lose: false };
+/// The primary is gone.
+const FAILOVER: Allowance =
+    Allowance { outage_ms: Some(FAILOVER_MS_MAX), elections: Some(1), full_syncs: Some(0), may_lose: true };
+/// The primary is half alive. It may win once more, and return with writes that nobody else has.
+const SLOW_FAILOVER: Allowance =
+    Allowance { outage_ms: Some(SLOW_FAILOVER_MS_MAX), elections: Some(2), full_syncs: Some(1), may_lose: true };
+
+pub struct Striker {
+    group: Arc<SimGroup>,
+    director: GroupDirector,
+    random: SeededRandom,
+    fault: LastingFault,
+    primary: usize,
+    /// The other nodes with data.
+    members: Vec<usize>,
+    victims: Vec<usize>,
+}
+
+async fn ask(node: usize, commands: &str) {
+    try_ask(&mut SimClient::of(node).in_database(DATABASE), commands, 2000).await;
+}
+
+impl Striker {
+    /// Brings the group into the state that the fault needs. `None` if the group does not become whole.
+    pub async fn prepare(group: &Arc<SimGroup>, fault: LastingFault) -> Option<Self> {
+        let mut director = GroupDirector::new(group.clone());
+        if group.world.options.steps > 0 {
+            // Packets that a cut has held back arrive up to two outages later.
+            director.calm().await;
+            director.calm().await;
+        }
+        group.until_whole().await.then_some(())?;
+        let mut random = SeededRandom::of(group.world.options.seed, "victims");
+        let primary = group.world.primary().index;
+        let mut members: Vec<usize> = (0..group.data_nodes).filter(|node| *node != primary).collect();
+        members.rotate_left(random.index(group.data_nodes - 1));
+        let striker = Self { group: group.clone(), director, random, fault, primary, members, victims: Vec::new() };
+        ask(primary, "INCR probe").await;
+        match fault {
+            LastingFault::UnfinishedCopy => striker.begin_copy().await,
+            LastingFault::LaggingMember => striker.outrun_member().await,
+            _ => {}
+        }
+        Some(striker)
+    }
+
+    /// The nodes that were struck.
+    pub fn victims(&self) -> Vec<usize> {
+        self.victims.clone()
+    }
+
+    fn node(&self, node: usize) -> &SimNode {
+        &self.group.world.nodes[node]
+    }
+
+    async fn begin_copy(&self) {
+        ask(self.primary, SLOW_SNAPSHOTS).await;
+        self.group.state().nodes[self.members[0]].may_change_id = true;
+        self.group.crash(self.members[0], Crash::Wipe, 0);
+        time::sleep(Duration::from_secs(4)).await;
+    }
+
+    async fn outrun_member(&self) {
+        ask(self.members[1], "CONFIG SET repl-backlog-size 16kb").await;
+        self.group.crash(self.members[0], Crash::Kill, 1000);
+        ask(self.primary, &vec![format!("SET burst {}", "x".repeat(8000)); 12].join(";")).await;
+    }
+
+    /// Makes the fault, and returns what it may cost.
+    pub async fn strike(&mut self) -> Allowance {
+        let fault = self.fault;
+        let allowance = self.make_fault().await;
+        for node in &self.victims {
+            self.group.world.note_event(
+                self.node(*node),
+                &format!("has the lasting fault {fault}"),
+                Some(end_ns(self.fault)),
+            );
+        }
+        allowance
+    }
+
+    async fn make_fault(&mut self) -> Allowance {
+        let port = self.node(self.primary).address.port();
+        // Such a node begins one full sync after another.
+        let unsteady = |allowance| Allowance { full_syncs: None, ..allowance };
+        match self.fault {
+            LastingFault::Dead => self.strike_minority(FAILOVER, Self::kill),
+            LastingFault::Frozen => self.strike_minority(FAILOVER, |this, node| this.node(node).machine.pause()),
+            LastingFault::Restarting => {
+                unsteady(self.strike_minority(Allowance { elections: None, ..SLOW_FAILOVER }, Self::keep_killing))
+            }
+            LastingFault::FullDisk => unsteady(self.strike_minority(SLOW_FAILOVER, Self::fill_disk)),
+            LastingFault::SlowDisk => self.strike_minority(SLOW_FAILOVER, Self::slow_disk),
+            LastingFault::HangingDisk => {
+                self.strike_minority(SLOW_FAILOVER, |this, node| this.node(node).platter.hang())
+            }
+            LastingFault::Deaf => self.strike_minority(SLOW_FAILOVER, |this, node| this.cut(None, |_, to| to == node)),
+            LastingFault::Mute => {
+                self.strike_minority(SLOW_FAILOVER, |this, node| this.cut(None, |from, _| from == node))
+            }
+            LastingFault::CutBus => self.cut_port(port + BUS_PORT_OFFSET),
+            LastingFault::CutLinks => self.cut_port(port),
+            LastingFault::NoSnapshotRoom => self.fail_snapshot().await,
+            LastingFault::WritingScript => self.run_writing_script().await,
+            LastingFault::SlowStop => self.stop_slowly().await,
+            LastingFault::ReadingScript => {
+                self.run_endless_script(self.members[0], "EVAL_RO", "GET").await;
+                self.kill_primary(Allowance { full_syncs: Some(0), ..SLOW_FAILOVER })
+            }
+            LastingFault::SlowSurvivors => {
+                self.members.iter().for_each(|node| self.slow_disk(*node));
+                self.kill_primary(Allowance { outage_ms: Some(SLOW_DISKS_MS_MAX), ..FAILOVER })
+            }
+            LastingFault::UnfinishedCopy => self.kill_primary(SLOW_FAILOVER),
+            LastingFault::LaggingMember => self.kill_primary(FAILOVER),
+            LastingFault::FullMajority => {
+                self.victims = self.members.clone();
+                self.members.iter().for_each(|node| self.fill_disk(*node));
+                Allowance { outage_ms: None, elections: None, full_syncs: None, may_lose: true }
+            }
+            LastingFault::LongCommand => self.run_long_command().await,
+            LastingFault::StopOfAll => self.stop_all().await,
+            LastingFault::Switchover => {
+                self.director.send(self.members[0], "GROUP SWITCHOVER".to_owned());
+                Allowance { elections: Some(1), ..NOTHING }
+            }
+        }
+    }
+
+    /// Strikes as many nodes as the group can do without, and mostly the primary among them.
+    fn strike_minority(&mut self, with_primary: Allowance, strike: impl Fn(&Self, usize)) -> Allowance {
+        let has_primary = !self.random.chance(3);
+        let count = ((self.group.data_nodes - 1) / 2).max(1);
+        let candidates = has_primary.then_some(self.primary).into_iter().chain(self.members.iter().copied());
+        self.victims = candidates.take(count).collect();
+        self.victims.iter().for_each(|node| strike(self, *node));
+        match (has_primary, self.group.data_nodes) {
+            (true, _) => with_primary,
+            // Writes wait until the group goes on with one copy.
+            (false, 2) => Allowance { outage_ms: with_primary.outage_ms, ..NOTHING },
+            (false, _) => NOTHING,
+        }
+    }
+
+    fn kill(&self, node: usize) {
+        self.group.crash(node, Crash::Power, lasts_ms(self.fault));
+    }
+
+    fn terminate(&self, node: usize) {
+        self.group.world.note_event(self.node(node), "gets SIGTERM", None);
+        self.group.state().nodes[node].down_ms = 300;
+        self.node(node).machine.terminate();
+    }
+
+    fn kill_primary(&mut self, allowance: Allowance) -> Allowance {
+        self.victims.push(self.primary);
+        self.kill(self.primary);
+        allowance
+    }
+
+    fn keep_killing(&self, node: usize) {
+        let group = self.group.clone();
+        let mut random = SeededRandom::of(group.world.options.seed, &format!("lives of {node}"));
+        let life_ms_max = *random.pick(&[1000, 2500]);
+        let end_ns = end_ns(self.fault);
+        core::spawn(async move {
+            while time::monotonic_ns() < end_ns {
+                group.crash(node, Crash::Kill, 100);
+                time::sleep(Duration::from_millis(100 + random.below(life_ms_max))).await;
+            }
+        });
+    }
+
+    fn fill_disk(&self, node: usize) {
+        self.node(node).platter.set_faults(DiskFaults { is_copy_on_write: true, capacity: 0, ..DiskFaults::default() });
+    }
+
+    fn slow_disk(&self, node: usize) {
+        self.node(node).platter.set_sync_time(SLOW_SYNC);
+    }
+
+    /// Cuts the way from one node to another wherever `is_cut` says so.
+    fn cut(&self, port: Option<u16>, is_cut: impl Fn(usize, usize) -> bool) {
+        let nodes = &self.group.world.nodes;
+        for from in nodes.iter() {
+            for to in nodes.iter().filter(|to| to.index != from.index && is_cut(from.index, to.index)) {
+                wires::cut_port(from.address.ip(), to.address.ip(), port, end_ns(self.fault));
+            }
+        }
+    }
+
+    fn cut_port(&mut self, port: u16) -> Allowance {
+        self.strike_minority(SLOW_FAILOVER, |this, node| this.cut(Some(port), |from, to| from == node || to == node))
+    }
+
+    /// Without a save point a node neither saves at its stop, nor refuses writes after a failed snapshot.
+    async fn give_primary_a_save_point(&mut self) {
+        self.victims.push(self.primary);
+        let mut client = SimClient::of(self.primary);
+        if client.connect().await.is_ok() {
+            let _ = client.call(&[b"CONFIG", b"SET", b"save", b"1 1"]).await;
+        }
+    }
+
+    async fn fail_snapshot(&mut self) -> Allowance {
+        self.give_primary_a_save_point().await;
+        self.node(self.primary).platter.set_faults(DiskFaults { lacks_snapshot_room: true, ..DiskFaults::default() });
+        SLOW_FAILOVER
+    }
+
+    async fn stop_slowly(&mut self) -> Allowance {
+        self.give_primary_a_save_point().await;
+        ask(self.primary, SLOW_SNAPSHOTS).await;
+        self.terminate(self.primary);
+        Allowance { full_syncs: Some(1), ..FAILOVER }
+    }
+
+    /// The last write is still on its way to the members.
+    async fn stop_all(&self) -> Allowance {
+        self.members.iter().for_each(|node| self.director.cut(self.primary, *node, 200));
+        self.director.send(self.primary, "INCR late".to_owned());
+        time::sleep(Duration::from_millis(50)).await;
+        (0..self.group.world.nodes.len()).for_each(|node| self.terminate(node));
+        Allowance { full_syncs: Some(0), ..SLOW_FAILOVER }
+    }
+
+    async fn run_endless_script(&mut self, node: usize, eval: &str, command: &str) {
+        self.victims.push(node);
+        let script = format!("redis.call('{command}',KEYS[1])repeat\tuntil(false)");
+        self.director.send(node, format!("READONLY;SELECT {DATABASE};{eval} {script} 1 probe"));
+        time::sleep(Duration::from_millis(100)).await;
+    }
+
+    async fn run_writing_script(&mut self) -> Allowance {
+        self.run_endless_script(self.primary, "EVAL", "INCR").await;
+        self.director.send(self.members[0], "SENTINEL FAILOVER mymaster".to_owned());
+        SLOW_FAILOVER
+    }
+
+    /// A simulated command takes no time, so a task keeps the shards in its place.
+    async fn run_long_command(&self) -> Allowance {
+        self.group.world.set_resting(true);
+        self.hold_shards(self.primary);
+        time::sleep(LONG_COMMAND).await;
+        self.members.iter().for_each(|node| self.hold_shards(*node));
+        Allowance { outage_ms: Some(SLOW_FAILOVER_MS_MAX), ..NOTHING }
+    }
+
+    fn hold_shards(&self, node: usize) {
+        let node = self.node(node);
+        let Some(server) = node.server() else { return };
+        self.group.world.note_event(node, "runs a long command", None);
+        node.machine.spawn(async move {
+            let shards = &server.store.shards;
+            loop {
+                if let Some(_held) = shards.try_hold(shards.all()) {
+                    return time::sleep(LONG_COMMAND).await;
+                }
+                time::sleep(Duration::from_millis(1)).await;
+            }
+        });
+    }
+
+    /// Only a restart ends a call that hangs, a script or a slow snapshot. From all other faults a node must recover by itself.
+    pub fn mend(&self) {
+        use LastingFault::{HangingDisk, ReadingScript, SlowStop, WritingScript};
+        self.director.heal();
+        for node in self.group.world.nodes.iter() {
+            node.platter.set_sync_time(Duration::ZERO);
+            node.machine.resume();
+        }
+        if matches!(self.fault, HangingDisk | ReadingScript | WritingScript | SlowStop) {
+            self.victims.iter().for_each(|node| self.group.crash(*node, Crash::Kill, 0));
+        }
+    }
+}
+
+/// When a fault that begins now ends.
+fn end_ns(fault: LastingFault) -> u64 {
+    time::monotonic_in(lasts_ms(fault).cast_signed())
+}
