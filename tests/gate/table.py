@@ -122,6 +122,7 @@ def simulations(plan: Plan) -> Iterator[Stage]:
         yield simulate(f"simulator-{scenario}", f"run --scenario {scenario} --seeds 0..{count}")
     for name, scenario in ("group", "group"), ("migration", "cluster"), ("engine", "engine"):
         yield simulate(f"{name}-mistakes", f"mutants 0..5000 --scenario {scenario}", CAMPAIGN)
+    yield simulate("simulator-lasting", f"run --lasting --seeds {plan.seed}..{plan.seed + 5000}", CAMPAIGN)
     yield simulate("same-seed-twice", f"check-replay 0..{plan.amount(3, 20, 200)}")
 
 
