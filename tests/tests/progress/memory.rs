@@ -5,8 +5,10 @@ use crate::large_set::{add_large_set, start_readers};
 use crate::load::{Batch, Load};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_field, info_number, wait_for_reply, wait_until};
 use simurgh_tests::server::Server;
+use std::time::Duration;
 
 const MEGABYTE: u64 = 1 << 20;
+const FILL: &str = "for n = 1, ARGV[2] do redis.call('SET', ARGV[1] .. n, ('x'):rep(1000), 'EX', ARGV[3]) end";
 
 /// A server that is far above its limit, and has no key with an expiry.
 fn full_server(threads: u64) -> Server {
@@ -86,7 +88,6 @@ fn eviction_keeps_up_with_wide_writes_from_many_clients() {
 
 #[test]
 fn a_write_that_waits_for_room_evicts_by_the_policy_from_all_shards() {
-    const FILL: &str = "for n = 1, ARGV[2] do redis.call('SET', ARGV[1] .. n, ('x'):rep(1000), 'EX', ARGV[3]) end";
     let batches = [Batch::of([["EVAL", "for n = 1, 9999 do end", "0"]])];
     with_each_thread_count(|threads| {
         let server = start_on(threads, "--appendonly no --maxmemory-policy volatile-ttl");
@@ -102,4 +103,22 @@ fn a_write_that_waits_for_room_evicts_by_the_policy_from_all_shards() {
         assert!(info_number(&mut client, "evicted_keys") > 0);
         assert_eq!(ask(&mut client, "KEYS lasting:*").split(' ').count(), 2000);
     });
+}
+
+#[test]
+fn a_write_behind_a_long_script_evicts_by_the_policy_from_all_shards() {
+    let server = start_on(2, "--appendonly no --maxmemory-policy volatile-ttl --maxmemory-eviction-tenacity 100");
+    let mut client = connect(&server);
+    ask_ok(&mut client, &["EVAL", FILL, "0", "lasting:", "1000", "900000"]);
+    ask_ok(&mut client, &["EVAL", FILL, "0", "brief:", "10000", "9000"]);
+    let limit = info_number(&mut client, "used_memory") + MEGABYTE / 2;
+    ask_ok(&mut client, &format!("CONFIG SET maxmemory {limit} busy-reply-threshold 600000"));
+    let mut runner = connect(&server);
+    runner.send(b"EVAL \"redis.call('SETRANGE', 'large', 1500000, 'x') for n = 1, 3e7 do end\" 0\r\n").unwrap();
+    // With the pause, a write arrives while the script holds every shard and memory is full.
+    while !runner.has_reply(Duration::from_millis(30)).unwrap() {
+        ask_ok(&mut client, "SET one more");
+    }
+    wait_until("keys are evicted", || info_number(&mut client, "evicted_keys") > 0);
+    assert_eq!(ask(&mut client, "KEYS lasting:*").split(' ').count(), 1000);
 }

@@ -64,8 +64,8 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             continue;
         }
         client.make_room();
-        if let Room::Awaited(_) = client.batch.room {
-            wanted |= client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.live);
+        if let Room::Awaited(index) = client.batch.room {
+            wanted |= client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.live, index.into());
         }
         if wanted.is_empty() {
             client.run_without_shards();

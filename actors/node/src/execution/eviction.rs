@@ -139,11 +139,13 @@ fn evict(node: &Node, live: &Live, search: Search) -> Room {
 
 /// The further shards that a request asks for with [`Room::Awaited`]. If one shard made all the room, it would lose its best keys too.
 #[cold]
-pub(super) fn shards_to_evict_from(node: &Node, live: &Live) -> ShardSet {
+pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> ShardSet {
     let store = &node.store;
     let least = least_stock(policy_of(live));
-    let quick = store.shards.all() - store.shards.held_for_long();
-    quick.iter().filter(|index| store.memory.has_stock(*index, least)).collect()
+    let long = store.shards.held_for_long();
+    // A request avoids long holds, unless it must wait for one anyway, as for a script that has all shards.
+    let shards = if long.has(awaited) { store.shards.all() } else { store.shards.all() - long };
+    shards.iter().filter(|index| store.memory.has_stock(*index, least)).collect()
 }
 
 /// Evicts from the held shards in turn, from `first` on. The result is unknown if they have run out of keys.
