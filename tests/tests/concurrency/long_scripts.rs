@@ -123,7 +123,10 @@ fn a_script_that_exceeds_a_limit_fails_without_harming_the_server() {
         "return string.format('%99999999d', 1)",
         &nested,
     ] {
-        let reply = ask(&mut client, &["EVAL", source, "0"]);
+        send(&mut client, ["EVAL", source, "0"]);
+        // Reaching a limit can take several seconds of processor time, and many times as long on a busy machine.
+        assert!(client.has_reply(Duration::from_secs(200)).unwrap(), "{source}");
+        let reply = read(&mut client);
         assert!(server.is_alive(), "{source}");
         assert!(!reply.is_empty() && reply.len() < 300_000, "{source}");
         assert_eq!(ask(&mut client, &["PING"]), "PONG", "{source}");

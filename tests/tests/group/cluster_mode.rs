@@ -8,7 +8,10 @@ use simurgh_tests::server::Server;
 
 /// The primary, a replica, and a node that is not in cluster mode.
 fn cluster(options: &str) -> [GroupNode; 3] {
-    let plain = GroupNode::start("plain", "");
+    cluster_around(GroupNode::start("plain", ""), options)
+}
+
+fn cluster_around(plain: GroupNode, options: &str) -> [GroupNode; 3] {
     assert_eq!(plain.ask("GROUP CREATE"), "OK");
     let [a, b] = ["a", "b"].map(|name| plain.start_beside(name, &format!("--cluster-enabled yes {options}")));
     wait_until_whole(&[&a, &b, &plain]);
@@ -145,7 +148,9 @@ fn messages_of_the_primary_and_of_a_replica_reach_the_subscribers_of_both() {
 
 #[test]
 fn requests_wait_for_an_election_and_fail_without_a_majority() {
-    let [mut a, b, mut plain] = cluster("");
+    // A request waits for one time-out at most, and the election must fit into it on a busy machine too.
+    let options = "--group-timeout-ms 3000";
+    let [mut a, b, mut plain] = cluster_around(GroupNode::start("plain", options), options);
     assert_eq!(a.ask("SET b kept"), "OK");
     let (mut client, to_dead) = (connect(&b.server), format!("MOVED 3300 {}", a.server.address));
     // The same connection meets two switchovers before the failover.

@@ -73,8 +73,9 @@ fn every_type_reaches_redis_and_the_deletions_reach_replica_and_file() {
     let script = "for db=0,15 do redis.call('SELECT',db) \
         redis.call('MIGRATE','127.0.0.1',ARGV[1],'',db,60000,'KEYS',unpack(redis.call('KEYS','*'))) end";
     assert_eq!(ask(&mut source.client, &["EVAL", script, "0", &target.port().to_string()]), "Nil");
-    assert!(stored(&mut target) == before);
+    // An idle socket is closed after ten seconds, and the comparison may take longer.
     assert_eq!(source.info("migrate_cached_sockets"), "1");
+    assert!(stored(&mut target) == before);
     replica.assert_copy_of(&mut source);
     source.server.kill();
     source.launch();
