@@ -8,18 +8,21 @@ mod pair;
 mod profile;
 mod progress;
 mod sample;
+mod sentinel_switch;
+mod sentinels;
 mod users;
 
 use super::folder::shell_word;
 use super::remote::{RemoteInfo, RemoteServer, text_of};
 use super::tls_options::TlsOptions;
 use super::url::ServerUrl;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use clap::ArgMatches;
 use cluster::ClusterMove;
 use differences::{Differences, Severity};
 use pair::ServerPair;
 use profile::ServerProfile;
+use sentinel_switch::SentinelSwitch;
 use simurgh_kernel::core;
 use std::cell::RefCell;
 use std::io::Write;
@@ -29,6 +32,8 @@ use std::io::Write;
 pub struct FollowOrder {
     source: String,
     target: String,
+    /// The Sentinel by which to switch.
+    sentinel: Option<String>,
     tls: TlsOptions,
 }
 
@@ -38,6 +43,7 @@ impl FollowOrder {
         Some(Self {
             source: matches.get_one("SOURCE").cloned()?,
             target: matches.get_one("TARGET").cloned()?,
+            sentinel: matches.get_one("switch-by").cloned(),
             tls: TlsOptions::from_matches(matches),
         })
     }
@@ -46,22 +52,26 @@ impl FollowOrder {
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
         let source = ServerUrl::parse(&self.source, self.tls.is_forced).context("cannot read the source's address")?;
         let target = ServerUrl::parse(&self.target, self.tls.is_forced).context("cannot read the target's address")?;
-        let tls = self.tls.client(source.is_tls || target.is_tls, out)?;
+        let sentinel = self.sentinel.as_ref().map(|text| ServerUrl::parse(text, self.tls.is_forced));
+        let sentinel = sentinel.transpose().context("cannot read the Sentinel's address")?;
+        let uses_tls = [&source, &target].into_iter().chain(&sentinel).any(|url| url.is_tls);
+        let tls = self.tls.client(uses_tls, out)?;
         core::run(async {
             let mut source = RemoteServer::connect(source, tls.as_ref()).await?;
             let mut target = RemoteServer::connect(target, tls.as_ref()).await?;
             if are_clusters(&mut source, &mut target).await? {
+                ensure!(sentinel.is_none(), "a cluster has no Sentinels. Leave out --switch-by");
                 // A closed terminal must not end a copy that has taken hours.
                 let out = RefCell::new(out);
                 let print = |line: &str| drop(writeln!(out.borrow_mut(), "{line}"));
                 let planned = ClusterMove::plan(source, target, (tls.as_ref(), &self.tls), &print).await?;
                 return planned.run().await.map(|()| true);
             }
-            self.follow(ServerPair::new(source, target, tls), out).await
+            self.follow(ServerPair::new(source, target, tls), sentinel, out).await
         })?
     }
 
-    async fn follow(&self, mut pair: ServerPair, out: &mut impl Write) -> Result<bool> {
+    async fn follow(&self, mut pair: ServerPair, sentinel: Option<ServerUrl>, out: &mut impl Write) -> Result<bool> {
         let (source, target) = (pair.source.url.address.clone(), pair.target.url.address.clone());
         pair.attach().await?;
         writeln!(out, "{target} is a replica of {source}, with all databases. It stays one if you stop this command.")?;
@@ -81,11 +91,25 @@ impl FollowOrder {
         if obstacle_to_failover(&pair, &original).is_none() {
             differences.add_failover_needs(&original, &copy);
         }
+        let is_watched = sentinels::is_watched(&mut pair.source).await?;
+        if is_watched.is_none() && sentinel.is_none() {
+            let text = format!("If Sentinels watch {source}, switch only with --switch-by. It refuses PUBSUB NUMSUB.");
+            differences.add(Severity::Step, text);
+        }
         differences.print(Severity::Note, "These differ, and may be meant to:", out)?;
         if differences.has(Severity::Danger) {
             differences.print(Severity::Step, "Still to do:", out)?;
             differences.print(Severity::Danger, "Do not switch. Mend this, then run the command again:", out)?;
             return Ok(false);
+        }
+        if let Some(sentinel) = sentinel {
+            if let Some(obstacle) = obstacle_to_failover(&pair, &original) {
+                bail!("{source} {obstacle}, so --switch-by cannot be used");
+            }
+            differences.print(Severity::Step, "Still to do:", out)?;
+            let service = SentinelSwitch::run(pair, sentinel, out).await?;
+            tell_how_to_leave_sentinels(&copy, &service, out)?;
+            return Ok(true);
         }
         if differences.has(Severity::Step) {
             differences.print(
@@ -97,16 +121,38 @@ impl FollowOrder {
         } else {
             writeln!(out, "It is safe to switch:")?;
         }
-        self.tell_how_to_switch(&pair, &original, out)?;
+        self.tell_how_to_switch(&pair, &original, is_watched == Some(true), out).await?;
         Ok(true)
     }
 
-    fn tell_how_to_switch(&self, pair: &ServerPair, original: &ServerProfile, out: &mut impl Write) -> Result<()> {
+    async fn tell_how_to_switch(
+        &self,
+        pair: &ServerPair,
+        original: &ServerProfile,
+        is_watched: bool,
+        out: &mut impl Write,
+    ) -> Result<()> {
         let (source, target) = (&pair.source.url, &pair.target.url);
         if let Some(obstacle) = obstacle_to_failover(pair, original) {
             writeln!(out, "  {} {obstacle}, so FAILOVER cannot be used.", source.address)?;
+            if is_watched {
+                writeln!(
+                    out,
+                    "  Stop the Sentinels that watch it: they would undo the switch, and writes would be lost."
+                )?;
+            }
             writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
             writeln!(out, "  {} replicaof no one", client_command(target, &self.tls))?;
+        } else if is_watched {
+            let sentinel = sentinels::overhear_address(&pair.source, pair.tls.as_ref()).await;
+            let sentinel = sentinel.map_or_else(|| "SENTINEL:PORT".to_owned(), |address| address.to_string());
+            writeln!(
+                out,
+                "  Sentinels watch {}. They would undo a FAILOVER, and writes would be lost.",
+                source.address
+            )?;
+            writeln!(out, "  Run this command again with --switch-by {sentinel}")?;
+            return Ok(writeln!(out, "The Sentinels then send their clients to {}.", target.address)?);
         } else {
             let has_others = original.info.number("connected_slaves") > 1;
             let choice = if has_others { " to HOST PORT   # as ROLE lists the target" } else { "" };
@@ -114,6 +160,20 @@ impl FollowOrder {
         }
         Ok(writeln!(out, "Then point the clients at {}.", target.address)?)
     }
+}
+
+/// In this order the clients can always ask somebody for the primary, and the Sentinels have nobody to promote.
+fn tell_how_to_leave_sentinels(target: &ServerProfile, service: &str, out: &mut impl Write) -> Result<()> {
+    let Some(name) = target.setting("group-name") else { return Ok(()) };
+    let address = &target.url.address;
+    writeln!(out, "To replace the Sentinels by a group, keep this order:")?;
+    writeln!(out, "  1. Stop the source and the other replicas for good.")?;
+    writeln!(out, "  2. Set group-secret on {address}, and send it GROUP CREATE.")?;
+    writeln!(out, "  3. Give the clients the group's nodes as their Sentinels.")?;
+    if name != service {
+        writeln!(out, "     They must then ask for its group-name {name:?} instead of {service:?}.")?;
+    }
+    Ok(writeln!(out, "  4. Stop the Sentinels, and then start the other nodes.")?)
 }
 
 /// Whether both are nodes of clusters. A cluster of one shard may also go into a single server, as its replica.

@@ -25,6 +25,7 @@ mod permissions;
 pub mod print_config;
 mod rebuild_manifest;
 mod remote;
+mod seed;
 pub mod sources;
 mod subcommands;
 mod tls_options;

@@ -76,6 +76,13 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         example: "--to \"10 minutes ago\" /var/lib/redis /var/lib/redis-restored",
     },
     Subcommand {
+        name: "seed",
+        summary: "Put a backup into a data folder, if that is empty",
+        arguments: Some(seed_arguments),
+        details: &["A folder with files is left alone, and the exit code is 0. So this can run before every start."],
+        example: "/backups/monday /var/lib/simurgh",
+    },
+    Subcommand {
         name: "follow",
         summary: "Copy a running server or cluster into an empty one, and say when it is safe to switch",
         arguments: Some(follow_arguments),
@@ -83,6 +90,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
             "Either server may be Simurgh, Redis or Valkey. TARGET must reach SOURCE under the same address.",
             "Each is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT][/DB]. REDISCLI_AUTH may hold the password. All databases are copied.",
             "For a cluster, name any node. The command must then reach every node, and runs until the switch that it tells you to order.",
+            "If Sentinels watch SOURCE, switch only with --switch-by. It holds the writes of SOURCE during the failover, so none is lost.",
             "It compares about 1000 random keys: type, size, whether they expire, and up to 1000 elements.",
             "It also compares memory limits, databases, users, functions, the commands in use, and settings that clients notice.",
             "The exit code is 1 if a switch would lose data or break clients. Run the command again to compare again.",
@@ -212,10 +220,23 @@ fn restore_arguments() -> Vec<Arg> {
     [vec![option("to", "MOMENT", forms).required(true)], backup_arguments()].concat()
 }
 
+fn seed_arguments() -> Vec<Arg> {
+    vec![
+        path_argument("BACKUP", "A folder that `backup` has made, or a snapshot"),
+        path_argument("FOLDER", "The data folder of a server that is not running"),
+        option(
+            "only-node",
+            "NAME",
+            "Do nothing unless SIMURGH_GROUP_NODE_NAME is NAME. One node brings a group's data",
+        ),
+    ]
+}
+
 fn follow_arguments() -> Vec<Arg> {
     let own = vec![
         Arg::new("SOURCE").required(true).help("The primary that has the data"),
         Arg::new("TARGET").required(true).help("The empty server that becomes its replica"),
+        option("switch-by", "SENTINEL", "Also switch, by a failover of the Sentinels. Name one of them, with its port"),
     ];
     [own, tls_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
 }

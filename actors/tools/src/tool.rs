@@ -8,6 +8,7 @@ use crate::copy_log::copy_log;
 use crate::follow::FollowOrder;
 use crate::group::GroupOrder;
 use crate::local_cluster::LocalClusterOrder;
+use crate::seed::SeedOrder;
 use crate::subcommands::path;
 use crate::upgrade_order::UpgradeOrder;
 use crate::{moment, rebuild_manifest};
@@ -50,6 +51,8 @@ pub enum Tool {
         /// Copy the log even if it is no longer in use.
         allows_outdated: bool,
     },
+    /// Puts a backup into an empty data folder.
+    Seed(SeedOrder),
     /// Makes one running server the replica of another.
     Follow(FollowOrder),
     /// Shows or changes a running group.
@@ -92,6 +95,7 @@ impl Tool {
             },
             "backup" => copy(None)?,
             "restore" => copy(matches.get_one("to").cloned())?,
+            "seed" => Self::Seed(SeedOrder::from_matches(matches)?),
             "follow" => Self::Follow(FollowOrder::from_matches(matches)?),
             "group" => Self::Group(GroupOrder::from_matches(matches)?),
             "cluster" => Self::Cluster(ClusterOrder::from_matches(matches)?),
@@ -115,6 +119,7 @@ impl Tool {
                 let until = until.as_ref().map(|text| moment::parse(text, &jiff::ZonedDateTime::now())).transpose()?;
                 copy_log(source, target, until, *allows_outdated, out)
             }
+            Self::Seed(order) => order.run(out).map(|()| true),
             Self::Follow(order) => order.run(out),
             Self::Group(order) => order.run(out),
             Self::Cluster(order) => order.run(out),

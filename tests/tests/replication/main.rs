@@ -9,6 +9,7 @@ mod eviction;
 mod failover;
 mod follow;
 mod follow_cluster;
+mod follow_sentinel;
 mod full_sync;
 mod group;
 mod key_access;

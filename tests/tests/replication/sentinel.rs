@@ -6,7 +6,7 @@ use simurgh_tests::kit::{ask, connect, read, wait_for_reply, wait_until};
 use simurgh_tests::server::{Program, free_address};
 use std::process::{Child, Command, Stdio};
 
-struct SentinelProcess(Child);
+pub struct SentinelProcess(Child);
 
 impl Drop for SentinelProcess {
     fn drop(&mut self) {
@@ -15,7 +15,7 @@ impl Drop for SentinelProcess {
     }
 }
 
-fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, TestClient) {
+pub fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, TestClient) {
     let address = free_address().unwrap();
     let file = primary.server.folder().join(format!("sentinel-{}.conf", address.port()));
     let settings = format!(

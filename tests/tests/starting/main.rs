@@ -9,4 +9,5 @@ mod operator;
 mod rdb_files;
 mod released;
 mod restore;
+mod seed;
 mod verdicts;

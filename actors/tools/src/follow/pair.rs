@@ -28,7 +28,7 @@ pub struct ServerPair {
     pub target: RemoteServer,
     /// False if the source has only SYNC, which shares no offset with the replica.
     pub has_offsets: bool,
-    tls: Option<TlsClient>,
+    pub tls: Option<TlsClient>,
 }
 
 impl ServerPair {
