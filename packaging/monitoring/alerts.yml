@@ -66,13 +66,38 @@ groups:
           description: Look for other writers to the disk.
 
       - alert: SimurghMemoryNearLimit
-        expr: redis_memory_used_bytes{job="simurgh"} / (redis_memory_max_bytes{job="simurgh"} > 0)
+        expr: (redis_memory_used_bytes{job="simurgh"} unless on (job, instance) simurgh_engine_info)
+          / (redis_memory_max_bytes{job="simurgh"} > 0)
           * on (job, instance) redis_instance_info{job="simurgh", maxmemory_policy="noeviction"} > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} will soon refuse writes for lack of memory"
           description: Raise maxmemory, delete keys or set maxmemory-policy.
+
+      - alert: SimurghEngineNearLimit
+        expr: simurgh_engine_data_bytes{job="simurgh"} / (simurgh_engine_max_size_bytes{job="simurgh"} > 0)
+          * on (job, instance) redis_instance_info{job="simurgh", maxmemory_policy="noeviction"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse writes because its storage engine is full"
+          description: Raise engine-max-size, or delete keys.
+
+      - alert: SimurghEngineCheckpointFails
+        expr: simurgh_engine_last_checkpoint_ok{job="simurgh"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot store changed keys in its storage engine"
+          description: They fill the memory meanwhile. The log names the cause.
+
+      - alert: SimurghEngineReadsFail
+        expr: increase(simurgh_engine_read_errors_total{job="simurgh"}[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read keys from its storage engine"
+          description: Check the disk. The log names the cause.
 
       - alert: SimurghClientsNearLimit
         expr: redis_connected_clients{job="simurgh"} / redis_config_maxclients{job="simurgh"} > 0.9

@@ -97,3 +97,23 @@ tests:
           - {labels: '{alertname="SimurghClusterDown", instance="a"}', value: 1}
           - {labels: '{alertname="SimurghClusterSlotsUnserved", instance="b"}', value: 1}
           - {labels: '{alertname="SimurghClusterSlotLeftOpen", instance="b"}', value: 1}
+
+  # A storage engine has a full cache all the time, and every fault after 20 minutes.
+  - interval: 1m
+    input_series:
+      - {series: 'simurgh_engine_info{job="simurgh"}', values: 1x51}
+      - {series: 'redis_instance_info{job="simurgh", maxmemory_policy="noeviction"}', values: 1x51}
+      - {series: 'redis_memory_used_bytes{job="simurgh"}', values: 99x51}
+      - {series: 'redis_memory_max_bytes{job="simurgh"}', values: 100x51}
+      - {series: 'simurgh_engine_data_bytes{job="simurgh"}', values: 50x20 95x30}
+      - {series: 'simurgh_engine_max_size_bytes{job="simurgh"}', values: 100x51}
+      - {series: 'simurgh_engine_last_checkpoint_ok{job="simurgh"}', values: 1x20 0x30}
+      - {series: 'simurgh_engine_read_errors_total{job="simurgh"}', values: 0x20 0+1x30}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 19m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="SimurghEngineNearLimit"}', value: 1}
+          - {labels: '{alertname="SimurghEngineCheckpointFails"}', value: 1}
+          - {labels: '{alertname="SimurghEngineReadsFail"}', value: 1}

@@ -90,9 +90,10 @@ def shipped_queries():
     yield from (rule for rule in rules if "certificate" not in rule)
 
 
-def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, group, lone_cluster, spawn, tmp_path):
-    nodes = [*pair, *group.values(), lone_cluster]
-    for node in *pair, lone_cluster:
+def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, group, lone_cluster, start, spawn, tmp_path):
+    engine = start("--storage-engine fjall --maxmemory 64mb --engine-max-size 1gb")
+    nodes = [*pair, *group.values(), lone_cluster, engine]
+    for node in *pair, lone_cluster, engine:
         node.client().execute_command("ACL", "SETUSER", "prometheus", "on", ">secret", "+info")
     # The users of a group come from its primary.
     (primary,) = (node for node in group.values() if node.metrics()["simurgh_group_is_primary"])

@@ -22,6 +22,10 @@ browserTest(
     await tab.sees("only the keys in this node's slots: 0–5460 (5,461 of 16,384)");
     await tab.sees(`This is in slot 12182. Ask the node at 127.0.0.1:${c.port}.`);
     await tab.looksRight("Cluster keys");
+    await tab.visit("Terminal");
+    await page.locator(".command-line input").fill("GET foo");
+    await page.keyboard.press("Enter");
+    await tab.sees(`only its own node. Ask the node at 127.0.0.1:${c.port}.`);
 
     // The pause keeps the migration from ending.
     await b.call("CLIENT PAUSE 60000 WRITE");
@@ -41,6 +45,10 @@ browserTest(
     await tab.sees("No primary answers for 4,461 slots.");
     await tab.sees(/^fail$/, nodeRow("a"));
     await tab.looksRight("Cluster down");
+    assert.equal(await tab.labelled("Slots by group").locator(".unserved").count(), 1);
+    await tab.visit("Overview");
+    await tab.sees("Hit rate");
+    await tab.sees("The cluster is down");
   },
   { viewport: { width: 360, height: 740 } },
 );

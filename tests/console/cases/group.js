@@ -25,7 +25,14 @@ browserTest(
     const row = (name) => tab.row(`127.0.0.1:${nodes[name].port}`);
     const epoch = () => tab.labelled("Group").locator("dt:text('Epoch') + dd").textContent();
 
-    await page.goto(nodes[watched].url);
+    await nodes[primary].call("CONFIG SET group-durability async");
+    await page.goto(`${nodes[primary].url}#durability`);
+    await tab.sees("A failover loses what has not reached the successor");
+    await nodes[primary].call("CONFIG SET group-durability quorum");
+
+    await page.goto(`${nodes[watched].url}#durability`);
+    await tab.sees("2 of 3 members have their writes on disk");
+    await tab.sees("always, for the quorum");
     await tab.visit("Group");
     await tab.sees("2 of 3 members", "Group");
     await tab.sees(/^replica$/, "This node");
@@ -38,6 +45,7 @@ browserTest(
     await nodes[primary].kill();
     await tab.sees("A node of the group is down");
     await tab.sees(/^down$/, row(primary));
+    assert.doesNotMatch(await row(primary).textContent(), /\d B|NaN/);
     await until(async () => +(await epoch()) > firstEpoch);
 
     await nodes[other].kill();

@@ -83,6 +83,10 @@ browserTest(
     await tab.sees("fjall", "Storage engine");
     await tab.sees("66.7%", "Storage engine");
     await tab.looksRight("Durability");
+    await server.run("CONFIG SET engine-max-size 1", "CONFIG SET maxmemory 1");
+    await tab.visit("Overview");
+    await tab.sees("Over 90% of engine-max-size");
+    assert.equal(await tab.page.getByText("Over 90% of maxmemory").count(), 0);
   },
   { serverOptions: "--storage-engine fjall" },
 );

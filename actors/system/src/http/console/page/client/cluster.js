@@ -47,6 +47,9 @@ export async function readCluster(session) {
   };
 }
 
+/** @param {ClusterGroup} group */
+export const primaryOf = (group) => group.nodes.find(({ role, health }) => role === "primary" && health !== "fail");
+
 /** @param {SlotRange[]} ranges */
 export const countSlots = (ranges) => ranges.reduce((total, [first, last]) => total + last - first + 1, 0);
 

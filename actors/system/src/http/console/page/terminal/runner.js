@@ -64,6 +64,8 @@ export class Runner {
   /** @param {Frame} frame */
   #receive(frame) {
     this.#transcript.print(formatReply(frame), frame.type === "-" ? "error" : "");
+    const owner = frame.type === "-" && /^(?:MOVED|ASK) \d+ (\S+)$/.exec(frame.value)?.[1];
+    if (owner) this.#transcript.print(`This terminal reaches only its own node. Ask the node at ${owner}.`, "note");
     // SUBSCRIBE and its relatives are answered only by pushes.
     if (!this.#running || (frame.type === ">" && !/subscribe$/i.test(this.#running[0]))) return;
     this.#follow(this.#running, frame);

@@ -1,6 +1,7 @@
 // All slots as one bar, in the colours of their groups. Slots that are moving have a line below them.
+// Slots without a primary are a thin red band.
 
-import { SLOTS, describeRanges } from "../client/cluster.js";
+import { SLOTS, describeRanges, primaryOf } from "../client/cluster.js";
 import { el, svg } from "./dom.js";
 /** @import { ClusterGroup, Migration, SlotRange } from "../client/cluster.js" */
 
@@ -38,7 +39,11 @@ export function slotBar(groups, running) {
   const mark = { top: 33, height: 5, widthMin: MARK_SLOTS_MIN };
   picture.append(
     svg("rect", { width: String(SLOTS), height: "30" }),
-    ...groups.map((group) => blocks(group.ranges, colourOf(group), `Group ${group.number}`)),
+    ...groups.map((group) =>
+      primaryOf(group)
+        ? blocks(group.ranges, colourOf(group), `Group ${group.number}`)
+        : blocks(group.ranges, "unserved", `Group ${group.number}, without a primary`, { top: 11, height: 8 }),
+    ),
     ...running.map(({ ranges }) => blocks(ranges, "moving", "Moving", mark)),
   );
   const axis = ["0", running.length > 0 ? "Underlined slots are moving" : "", String(SLOTS - 1)];

@@ -1,6 +1,6 @@
 // Cluster: which group owns which slots, the load of each node, and the slots that move.
 
-import { SLOTS, countSlots, describeRanges, isInCluster, readCluster } from "../client/cluster.js";
+import { SLOTS, countSlots, describeRanges, isInCluster, primaryOf, readCluster } from "../client/cluster.js";
 import { sum } from "../client/info.js";
 import { el, fill } from "../ui/dom.js";
 import { count, counted, size } from "../ui/format.js";
@@ -8,7 +8,7 @@ import { livePanel } from "../ui/loading.js";
 import { groupLabel, slotBar } from "../ui/slot-bar.js";
 import { Table, column, numeric } from "../ui/table.js";
 import { bar, card, data, empty, note, tile } from "../ui/widgets.js";
-/** @import { Cluster, ClusterGroup, ClusterNode } from "../client/cluster.js" */
+/** @import { Cluster, ClusterNode } from "../client/cluster.js" */
 /** @import { ViewContext } from "../ui/loading.js" */
 
 /** The most that a cluster has. */
@@ -17,9 +17,6 @@ const ENDED_MIGRATIONS_SHOWN = 5;
 
 /** A node without a name of its own is named by its address or by a random number. @param {ClusterNode} node */
 const nameOf = ({ name, address }) => (/^[0-9a-f]{16}$/.test(name) ? address : name);
-
-/** @param {ClusterGroup} group */
-const primaryOf = (group) => group.nodes.find(({ role, health }) => role === "primary" && health !== "fail");
 
 /** @param {string} text */
 const status = (text) => el("span", `status-${text}`, text);
@@ -59,7 +56,7 @@ const MIGRATION_COLUMNS = [
 ];
 
 /** @param {Cluster} cluster */
-function warnings({ state, groups }) {
+export function clusterWarnings({ state, groups }) {
   const unowned = SLOTS - sum(groups, (group) => group.slot_count);
   const leaderless = groups.filter((group) => !primaryOf(group));
   const unserved = sum(leaderless, (group) => group.slot_count);
@@ -138,7 +135,7 @@ export function cluster(context) {
   async function draw() {
     const now = await readCluster(session);
     const running = now.migrations.filter(({ state }) => state === "running");
-    fill(notices, ...warnings(now));
+    fill(notices, ...clusterWarnings(now));
     fill(tiles, ...figures(now));
     fill(slots, slotBar(now.groups, running));
     groups.show(now.groups.map((group) => ({ ...group, primary: primaryOf(group) })));

@@ -21,6 +21,20 @@ function risks(info, mode) {
     );
   }
   if (info.aof_base_missing === "1") return both("Recent writes", "The append-only file has no base yet.");
+  if (info.group_durability === "quorum") {
+    return +info.group_weakened_writes > 0
+      ? both(
+          "Weakened writes",
+          `CLIENT DURABILITY has waived the quorum for ${counted(info.group_weakened_writes, "write")} so far.`,
+        )
+      : both(
+          "Nothing",
+          `Replies wait until ${info.group_acks} of ${info.group_members} members have their writes on disk.`,
+        );
+  }
+  if (info.group_role === "primary" && +info.group_members > 1) {
+    return both("Recent writes", "Replication is asynchronous. A failover loses what has not reached the successor.");
+  }
   if (mode === "always") return both("Nothing", "Replies wait until their writes are on the disk.");
   const unsynced = unsyncedBytes(info);
   const power =
@@ -40,7 +54,7 @@ function appendOnlyFile(info, mode) {
   if (info.aof_enabled !== "1") return facts({ State: "off" });
   return facts({
     State: info.aof_last_write_status === "ok" ? "on" : "cannot be written",
-    appendfsync: mode,
+    appendfsync: info.group_durability === "quorum" ? "always, for the quorum" : mode,
     Position: count(info.aof_position),
     "Synced up to": count(info.aof_synced_position),
     "Waiting to be written": size(info.aof_buffer_length),

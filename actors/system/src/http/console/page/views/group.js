@@ -23,7 +23,7 @@ const COLUMNS = [
   column("Address", ({ host, port }) => data(`${host}:${port}`)),
   column("Role", ({ role }) => role),
   column("Votes", ({ voter }) => (voter === "1" ? "yes" : "no")),
-  column("State", ({ state }) => state),
+  column("State", ({ state }) => el("span", `status-${state}`, state)),
   numeric("Behind by", "lag_bytes", size),
 ];
 
@@ -58,7 +58,9 @@ function thisNode(info) {
 /** @param {Fields} info */
 function nodeRows(info) {
   const lines = Object.entries(info).filter(([field]) => /^group_node\d+$/.test(field));
-  return lines.map(([, line]) => parseFields(line, ",", "="));
+  const nodes = lines.map(([, line]) => parseFields(line, ",", "="));
+  // Nobody knows how far a silent node is.
+  return nodes.map((node) => (node.state === "down" ? { ...node, lag_bytes: undefined } : node));
 }
 
 /** @param {ViewContext} context */

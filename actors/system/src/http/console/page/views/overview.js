@@ -1,19 +1,29 @@
 // Overview: what needs attention, the main figures, and their plots.
 
+import { isInCluster, readCluster } from "../client/cluster.js";
 import { databases, sum } from "../client/info.js";
+import { isDenied } from "../client/resp.js";
 import { el, fill, isInUse } from "../ui/dom.js";
 import { compact, count, counted, duration, micros, percent, size } from "../ui/format.js";
 import { followInfo } from "../ui/loading.js";
 import { Plot } from "../ui/plot.js";
 import { note, tile } from "../ui/widgets.js";
+import { clusterWarnings } from "./cluster.js";
 import { groupWarning } from "./group.js";
 /** @import { Fields } from "../client/info.js" */
 /** @import { ViewContext } from "../ui/loading.js" */
 
+/** With a storage engine, memory is a cache that is meant to be full. @param {Fields} info */
+function limitWarning(info) {
+  const [directive, used, limit] = info.storage_engine
+    ? ["engine-max-size", +info.engine_data_bytes, +info.engine_max_size]
+    : ["maxmemory", +info.used_memory, +info.maxmemory];
+  const isNearlyFull = limit > 0 && used > 0.9 * limit && info.maxmemory_policy === "noeviction";
+  return isNearlyFull && `Over 90% of ${directive} is in use. At the limit, writes are refused.`;
+}
+
 /** @param {Fields} info */
 function warnings(info) {
-  const isNearlyFull =
-    +info.maxmemory > 0 && +info.used_memory > 0.9 * +info.maxmemory && info.maxmemory_policy === "noeviction";
   return [
     info.loading === "1" && `The data is loading: ${info.loading_loaded_perc} done.`,
     groupWarning(info),
@@ -25,7 +35,8 @@ function warnings(info) {
     info.master_link_status === "down" &&
       info.group_role !== "arbiter" &&
       "The link to the primary is down, so the data may be stale.",
-    isNearlyFull && "Over 90% of maxmemory is in use. At the limit, writes are refused.",
+    info.engine_last_checkpoint_status === "err" && "The last checkpoint failed. The log names the cause.",
+    limitWarning(info),
     +info.connected_clients > 0.9 * +info.maxclients && "Over 90% of maxclients are connected.",
   ].map((text) => text && el("p", "notice", text));
 }
@@ -43,6 +54,26 @@ function figures(info, now = {}) {
   ];
 }
 
+/** INFO tells nothing about other groups, so their state is read beside it. */
+class ClusterWatch {
+  /** @type {ReturnType<typeof clusterWarnings>} */
+  notices = [];
+  #mayRead = true;
+
+  /** A denied command is not repeated, because each refusal enters ACL LOG. @param {ViewContext} context */
+  async read({ session }) {
+    if (!this.#mayRead) return;
+    this.#mayRead = false;
+    try {
+      this.notices = clusterWarnings(await readCluster(session));
+      this.#mayRead = true;
+    } catch (error) {
+      this.notices = [];
+      this.#mayRead = !isDenied(error);
+    }
+  }
+}
+
 /** @param {ViewContext} context */
 export function overview(context) {
   const { poller, tools } = context;
@@ -54,6 +85,8 @@ export function overview(context) {
     new Plot("Network per second", { input: "In", output: "Out" }, size),
   ];
   const content = el("div", "stack", notices, tiles, el("div", "columns", ...plots.map((plot) => plot.element)));
+  const cluster = new ClusterWatch();
+  const showNotices = () => fill(notices, ...cluster.notices, ...warnings(poller.info ?? {}));
   return followInfo(context, content, (info) => {
     const role = info.group_role === "arbiter" ? "Arbiter" : info.role === "master" ? "Primary" : "Replica";
     fill(
@@ -62,7 +95,8 @@ export function overview(context) {
         `${role} · version ${info.simurgh_version} · ${counted(info.threads, "core")} · up ${duration(info.uptime_in_seconds)}`,
       ),
     );
-    fill(notices, ...warnings(info));
+    showNotices();
+    if (isInCluster(info)) cluster.read(context).then(showNotices);
     if (!isInUse(tiles)) fill(tiles, ...figures(info, poller.points.at(-1)));
     for (const plot of plots) plot.show(poller.points);
   });
