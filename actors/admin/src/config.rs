@@ -14,6 +14,7 @@ use simurgh_node::client::blocking::BlockingCall;
 use simurgh_node::client::durability::AofWait;
 use simurgh_node::client::wait::Wait;
 use simurgh_node::listening::{BindError, ListenAddresses};
+use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::{
@@ -136,6 +137,7 @@ impl PreparedChange {
     /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
     fn apply(self, node: &Node) -> Result<(), SetError> {
         if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
+            check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
             let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key));
             conflict_with_group(&self.change.settings.config())
@@ -160,6 +162,21 @@ impl PreparedChange {
         }
         Ok(())
     }
+}
+
+/// Once a group keeps the user `default`, its rules replace `requirepass` at every start. So `requirepass` may only follow them.
+fn check_password_change(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
+    let map = node.group.view().and_then(|view| view.map.clone());
+    if !change.changed.contains(&ConfigKey::RequirePass) || !map.is_some_and(|map| map.users.contains_key(DEFAULT_USER))
+    {
+        return Ok(());
+    }
+    let before = node.configuration.current();
+    if before.settings.users.default_user().line() == change.settings.users.default_user().line() {
+        return Ok(());
+    }
+    let why = "the group keeps the user default, so a restart would undo this. Use ACL SETUSER default";
+    Err(SetError::failed(ConfigKey::RequirePass, why))
 }
 
 /// The next TLS context, if a `tls-` key is named. Unlike an effect, this also happens when a path keeps its value.

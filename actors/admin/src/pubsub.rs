@@ -112,6 +112,10 @@ pub fn sunsubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shar
 
 /// PUBLISH channel message: to how many subscriptions it went.
 pub fn publish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if super::sentinel::imitates_event(client, args.at(1), args.at(2)) {
+        client.reply.count(0);
+        return Ok(());
+    }
     client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
     relay(client, args, false)?;
     send(client, args, Observers::publish);

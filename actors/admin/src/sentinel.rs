@@ -3,7 +3,9 @@
 use super::group::give_order;
 use simurgh_cluster::group::Order;
 use simurgh_cluster::group::sentinel::{self, AskedPort, Question};
+use simurgh_group::SentinelRoute;
 use simurgh_node::client::Client;
+use simurgh_node::client::transaction::Transaction;
 use simurgh_protocol::command::{Command, ServerCommand, TableError};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -24,7 +26,27 @@ pub fn sentinel(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     let question = Question::parse(args.at(1)).filter(|question| args.len() == 2 + usize::from(question.takes_name()));
     let question = question.ok_or_else(|| super::wrong_subcommand(args, "GROUP"))?;
+    let view = SentinelRoute::new(&client.live().config, &client.shared.address.local).adapt(view);
     question
         .answer(&view, args.get(2).unwrap_or_default(), AskedPort::Data, &mut client.reply)
         .map_err(CommandError::Text)
+}
+
+/// Refuses as a whole the transaction by which a real Sentinel changes the role of a group's node. Its REPLICAOF would
+/// fail, and its CLIENT KILL would still close the applications' connections, at every attempt.
+pub(super) fn check_transaction(client: &Client, transaction: &Transaction) -> Result<(), CommandError> {
+    let changes_role = |(command, _): (Command, _)| matches!(command.spec().name, "replicaof" | "slaveof");
+    if client.node.store.commitment.is_in_group()
+        && transaction.commands().next().is_some_and(changes_role)
+        && client.shared.texts().name.starts_with(b"sentinel-")
+    {
+        return Err(CommandError::Text("EXECABORT A group chooses its own primary. Stop the Sentinels that watch it."));
+    }
+    Ok(())
+}
+
+/// Whether subscribers would take a client's message for the group's own word on its nodes.
+pub(super) fn imitates_event(client: &Client, channel: &[u8], text: &[u8]) -> bool {
+    sentinel::is_event_channel(channel)
+        && client.node.group.view().is_some_and(|view| sentinel::names_group(&view, text))
 }

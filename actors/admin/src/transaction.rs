@@ -91,6 +91,7 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     if transaction.is_aborted {
         return Err(CommandError::Text("EXECABORT Transaction discarded because of previous errors."));
     }
+    super::sentinel::check_transaction(client, &transaction)?;
     if failed {
         client.reply.null_array();
         return Ok(());

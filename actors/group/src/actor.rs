@@ -210,10 +210,8 @@ impl GroupState {
             return;
         };
         log_changes(&before, &view);
-        let (live, sender) = (self.node.configuration.current(), Publisher { client: NO_CLIENT, embargo: None });
-        for SentinelEvent { channel, text } in sentinel::events(&before, &view, AskedPort::Data) {
-            self.node.observers.publish(&live.config, channel.as_bytes(), text.as_bytes(), &sender);
-        }
+        let sender = Publisher { client: NO_CLIENT, embargo: None };
+        crate::sentinel_port::route::tell_client_ports(&self.node, &before, &view, &sender);
         for event in sentinel::events(&before, &view, AskedPort::Sentinel) {
             // An error means that nobody listens.
             let _ = self.events.send(event);

@@ -27,6 +27,7 @@ mod start;
 mod state_file;
 mod users;
 
+pub use sentinel_port::route::SentinelRoute;
 pub use settings::{announced_ports, check_directives, conflict_with_group};
 pub use start::GroupError;
 pub use start::{PreparedGroup, announce_stop};

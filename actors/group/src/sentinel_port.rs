@@ -3,6 +3,13 @@
 //! It has its own password, and often none. So it shares no code with the port for clients: it reaches no key, and its
 //! subscribers get only Sentinel's events.
 
+mod greeting;
+mod login;
+pub mod route;
+
+use greeting::Greeting;
+use login::Login;
+use route::SentinelRoute;
 use simurgh_cluster::group::sentinel::{self, AskedPort, Question, SentinelEvent};
 use simurgh_cluster::group::{GroupState, GroupView, Order};
 use simurgh_cluster::replication::take_line;
@@ -10,7 +17,7 @@ use simurgh_kernel::net::{Address, Listener, NetStream, WriteExt};
 use simurgh_kernel::sync::{Semaphore, broadcast};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
-use simurgh_protocol::acl::{AclUsers, DEFAULT_USER};
+use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::resp::decode::{Value, decode};
@@ -27,20 +34,20 @@ const SUBSCRIPTIONS_MAX: usize = 64;
 /// For a TLS handshake, and for a client to take a reply.
 const PATIENCE: Duration = Duration::from_secs(10);
 const KEEPALIVE_SECONDS: u32 = 300;
-const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair or user is disabled.";
 
 type Words = Vec<Vec<u8>>;
 
 /// Serves a socket of the port for as long as the node runs.
 pub(super) async fn accept(node: Arc<Node>, listener: Listener, events: broadcast::Sender<SentinelEvent>) {
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
-    loop {
+    for id in 1.. {
         let Ok((socket, address)) = listener.accept().await else {
             time::sleep(Duration::from_millis(100)).await;
             continue;
         };
         let (Ok(place), Ok(stream)) = (places.clone().try_acquire_owned(), socket.open()) else { continue };
-        let (session, events) = (SentinelSession::new(node.clone(), address.remote), events.subscribe());
+        let session = SentinelSession::new(node.clone(), address.remote, address.local, id);
+        let events = events.subscribe();
         core::spawn(async move {
             let _ = session.serve(stream, events).await;
             drop(place);
@@ -69,9 +76,9 @@ fn take_request(input: &mut Vec<u8>) -> Result<Option<Words>, ()> {
 struct SentinelSession {
     node: Arc<Node>,
     remote: Address,
-    /// The default user, with `group-sentinel-password`.
-    users: AclUsers,
-    is_authenticated: bool,
+    local: Address,
+    login: Login,
+    greeting: Greeting,
     channels: BTreeSet<Vec<u8>>,
     patterns: BTreeSet<Vec<u8>>,
     reply: Reply,
@@ -79,13 +86,13 @@ struct SentinelSession {
 }
 
 impl SentinelSession {
-    fn new(node: Arc<Node>, remote: Address) -> Self {
-        let users = AclUsers::new(&node.configuration.current().settings.text(ConfigKey::GroupSentinelPassword));
+    fn new(node: Arc<Node>, remote: Address, local: Address, id: usize) -> Self {
         Self {
+            login: Login::new(&node, None),
+            greeting: Greeting::new(id),
             node,
             remote,
-            is_authenticated: users.is_open(),
-            users,
+            local,
             channels: BTreeSet::new(),
             patterns: BTreeSet::new(),
             reply: Reply::default(),
@@ -98,7 +105,9 @@ impl SentinelSession {
         let _ = stream.set_nodelay(true).and(stream.set_keepalive(KEEPALIVE_SECONDS));
         if self.node.configuration.current().settings.on(ConfigKey::TlsReplication) {
             let tls = self.node.tls.current()?;
-            (stream, _) = time::timeout(PATIENCE, tls.accept(stream, &self.remote)).await.map_err(late)??;
+            let certificate;
+            (stream, certificate) = time::timeout(PATIENCE, tls.accept(stream, &self.remote)).await.map_err(late)??;
+            self.login = Login::new(&self.node, certificate.as_ref());
         }
         let mut input = Vec::new();
         while !self.is_leaving {
@@ -106,7 +115,7 @@ impl SentinelSession {
             let mut event = None;
             let read = unless(async { event = Some(events.recv().await) }, stream.read_into(&mut input)).await;
             match (read.transpose()?, event) {
-                // A subscriber that has missed events connects again, and asks.
+                // Close a subscriber that has missed events. It will reconnect and ask for the primary.
                 (Some(0), _) | (_, Some(Err(_))) => return Ok(()),
                 (_, Some(Ok(event))) => self.pass_on(&event),
                 (_, None) => self.answer_all(&mut input).await,
@@ -142,14 +151,17 @@ impl SentinelSession {
         let Some((name, rest)) = words.split_first() else { return Ok(()) };
         let name = name.to_ascii_lowercase().escape_ascii().to_string();
         let view = self.node.group.view().unwrap_or_else(|| Arc::new(GroupView::empty()));
+        let view = SentinelRoute::new(&self.node.configuration.current().config, &self.local).adapt(view);
+        let permission = self.login.check(&self.node);
         match (name.as_str(), rest) {
-            ("auth", [password] | [_, password]) => self.authenticate(password).map(|()| self.reply.ok())?,
+            ("auth", [password]) => self.authenticate(DEFAULT_USER, password).map(|()| self.reply.ok())?,
+            ("auth", [user, password]) => self.authenticate(user, password).map(|()| self.reply.ok())?,
             ("hello", _) => self.hello(rest)?,
             ("quit" | "post" | "host:", _) => {
                 self.is_leaving = true;
                 self.reply.ok();
             }
-            _ if !self.is_authenticated => return Err("NOAUTH Authentication required.".to_owned()),
+            _ if permission.is_err() => permission?,
             ("ping", [] | [_]) => self.ping(rest.first()),
             ("info", _) => self.info(&view),
             ("role", []) => {
@@ -158,9 +170,7 @@ impl SentinelSession {
                 self.reply.array(1);
                 self.reply.bulk(view.service.as_bytes());
             }
-            ("client", [what, _, ..]) if [&b"setname"[..], b"setinfo"].contains(&&what.to_ascii_lowercase()[..]) => {
-                self.reply.ok();
-            }
+            ("client", [what, words @ ..]) => self.greeting.answer(what, words, &mut self.reply)?,
             ("subscribe" | "psubscribe", [_, ..]) | ("unsubscribe" | "punsubscribe", _) => {
                 self.subscribe(&name, rest)?
             }
@@ -178,11 +188,8 @@ impl SentinelSession {
         Ok(())
     }
 
-    fn authenticate(&mut self, password: &[u8]) -> Result<(), &'static str> {
-        // Clients often send the password of the data to Sentinels that have none.
-        let is_right = self.users.is_open() || self.users.authenticate(DEFAULT_USER, password).is_some();
-        self.is_authenticated |= is_right;
-        if is_right { Ok(()) } else { Err(WRONG_PASSWORD) }
+    fn authenticate(&mut self, name: &[u8], password: &[u8]) -> Result<(), &'static str> {
+        self.login.authenticate(&self.node, (&self.remote, &self.local), name, password)
     }
 
     fn hello(&mut self, words: &[Vec<u8>]) -> Result<(), &'static str> {
@@ -192,20 +199,30 @@ impl SentinelSession {
             Some(b"3") => Protocol::Resp3,
             Some(_) => return Err("NOPROTO unsupported protocol version"),
         };
-        if let Some(option) = words.windows(3).find(|option| option[0].eq_ignore_ascii_case(b"auth")) {
-            self.authenticate(&option[2])?;
+        let mut options = words.iter().skip(1);
+        while let Some(option) = options.next() {
+            let mut argument = || options.next().ok_or("ERR syntax error");
+            match option.to_ascii_lowercase().as_slice() {
+                b"auth" => self.authenticate(argument()?, argument()?)?,
+                b"setname" => self.greeting.set_name(argument()?)?,
+                _ => return Err("ERR syntax error"),
+            }
         }
-        if !self.is_authenticated {
+        if matches!(self.login, Login::Missing) {
             return Err("NOAUTH HELLO must be called with the client already authenticated, or with AUTH");
         }
         self.reply.set_protocol(protocol);
         let version = self.node.configuration.current().config.names.advertised_version.clone();
-        self.reply.map(5);
-        for word in ["server", "redis", "version", &version, "mode", "sentinel", "proto"] {
+        self.reply.map(6);
+        for word in ["server", "redis", "version", &version, "proto"] {
             self.reply.bulk(word.as_bytes());
         }
         self.reply.integer(if protocol == Protocol::Resp3 { 3 } else { 2 });
-        self.reply.bulk(b"modules");
+        self.reply.bulk(b"id");
+        self.reply.count(self.greeting.id);
+        for word in ["mode", "sentinel", "modules"] {
+            self.reply.bulk(word.as_bytes());
+        }
         self.reply.array(0);
         Ok(())
     }
@@ -266,6 +283,11 @@ impl SentinelSession {
     }
 
     fn pass_on(&mut self, event: &SentinelEvent) {
+        if self.login.check(&self.node).is_err() {
+            // Its user has lost the right since it subscribed.
+            self.is_leaving |= !self.channels.is_empty() || !self.patterns.is_empty();
+            return;
+        }
         let (channel, text) = (event.channel.as_bytes(), event.text.as_bytes());
         let direct = self.channels.contains(channel).then(|| vec![&b"message"[..], channel, text]);
         let matching = self.patterns.iter().filter(|pattern| glob::matches(pattern, channel));
@@ -276,9 +298,7 @@ impl SentinelSession {
     }
 
     async fn fail_over(&mut self, view: &GroupView, name: &[u8]) -> Result<(), String> {
-        if self.users.is_open() && !self.remote.is_local() {
-            return Err("NOPERM SENTINEL FAILOVER from another machine needs group-sentinel-password".to_owned());
-        }
+        self.login.check_failover(&self.node, &self.remote)?;
         sentinel::check_name(view, name)?;
         let outcome = self.node.group.order(Order::Switchover(None)).await;
         outcome.unwrap_or_else(|_| Err("the node is stopping".to_owned())).map_err(|why| format!("ERR {why}"))?;

@@ -143,6 +143,11 @@ fn announced(values: &ConfigValues) -> Result<Announced, GroupError> {
     let port = |is_tls, keys: &[ConfigKey]| {
         first_port(values, if is_tls == is_address_tls { &keys[..1] } else { keys }).unwrap_or(0)
     };
+    let tls_port = if is_address_tls || values.on(ConfigKey::ClusterEnabled) {
+        port(true, &[ConfigKey::ClusterAnnounceClientTlsPort, ConfigKey::ClusterAnnounceTlsPort, ConfigKey::TlsPort])
+    } else {
+        values.number(ConfigKey::TlsPort)
+    };
     Ok(Announced {
         zone: text(ConfigKey::AvailabilityZone)?,
         hostname: text(ConfigKey::ClusterAnnounceHostname)?,
@@ -150,10 +155,7 @@ fn announced(values: &ConfigValues) -> Result<Announced, GroupError> {
         client_ipv4: address(ConfigKey::ClusterAnnounceClientIpv4, "IPv4", |it| it.parse::<Ipv4Addr>().is_ok())?,
         client_ipv6: address(ConfigKey::ClusterAnnounceClientIpv6, "IPv6", |it| it.parse::<Ipv6Addr>().is_ok())?,
         port: port(false, &[ConfigKey::ClusterAnnounceClientPort, ConfigKey::ClusterAnnouncePort, ConfigKey::Port]),
-        tls_port: port(
-            true,
-            &[ConfigKey::ClusterAnnounceClientTlsPort, ConfigKey::ClusterAnnounceTlsPort, ConfigKey::TlsPort],
-        ),
+        tls_port,
         is_address_tls,
         follows_last_slot: values.on(ConfigKey::ClusterAllowReplicaMigration),
         refuses_failover: values.on(ConfigKey::ClusterReplicaNoFailover),

@@ -6,6 +6,7 @@
 //! | --- | --- |
 //! | `execution` | `admit`, `execute`, `commit`; batches, waiting commands, running scripts, eviction |
 //! | `client` | the state of one connection: requests, replies, transaction |
+//! | `side_port` | refusals on the ports for HTTP and Sentinel |
 //! | `node`, `status` | the state that all connections share; its summary for the simulator |
 //! | `observers` | Pub/Sub, keyspace events, client-side caching, monitors |
 //! | `access`, `listening` | access control; the bound sockets |
@@ -20,6 +21,7 @@ pub mod listening;
 mod node;
 pub mod observers;
 pub mod registry;
+pub mod side_port;
 pub mod status;
 
 pub use node::{Node, NodeProcess, Registered};

@@ -208,6 +208,18 @@ pub struct SentinelEvent {
     pub text: String,
 }
 
+/// Whether client libraries learn of a primary, a replica or a Sentinel on this channel.
+#[must_use]
+pub fn is_event_channel(channel: &[u8]) -> bool {
+    matches!(channel, b"+switch-master" | b"+reboot" | b"+slave" | b"+sentinel" | b"+sdown" | b"-sdown" | b"+odown")
+}
+
+/// Whether a message on such a channel is about this group. Some libraries ignore the case of the name.
+#[must_use]
+pub fn names_group(view: &GroupView, text: &[u8]) -> bool {
+    text.split(u8::is_ascii_whitespace).any(|word| word.eq_ignore_ascii_case(view.service.as_bytes()))
+}
+
 /// The events that tell clients of a change, in Sentinel's order.
 #[must_use]
 pub fn events(before: &GroupView, now: &GroupView, port: AskedPort) -> Vec<SentinelEvent> {

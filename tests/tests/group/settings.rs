@@ -1,7 +1,7 @@
 //! Settings and commands that would take a node's data out of its group's hands.
 
 use crate::nodes::GroupNode;
-use simurgh_tests::kit::{assert_has, failing_tool};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, wait_until};
 
 #[test]
 fn a_node_of_a_group_refuses_them() {
@@ -22,4 +22,43 @@ fn a_node_of_a_group_refuses_them() {
 fn check_config_names_what_is_wrong() {
     assert_has(&failing_tool(&["check-config", "--group-peers", "a:6379,b:6379"]), "with spaces between them");
     assert_has(&failing_tool(&["check-config", "--group-peers", "a:6379", "--appendonly", "no"]), "needs appendonly");
+}
+
+#[test]
+fn requirepass_cannot_contradict_a_default_user_that_the_group_keeps() {
+    let a = GroupNode::start("a", "");
+    let mut client = connect(&a.server);
+    for request in ["GROUP CREATE", "CONFIG SET requirepass old", "ACL SETUSER default -flushall"] {
+        assert_eq!(ask(&mut client, request), "OK");
+    }
+    assert_has(&ask(&mut client, "CONFIG SET requirepass new"), "Use ACL SETUSER default");
+    assert_eq!(a.ask("AUTH old"), "OK");
+    for request in [
+        "ACL SETUSER default >new",
+        "CONFIG SET masterauth new",
+        "ACL SETUSER default <old",
+        "CONFIG SET requirepass new",
+    ] {
+        assert_eq!(ask(&mut client, request), "OK");
+    }
+}
+
+#[test]
+fn writes_that_choose_less_than_the_quorum_are_counted_and_logged_once() {
+    let a = GroupNode::start("a", "");
+    let mut client = connect(&a.server);
+    for (requests, count) in [
+        ("GROUP CREATE;SET k 1;CLIENT DURABILITY NEXT quorum;SET k 1", "0"),
+        ("CLIENT DURABILITY NEXT always;GET k;SET k 2;SET k 3", "1"),
+        ("CLIENT DURABILITY always;GET k;DEL missing;SET k 4;INCR k", "3"),
+        ("CONFIG SET group-durability async;SET k 5", "3"),
+        ("CONFIG RESETSTAT;CONFIG SET group-durability quorum;SET k 6", "1"),
+    ] {
+        for request in requests.split(';') {
+            ask_ok(&mut client, request);
+        }
+        assert_eq!(a.field("group_weakened_writes"), count, "{requests}");
+    }
+    wait_until("the warning is logged", || a.server.has_logged("group_weakened_writes"));
+    assert_eq!(a.server.whole_log().matches("group_weakened_writes").count(), 1);
 }

@@ -1,5 +1,6 @@
 //! What a client is promised beyond `appendfsync`, and what WAIT and WAITAOF wait for.
 
+use crate::client::Client;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
@@ -61,6 +62,41 @@ impl Durability {
     /// Ends the choice for the next write.
     pub fn end_next(&mut self) {
         (self.next, self.is_next_used) = (None, false);
+    }
+}
+
+impl Client {
+    /// Whether [`Client::note_write`] must hear of each write.
+    #[inline]
+    pub(crate) fn notes_writes(&self) -> bool {
+        self.session.durability.next.is_some() || self.waives_quorum()
+    }
+
+    /// Whether the client's choice gives it less than the quorum that other clients get.
+    #[inline]
+    fn waives_quorum(&self) -> bool {
+        matches!(self.session.durability.in_force(), Some(DurabilityLevel::Local(_)))
+            && self.live().config.waits_for_quorum
+            && self.node.store.commitment.is_in_group()
+    }
+
+    /// A write command has changed something.
+    #[cold]
+    pub(crate) fn note_write(&mut self) {
+        self.session.durability.note_write();
+        if !self.waives_quorum() {
+            return;
+        }
+        let stats = &self.node.stats;
+        stats.group_weakened_writes.add(1);
+        // A program from a single node may take `always` for the strongest choice.
+        if !stats.has_warned_of_weakened_writes.swap(true, Relaxed) {
+            tracing::warn!(
+                "The client at {} writes with a CLIENT DURABILITY below quorum, so a failover can lose its writes. That \
+                 includes `always`. INFO counts them as group_weakened_writes",
+                self.shared.address.remote
+            );
+        }
     }
 }
 

@@ -272,7 +272,7 @@ impl Client {
             client.reply.buffer().extend_from_slice(&served.reply);
             if served.succeeded && writes(waiter) {
                 planted!(UnfinishedWaiter, return);
-                client.session.durability.note_write();
+                client.note_write();
             }
         });
     }

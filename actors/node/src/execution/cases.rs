@@ -26,8 +26,8 @@ bitflags::bitflags! {
         const CACHING = 1 << 9;
         /// The node is a replica, its role may refuse writes, or it is in cluster mode.
         const ROLE = 1 << 10;
-        /// CLIENT DURABILITY NEXT waits for a write.
-        const NEXT_WRITE = 1 << 11;
+        /// CLIENT DURABILITY NEXT waits for a write, or writes without a quorum are counted.
+        const NOTED_WRITES = 1 << 11;
         /// The node has a storage engine.
         const ENGINE = 1 << 12;
         /// The user lacks some permission.
@@ -56,7 +56,7 @@ impl Client {
         cases.set(SpecialCases::PAUSED, store.pause.is_active());
         cases.set(SpecialCases::SILENT, self.output.mode.is_silent());
         cases.set(SpecialCases::CACHING, session.caching.tracks_reads || session.caching.is_opted);
-        cases.set(SpecialCases::NEXT_WRITE, session.durability.next.is_some());
+        cases.set(SpecialCases::NOTED_WRITES, self.notes_writes());
         cases.set(SpecialCases::ENGINE, store.layout.tier.is_some());
         cases
     }

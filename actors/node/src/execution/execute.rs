@@ -243,8 +243,8 @@ impl Client {
         if !succeeded {
             self.node.stats.count_error(&self.reply.bytes()[mark.min(self.reply.len())..]);
         }
-        if self.session.durability.next.is_some() && succeeded && self.has_written(command) {
-            self.session.durability.note_write();
+        if self.notes_writes() && succeeded && self.has_written(command) {
+            self.note_write();
         }
         self.announce(mark, self.shared.id);
         if self.session.caching.tracks_reads {

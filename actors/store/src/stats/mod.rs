@@ -23,7 +23,7 @@ use crate::stats::traces::TraceStats;
 use simurgh_kernel::core::{Turns, TurnsSoFar};
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::command::{Command, DataCommand};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 /// A counter.
@@ -125,6 +125,10 @@ pub struct Stats {
     pub total_writes_processed: BusyCounter,
     pub total_error_replies: Counter,
     pub evicted_clients: Counter,
+    /// Writes for which CLIENT DURABILITY has waived the group's quorum.
+    pub group_weakened_writes: Counter,
+    /// The log has warned of such writes. CONFIG RESETSTAT does not clear this.
+    pub has_warned_of_weakened_writes: AtomicBool,
     pub acl_access_denied_auth: Counter,
     /// Commands that a user was refused.
     pub acl_access_denied_cmd: Counter,
@@ -216,6 +220,7 @@ impl Stats {
             &self.rejected_connections,
             &self.total_error_replies,
             &self.evicted_clients,
+            &self.group_weakened_writes,
             &self.acl_access_denied_auth,
             &self.acl_access_denied_cmd,
             &self.acl_access_denied_key,

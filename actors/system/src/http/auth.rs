@@ -5,9 +5,8 @@ use super::response::HttpResponse;
 use base64ct::{Base64, Encoding};
 use simurgh_kernel::time;
 use simurgh_node::Node;
-use simurgh_node::access::audit_line::AuditLine;
-use simurgh_node::access::log::Attempt;
 use simurgh_node::access::tls::certified_user;
+use simurgh_node::side_port::SidePortDenial;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::Command;
 use std::sync::Arc;
@@ -98,16 +97,5 @@ fn console_credentials(header: &str) -> Option<(Vec<u8>, Vec<u8>)> {
 /// Adds a refusal to ACL LOG and the audit trail.
 fn record_denial(node: &Node, request: &HttpRequest, reason: &'static str, object: &str, user: &[u8]) {
     let (remote, local) = (&request.peer.address.remote, &request.peer.address.local);
-    let attempt = Attempt { reason, context: "http", object: object.into(), username: user.into() };
-    // Client libraries parse this as a line of CLIENT LIST, and some require these numbers.
-    let client = format!(
-        "id=0 addr={remote} laddr={local} name=http age=0 idle=0 db=0 sub=0 psub=0 multi=-1 qbuf=0 qbuf-free=0 \
-         argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0"
-    );
-    let len_max = node.configuration.current().config.acl_log_len_max;
-    node.acl_log().add(attempt, client, time::wall_ms(), len_max);
-    if let Some(trail) = &node.audit {
-        let line = AuditLine::new("denied").text("user", user).text("reason", reason).text("object", object);
-        trail.record(line.text("address", remote.to_string()).text("protocol", "http"));
-    }
+    SidePortDenial { protocol: "http", remote, local, reason, object, user }.record(node);
 }

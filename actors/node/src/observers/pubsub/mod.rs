@@ -254,6 +254,18 @@ fn encode(words: &[&[u8]], sender: &Publisher) -> Push {
 impl Observers {
     /// Sends a message to the subscribers of the channel and of matching patterns.
     pub fn publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: &Publisher) -> Published {
+        self.publish_among(config, channel, message, sender, |_| true)
+    }
+
+    /// The same, but only to the subscribers that `is_meant` accepts.
+    pub fn publish_among(
+        &self,
+        config: &Config,
+        channel: &[u8],
+        message: &[u8],
+        sender: &Publisher,
+        is_meant: impl Fn(&ClientShared) -> bool,
+    ) -> Published {
         let (pubsub, mut published) = (&self.pubsub, Published::default());
         if pubsub.is_silent() {
             return published;
@@ -262,12 +274,14 @@ impl Observers {
         let part = pubsub.channels.part(&self.hasher, channel);
         if let Some(subscribers) = part.get(channel) {
             let push = encode(&[b"message", channel, message], sender);
-            self.tell(config, subscribers, &push, sender, &mut published);
+            let receivers = subscribers.values().filter(|client| is_meant(client));
+            self.tell(config, receivers, &push, sender, &mut published);
         }
         if pubsub.pattern_count.load(Relaxed) > 0 {
             for (sorted, pattern) in pubsub.patterns().iter().filter(|(_, pattern)| pattern.glob.matches(channel)) {
                 let push = encode(&[b"pmessage", &sorted.name, channel, message], sender);
-                self.tell(config, &pattern.subscribers, &push, sender, &mut published);
+                let receivers = pattern.subscribers.values().filter(|client| is_meant(client));
+                self.tell(config, receivers, &push, sender, &mut published);
             }
         }
         published
@@ -281,20 +295,20 @@ impl Observers {
         }
         if let Some(subscribers) = self.pubsub.shard_channels.part(&self.hasher, channel).get(channel) {
             let push = encode(&[b"smessage", channel, message], sender);
-            self.tell(config, subscribers, &push, sender, &mut published);
+            self.tell(config, subscribers.values(), &push, sender, &mut published);
         }
         published
     }
 
-    fn tell(
+    fn tell<'a>(
         &self,
         config: &Config,
-        receivers: &ChannelSubscribers,
+        receivers: impl Iterator<Item = &'a Arc<ClientShared>>,
         push: &Push,
         sender: &Publisher,
         published: &mut Published,
     ) {
-        for receiver in receivers.values() {
+        for receiver in receivers {
             published.receivers += 1;
             published.to_sender |= receiver.id == sender.client;
             self.clients.push(config, receiver, push.clone());
