@@ -10,6 +10,7 @@ services:
     environment:
       SIMURGH_REQUIREPASS: ${SIMURGH_REQUIREPASS:?set it to the password for clients}
       SIMURGH_HTTP_PORT: "9121"
+      SIMURGH_HTTP_HOSTS: simurgh
       SIMURGH_HTTP_BIND: "*"
     ports:
       - 127.0.0.1:6379:6379

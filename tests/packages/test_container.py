@@ -146,7 +146,7 @@ def test_the_compose_file_needs_a_password_and_starts_a_server_with_it(container
     container.start()
     port, http_port = (entry["target"] for entry in service["ports"])
     assert client(port=port, password="secret").set("key", "value")
-    assert (http_status(http_port, "/readyz"), http_status(http_port, "/metrics")) == (200, 401)
+    assert (http_status(http_port, "/readyz"), http_status(http_port, "/metrics", Host="simurgh")) == (200, 401)
 
 
 def manifests(*values):
@@ -187,7 +187,7 @@ def test_the_pod_of_the_chart_starts_and_passes_its_probes(container):
 def start_group(container):
     """Starts a container for each set of variables that has none. An address of loopback stands in for each one's own network."""
 
-    def start(all_variables, arguments=(), config=""):
+    def start(all_variables, arguments=(), config="", init_containers=()):
         addresses = {one["SIMURGH_REPLICA_ANNOUNCE_IP"]: f"127.0.0.{at + 2}" for at, one in enumerate(all_variables)}
         (container.root / "etc/hosts").write_text("".join(f"{ip} {name}\n" for name, ip in addresses.items()))
         (container.root / "etc/simurgh/simurgh.conf").write_text(config)
@@ -197,9 +197,13 @@ def start_group(container):
             run("install", "-d", "-o", 999, container.root / "data" / ip)
             own = {"SIMURGH_BIND": ip, "SIMURGH_HTTP_BIND": ip, "SIMURGH_DIR": f"/data/{ip}"}
             container.variables = variables | own
+            for init in init_containers:
+                words = [own["SIMURGH_DIR"] if word == "/data" else word for word in init["args"]]
+                run(*container.command([*container.settings["Entrypoint"], *words]))
             container.spawn(*container.command([*container.settings["Entrypoint"], *arguments]))
-        for ip in addresses.values():
+        for name, ip in addresses.items():
             wait_until("a ready node", lambda ip=ip: http_status(9121, "/readyz", address=ip) == 200)
+            assert http_status(9121, "/metrics", address=ip, Host=f"{name}:9121") == 401
         assert container.is_healthy()
         return addresses
 
@@ -223,6 +227,17 @@ def test_the_compose_file_for_a_group_needs_a_secret_and_its_nodes_elect_a_prima
     addresses = start_group([service["environment"] for service in services.values()])
     assert addresses.keys() == services.keys()
     assert_sentinel_names_the_primary(addresses, 26379)
+
+
+@pytest.mark.campaign
+def test_the_compose_file_for_a_cluster_forms_three_groups(start_group):
+    config = ["docker-compose", "-f", PACKAGING / "container/compose-cluster.yaml", "config"]
+    variables = os.environ | {"SIMURGH_REQUIREPASS": "secret", "SIMURGH_GROUP_SECRET": "shared"}
+    services = yaml.safe_load(run(*config, env=variables, stderr=None))["services"]
+    assert len({only(service["volumes"])["source"] for service in services.values()}) == 6
+    addresses = start_group([service["environment"] for service in services.values()])
+    cluster = redis.RedisCluster("127.0.0.2", password="secret", address_remap=lambda at: (addresses.get(at[0], at[0]), at[1]))
+    assert len(cluster.get_primaries()) == 3 and all(cluster.set(key, key) for key in range(100))
 
 
 def test_the_chart_keeps_the_nodes_of_a_group_apart():
@@ -258,7 +273,9 @@ def start_pods(start_group, found):
 
         return {entry["name"]: value(entry).replace("$(SIMURGH_GROUP_NODE_NAME)", name) for entry in pod["env"]}
 
-    addresses = start_group([variables(*one) for one in enumerate(names)], pod["args"], found["ConfigMap"]["data"]["simurgh.conf"])
+    config = found["ConfigMap"]["data"]["simurgh.conf"]
+    init_containers = pods["spec"]["template"]["spec"].get("initContainers", [])
+    addresses = start_group([variables(*one) for one in enumerate(names)], pod["args"], config, init_containers)
     assert list(addresses) == [f"{name}.{headless['metadata']['name']}.default.svc.cluster.local" for name in names]
     return addresses
 
@@ -271,6 +288,45 @@ def service_port(found):
 def test_the_pods_of_the_chart_elect_a_primary_that_clients_find_through_the_service(start_group):
     found = manifests("--set", "group.enabled=true")
     assert_sentinel_names_the_primary(start_pods(start_group, found), service_port(found))
+
+
+def mounted_folder(container, found, source):
+    """Makes the folder at which a container of the pod sees the volume that names `source`."""
+    pod = found["StatefulSet"]["spec"]["template"]["spec"]
+    name = only(volume["name"] for volume in pod["volumes"] if f'"{source}"' in json.dumps(volume))
+    mounts = [mount for one in pod["containers"] + pod.get("initContainers", []) for mount in one["volumeMounts"]]
+    folder = container.root / only(mount["mountPath"] for mount in mounts if mount["name"] == name).lstrip("/")
+    run("install", "-d", folder)
+    return folder
+
+
+@pytest.mark.campaign
+def test_the_values_in_the_manual_start_a_group_from_a_backup_with_tls_and_users(container, start_group, tmp_path):
+    section = (ROOT / "docs/installing.md").read_text().split("### TLS, users and backups with Helm")[1]
+    (values := tmp_path / "values.yaml").write_text(section.split("```yaml")[1].split("```")[0])
+    found = manifests("--values", values)
+    tls, users, backups = (mounted_folder(container, found, name) for name in ("simurgh-tls", "simurgh-users", "backups"))
+    new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
+    run(*f"{new} -subj /CN=authority -keyout ca.key -out ca.crt -addext keyUsage=keyCertSign".split(), cwd=tls)
+    signed = "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE"
+    run(*f"{new} {signed} -subj /CN=node -keyout tls.key -out tls.crt".split(), cwd=tls)
+    (users / "users.acl").write_text("user app on >word ~* +@all\n")
+    original = container.start()
+    assert client().set("count", 1)
+    original.terminate()
+    original.wait(90)
+    run(*container.command([*container.settings["Entrypoint"], "backup", "/data", "/data/monday"]))
+    (container.root / "data/monday").rename(backups / "monday")
+    run("chown", "-R", 999, tls, users)
+
+    addresses = start_pods(start_group, found)
+    login = {"username": "app", "password": "word", "ssl": True, "ssl_ca_certs": tls / "ca.crt", "ssl_check_hostname": False}
+    sentinel = client("127.0.0.3", port=service_port(found), **login)
+    name, port = sentinel.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+    assert client(addresses[name], port=int(port), **login).incr("count") == 2
+    pytest.raises(redis.RedisError, client(addresses[name], password="secret").ping)
+    for wrong, named in ("restore.path=a", "restore.volume"), ("restore.path=a,cluster.enabled=true", "cluster restore"):
+        assert named in attempt("helm", "template", CHART, REQUIRED, "--set", wrong).stdout
 
 
 def test_the_chart_spreads_a_cluster_and_refuses_one_that_cannot_form():

@@ -11,6 +11,18 @@ password:
   secret: ""
   key: password
 
+tls:
+  # The name of a Secret with tls.crt, tls.key and ca.crt. Ports 6379, 16379 and 26379 then speak only TLS.
+  secret: ""
+  requireClientCertificates: false
+
+# A first start from a backup, for a server or a group. Clear `path` once the data is there.
+restore:
+  # The source of a volume that every pod can mount, such as {persistentVolumeClaim: {claimName: backups}}.
+  volume: {}
+  # A folder of `simurgh backup` or a snapshot, within that volume.
+  path: ""
+
 # Several nodes with the same data that elect their primary. An installed release cannot change `enabled`.
 group:
   enabled: false
@@ -58,6 +70,11 @@ resources:
 
 # The time for the last snapshot.
 terminationGracePeriodSeconds: 300
+
+# Further entries for the server's `env` and `volumeMounts`, and for the pod's `volumes`.
+extraEnv: []
+extraVolumeMounts: []
+extraVolumes: []
 
 podAnnotations: {}
 nodeSelector: {}

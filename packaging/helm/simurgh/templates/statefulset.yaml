@@ -50,14 +50,17 @@ spec:
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      {{- if (.Values.restore).path }}
+      initContainers:
+        {{- include "simurgh.restoreContainer" . | nindent 8 }}
+      {{- end }}
       containers:
         - name: simurgh
-          image: "{{ required "set image.repository to where you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "simurgh.container" . | nindent 10 }}
           args: [/etc/simurgh/simurgh.conf]
           env:
             - {name: SIMURGH_DIR, value: /data}
-            - {name: SIMURGH_PORT, value: "6379"}
+            {{- include "simurgh.portVariables" . | nindent 12 }}
             - {name: SIMURGH_HTTP_PORT, value: "9121"}
             - {name: SIMURGH_HTTP_BIND, value: "* -::*"}
             - name: SIMURGH_REQUIREPASS
@@ -67,6 +70,9 @@ spec:
                   key: {{ .Values.password.key | quote }}
             {{- if include "simurgh.hasPeers" . }}
             {{- include "simurgh.groupVariables" . | nindent 12 }}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
             {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
@@ -88,18 +94,29 @@ spec:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
-          resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: config, mountPath: /etc/simurgh, readOnly: true}
+            {{- if (.Values.tls).secret }}
+            - {name: tls, mountPath: /etc/simurgh-tls, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
         - name: config
           configMap:
             name: {{ include "simurgh.name" . }}
+        {{- with (.Values.tls).secret }}
+        - name: tls
+          secret: {secretName: {{ quote . }}, defaultMode: 0440}
+        {{- end }}
+        {{- if (.Values.restore).path }}
+        - {{ merge (dict "name" "restore") .Values.restore.volume | toJson }}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
