@@ -188,7 +188,7 @@ def failovers(plan: Plan) -> Iterator[Stage]:
     script = partial(serving, since=FULL, network=Network.HOST)
     rounds = plan.amount("", "--rounds 3 --redis-rounds 1", "--rounds 100 --redis-rounds 6")
     yield script("group-faults", f"tests/group/faults --seed {plan.seed} {rounds}", width=2)
-    yield script("group-clients", "tests/group/clients", width=2)
+    yield script("group-clients", "tests/group/clients " + plan.in_campaign("--more-libraries"), width=2)
     yield script("group-cluster-clients", "tests/group/clients --system cluster")
     yield script("cluster-cli", "tests/cluster/cli")
     yield script("cluster-clients", "tests/cluster/clients")
