@@ -9,6 +9,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
 use simurgh_node::client::wait::OrderReply;
+use simurgh_node::execution::residence::Residence;
 use simurgh_protocol::command::Lookup;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
@@ -82,7 +83,10 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
 }
 
 /// EXEC.
-pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let has_engine = client.node.store.engine.is_some();
+    planted!(ExecWithoutKeys, let has_engine = false);
+    let loaded = if has_engine { Residence(client).load_transaction(args, shards) } else { Ok(()) };
     let Some(transaction) = client.session.transaction.take() else {
         return Err(CommandError::Text("ERR EXEC without MULTI"));
     };
@@ -96,6 +100,7 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
         client.reply.null_array();
         return Ok(());
     }
+    loaded?;
     let mark = client.reply.len();
     client.reply.array(transaction.len());
     let outer_rules = std::mem::replace(&mut client.rules, Rules::TRANSACTION);

@@ -27,5 +27,7 @@ plantable_mistakes! {
         SnapshotOfOldValue => "snapshot-of-old-value",
         /// A large value keeps its journal over a change that the journal lacks.
         JournalWithGap => "journal-with-gap",
+        /// EXEC begins although one of its keys cannot be read.
+        ExecWithoutKeys => "exec-without-keys",
     }
 }

@@ -10,7 +10,7 @@ use crate::execution::dropping::drop_everything;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup, OtherDatabases};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_storage::cold::Need;
+use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::residence::{each_needed_key, need_of};
 use simurgh_storage::{Key, Shards};
 use simurgh_store::persistence::engine::{KeyHome, WantedKey, fetch_pinned, fetch_small};
@@ -173,6 +173,24 @@ impl<'a> Residence<'a> {
             client.pending.wait = Some(Wait::Residence);
         }
         must_wait
+    }
+
+    /// Loads the keys that the client's transaction names, so that a failed read stops it before its first change.
+    ///
+    /// A value that is too large is left to its command, because an earlier command may delete it.
+    #[inline(never)]
+    pub fn load_transaction(&self, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+        let mut outcome = Ok(());
+        self.each_key(Command::EXEC, args, &mut |database, key, need| {
+            let index = self.0.node.store.layout.shard_of(&key);
+            if outcome.is_ok()
+                && shards.held().has(index)
+                && let Err(error @ LoadError::Engine(_)) = shards.shard(index).database_mut(database).load(&key, need)
+            {
+                outcome = Err(error.into());
+            }
+        });
+        outcome
     }
 
     /// Loads the keys of a command about clients or the server. A script loads those of each of its calls.
