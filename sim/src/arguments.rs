@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context, bail};
 
-use crate::options::{LastingChoice, Scenario};
+use crate::options::{Course, LastingChoice, Scenario};
 
 /// What to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,8 +54,8 @@ pub const USAGE: &str =
     "cargo sim -- run --seeds A..B [--reach-all] | replay SEED [--trace] [--html FILE] | shrink SEED
     | check-replay A..B | mutants A..B | canaries A..B | score A..B | regressions
     [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
-    [--scenario node | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
-     engine | engine-NAME |
+    [--scenario node | mixed | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
+     engine | engine-NAME | excess-NAME |
                 mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART] [--lasting[=NAME]]";
 
 /// Reads the words after the program's name.
@@ -101,19 +101,23 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArgum
         bail!("--reach-all needs `run --seeds A..B`");
     }
     if lasting != LastingChoice::Share {
-        check_lasting(&task, scenario)?;
+        check_lasting(&task, scenario, lasting)?;
     }
     Ok(SimArguments { task, scenario, jobs, trace, html, must_reach_all, lasting, without })
 }
 
-fn check_lasting(task: &SimTask, scenario: Scenario) -> anyhow::Result<()> {
+fn check_lasting(task: &SimTask, scenario: Scenario, choice: LastingChoice) -> anyhow::Result<()> {
     if matches!(task, SimTask::Regressions | SimTask::Mutants(_) | SimTask::Canaries(_)) {
         bail!("--lasting needs run, replay, shrink, check-replay or score");
     }
-    if !matches!(scenario, Scenario::Node | Scenario::Group(_) | Scenario::Engine(_)) {
-        bail!("--lasting needs the scenario node, group or engine");
+    match (scenario, choice) {
+        (Scenario::Replication(_), LastingChoice::Only(fault)) if !fault.fits(Course::Replication) => {
+            bail!("the lasting fault {fault} needs a group")
+        }
+        (Scenario::Node | Scenario::Mixed | Scenario::Engine(_), _) => Ok(()),
+        (Scenario::Replication(_) | Scenario::Group(_) | Scenario::Cluster(_), _) => Ok(()),
+        _ => bail!("--lasting needs the scenario node, mixed, replication, group, cluster or engine"),
     }
-    Ok(())
 }
 
 fn range(text: &str) -> anyhow::Result<Range<u64>> {

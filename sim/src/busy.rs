@@ -29,3 +29,12 @@ pub async fn hold_now_and_then(node: Arc<Node>, busy: Busy, seed: u64) {
         drop(held);
     }
 }
+
+/// Keeps the shards of the node's present life busy for a while.
+#[cfg(madsim)]
+pub fn hold_for(node: &crate::world::SimNode, span: Duration, seed: u64) {
+    if let Some(server) = node.server() {
+        let holds = hold_now_and_then(server, Busy { hold_us_max: 5000, pause_us_max: 2000 }, seed);
+        node.machine.spawn(time::timeout(span, holds));
+    }
+}

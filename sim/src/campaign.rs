@@ -12,7 +12,8 @@ use std::time::{Duration, Instant};
 use anyhow::Context;
 
 use crate::coverage::Coverage;
-use crate::group::{OPEN_FAULTS, OpenFault};
+use crate::features::FeaturePairs;
+use crate::group::{OPEN_FAULTS, OpenFault, orders};
 use crate::options::{LastingChoice, Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
@@ -191,11 +192,16 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     let mut progress = CampaignProgress::new(seeds.len() as u64);
     let (mut worst, mut coverage) = (TimelineResult::Passed, Coverage::default());
     let mut open = 0;
+    let mut pairs = FeaturePairs::default();
     plan.each(seeds.iter().copied(), |seed, output| {
         let ending = ending_of(output);
         progress.step(ending.is_failure());
         open += u64::from(ending == TimelineResult::Open);
-        coverage.note(tally_of(output).as_ref());
+        let mut tally = tally_of(output);
+        if let Some(tally) = &mut tally {
+            pairs.take_from(tally);
+        }
+        coverage.note(tally.as_ref());
         if ending.is_failure() {
             report(seed, plan, ending, output);
             worst = if worst.code() > ending.code() { worst } else { ending };
@@ -224,6 +230,13 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
         let missing = reach::missing(&sum.used);
         println!("{} commands and directives used; never used and without an excuse: {missing:?}", sum.used.len());
         if !missing.is_empty() && worst == TimelineResult::Passed {
+            worst = TimelineResult::Broken;
+        }
+    }
+    if plan.scenario == Scenario::Mixed {
+        let missing = [pairs.missing(), orders::missing(sum)].concat();
+        println!("timelines in which two features met:\n{pairs}pairs and orders that never came: {missing:?}");
+        if plan.must_reach_all && !missing.is_empty() && worst == TimelineResult::Passed {
             worst = TimelineResult::Broken;
         }
     }

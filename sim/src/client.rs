@@ -25,6 +25,9 @@ const LOOK: Duration = Duration::from_secs(5);
 /// Between two attempts to connect.
 const RETRY: Duration = Duration::from_millis(20);
 
+/// The errors of a node that cannot serve a key now.
+const REFUSALS: [&str; 6] = ["MASTERDOWN", "BUSY", "LOADING", "OOM", "ASK", "TRYAGAIN"];
+
 /// A connection to the server, or none at the moment.
 #[derive(Debug)]
 pub struct SimClient {
@@ -167,6 +170,29 @@ impl SimClient {
         self.receive().await
     }
 
+    /// Sends a pipeline once, and returns its replies unless the connection fails or they take too long.
+    pub async fn try_pipeline(&mut self, requests: &[Request], patience: Duration) -> Option<Vec<Value>> {
+        let exchange = async {
+            if !self.is_connected() && !self.open().await.ok()? {
+                return None;
+            }
+            self.send_all(requests).await.ok()?;
+            let mut replies = Vec::new();
+            while replies.len() < requests.len() {
+                match self.receive().await.ok()? {
+                    Value::Push(_) => {}
+                    reply => replies.push(reply),
+                }
+            }
+            Some(replies)
+        };
+        let replies = time::timeout(patience, exchange).await.ok().flatten();
+        if replies.is_none() {
+            self.disconnect();
+        }
+        replies
+    }
+
     /// As [`SimClient::send`], for requests that own their words.
     pub async fn send_all(&mut self, requests: &[Request]) -> io::Result<()> {
         let words: Vec<Vec<&[u8]>> = requests.iter().map(|words| words.iter().map(Vec::as_slice).collect()).collect();
@@ -205,7 +231,8 @@ impl SimClient {
         {
             self.target.store(node, Ordering::Relaxed);
         }
-        let is_refusal = |text: &[u8]| text.starts_with(b"MASTERDOWN") || is_redirect(text);
+        let is_refusal =
+            |text: &[u8]| REFUSALS.iter().any(|code| text.starts_with(code.as_bytes())) || is_redirect(text);
         if self.needs_primary && matches!(&received, Ok(Value::Error(text)) if is_refusal(text)) {
             return self.unless_broken(Err(ErrorKind::ConnectionReset.into()));
         }
@@ -251,6 +278,21 @@ impl SimClient {
         }
         result
     }
+}
+
+/// Sends commands once, and returns the last reply unless it takes longer than `patience_ms`.
+pub async fn try_ask(client: &mut SimClient, commands: &str, patience_ms: u64) -> Option<Value> {
+    let asked = async {
+        if !client.is_connected() {
+            client.open().await.ok().filter(|is_open| *is_open)?;
+        }
+        client.ask(commands).await.ok()
+    };
+    let reply = time::timeout(Duration::from_millis(patience_ms), asked).await.ok().flatten();
+    if reply.is_none() {
+        client.disconnect();
+    }
+    reply
 }
 
 /// Whether a fault keeps everything from being delivered, which only the simulated network can tell.

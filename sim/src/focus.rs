@@ -6,7 +6,7 @@ use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::mistakes::{NodeMistake as Node, ReplicationMistake};
 
 use crate::disk::DiskFaults;
-use crate::options::{Busy, Crash, Director, DurabilityMode, Scenario, TimelineOptions, ToyMistake as Toy};
+use crate::options::{Busy, Course, Crash, DurabilityMode, LastingFault, Scenario, TimelineOptions, ToyMistake as Toy};
 use crate::trouble::{Trouble, TroubleKind};
 
 /// The seeds of `sim/seeds.txt`, each with the parts in its brackets.
@@ -32,22 +32,27 @@ pub fn apply(options: &mut TimelineOptions) {
     }
     let parts = match options.scenario {
         Scenario::Mutant(mistake) if shows_in_node(mistake).starts_with("swarm") => {
-            return options.director = Director::Swarm;
+            return options.course = Course::Swarm;
         }
-        Scenario::Group(_) => return options.director = Director::Group,
-        Scenario::Cluster(_) => return options.director = Director::Cluster,
-        Scenario::Engine(_) => return options.director = crate::engine::draw_director(options.seed),
-        Scenario::Swarm => return options.director = Director::Swarm,
+        Scenario::Group(_) => return options.course = Course::Group,
+        Scenario::Cluster(_) => return options.course = Course::Cluster,
+        Scenario::Engine(_) => return options.course = crate::engine::draw_course(options.seed),
+        Scenario::Swarm => return options.course = Course::Swarm,
         Scenario::Replication(mistake) => {
             let is_swarm = mistake.is_some_and(|mistake| shows_in_group(mistake).starts_with("swarm"));
-            return options.director = if is_swarm { Director::Swarm } else { Director::Replication };
+            return options.course = if is_swarm { Course::Swarm } else { Course::Replication };
         }
         Scenario::Mutant(mistake) => shows_in_node(mistake),
         Scenario::Canary(mistake) => shows_in_toy(mistake),
         Scenario::Flawed(_) => "ledger rewriter power always",
         Scenario::Leaking(_) => "expiry teller bank kills busy-shards",
+        Scenario::Mixed => return options.course = Course::draw_evenly(options.seed),
+        Scenario::Excessive(_) => {
+            options.course = Course::Group;
+            return options.lasting = Some(LastingFault::Switchover);
+        }
         Scenario::Toy => return,
-        Scenario::Custom => return options.director = Director::Faults,
+        Scenario::Custom => return options.course = Course::Faults,
         Scenario::Node => {
             if let Some((_, parts)) = regressions().find(|(seed, _)| *seed == options.seed) {
                 add_all(options, parts);
@@ -154,7 +159,7 @@ fn shows_in_toy(mistake: Toy) -> &'static str {
 }
 
 fn add_all(options: &mut TimelineOptions, parts: &str) {
-    options.director = Director::Faults;
+    options.course = Course::Faults;
     options.is_disk_blocking = false;
     parts.split_whitespace().for_each(|part| add(options, part));
     if !options.may_rot() {
@@ -164,17 +169,17 @@ fn add_all(options: &mut TimelineOptions, parts: &str) {
 
 fn add(options: &mut TimelineOptions, part: &str) {
     match part {
-        "operator" => options.director = Director::Operator,
-        "cluster" => options.director = Director::Cluster,
+        "operator" => options.course = Course::Operator,
+        "cluster" => options.course = Course::Cluster,
         "engine" => {
-            (options.scenario, options.director) = (Scenario::Engine(None), crate::engine::draw_director(options.seed));
+            (options.scenario, options.course) = (Scenario::Engine(None), crate::engine::draw_course(options.seed));
         }
-        "group" => options.director = Director::Group,
+        "group" => options.course = Course::Group,
         _ if part.starts_with("lasting=") => {
             options.lasting = Some(part.trim_start_matches("lasting=").parse().expect("the name of a lasting fault"));
         }
-        "replication" => options.director = Director::Replication,
-        "swarm" => options.director = Director::Swarm,
+        "replication" => options.course = Course::Replication,
+        "swarm" => options.course = Course::Swarm,
         "always" => options.mode = DurabilityMode::Always,
         "kills" => options.crashes.extend([Crash::Kill; 4]),
         "power" => options.crashes.extend([Crash::Power; 4]),
@@ -209,10 +214,7 @@ mod tests {
     fn every_planted_mistake_has_a_workload() {
         for scenario in Scenario::with_mistakes().chain(Scenario::leaking()) {
             let options = TimelineOptions::draw(1, scenario);
-            assert!(
-                options.director != Director::Faults || options.clients.values().any(|count| *count > 0),
-                "{scenario}"
-            );
+            assert!(options.course != Course::Faults || options.clients.values().any(|count| *count > 0), "{scenario}");
         }
     }
 
@@ -220,9 +222,9 @@ mod tests {
     fn every_regression_seed_names_its_parts_and_gets_them() {
         let lines = include_str!("../seeds.txt").lines();
         assert_eq!(lines.filter(|line| line.starts_with(char::is_numeric)).count(), regressions().count());
-        for (seed, parts) in regressions() {
+        for (seed, parts) in regressions().filter(|(_, parts)| *parts != "mixed") {
             let options = TimelineOptions::draw(seed, Scenario::Node);
-            assert_eq!(options.director == Director::Operator, parts.contains("operator"), "{seed}");
+            assert_eq!(options.course == Course::Operator, parts.contains("operator"), "{seed}");
             assert!(parts.split(' ').all(|part| options.clients.get(part) != Some(&0)), "{seed}");
         }
     }

@@ -15,8 +15,11 @@ pub mod cluster;
 pub mod coverage;
 #[cfg(madsim)]
 pub mod custom;
+#[cfg(madsim)]
+pub mod director;
 pub mod disk;
 pub mod engine;
+pub mod features;
 pub mod flawed;
 pub mod focus;
 #[cfg(madsim)]
@@ -24,6 +27,7 @@ pub mod group;
 pub mod judge;
 #[cfg(madsim)]
 pub mod lives;
+mod named;
 pub mod operator;
 pub mod options;
 pub mod random;
@@ -52,3 +56,5 @@ pub mod twice;
 pub mod verdict;
 pub mod workload;
 pub mod world;
+
+use named::named_enum;

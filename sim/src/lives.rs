@@ -1,4 +1,4 @@
-//! The director of a single node under the workloads: crashes and restarts it, damages its disk, and heals it in the end.
+//! The steps of a single node under the workloads: crashes and restarts it, damages its disk, and heals it in the end.
 
 use std::io;
 use std::time::Duration;
@@ -7,6 +7,7 @@ use simurgh_kernel::net::{faults, wires};
 use simurgh_kernel::simulation::Task;
 use simurgh_kernel::time;
 
+use crate::director::Steps;
 use crate::disk::{DiskDamage, DiskFaults, INJECTED, SimDisk};
 use crate::flawed::FlawedDisk;
 use crate::options::{Crash, Flaw, Scenario};
@@ -43,10 +44,48 @@ pub struct ServerMachine {
     excused: u64,
     /// How many crashes came before the server served again.
     crashes_in_a_row: u64,
+    /// Draws the lengths of lives.
+    random: SeededRandom,
     /// Draws additional crashes.
     misfortune: SeededRandom,
     /// When the power goes, because the server ended by itself.
     power_goes_ns: Option<u64>,
+}
+
+impl Steps for ServerMachine {
+    async fn begin(&mut self) {
+        self.start();
+    }
+
+    /// Every life but the last ends in a crash.
+    async fn take_step(&mut self, number: usize) {
+        // Now and then it has hardly started.
+        let life_ms_max = if self.random.chance(4) { SHORT_MS } else { self.world.options.life_ms_max };
+        let life_us = self.random.below(life_ms_max * 1000);
+        self.live(Duration::from_micros(life_us)).await;
+        match self.world.options.crashes[number] {
+            Crash::Shutdown => self.shut_down().await,
+            Crash::Rot => self.rot().await,
+            crash @ (Crash::Kill | Crash::Power | Crash::Wipe) => {
+                self.hang().await;
+                self.crash(crash);
+            }
+        }
+        time::sleep(Duration::from_micros(self.random.below(50_000))).await;
+        self.start();
+    }
+
+    async fn end_faults(&mut self) {
+        self.live(QUIET).await;
+        self.heal().await;
+    }
+
+    async fn finish(&mut self) {
+        self.live(QUIET).await;
+        self.world.stop();
+        // The last life continues during the final reads.
+        self.live(PATIENCE).await;
+    }
 }
 
 impl ServerMachine {
@@ -59,37 +98,10 @@ impl ServerMachine {
             task: None,
             excused: 0,
             crashes_in_a_row: 0,
+            random: SeededRandom::of(world.options.seed, "crashes"),
             misfortune,
             power_goes_ns: None,
         }
-    }
-
-    /// Every life but the last ends in a crash; then the faults are healed.
-    pub async fn live_and_die(mut self) {
-        let mut random = SeededRandom::of(self.world.options.seed, "crashes");
-        self.start();
-        for crash in self.world.options.crashes.clone() {
-            // Now and then it has hardly started.
-            let life_ms_max = if random.chance(4) { SHORT_MS } else { self.world.options.life_ms_max };
-            let life_us = random.below(life_ms_max * 1000);
-            self.live(Duration::from_micros(life_us)).await;
-            match crash {
-                Crash::Shutdown => self.shut_down().await,
-                Crash::Rot => self.rot(&mut random).await,
-                Crash::Kill | Crash::Power | Crash::Wipe => {
-                    self.hang().await;
-                    self.crash(crash);
-                }
-            }
-            time::sleep(Duration::from_micros(random.below(50_000))).await;
-            self.start();
-        }
-        self.live(QUIET).await;
-        self.heal().await;
-        self.live(QUIET).await;
-        self.world.stop();
-        // The last life continues during the final reads.
-        self.live(PATIENCE).await;
     }
 
     /// Hangs the disk before half of the crashes, so that a write acknowledged too early is certainly lost.
@@ -127,20 +139,12 @@ impl ServerMachine {
         let (mode, address) = (self.world.options.mode, self.node.address);
         let (machine, is_planted) = (self.node.machine, self.world.options.is_planted);
         self.task = Some(match self.world.options.scenario {
-            Scenario::Node
-            | Scenario::Swarm
-            | Scenario::Custom
-            | Scenario::Mutant(_)
-            | Scenario::Leaking(_)
-            | Scenario::Replication(_)
-            | Scenario::Group(_)
-            | Scenario::Cluster(_)
-            | Scenario::Engine(_) => self.start_node(disk, None),
             Scenario::Flawed(flaw) => self.start_node(disk, is_planted.then_some(flaw)),
             Scenario::Toy => machine.spawn(crate::toy::run(disk, address, mode, None)),
             Scenario::Canary(mistake) => {
                 machine.spawn(crate::toy::run(disk, address, mode, is_planted.then_some(mistake)))
             }
+            _ => self.start_node(disk, None),
         });
     }
 
@@ -251,14 +255,14 @@ impl ServerMachine {
 
     /// Lets the server go idle, kills it and damages its files. It must refuse to start or serve all data. After a
     /// refusal the damage is undone.
-    async fn rot(&mut self, random: &mut SeededRandom) {
+    async fn rot(&mut self) {
         let span = IDLE + Duration::from_nanos(self.world.options.slack_ns());
         let until_ns = time::monotonic_ns() + u64::try_from(span.as_nanos()).unwrap_or(0);
         wires::cut(CLIENTS, self.node.address.ip(), until_ns);
         self.live(span).await;
         let rests = self.node.is_serving();
         self.crash(Crash::Rot);
-        let Some(damage) = self.node.platter.damage(random).filter(|_| rests) else { return };
+        let Some(damage) = self.node.platter.damage(&mut self.random).filter(|_| rests) else { return };
         self.world.trace.note("disk", format_args!("{damage:?}"));
         tally::fired("S5");
         self.start();

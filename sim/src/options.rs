@@ -1,8 +1,10 @@
 //! The options that a seed draws for its timeline. Each seed gets another mix of faults and clients, so
 //! no fault always hides another. [`TimelineOptions::without`] removes parts for shrinking.
 
-mod director;
+mod course;
+mod faults;
 mod lasting;
+mod mix;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,12 +12,14 @@ use std::fmt;
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 
 use crate::disk::DiskFaults;
+use crate::features::Feature;
 use crate::random::SeededRandom;
-pub use crate::scenario::{Flaw, MISTAKES, Scenario, ToyMistake};
+pub use crate::scenario::{Flaw, Scenario, ToyMistake};
 use crate::swarm::plan::SwarmPlan;
 use crate::trouble::Trouble;
 use crate::{focus, workload};
-pub use director::Director;
+pub use course::Course;
+use faults::{draw_faults, draw_network};
 pub use lasting::{LastingChoice, LastingFault};
 
 /// When the server must have an effect on the disk before it answers.
@@ -76,12 +80,14 @@ pub struct TimelineOptions {
     /// The durability mode.
     pub mode: DurabilityMode,
     /// What happens to the nodes.
-    pub director: Director,
+    pub course: Course,
+    /// The features that are added to the course.
+    pub added: Vec<Feature>,
     /// The number of nodes.
     pub nodes: usize,
     /// The number of groups that they form.
     pub groups: usize,
-    /// How many steps the director of a group or a swarm takes.
+    /// How many steps the director takes, besides the lives of a single node.
     pub steps: usize,
     /// The fault that stays after those steps.
     pub lasting: Option<LastingFault>,
@@ -136,10 +142,12 @@ impl TimelineOptions {
 
     /// As [`TimelineOptions::draw`], with any choice of lasting faults.
     pub fn draw_with(seed: u64, scenario: Scenario, lasting: LastingChoice) -> Self {
-        let mut options = Self::draw_ordinary(seed, scenario);
+        let is_story = scenario == Scenario::Node && focus::regressions().any(|story| story == (seed, "mixed"));
+        let mut options = Self::draw_ordinary(seed, if is_story { Scenario::Mixed } else { scenario });
         options.aim(lasting);
-        options = options.fit_director();
+        options = options.fit_course();
         focus::narrow_swarm(&mut options);
+        options.mix();
         options
     }
 
@@ -153,7 +161,8 @@ impl TimelineOptions {
             seed,
             scenario,
             mode,
-            director: if is_node { Director::draw(seed) } else { Director::Faults },
+            added: Vec::new(),
+            course: if is_node { Course::draw(seed) } else { Course::Faults },
             nodes: 1,
             groups: 1,
             steps: 0,
@@ -272,6 +281,11 @@ impl TimelineOptions {
             self.nodes = self.nodes.min(usize::try_from(count).unwrap_or(usize::MAX));
             return Ok(());
         }
+        if let Some(name) = part.strip_prefix("added:") {
+            let feature: Feature = name.parse()?;
+            self.added.retain(|added| *added != feature);
+            return Ok(());
+        }
         if self.swarm.without(part) {
             return Ok(());
         }
@@ -279,8 +293,9 @@ impl TimelineOptions {
             "focus" if self.lasting.is_some() => {}
             "focus" => {
                 let is_planted = self.is_planted;
-                *self = Self { is_planted, ..Self::draw_ordinary(self.seed, self.scenario).fit_director() };
+                *self = Self { is_planted, ..Self::draw_ordinary(self.seed, self.scenario).fit_course() };
             }
+            "mix" => self.added.clear(),
             "lasting" => self.lasting = None,
             "mistake" => self.is_planted = false,
             "knobs" => self.has_knobs = false,
@@ -345,59 +360,10 @@ impl TimelineOptions {
         let steps = (0..self.steps).map(|count| format!("steps-beyond-{count}"));
         let may_lose_nodes = self.groups == 1 && self.lasting.is_none();
         let nodes = (1..self.nodes).filter(|_| may_lose_nodes).map(|count| format!("nodes-beyond-{count}"));
-        let swarm = if self.director == Director::Swarm { self.swarm.parts() } else { Vec::new() };
-        let parts = workloads.chain(steps).chain(nodes).chain(swarm).chain(faults.map(str::to_owned));
+        let swarm = if self.course == Course::Swarm { self.swarm.parts() } else { Vec::new() };
+        let added = self.added.iter().map(|feature| format!("added:{feature}"));
+        let parts = added.chain(workloads).chain(steps).chain(nodes).chain(swarm).chain(faults.map(str::to_owned));
         parts.chain(crashes).chain(operations).collect()
-    }
-}
-
-/// A disk that is slow rather than stuck, so that much is under way whenever something happens.
-const SLOW: u64 = 6;
-
-/// The toy ends when the disk is full, so only a node meets one that fills up.
-fn draw_faults(random: &mut SeededRandom, seed: u64, is_node: bool, mode: DurabilityMode) -> DiskFaults {
-    let least = *random.pick(&[5000, 20_000, 80_000]);
-    let full = if is_node { least + random.index(2 * least) } else { usize::MAX };
-    let (stall_one_in, stall_ms_max) = (*random.pick(&[0, 0, 50, SLOW]), *random.pick(&[5, 100, 700, 4000]));
-    // Where one sync serves a second's writes, or none is asked for, a failure is as rare as that unless it is likelier.
-    let is_synced_seldom = mode != DurabilityMode::Always;
-    let faults = DiskFaults {
-        sync_fails_one_in: *random.pick(if is_synced_seldom { &[0, 0, 6, 20] } else { &[0, 0, 60, 300] }),
-        stall_one_in,
-        stall_ms_max: stall_ms_max.min(if stall_one_in == SLOW { 100 } else { u64::MAX }),
-        capacity: *random.pick(&[usize::MAX, usize::MAX, full]),
-        ..DiskFaults::default()
-    };
-    if !is_node {
-        return faults;
-    }
-    // Drawn apart, so that it changes nothing else.
-    let mut apart = SeededRandom::of(seed, "short transfers");
-    DiskFaults {
-        short_one_in: *apart.pick(&[0, 0, 2, 10]),
-        sync_lies_one_in: *random.pick(&[0, 0, 0, 0, if is_synced_seldom { 3 } else { 20 }]),
-        read_fails_one_in: *random.pick(&[0, 0, 0, 10]),
-        write_fails_one_in: *random.pick(&[0, 0, 0, 100]),
-        ..faults
-    }
-}
-
-fn draw_network(seed: u64, is_node: bool) -> NetworkFaults {
-    let mut random = SeededRandom::of(seed, "network");
-    let latency_us_max = *random.pick(&[1100, 2000, 10_000]);
-    let calm = NetworkFaults { latency_ns: 1_000_000..latency_us_max * 1000, ..NetworkFaults::default() };
-    if !is_node || random.chance(3) {
-        return calm;
-    }
-    let window = *random.pick(&[65_536, 65_536, 4096, 1000]);
-    NetworkFaults {
-        window_bytes: window / 2..window + 1,
-        bandwidth: *random.pick(&[0, 0, 0, 2_000_000]),
-        short_one_in: *random.pick(&[0, 8, 8, 2]),
-        reset_one_in: *random.pick(&[0, 0, 2000, 200]),
-        silence_one_in: *random.pick(&[0, 0, 1000]),
-        hang_one_in: *random.pick(&[0, 0, 20]),
-        ..calm
     }
 }
 
@@ -405,10 +371,11 @@ impl fmt::Display for TimelineOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "seed {} scenario {} director {:?} nodes {} steps {} knobs {} database {} quick disk {} blocking disk {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
+            "seed {} scenario {} course {:?} added {:?} nodes {} steps {} knobs {} database {} quick disk {} blocking disk {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
             self.seed,
             self.scenario,
-            self.director,
+            self.course,
+            self.added,
             self.nodes,
             self.steps,
             self.has_knobs,
@@ -429,7 +396,7 @@ impl fmt::Display for TimelineOptions {
         if let Some(fault) = self.lasting {
             write!(f, " lasting {fault}")?;
         }
-        if self.director == Director::Swarm { write!(f, " {:?}", self.swarm) } else { Ok(()) }
+        if self.course == Course::Swarm { write!(f, " {:?}", self.swarm) } else { Ok(()) }
     }
 }
 

@@ -9,8 +9,10 @@ use simurgh_protocol::mistakes::{EngineMistake, GroupMistake, MigrationMistake, 
 /// The kind of server under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
-    /// Whole nodes, under the ordinary mix of directors.
+    /// Whole nodes, under the ordinary mix of courses.
     Node,
+    /// Whole nodes in any topology, each timeline with added features.
+    Mixed,
     /// Whole nodes, under the swarm alone.
     Swarm,
     /// A node with one planted mistake, which the judges must find.
@@ -27,6 +29,8 @@ pub enum Scenario {
     Replication(Option<ReplicationMistake>),
     /// Nodes that elect their primary, with or without a planted mistake.
     Group(Option<GroupMistake>),
+    /// A group with a planted excess, which a judge of cost must find.
+    Excessive(Excess),
     /// Groups that move slots, with or without a planted mistake.
     Cluster(Option<MigrationMistake>),
     /// Nodes with a storage engine, with or without a planted mistake.
@@ -35,70 +39,85 @@ pub enum Scenario {
     Custom,
 }
 
-/// A mistake that a node makes with its files.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Flaw {
-    /// The manifest is renamed before its contents are synced.
-    UnsyncedManifest,
-    /// A rewrite's base is renamed before its contents are synced.
-    UnsyncedBase,
-    /// Directories are never synced.
-    ForgottenRename,
-    /// Replaced files are deleted before the new manifest is in place.
-    EarlyTidying,
+crate::named_enum! {
+    /// A mistake that a node makes with its files.
+    Flaw, "flaw" {
+        /// The manifest is renamed before its contents are synced.
+        UnsyncedManifest = "unsynced-manifest",
+        /// A rewrite's base is renamed before its contents are synced.
+        UnsyncedBase = "unsynced-base",
+        /// Directories are never synced.
+        ForgottenRename = "forgotten-rename",
+        /// Replaced files are deleted before the new manifest is in place.
+        EarlyTidying = "early-tidying",
+    }
 }
 
-/// Every flaw, with the word that names it.
-pub const FLAWS: [(Flaw, &str); 4] = [
-    (Flaw::UnsyncedManifest, "unsynced-manifest"),
-    (Flaw::UnsyncedBase, "unsynced-base"),
-    (Flaw::ForgottenRename, "forgotten-rename"),
-    (Flaw::EarlyTidying, "early-tidying"),
-];
-
-/// A mistake planted in the toy server.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ToyMistake {
-    /// Answers before the sync.
-    EarlyReply,
-    /// Never syncs the directory of a new log.
-    ForgottenDirectory,
-    /// Writes each command of a transaction as a record of its own.
-    SplitTransaction,
-    /// Replays records after a damaged one.
-    TrustingReplay,
-    /// Answers reads with data that is not safe yet.
-    PhantomRead,
-    /// Goes on after a failed sync.
-    RetriedSync,
-    /// Answers a blocked client before its pop is safe.
-    HastyServing,
-    /// Does not log the pop of a blocked client.
-    UnloggedServing,
-    /// Serves the newest waiter first.
-    Overtaking,
-    /// Forgets at a restart when fields expire.
-    ImmortalFields,
-    /// Serves only one waiter when several items arrive.
-    ForgottenWaiter,
+crate::named_enum! {
+    /// A mistake planted in the toy server.
+    ToyMistake, "mistake of the toy" {
+        /// Answers before the sync.
+        EarlyReply = "early-reply",
+        /// Never syncs the directory of a new log.
+        ForgottenDirectory = "forgotten-directory",
+        /// Writes each command of a transaction as a record of its own.
+        SplitTransaction = "split-transaction",
+        /// Replays records after a damaged one.
+        TrustingReplay = "trusting-replay",
+        /// Answers reads with data that is not safe yet.
+        PhantomRead = "phantom-read",
+        /// Goes on after a failed sync.
+        RetriedSync = "retried-sync",
+        /// Answers a blocked client before its pop is safe.
+        HastyServing = "hasty-serving",
+        /// Does not log the pop of a blocked client.
+        UnloggedServing = "unlogged-serving",
+        /// Serves the newest waiter first.
+        Overtaking = "overtaking",
+        /// Forgets at a restart when fields expire.
+        ImmortalFields = "immortal-fields",
+        /// Serves only one waiter when several items arrive.
+        ForgottenWaiter = "forgotten-waiter",
+    }
 }
 
-/// Every mistake of the toy, with the word that names it.
-pub const MISTAKES: [(ToyMistake, &str); 11] = [
-    (ToyMistake::EarlyReply, "early-reply"),
-    (ToyMistake::ForgottenDirectory, "forgotten-directory"),
-    (ToyMistake::SplitTransaction, "split-transaction"),
-    (ToyMistake::TrustingReplay, "trusting-replay"),
-    (ToyMistake::PhantomRead, "phantom-read"),
-    (ToyMistake::RetriedSync, "retried-sync"),
-    (ToyMistake::HastyServing, "hasty-serving"),
-    (ToyMistake::UnloggedServing, "unlogged-serving"),
-    (ToyMistake::Overtaking, "overtaking"),
-    (ToyMistake::ImmortalFields, "immortal-fields"),
-    (ToyMistake::ForgottenWaiter, "forgotten-waiter"),
-];
+crate::named_enum! {
+    /// A cost beyond its bound, which the simulator itself causes.
+    Excess, "excess" {
+        /// The primary's tasks grow.
+        Tasks = "tasks",
+        /// Its sockets grow.
+        Sockets = "sockets",
+        /// Its folder grows.
+        Files = "files",
+        /// It takes writes beyond the limit that it was given.
+        Memory = "memory",
+        /// An asynchronous write is undone without a failover.
+        LostWrite = "lost-write",
+        /// It takes asynchronous writes long after another node's election.
+        DeposedPrimary = "deposed-primary",
+    }
+}
+
+impl Excess {
+    /// A part of the finding of the judge that it tests.
+    pub fn finding(self) -> &'static str {
+        match self {
+            Self::Tasks => "the tasks of node",
+            Self::Sockets => "the sockets of node",
+            Self::Files => "the bytes on disk of node",
+            Self::Memory => "bytes with maxmemory",
+            Self::LostWrite => "an asynchronous write is lost",
+            Self::DeposedPrimary => "after it was deposed",
+        }
+    }
+}
 
 impl Scenario {
+    /// The scenarios that fix a part of what [`Scenario::Mixed`] draws.
+    pub const PRESETS: [Self; 6] =
+        [Self::Node, Self::Swarm, Self::Replication(None), Self::Group(None), Self::Cluster(None), Self::Engine(None)];
+
     /// Every scenario with a mistake in replication.
     pub fn with_replication_mistakes() -> impl Iterator<Item = Self> {
         ReplicationMistake::ALL.iter().map(|(mistake, _)| Self::Replication(Some(*mistake)))
@@ -106,7 +125,8 @@ impl Scenario {
 
     /// Every scenario with a mistake in a group.
     pub fn with_group_mistakes() -> impl Iterator<Item = Self> {
-        GroupMistake::ALL.iter().map(|(mistake, _)| Self::Group(Some(*mistake)))
+        let mistakes = GroupMistake::ALL.iter().map(|(mistake, _)| Self::Group(Some(*mistake)));
+        mistakes.chain(Excess::ALL.iter().map(|excess| Self::Excessive(*excess)))
     }
 
     /// Every scenario with a mistake in the migration of slots.
@@ -122,8 +142,8 @@ impl Scenario {
     /// Every scenario with a planted mistake.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
         let mutants = NodeMistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
-        let flawed = FLAWS.iter().map(|(flaw, _)| Self::Flawed(*flaw));
-        mutants.chain(flawed).chain(MISTAKES.iter().map(|(mistake, _)| Self::Canary(*mistake)))
+        let flawed = Flaw::ALL.iter().map(|flaw| Self::Flawed(*flaw));
+        mutants.chain(flawed).chain(ToyMistake::ALL.iter().map(|mistake| Self::Canary(*mistake)))
     }
 
     /// Every scenario that the real world gets into.
@@ -133,19 +153,7 @@ impl Scenario {
 
     /// Whether a whole node runs.
     pub fn is_node(self) -> bool {
-        match self {
-            Self::Node
-            | Self::Swarm
-            | Self::Custom
-            | Self::Mutant(_)
-            | Self::Flawed(_)
-            | Self::Leaking(_)
-            | Self::Replication(_)
-            | Self::Group(_)
-            | Self::Cluster(_)
-            | Self::Engine(_) => true,
-            Self::Toy | Self::Canary(_) => false,
-        }
+        !matches!(self, Self::Toy | Self::Canary(_))
     }
 }
 
@@ -153,16 +161,15 @@ impl FromStr for Scenario {
     type Err = anyhow::Error;
 
     fn from_str(word: &str) -> anyhow::Result<Self> {
-        let known =
-            [Self::Node, Self::Swarm, Self::Toy, Self::Replication(None), Self::Group(None), Self::Cluster(None)]
-                .into_iter()
-                .chain(Self::with_replication_mistakes())
-                .chain(Self::with_group_mistakes())
-                .chain(Self::with_migration_mistakes())
-                .chain([Self::Engine(None), Self::Custom])
-                .chain(Self::with_engine_mistakes())
-                .chain(Self::with_mistakes())
-                .chain(Self::leaking());
+        let known = Self::PRESETS
+            .into_iter()
+            .chain(Self::with_replication_mistakes())
+            .chain(Self::with_group_mistakes())
+            .chain(Self::with_migration_mistakes())
+            .chain([Self::Mixed, Self::Toy, Self::Custom])
+            .chain(Self::with_engine_mistakes())
+            .chain(Self::with_mistakes())
+            .chain(Self::leaking());
         known
             .into_iter()
             .find(|scenario| scenario.to_string() == word)
@@ -186,18 +193,14 @@ impl fmt::Display for Scenario {
             Self::Custom => f.write_str("workload"),
             Self::Toy => f.write_str("toy"),
             Self::Mutant(mistake) => write!(f, "mutant-{}", mistake.name()),
-            Self::Flawed(flaw) => {
-                let named = FLAWS.iter().find(|(known, _)| known == flaw);
-                write!(f, "flawed-{}", named.map_or("", |(_, name)| name))
-            }
+            Self::Flawed(flaw) => write!(f, "flawed-{flaw}"),
+            Self::Excessive(excess) => write!(f, "excess-{excess}"),
+            Self::Mixed => f.write_str("mixed"),
             Self::Leaking(leak) => {
                 let named = rehearsal::Leak::ALL.iter().find(|(known, _)| known == leak);
                 write!(f, "leak-{}", named.map_or("", |(_, name)| name))
             }
-            Self::Canary(mistake) => {
-                let named = MISTAKES.iter().find(|(known, _)| known == mistake);
-                write!(f, "canary-{}", named.map_or("", |(_, name)| name))
-            }
+            Self::Canary(mistake) => write!(f, "canary-{mistake}"),
         }
     }
 }

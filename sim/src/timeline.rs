@@ -1,4 +1,4 @@
-//! One timeline: a director starts and troubles the nodes, clients work on another machine, and the judges check what
+//! One timeline: the director starts and troubles the nodes, clients work on another machine, and the judges check what
 //! they saw. Safety is checked under faults, and liveness after they are healed or while one lasts.
 
 use std::net::{IpAddr, Ipv4Addr};
@@ -11,9 +11,11 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use crate::client::SimClient;
+use crate::director::{self, direct};
+use crate::features::Feature;
 use crate::judge::consumer_group;
 use crate::lives::ServerMachine;
-use crate::options::{Director, TimelineOptions};
+use crate::options::{Course, Scenario, TimelineOptions};
 use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
 use crate::workload::{self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, swap};
@@ -34,30 +36,29 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
     let world = SimWorld::new(options, trace);
     let mut clients = ClientMachine::start(&world);
     let machine = clients.machine;
-    match world.options.director {
-        Director::Faults => {
-            core::spawn(ServerMachine::new(&world).live_and_die());
+    match world.options.course {
+        Course::Faults => {
+            core::spawn(direct(world.clone(), ServerMachine::new(&world)));
             core::spawn(trouble::make(world.clone(), CLIENTS));
             clients.tasks.push(machine.spawn(see_recovery(world.clone())));
-            clients.finish_and_judge(&world).await;
         }
-        Director::Replication => {
-            machine.spawn(replication::run(world.clone())).output().await;
-            clients.finish_and_judge(&world).await;
-        }
-        Director::Group => {
-            machine.spawn(group::run(world.clone())).output().await;
-            clients.finish_and_judge(&world).await;
-        }
-        Director::Cluster => {
-            machine.spawn(cluster::run(world.clone())).output().await;
-            clients.finish_and_judge(&world).await;
-        }
-        Director::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,
-        Director::Swarm => _ = machine.spawn(swarm::run(world.clone())).output().await,
+        Course::Replication => _ = machine.spawn(replication::run(world.clone())).output().await,
+        Course::Group => _ = machine.spawn(group::run(world.clone())).output().await,
+        Course::Cluster => _ = machine.spawn(cluster::run(world.clone())).output().await,
+        Course::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,
+        Course::Swarm => _ = machine.spawn(swarm::run(world.clone())).output().await,
     }
+    if !matches!(world.options.course, Course::Operator | Course::Swarm) {
+        clients.finish_and_judge(&world).await;
+    }
+    director::note_features(&world);
     count(&world);
-    world.all_findings()
+    let mut findings = world.all_findings();
+    // An excess tests one judge, so another must not find it in that one's place.
+    if let Scenario::Excessive(excess) = world.options.scenario {
+        findings.retain(|(_, what)| what.contains(excess.finding()));
+    }
+    findings
 }
 
 /// Counts what went wrong in the network, and how the clock was.
@@ -90,8 +91,8 @@ impl ClientMachine {
         let histories = Histories::default();
         let mut tasks = Vec::new();
         for workload in workload::ALL {
-            let count = world.options.clients.get(workload.name).copied().unwrap_or(0);
-            for index in 0..count {
+            for index in 0..world.options.clients_of(workload) {
+                Feature::Workloads.note();
                 let client = (workload.run)(world.clone(), &histories, index);
                 tasks.push(machine.spawn(recording::named(workload.name, index, client)));
             }

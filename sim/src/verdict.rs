@@ -4,7 +4,7 @@ use crate::judge::append::ListTransaction;
 use crate::judge::linear::{InitialValue, Linearizability, RegisterOperation};
 use crate::judge::queue::{FinalQueues, QueuePeriod};
 use crate::judge::{self, consumer_group, counting, linear};
-use crate::options::Director;
+use crate::options::Course;
 use crate::tally;
 use crate::workload::{Histories, append};
 use crate::world::{Finding, SimWorld};
@@ -50,7 +50,7 @@ impl LosslessPeriod {
 
 /// The whole timeline if nothing in it permits a loss; otherwise the periods between the events that do.
 fn periods(world: &SimWorld) -> Vec<LosslessPeriod> {
-    let is_group = world.options.director == Director::Replication || world.options.has_groups();
+    let is_group = world.options.course == Course::Replication || world.options.has_groups();
     let mut starts = vec![0];
     if is_group {
         starts.extend(world.losses_ns());
@@ -73,8 +73,7 @@ pub fn judge(world: &SimWorld, histories: &Histories, end: Option<&LastLook>) {
         judge_registers(world, histories, &period);
         judge_appends(world, histories, &period);
     }
-    if let Some(end) = end.filter(|_| world.options.director == Director::Faults && world.options.nothing_may_be_lost())
-    {
+    if let Some(end) = end.filter(|_| world.options.course == Course::Faults && world.options.nothing_may_be_lost()) {
         judge_end(world, histories, end);
     }
     for voices in [&histories.voices, &histories.events] {

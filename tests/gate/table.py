@@ -108,22 +108,29 @@ def simulations(plan: Plan) -> Iterator[Stage]:
     yield step("lints-simulated", f"cargo clippy -p simurgh-sim {settings} -- -D warnings", Lane.SIMULATOR, since=FULL)
     yield simulate("simulator-regressions", "regressions")
     yield Stage("workloads", "tests/workloads/run target/sim/debug/simurgh-sim", Lane.SIMULATOR, ("build-simulator",))
+
+    def seeds(quick: int, full: int, campaign: int) -> str:
+        """Only a campaign has fresh seeds."""
+        return plan.amount(f"0..{quick}", f"0..{full}", f"{plan.seed}..{plan.seed + campaign}")
+
     # With fewer seeds than the gate's, it would be luck whether every command and directive is used.
-    seeds = plan.amount("0..20", "0..1200 --reach-all", f"{plan.seed}..{plan.seed + 20_000} --reach-all")
-    yield simulate("simulator", f"run --seeds {seeds}")
+    reach_all = plan.amount("", "--reach-all", "--reach-all")
+    yield simulate("simulator", f"run --seeds {seeds(20, 1200, 20_000)} {reach_all}")
     yield simulate("simulator-finds-mistakes", f"mutants 0..{plan.amount(0, 400, 5000)}", FULL)
     yield simulate("replication-mistakes", "mutants 0..5000 --scenario replication", CAMPAIGN)
-    for scenario, count in {
-        "replication": plan.amount(5, 30, 10_000),
-        "group": plan.amount(5, 100, 50_000),
-        "cluster": plan.amount(5, 50, 30_000),
-        "engine": plan.amount(5, 100, 20_000),
+    for scenario, arguments in {
+        "mixed": f"{seeds(3, 16, 20_000)} {plan.in_campaign('--reach-all')}",
+        "replication": seeds(3, 25, 10_000),
+        "group": seeds(3, 88, 40_000),
+        "cluster": seeds(3, 42, 25_000),
+        "engine": seeds(5, 90, 20_000),
     }.items():
-        yield simulate(f"simulator-{scenario}", f"run --scenario {scenario} --seeds 0..{count}")
+        yield simulate(f"simulator-{scenario}", f"run --scenario {scenario} --seeds {arguments}")
     for name, scenario in ("group", "group"), ("migration", "cluster"), ("engine", "engine"):
         yield simulate(f"{name}-mistakes", f"mutants 0..5000 --scenario {scenario}", CAMPAIGN)
-    yield simulate("simulator-lasting", f"run --lasting --seeds {plan.seed}..{plan.seed + 5000}", CAMPAIGN)
-    yield simulate("same-seed-twice", f"check-replay 0..{plan.amount(3, 20, 200)}")
+    yield simulate("simulator-lasting", f"run --lasting --scenario mixed --seeds {seeds(0, 0, 5000)}", CAMPAIGN)
+    yield simulate("same-seed-twice", f"check-replay {seeds(3, 20, 200)}")
+    yield simulate("same-mix-twice", f"check-replay {seeds(0, 0, 200)} --scenario mixed", CAMPAIGN)
 
 
 def checks(plan: Plan) -> Iterator[Stage]:

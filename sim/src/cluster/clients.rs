@@ -7,8 +7,8 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
 
 use super::tags::{SimCluster, TAGS, key_of, waiter_of};
-use crate::client::{SimClient, redirected_to};
-use crate::group::{DATABASE, try_ask};
+use crate::client::{SimClient, redirected_to, try_ask};
+use crate::group::DATABASE;
 use crate::random::SeededRandom;
 use crate::recording;
 use crate::world::Finding;

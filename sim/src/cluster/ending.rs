@@ -9,8 +9,8 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::clients::{BALLAST_BYTES, BALLAST_MEMBERS};
 use super::tags::{SimCluster, TAGS, key_of};
-use crate::client::SimClient;
-use crate::group::{DATABASE, compare_copies, try_ask};
+use crate::client::{SimClient, try_ask};
+use crate::group::{DATABASE, compare_copies};
 use crate::swarm::contents::Contents;
 use crate::world::Finding;
 

@@ -33,7 +33,12 @@ impl SlotInvariants {
     }
 
     pub fn judge(&mut self, fact: &dyn Any) {
+        let is_rebuilt = self.cluster.nodes.state().is_rebuilt;
         let verdict = match fact.downcast_ref::<GroupFact>() {
+            Some(GroupFact::Stepped { view, .. }) if is_rebuilt => {
+                return self.cluster.state().map.clone_from(&view.map);
+            }
+            _ if is_rebuilt => return,
             Some(GroupFact::Serves { epoch, group, slots }) => self.judge_serving(*group, *epoch, slots),
             Some(GroupFact::Stepped { view, .. }) if view.map_index > self.map_index => {
                 view.map.as_ref().map_or(Ok(()), |map| self.judge_map(view.map_index, map))
@@ -106,7 +111,8 @@ impl SlotInvariants {
             let node = &self.cluster.nodes.world.nodes[self.cluster.index_of(id)?];
             let server = node.server()?;
             let (_, mut contents) = Contents::read(&server)?;
-            contents.retain(|key| migration.slots.contains(HashSlot::of_key(key)));
+            // Visitors flush their keys, and during the last step that reaches only one side.
+            contents.retain(|key| migration.slots.contains(HashSlot::of_key(key)) && !key.starts_with(b"visitor:"));
             // A primary that has started again may be a replica now, and may have lost what was not committed.
             let is_same_run = self.cluster.nodes.state().nodes[node.index].view.as_ref()?.primary()?.id == id;
             is_same_run.then(|| (contents, node.clock().ms))

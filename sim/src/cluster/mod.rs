@@ -1,4 +1,4 @@
-//! The director of a cluster: two to four groups that move slots while they meet the faults of [`crate::group`], whose nodes,
+//! The course of a cluster: two to four groups that move slots while they meet the faults of [`crate::group`], whose nodes,
 //! steps and invariants it uses too.
 //!
 //! | file | subject |
@@ -15,12 +15,13 @@ mod invariants;
 mod moves;
 mod tags;
 
-use simurgh_kernel::{core, rehearsal};
+use simurgh_kernel::rehearsal;
 
-use crate::group::{self, Invariants, SimGroup};
+use crate::director::direct;
+use crate::group::{Invariants, SimGroup};
 use crate::world::SimWorld;
 use invariants::SlotInvariants;
-use moves::ClusterDirector;
+use moves::ClusterSteps;
 use tags::SimCluster;
 
 /// Runs the steps until they end or something is found, then tells the workloads to end.
@@ -32,17 +33,5 @@ pub async fn run(world: SimWorld) {
         of_groups.judge(fact);
         of_slots.judge(fact);
     });
-    world.set_resting(true);
-    for node in 0..world.nodes.len() {
-        core::spawn(cluster.nodes.clone().keep_running(node));
-    }
-    if cluster.nodes.until_whole().await {
-        clients::start(&cluster).await;
-        group::start_swarm(&cluster.nodes);
-        ClusterDirector::new(cluster.clone()).run().await;
-    }
-    if world.findings().is_empty() {
-        ending::judge(&cluster).await;
-    }
-    world.stop();
+    direct(world, ClusterSteps::new(cluster)).await;
 }

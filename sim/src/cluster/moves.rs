@@ -4,14 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
-use simurgh_kernel::net::wires;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
 
 use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
-use crate::client::{SimClient, redirected_to, text};
-use crate::group::{GroupDirector, try_ask};
+use super::{clients, ending};
+use crate::client::{SimClient, redirected_to, text, try_ask};
+use crate::director::Steps;
+use crate::group::{self, GroupSteps, lasting, procedures, resources};
+use crate::options::LastingFault;
 use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::node::host_and_port;
@@ -37,39 +39,61 @@ struct Move {
     target_id: String,
 }
 
-pub struct ClusterDirector {
+pub struct ClusterSteps {
     cluster: Arc<SimCluster>,
     world: SimWorld,
-    faults: GroupDirector,
+    faults: GroupSteps,
     random: SeededRandom,
     /// The last migration, which is often tried again so that it meets its own leftovers.
     last: Option<(HashSlot, GroupId)>,
 }
 
-impl ClusterDirector {
-    pub fn new(cluster: Arc<SimCluster>) -> Self {
-        let (world, faults) = (cluster.nodes.world.clone(), GroupDirector::new(cluster.nodes.clone()));
-        let random = SeededRandom::of(world.options.seed, "moves of the cluster");
-        Self { cluster, world, faults, random, last: None }
+impl Steps for ClusterSteps {
+    async fn begin(&mut self) {
+        self.cluster.nodes.start_all();
+        if self.cluster.nodes.until_whole().await {
+            clients::start(&self.cluster).await;
+            group::start_swarm(&self.cluster.nodes);
+            self.faults.skew_clocks();
+        }
     }
 
-    pub async fn run(mut self) {
-        self.faults.skew_clocks();
-        for _ in 0..self.world.options.steps {
-            if self.world.is_stopping() {
-                return;
-            }
-            wires::set_faults(self.world.options.network.clone());
-            self.faults.work(40).await;
-            if self.random.chance(12) {
-                self.move_by_keys().await;
-            } else if let Some(planned) = self.plan() {
-                self.migrate(&planned).await;
-            }
-            self.faults.work(80).await;
-            self.faults.aftermath().await;
+    async fn take_step(&mut self, number: usize) {
+        self.faults.begin_step(number);
+        self.faults.work(40).await;
+        if self.random.chance(12) {
+            self.move_by_keys().await;
+        } else if let Some(planned) = self.plan() {
+            self.migrate(&planned).await;
         }
+        self.faults.work(80).await;
+        self.faults.aftermath().await;
+    }
+
+    async fn end_faults(&mut self) {
         self.faults.heal();
+    }
+
+    async fn endure(&mut self, fault: LastingFault) {
+        lasting::run(&self.cluster.nodes, fault).await;
+    }
+
+    async fn finish(&mut self) {
+        ending::judge(&self.cluster).await;
+        if procedures::follow(&self.cluster.nodes).await {
+            ending::judge(&self.cluster).await;
+        }
+        if self.world.findings().is_empty() && self.world.options.lasting.is_some() {
+            resources::judge(&self.cluster.nodes).await;
+        }
+    }
+}
+
+impl ClusterSteps {
+    pub fn new(cluster: Arc<SimCluster>) -> Self {
+        let (world, faults) = (cluster.nodes.world.clone(), GroupSteps::new(cluster.nodes.clone()));
+        let random = SeededRandom::of(world.options.seed, "moves of the cluster");
+        Self { cluster, world, faults, random, last: None }
     }
 
     /// Returns `None` while one of the two groups has no primary, or if all groups have merged.
@@ -104,6 +128,8 @@ impl ClusterDirector {
     /// The first and last slots of each range to move: one slot, those around it, or all of its owner.
     fn draw_ranges(&mut self, planned: &Move) -> String {
         let (reach, slot) = (*self.random.pick(&[0, 2000, 2000, HashSlot::COUNT]), planned.slot.index() as u16);
+        // A lasting fault is made for groups of three, so none may merge with another before it.
+        let reach = if self.world.options.lasting.is_some() { reach.min(2000) } else { reach };
         let near = |number: u16| HashSlot::new(number.min(HashSlot::COUNT - 1)).expect("it is below the count");
         let slots = SlotSet::range(near(slot.saturating_sub(reach)), near(slot + reach)).intersection(&planned.owned);
         slots.ranges().map(|(first, last)| format!("{first} {last}")).collect::<Vec<_>>().join(" ")
@@ -223,9 +249,7 @@ impl ClusterDirector {
     }
 
     async fn order(&self, node: usize, command: &str) -> bool {
-        let reply = try_ask(&mut SimClient::of(node), command, 20_000).await;
-        self.world.note_event(&self.world.nodes[node], &format!("answers {command:.40} with {reply:?}"), None);
-        reply.is_some_and(|reply| text(&reply) == "OK")
+        self.cluster.nodes.order(node, command).await.is_some_and(|reply| text(&reply) == "OK")
     }
 
     /// Returns false if a key cannot be sent.

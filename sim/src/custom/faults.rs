@@ -9,8 +9,8 @@ use simurgh_kernel::{core, time};
 use super::nodes::CustomNodes;
 use super::plan::{FaultKind, PlannedFault, calm_network};
 use super::report;
-use crate::client::SimClient;
-use crate::group::{GroupDirector, OUTAGE_MS_MAX, try_ask};
+use crate::client::{SimClient, try_ask};
+use crate::group::{GroupSteps, OUTAGE_MS_MAX};
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::timeline::CLIENTS;
@@ -25,7 +25,7 @@ const LONG_OUTAGE_MS_MAX: u64 = 60_000;
 pub struct CustomDirector {
     nodes: Arc<CustomNodes>,
     world: SimWorld,
-    steps: GroupDirector,
+    steps: GroupSteps,
     random: SeededRandom,
 }
 
@@ -35,7 +35,7 @@ async fn sleep_ms(ms: u64) {
 
 impl CustomDirector {
     pub fn new(nodes: Arc<CustomNodes>) -> Self {
-        let steps = GroupDirector::new(nodes.group.clone());
+        let steps = GroupSteps::new(nodes.group.clone());
         Self { world: nodes.world.clone(), random: steps.random.clone(), nodes, steps }
     }
 

@@ -9,13 +9,14 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_storage::Shard;
 use simurgh_storage::cold::audit_space;
 use simurgh_system::Node;
 
 use super::disk::{SharedFaults, without_faults};
-use crate::options::Director;
+use crate::features::Feature;
+use crate::options::Course;
 use crate::random::SeededRandom;
 use crate::swarm::contents::Contents;
 use crate::tally;
@@ -24,16 +25,22 @@ use crate::world::{Finding, SimWorld};
 /// Runs for as long as the node does.
 pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     let mut random = SeededRandom::of(world.options.seed, "churn");
-    let is_swarm = world.options.director == Director::Swarm;
+    let is_swarm = world.options.course == Course::Swarm;
     // A replica stops at a failed read, and exact workloads take no error for an answer.
     let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(&[0, 0, 10, 100]) } else { 0 };
-    let batches_one_in = if is_swarm { *random.pick(&[0, 0, 3, 10]) } else { 0 };
+    let added_one_in = if world.options.adds(Feature::FailingEngine) { 5 } else { 0 };
+    let batches_one_in = if is_swarm { *random.pick(&[0, 0, 3, 10]) } else { added_one_in };
     let pause_ms_max = *random.pick(if is_swarm { &[4, 20, 100] } else { &[50, 200, 1000] });
+    if reads_one_in > 0 && world.options.adds(Feature::FailingEngine) {
+        core::spawn(super::transaction::judge(world.clone()));
+    }
     while !node.store.shutdown.is_asked() && world.findings().is_empty() {
         {
+            let is_calm = if is_swarm { world.is_healed() } else { world.are_steps_over() };
+            Feature::FailingEngine.note_if(!is_calm && batches_one_in > 0);
             let mut faults = faults.lock().unwrap_or_else(PoisonError::into_inner);
             (faults.reads_one_in, faults.batches_one_in) =
-                if world.is_healed() { (0, 0) } else { (reads_one_in, batches_one_in) };
+                if is_calm { (0, 0) } else { (reads_one_in, batches_one_in) };
         }
         let pause_ms_max = if world.is_healed() { 1000 } else { pause_ms_max };
         time::sleep(Duration::from_millis(random.between(1, pause_ms_max))).await;

@@ -1,29 +1,33 @@
-//! Timelines whose nodes have a storage engine. Any director but the operator runs them, with its own judges.
+//! Timelines whose nodes have a storage engine. Any course but the operator's runs them, with its own judges.
 //!
 //! | file | subject |
 //! | --- | --- |
 //! | `disk` | the model engine on a simulated disk, with its faults |
 //! | `churn` | makes checkpoints and drops keys at random moments, and judges both |
+//! | `transaction` | judges EXEC while reads fail |
 
 #[cfg(madsim)]
 pub mod churn;
 pub mod disk;
+#[cfg(madsim)]
+pub mod transaction;
 
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
 use crate::disk::Platter;
-use crate::options::{Director, Scenario, TimelineOptions};
+use crate::features::Feature;
+use crate::options::{Course, Scenario, TimelineOptions};
 use crate::random::SeededRandom;
 use crate::settings;
 
-/// The director of a timeline with engines.
-pub fn draw_director(seed: u64) -> Director {
+/// The course of a timeline with engines.
+pub fn draw_course(seed: u64) -> Course {
     match SeededRandom::of(seed, "director with engines").below(40) {
-        0 => Director::Cluster,
-        1 => Director::Group,
-        2 | 3 => Director::Replication,
-        4..9 => Director::Faults,
-        _ => Director::Swarm,
+        0 => Course::Cluster,
+        1 => Course::Group,
+        2 | 3 => Course::Replication,
+        4..9 => Course::Faults,
+        _ => Course::Swarm,
     }
 }
 
@@ -31,7 +35,7 @@ pub fn draw_director(seed: u64) -> Director {
 fn has_engine(options: &TimelineOptions, node: usize) -> bool {
     let is_plain =
         (1..options.nodes).contains(&node) && SeededRandom::of(options.seed, &format!("engine of {node}")).chance(3);
-    matches!(options.scenario, Scenario::Engine(_)) && !is_plain
+    (matches!(options.scenario, Scenario::Engine(_)) || options.adds(Feature::Engine)) && !is_plain
 }
 
 /// Gives the node its engine, if it has one. Returns whether it has.
@@ -43,10 +47,11 @@ pub fn configure(options: &TimelineOptions, node: usize, platter: &Platter, valu
     if !has_engine(options, node) || is_judge_of_snapshot {
         return false;
     }
+    Feature::Engine.note();
     settings::set(values, ConfigKey::StorageEngine, "fjall");
     let mut random = SeededRandom::of(options.seed, "settings of engines");
     // Only the swarm takes a refusal for an answer, and only keys with an expiry may go without a judge missing them.
-    if options.director == Director::Swarm && node < options.nodes {
+    if options.course == Course::Swarm && node < options.nodes {
         if !options.swarm.has(ConfigKey::MaxMemoryPolicy) && random.chance(5) {
             settings::set(values, ConfigKey::EngineMaxSize, random.pick::<&str>(&["2kb", "8kb"]));
             settings::set(

@@ -7,8 +7,8 @@ use simurgh_grammar::SwarmGenerator;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
 
-use super::nodes::{SimGroup, try_ask};
-use crate::client::SimClient;
+use super::nodes::SimGroup;
+use crate::client::{SimClient, try_ask};
 use crate::random::SeededRandom;
 use crate::recording;
 use crate::request::Request;
@@ -97,18 +97,6 @@ async fn send_any_commands(group: Arc<SimGroup>) {
         world.rest().await;
         let mut requests = grammar.requests(world.server_clock().ms);
         requests.retain(|request| !is_destructive(request));
-        let exchange = async {
-            if !client.is_connected() && !client.open().await? {
-                return Ok(());
-            }
-            client.send_all(&requests).await?;
-            for _ in &requests {
-                while matches!(client.receive().await?, Value::Push(_)) {}
-            }
-            std::io::Result::Ok(())
-        };
-        if !matches!(time::timeout(Duration::from_millis(500), exchange).await, Ok(Ok(()))) {
-            client.disconnect();
-        }
+        client.try_pipeline(&requests, Duration::from_millis(500)).await;
     }
 }

@@ -7,7 +7,8 @@ use simurgh_kernel::net::wires;
 use simurgh_kernel::time;
 
 use super::clients::DATABASE;
-use super::nodes::{SimGroup, try_ask};
+use super::nodes::SimGroup;
+use crate::client::try_ask;
 use crate::tally;
 
 /// One way between two machines. All other work together takes less.

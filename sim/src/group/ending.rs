@@ -6,8 +6,8 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::clients::DATABASE;
-use super::nodes::{SimGroup, try_ask};
-use crate::client::{SimClient, text};
+use super::nodes::SimGroup;
+use crate::client::{SimClient, text, try_ask};
 use crate::swarm::contents::Contents;
 use crate::world::Finding;
 

@@ -67,6 +67,9 @@ impl Invariants {
             self.group.state().full_syncs += 1;
         }
         let Some(fact) = fact.downcast_ref::<GroupFact>() else { return };
+        if self.group.state().is_rebuilt && !matches!(fact, GroupFact::Stepped { .. }) {
+            return;
+        }
         let verdict = match fact {
             GroupFact::Stepped { view, is_vetted } => self.judge_step(view, view.map.as_deref(), *is_vetted),
             GroupFact::Serves { .. } | GroupFact::FileCommitted { .. } | GroupFact::Marked { .. } => Ok(()),
@@ -122,6 +125,12 @@ impl Invariants {
             return Ok(());
         };
         self.group.state().nodes[node].view = Some(view.clone());
+        if self.group.state().is_rebuilt {
+            if view.primary().is_some_and(|primary| primary.id == view.own_id) {
+                self.group.world.set_primary(node);
+            }
+            return Ok(());
+        }
         let Some(map) = map.filter(|_| view.map_index > 0) else { return Ok(()) };
         if self.ids.insert(node, view.own_id).is_some_and(|old| old != view.own_id) {
             tally::reach("a node has joined its group again under a new id");

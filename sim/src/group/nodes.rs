@@ -3,19 +3,21 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use simurgh_cluster::group::{GroupState, GroupView};
+use simurgh_cluster::group::{GroupState, GroupView, cluster_id};
 use simurgh_kernel::sync::Notify;
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
+use simurgh_protocol::HashSlot;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::resp::decode::Value;
 
 use super::journal::Journal;
-use crate::client::SimClient;
+use super::orders;
+use crate::client::{SimClient, try_ask};
 use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings, yes_or_no};
-use crate::tally;
 use crate::world::{Finding, SimWorld};
+use crate::{request, tally};
 
 #[derive(Default)]
 pub struct NodeState {
@@ -40,6 +42,8 @@ pub struct SharedState {
     pub elections: Vec<(u64, usize)>,
     /// How many full syncs have begun.
     pub full_syncs: usize,
+    /// An operator has begun a procedure, so terms and epochs may count from the start.
+    pub is_rebuilt: bool,
 }
 
 pub struct SimGroup {
@@ -133,6 +137,43 @@ impl SimGroup {
         self.state().nodes.iter().position(|node| node.view.as_deref().is_some_and(leads))
     }
 
+    /// The id by which the commands of a cluster name the node. While it is down, an id that no node has.
+    pub fn id_of(&self, node: usize) -> String {
+        cluster_id(self.state().nodes[node].view.as_ref().map_or(0, |view| view.own_id.0))
+    }
+
+    /// The primary of the group that has this key, and its other nodes with data. The group must be whole.
+    pub fn owners_of(&self, key: &[u8]) -> Option<(usize, Vec<usize>)> {
+        let state = self.state();
+        let mut primary = None;
+        let mut members = Vec::new();
+        for node in 0..self.data_nodes {
+            let view = state.nodes[node].view.as_ref()?;
+            if self.world.options.groups > 1 && view.map.as_ref()?.owner_of(HashSlot::of_key(key)) != Some(view.id) {
+                continue;
+            }
+            if view.primary()?.id == view.own_id {
+                primary = Some(node);
+            } else {
+                members.push(node);
+            }
+        }
+        Some((primary?, members))
+    }
+
+    /// Sends an operator's command once, and waits for its reply.
+    pub async fn order(&self, node: usize, command: &str) -> Option<Value> {
+        let reply = try_ask(&mut SimClient::of(node), command, 20_000).await;
+        self.world.note_event(&self.world.nodes[node], &format!("answers {command:.40} with {reply:?}"), None);
+        reply.inspect(|reply| orders::note_reply(&request::parse(command), reply))
+    }
+
+    /// Starts all nodes, while the workloads wait.
+    pub fn start_all(self: &Arc<Self>) {
+        self.world.set_resting(true);
+        (0..self.world.nodes.len()).for_each(|node| core::spawn(self.clone().keep_running(node)));
+    }
+
     /// Ends the node's life at once, if it has one. It starts again after `down_ms`.
     pub fn crash(&self, node: usize, crash: Crash, down_ms: u64) {
         let was_alive = {
@@ -199,19 +240,4 @@ impl SimGroup {
         self.world.find(Finding::Stuck, format!("the group is not whole a minute after the last fault: {views:?}"));
         false
     }
-}
-
-/// Sends commands once, and returns the last reply unless it takes longer than `patience_ms`.
-pub async fn try_ask(client: &mut SimClient, commands: &str, patience_ms: u64) -> Option<Value> {
-    let asked = async {
-        if !client.is_connected() {
-            client.open().await.ok().filter(|is_open| *is_open)?;
-        }
-        client.ask(commands).await.ok()
-    };
-    let reply = time::timeout(Duration::from_millis(patience_ms), asked).await.ok().flatten();
-    if reply.is_none() {
-        client.disconnect();
-    }
-    reply
 }

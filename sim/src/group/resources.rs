@@ -6,8 +6,9 @@ use simurgh_kernel::net::wires;
 use simurgh_kernel::time;
 
 use super::clients::DATABASE;
-use super::nodes::{SimGroup, try_ask};
-use crate::options::Busy;
+use super::lasting::{PROBE, key_beside_probe};
+use super::nodes::SimGroup;
+use crate::client::{SimClient, try_ask};
 use crate::random::SeededRandom;
 use crate::world::SimNode;
 use crate::{busy, tally};
@@ -57,10 +58,10 @@ async fn judge_rest(group: &SimGroup) {
 ///
 /// `None` if there is nothing to judge: an engine drops keys only after a checkpoint.
 async fn judge_memory(group: &SimGroup, random: &mut SeededRandom) -> Option<()> {
-    let primary = group.world.primary();
+    let primary = &group.world.nodes[group.owners_of(PROBE.as_bytes())?.0];
     let server = primary.server().filter(|server| server.store.engine.is_none())?;
     let data_bytes = || server.store.eviction_figures().data_bytes;
-    let mut client = group.world.client_in(DATABASE);
+    let mut client = group.world.with_quorum(SimClient::of(primary.index).in_database(DATABASE));
     // The data is counted only while there is a limit.
     try_ask(&mut client, "CONFIG SET maxmemory 1gb", 1000).await?;
     time::sleep(Duration::from_secs(1)).await;
@@ -68,10 +69,10 @@ async fn judge_memory(group: &SimGroup, random: &mut SeededRandom) -> Option<()>
     let policy = random.pick(&["noeviction", "volatile-lru", "volatile-ttl"]);
     let expiry = random.pick(&["", " EX 1000"]);
     try_ask(&mut client, &format!("CONFIG SET maxmemory {limit} maxmemory-policy {policy}"), 1000).await;
-    let holds = busy::hold_now_and_then(server.clone(), Busy { hold_us_max: 5000, pause_us_max: 2000 }, random.bits());
-    primary.machine.spawn(time::timeout(Duration::from_millis(300), holds));
+    busy::hold_for(primary, Duration::from_millis(300), random.bits());
+    let filler = key_beside_probe(group, "filler");
     for key in 0..20 {
-        try_ask(&mut client, &format!("SET filler{key} {}{expiry}", "x".repeat(VALUE_BYTES)), 1000).await;
+        try_ask(&mut client, &format!("SET {filler}{key} {}{expiry}", "x".repeat(VALUE_BYTES)), 1000).await;
     }
     tally::reach("a full primary was judged");
     let usage = format!("node {} holds {} bytes with maxmemory {limit} and {policy}", primary.index, data_bytes());

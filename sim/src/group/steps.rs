@@ -10,51 +10,37 @@ use simurgh_kernel::net::faults::Faults;
 use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
 
-use super::SPOILED_COMMAND;
-use super::nodes::{SimGroup, name_of, try_ask};
-use crate::client::{SimClient, text};
+use super::nodes::{SimGroup, name_of};
+use super::{SPOILED_COMMAND, orders};
+use crate::client::{SimClient, text, try_ask};
 use crate::disk::DiskFaults;
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::swarm::fleet::files_of;
-use crate::tally;
 use crate::timeline::CLIENTS;
 use crate::trouble::{self, TroubleKind};
 use crate::world::{Finding, SimWorld};
+use crate::{request, tally};
 
 /// About the time of a failover, and more.
 pub const OUTAGE_MS_MAX: u64 = 2500;
 
-pub struct GroupDirector {
-    group: Arc<SimGroup>,
+pub struct GroupSteps {
+    pub(super) group: Arc<SimGroup>,
     world: SimWorld,
     pub random: SeededRandom,
     user_changes: u64,
 }
 
-impl GroupDirector {
+impl GroupSteps {
     pub fn new(group: Arc<SimGroup>) -> Self {
         let world = group.world.clone();
         Self { random: SeededRandom::of(world.options.seed, "steps of the group"), group, world, user_changes: 0 }
     }
 
-    pub async fn run(mut self) {
-        self.skew_clocks();
-        // Faults also meet a group that is forming.
-        if !self.random.chance(6) && !self.group.until_whole().await {
-            return;
-        }
-        for _ in 0..self.world.options.steps {
-            if self.world.is_stopping() {
-                return;
-            }
-            wires::set_faults(self.world.options.network.clone());
-            self.work(60).await;
-            self.step().await;
-            self.work(40).await;
-            self.aftermath().await;
-        }
-        self.heal();
+    pub fn begin_step(&self, number: usize) {
+        wires::set_faults(self.world.options.network.clone());
+        orders::give(&self.group, number);
     }
 
     pub fn skew_clocks(&mut self) {
@@ -261,7 +247,11 @@ impl GroupDirector {
 
     pub fn send(&self, node: usize, commands: String) {
         self.note(node, &format!("gets {commands:.60}"));
-        core::spawn(async move { drop(try_ask(&mut SimClient::of(node), &commands, 6000).await) });
+        core::spawn(async move {
+            if let Some(reply) = try_ask(&mut SimClient::of(node), &commands, 6000).await {
+                orders::note_reply(&request::parse(commands.rsplit(';').next().unwrap_or_default()), &reply);
+            }
+        });
     }
 
     fn order(&mut self, node: usize) {

@@ -10,6 +10,7 @@ use super::foreign::ForeignFolder;
 use super::promises::{Promises, Snapshot};
 use super::restore;
 use super::session::OperatorSession;
+use crate::director::{Steps, direct};
 use crate::disk::{DiskFaults, Platter};
 use crate::judge::journal::JournalFate;
 use crate::lives::is_excusable;
@@ -36,25 +37,33 @@ pub async fn run(world: SimWorld) {
     let seed = world.options.seed;
     let (platter, random) = (world.primary().platter.clone(), SeededRandom::of(seed, "operator's lives"));
     platter.set_faults(DiskFaults::default());
-    let mut operator = Operator { session: OperatorSession::new(&world), world: world.clone(), platter, random };
-    core::spawn(repair_now_and_then(operator.platter.clone()));
-    for _ in 0..MIGRATIONS {
-        operator.migrate().await;
-    }
-    if operator.random.chance(2) {
-        operator.inherit();
-    }
-    operator.session.promises.settings = PersistenceSettings::draw(&mut operator.random);
-    for &crash in &world.options.crashes {
-        if !world.is_stopping() {
-            operator.live(crash).await;
+    let operator = Operator { session: OperatorSession::new(&world), world: world.clone(), platter, random };
+    direct(world, operator).await;
+}
+
+impl Steps for Operator {
+    async fn begin(&mut self) {
+        core::spawn(repair_now_and_then(self.platter.clone()));
+        for _ in 0..MIGRATIONS {
+            self.migrate().await;
         }
+        if self.random.chance(2) {
+            self.inherit();
+        }
+        self.session.promises.settings = PersistenceSettings::draw(&mut self.random);
     }
-    operator.platter.set_faults(DiskFaults::default());
-    if !world.is_stopping() {
-        operator.start().await;
+
+    async fn take_step(&mut self, number: usize) {
+        self.live(self.world.options.crashes[number]).await;
     }
-    world.stop();
+
+    async fn end_faults(&mut self) {
+        self.platter.set_faults(DiskFaults::default());
+    }
+
+    async fn finish(&mut self) {
+        self.start().await;
+    }
 }
 
 /// Starts a server process on a disk.

@@ -1,76 +1,73 @@
-//! The faults that stay while a group must serve, and which timelines get one.
+//! The faults that stay while the nodes must serve, and which timelines get one.
 
-use std::fmt;
-use std::str::FromStr;
-
-use super::{Director, Scenario, TimelineOptions};
+use super::{Course, Scenario, TimelineOptions};
 use crate::focus;
 use crate::random::SeededRandom;
 
-/// The share of the timelines of groups.
+/// The share of the timelines with several nodes.
 const GROUP_ONE_IN: u64 = 8;
-/// In the ordinary mix they replace timelines of [`Director::Faults`], which cost about as much.
+/// In the ordinary mix they replace timelines of [`Course::Faults`], which cost about as much.
 const FAULTS_ONE_IN: u64 = 4;
 
-/// Declares each fault with its comment and its name.
-macro_rules! lasting_faults {
-    ($($(#[$comment:meta])* $fault:ident = $name:literal,)*) => {
-        /// What a group must serve through. The first kinds strike any minority of its nodes.
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub enum LastingFault {
-            $($(#[$comment])* $fault,)*
-        }
-
-        const NAMED: &[(LastingFault, &str)] = &[$((LastingFault::$fault, $name),)*];
-    };
-}
-
-lasting_faults! {
-    /// The node stays down.
-    Dead = "dead",
-    /// Its process is stopped.
-    Frozen = "frozen",
-    /// It is killed soon after each start.
-    Restarting = "restarting",
-    /// No file can grow.
-    FullDisk = "full-disk",
-    /// Each sync is slow.
-    SlowDisk = "slow-disk",
-    /// No call of the disk returns.
-    HangingDisk = "hanging-disk",
-    /// It hears no other node.
-    Deaf = "deaf",
-    /// No other node hears it.
-    Mute = "mute",
-    /// Only its connections on the group port are cut.
-    CutBus = "cut-bus",
-    /// Only its replication links are cut.
-    CutLinks = "cut-links",
-    /// The primary has room for its log, but not for a snapshot.
-    NoSnapshotRoom = "no-snapshot-room",
-    /// The primary runs an endless script that has written, and an operator orders a failover.
-    WritingScript = "writing-script",
-    /// The primary gets SIGTERM, and its last snapshot takes long.
-    SlowStop = "slow-stop",
-    /// The primary dies while a member runs an endless script that only reads.
-    ReadingScript = "reading-script",
-    /// The primary dies, and the syncs of the others are slow.
-    SlowSurvivors = "slow-survivors",
-    /// The primary dies while a replaced node copies its data.
-    UnfinishedCopy = "unfinished-copy",
-    /// The primary dies while a member lacks more than a backlog holds.
-    LaggingMember = "lagging-member",
-    /// The disks of all members are full. No write can commit, and the nodes must say so.
-    FullMajority = "full-majority",
-    /// A command keeps all shards for seconds: first on the primary, then on the members.
-    LongCommand = "long-command",
-    /// All nodes get SIGTERM under load, and start again.
-    StopOfAll = "stop-of-all",
-    /// An operator moves the primary under load.
-    Switchover = "switchover",
+crate::named_enum! {
+    /// What the nodes must serve through. The first kinds strike any minority of a group.
+    LastingFault, "lasting fault" {
+        /// The node stays down.
+        Dead = "dead",
+        /// Its process is stopped.
+        Frozen = "frozen",
+        /// It is killed soon after each start.
+        Restarting = "restarting",
+        /// No file can grow.
+        FullDisk = "full-disk",
+        /// Each sync is slow.
+        SlowDisk = "slow-disk",
+        /// No call of the disk returns.
+        HangingDisk = "hanging-disk",
+        /// It hears no other node.
+        Deaf = "deaf",
+        /// No other node hears it.
+        Mute = "mute",
+        /// Only its connections on the group port are cut.
+        CutBus = "cut-bus",
+        /// Only its replication links are cut.
+        CutLinks = "cut-links",
+        /// The primary has room for its log, but not for a snapshot.
+        NoSnapshotRoom = "no-snapshot-room",
+        /// The primary runs an endless script that has written, and an operator orders a failover.
+        WritingScript = "writing-script",
+        /// The primary gets SIGTERM, and its last snapshot takes long.
+        SlowStop = "slow-stop",
+        /// The primary dies while a member runs an endless script that only reads.
+        ReadingScript = "reading-script",
+        /// The primary dies, and the syncs of the others are slow.
+        SlowSurvivors = "slow-survivors",
+        /// The primary dies while a replaced node copies its data.
+        UnfinishedCopy = "unfinished-copy",
+        /// The primary dies while a member lacks more than a backlog holds.
+        LaggingMember = "lagging-member",
+        /// The disks of all members are full. No write can commit, and the nodes must say so.
+        FullMajority = "full-majority",
+        /// A command keeps all shards for seconds: first on the primary, then on the members.
+        LongCommand = "long-command",
+        /// All nodes get SIGTERM under load, and start again.
+        StopOfAll = "stop-of-all",
+        /// An operator moves the primary under load.
+        Switchover = "switchover",
+    }
 }
 
 impl LastingFault {
+    /// Whether the course can have this fault.
+    pub fn fits(self, course: Course) -> bool {
+        match course {
+            Course::Group | Course::Cluster => true,
+            // Nothing replaces a primary here, so only a replica is struck.
+            Course::Replication => self <= Self::CutLinks && self != Self::CutBus,
+            Course::Faults | Course::Operator | Course::Swarm => false,
+        }
+    }
+
     /// Whether the fault is made for a group of three nodes that all have data.
     pub fn needs_three_copies(self) -> bool {
         matches!(
@@ -82,23 +79,6 @@ impl LastingFault {
                 | Self::FullMajority
                 | Self::LongCommand
         )
-    }
-}
-
-impl fmt::Display for LastingFault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(NAMED[*self as usize].1)
-    }
-}
-
-impl FromStr for LastingFault {
-    type Err = anyhow::Error;
-
-    fn from_str(word: &str) -> anyhow::Result<Self> {
-        NAMED.iter().find(|(_, name)| *name == word).map(|(fault, _)| *fault).ok_or_else(|| {
-            let names: Vec<&str> = NAMED.iter().map(|(_, name)| *name).collect();
-            anyhow::anyhow!("no lasting fault is called {word:?}; there are {}", names.join(", "))
-        })
     }
 }
 
@@ -127,27 +107,37 @@ impl LastingChoice {
 impl TimelineOptions {
     /// Aims the timeline at a lasting fault if it gets one, and otherwise at its planted mistake or its story.
     pub(super) fn aim(&mut self, choice: LastingChoice) {
+        if choice == LastingChoice::Share {
+            focus::apply(self);
+        } else {
+            self.course = match self.scenario {
+                Scenario::Replication(_) => Course::Replication,
+                Scenario::Cluster(_) => Course::Cluster,
+                Scenario::Mixed => Course::draw_evenly(self.seed),
+                _ => Course::Group,
+            };
+        }
         let mut random = SeededRandom::of(self.seed, "lasting fault");
-        let (drawn, _) = *random.pick(NAMED);
+        let mut faults = LastingFault::ALL.to_vec();
+        faults.retain(|fault| self.course != Course::Replication || fault.fits(self.course));
+        let drawn = *random.pick(&faults);
         self.lasting = match choice {
             LastingChoice::Only(fault) => Some(fault),
             LastingChoice::All => Some(drawn),
-            LastingChoice::Share => {
-                focus::apply(self);
-                random.chance(self.lasting_one_in()).then_some(drawn).or(self.lasting)
-            }
+            LastingChoice::Share => random.chance(self.lasting_one_in()).then_some(drawn).or(self.lasting),
         };
-        if self.lasting.is_some() {
-            self.director = Director::Group;
+        if self.lasting.is_some_and(|fault| !fault.fits(self.course)) {
+            self.course = Course::Group;
         }
     }
 
     /// 0 for never.
     fn lasting_one_in(&self) -> u64 {
-        match (self.scenario, self.director) {
+        match (self.scenario, self.course) {
+            (Scenario::Mixed, Course::Replication | Course::Group | Course::Cluster) => GROUP_ONE_IN,
             _ if focus::regressions().any(|(seed, _)| seed == self.seed) => 0,
-            (Scenario::Node, Director::Faults) => FAULTS_ONE_IN,
-            (Scenario::Group(None) | Scenario::Engine(None), Director::Group) => GROUP_ONE_IN,
+            (Scenario::Node, Course::Faults) => FAULTS_ONE_IN,
+            (Scenario::Group(None) | Scenario::Engine(None), Course::Group) => GROUP_ONE_IN,
             _ => 0,
         }
     }
@@ -156,6 +146,10 @@ impl TimelineOptions {
     pub(super) fn fit_lasting(&mut self, fault: LastingFault) {
         self.steps = usize::from(SeededRandom::of(self.seed, "step before the lasting fault").chance(4));
         self.nodes = if fault.needs_three_copies() { 3 } else { self.nodes.min(5) };
+        if self.course == Course::Cluster {
+            self.groups = 2;
+            self.nodes = 6;
+        }
         self.is_disk_blocking = true;
         // A connection that has fallen silent before would be a second fault, between two sound nodes.
         self.network.silence_one_in = 0;
@@ -170,8 +164,8 @@ mod tests {
     #[test]
     fn the_ordinary_mix_draws_every_fault() {
         let drawn: Vec<_> = (0..2000).filter_map(|seed| TimelineOptions::draw(seed, Scenario::Node).lasting).collect();
-        for (fault, name) in NAMED {
-            assert!(drawn.contains(fault), "{name}");
+        for fault in LastingFault::ALL {
+            assert!(drawn.contains(fault), "{fault}");
         }
     }
 }

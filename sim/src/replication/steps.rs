@@ -10,10 +10,12 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::clients::{client_of, observe, run_observer, run_writer};
 use super::history::{GroupHistory, Observation};
+use super::lasting;
 use super::member::GroupMember;
 use crate::client::text;
+use crate::director::Steps;
 use crate::disk::DiskFaults;
-use crate::options::Crash;
+use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::recording;
 use crate::world::node::{address_of, host_and_port};
@@ -45,8 +47,10 @@ impl ReplicationGroup {
         world.set_resting(true);
         Self { members, primary: 0, world: world.clone(), history: GroupHistory::new(world.clone()), random, network }
     }
+}
 
-    pub async fn run(mut self) {
+impl Steps for ReplicationGroup {
+    async fn begin(&mut self) {
         self.members[0].start().await;
         if self.random.chance(4) {
             self.sync_old_replica().await;
@@ -61,15 +65,31 @@ impl ReplicationGroup {
             let observer = run_observer(self.history.clone(), node, SeededRandom::of(seed, &node.to_string()));
             core::spawn(recording::named("observer", node as u64, observer));
         }
-        for _ in 0..self.world.options.steps {
-            self.pause(300).await;
-            self.step().await;
-            self.resume();
-        }
-        self.settle().await;
-        self.world.stop();
     }
 
+    async fn take_step(&mut self, _: usize) {
+        self.pause(300).await;
+        self.step().await;
+        self.resume();
+    }
+
+    async fn end_faults(&mut self) {
+        self.calm();
+    }
+
+    async fn endure(&mut self, fault: LastingFault) {
+        self.settle().await;
+        let count = self.members.len();
+        let victim = (self.primary + 1 + self.random.index(count - 1)) % count;
+        lasting::endure(&self.world, &mut self.members, victim, fault).await;
+    }
+
+    async fn finish(&mut self) {
+        self.settle().await;
+    }
+}
+
+impl ReplicationGroup {
     async fn step(&mut self) {
         let node = self.random.index(self.members.len());
         match (self.random.below(14), self.members[node].parent) {
@@ -113,11 +133,15 @@ impl ReplicationGroup {
         observe(&self.history, node, &mut self.members[node].client).await
     }
 
-    /// Without writes and faults, all nodes must reach one offset and have every promised write. Returns the full syncs so far.
-    async fn settle(&mut self) -> u64 {
+    fn calm(&self) {
         self.world.set_resting(true);
         wires::heal();
         wires::set_faults(Faults { reset_one_in: 0, ..self.network.clone() });
+    }
+
+    /// Without writes and faults, all nodes must reach one offset and have every promised write. Returns the full syncs so far.
+    async fn settle(&mut self) -> u64 {
+        self.calm();
         for _ in 0..SETTLE_ROUNDS {
             time::sleep(Duration::from_millis(100)).await;
             let (promised, mut all) = (self.world.promises().all(), Vec::new());

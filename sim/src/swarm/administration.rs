@@ -193,7 +193,7 @@ const SLOW_READ: &str = "for i = 1, 9999 do end return redis.call('type', KEYS[1
 const SLOW_WRITE: &str = "redis.call('del', KEYS[1]) for i = 1, 9999 do end return redis.call('pexpire', ARGV[1], 9)";
 
 /// Replaces each `{a|b}` by one of its alternatives.
-fn choose(template: &str, random: &mut SeededRandom) -> String {
+pub fn choose(template: &str, random: &mut SeededRandom) -> String {
     let mut text = String::new();
     let mut rest = template;
     while let Some((before, after)) = rest.split_once('{') {

@@ -92,6 +92,32 @@ const VALUES: &[(&str, &[&str])] = &[
     ("replica-max-lag-ms", &["0", "20", "200"]),
 ];
 
+/// Directives that refuse requests, close connections, delay, or change what is kept. Only the swarm's judges allow for that.
+const INTRUSIVE: &[&str] = &[
+    "requirepass",
+    "master*",
+    "max*",
+    "min-replicas-*",
+    "repl*",
+    "shutdown-*",
+    "client-*",
+    "timeout",
+    "tcp-keepalive",
+    "proto-max-bulk-len",
+    "import-mode",
+    "propagation-error-behavior",
+    "busy-reply-threshold",
+    "aof-use-rdb-preamble",
+    "aof-timestamp-enabled",
+    "auto-aof-*",
+    "rdbchecksum",
+    "rdb-key-save-delay",
+    "key-load-delay",
+    "notify-keyspace-events",
+    "tracking-table-max-keys",
+    "hz",
+];
+
 /// The numbers tried for any other numeric directive, as far as its bounds allow.
 const NUMBERS: [i64; 6] = [0, 1, 2, 3, 8, 64];
 
@@ -107,9 +133,18 @@ const SELDOM: u64 = 25;
 
 /// Why the swarm does not draw this directive, if so.
 pub fn excuse(key: ConfigKey) -> Option<&'static str> {
+    EXCUSES.iter().find(|(pattern, _)| is_named(key, pattern)).map(|(_, reason)| *reason)
+}
+
+fn is_named(key: ConfigKey, pattern: &str) -> bool {
     let name = key.row().name;
-    let matches = |pattern: &str| pattern.strip_suffix('*').map_or(pattern == name, |start| name.starts_with(start));
-    EXCUSES.iter().find(|(pattern, _)| matches(pattern)).map(|(_, reason)| *reason)
+    pattern.strip_suffix('*').map_or(pattern == name, |start| name.starts_with(start))
+}
+
+/// The directives under whose values every judge holds, even if each node has another value.
+pub fn neutral() -> impl Iterator<Item = ConfigKey> {
+    let free = wanted().filter(|key| !GIVEN.contains(key) && !PERSISTENCE.contains(key));
+    free.filter(|key| !INTRUSIVE.iter().chain(COMMON).any(|pattern| is_named(*key, pattern)))
 }
 
 /// The directives that work and have no excuse.

@@ -12,8 +12,9 @@ use super::contents::Contents;
 use super::marks::{MARKS, Mark};
 use super::plan::{PASSWORD, SwarmPlan};
 use super::{directives, reach};
-use crate::client::{SimClient, text};
+use crate::client::{SimClient, text, try_ask};
 use crate::disk::{DiskFaults, Platter};
+use crate::lives::is_excusable;
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings};
@@ -140,11 +141,7 @@ impl Fleet {
     /// Sends commands once, on a new connection. None if no reply came.
     pub async fn try_ask(node: usize, commands: &str) -> Option<Value> {
         let mut client = Self::client(node);
-        let asked = async {
-            client.open().await.ok().filter(|is_open| *is_open)?;
-            client.ask(commands).await.ok()
-        };
-        let reply = time::timeout(Duration::from_secs(2), asked).await.ok().flatten();
+        let reply = try_ask(&mut client, commands, 2000).await;
         client.disconnect();
         reply
     }
@@ -204,6 +201,7 @@ impl Fleet {
                 Some(Err(error)) if [EXIT_CODE_1, STOPPED_LOADING].contains(&error.to_string().as_str()) => {
                     self.crash(node, Crash::Kill)
                 }
+                _ if place.platter.injected() > 0 && is_excusable(&outcome) => self.crash(node, Crash::Kill),
                 other => return self.world.find(Finding::Broken, format!("node {node} ended by itself: {other:?}")),
             }
             self.judge_remains(node).await;

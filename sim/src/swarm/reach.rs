@@ -9,7 +9,7 @@ use crate::request;
 
 /// Commands that no timeline can show in `INFO commandstats`, with the reason.
 pub const EXCUSES: &[(&str, &str)] =
-    &[("group|create", "a swarm's nodes must stay free to follow each other; `tests/tests/group` uses it")];
+    &[("group|create", "a swarm's nodes must stay free to follow each other; `group/procedures.rs` uses it")];
 
 /// The commands of the example plug-ins, which have no rows.
 const PLUGIN_COMMANDS: [&str; 4] = ["limit.take", "hist.add", "hist.merge", "hist.percentile"];

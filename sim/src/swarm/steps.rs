@@ -1,4 +1,4 @@
-//! The swarm's director: starts nodes and clients, then restarts, cuts and promotes nodes. Its steps do not wait for the
+//! The swarm's course: starts nodes and clients, then restarts, cuts and promotes nodes. Its steps do not wait for the
 //! nodes to recover, so they overlap.
 
 use std::sync::Arc;
@@ -14,7 +14,9 @@ use super::clients::SwarmClient;
 use super::fleet::{Fleet, read_patiently};
 use super::{ending, sampler};
 use crate::client::text;
+use crate::director::{Steps, direct};
 use crate::disk::DiskFaults;
+use crate::features::Feature;
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::timeline::CLIENTS;
@@ -29,58 +31,93 @@ const SKEW_US_MAX: u64 = 200_000;
 
 /// Runs a swarm to its end.
 pub async fn run(world: SimWorld) {
-    let fleet = Fleet::draw(&world);
-    let mut director = SwarmDirector { fleet: fleet.clone(), random: SeededRandom::of(world.options.seed, "steps") };
-    for node in world.nodes.iter() {
-        if world.options.trouble.offset_us != 0 || !world.options.trouble.kinds.is_empty() {
-            world.step_clock(node, director.random.below(SKEW_US_MAX).cast_signed());
-        }
-        core::spawn(fleet.clone().keep_running(node.index));
-    }
-    if world.nodes.len() > 1 && !fleet.plan().may_diverge() {
-        core::spawn(sampler::compare_nodes(fleet.clone()));
-    }
-    if fleet.plan().has(ConfigKey::MaxMemory) {
-        core::spawn(sampler::watch_evictions(fleet.clone()));
-    }
-    // Each client holds a copy until it ends.
-    let working = Arc::new(());
-    let plan = fleet.plan();
-    for (kind, count) in [("client", plan.clients), ("listener", plan.listeners)] {
-        for index in 0..count {
-            let (client, working) = (SwarmClient::new(&fleet, kind, index), working.clone());
-            core::spawn(recording::named(kind, index, async move {
-                if kind == "client" {
-                    client.work().await
-                } else {
-                    client.listen().await
-                }
-                drop(working);
-            }));
-        }
-    }
-    for _ in 0..world.options.steps {
-        director.pause().await;
-        if !world.is_stopping() {
-            director.step().await;
-        }
-    }
-    time::sleep(Duration::from_millis(200)).await;
-    director.heal();
-    while Arc::strong_count(&working) > 1 && world.findings().is_empty() {
-        time::sleep(Duration::from_millis(20)).await;
-    }
-    if world.findings().is_empty() {
-        ending::judge(&fleet).await;
-    }
+    let random = SeededRandom::of(world.options.seed, "steps");
+    let steps = SwarmSteps { fleet: Fleet::draw(&world), random, working: Arc::new(()) };
+    direct(world, steps).await;
 }
 
-struct SwarmDirector {
+struct SwarmSteps {
     fleet: Arc<Fleet>,
     random: SeededRandom,
+    /// Each client holds a copy until it ends.
+    working: Arc<()>,
 }
 
-impl SwarmDirector {
+impl Steps for SwarmSteps {
+    async fn begin(&mut self) {
+        let fleet = &self.fleet;
+        let world = &fleet.world;
+        for node in world.nodes.iter() {
+            if world.options.trouble.offset_us != 0 || !world.options.trouble.kinds.is_empty() {
+                world.step_clock(node, self.random.below(SKEW_US_MAX).cast_signed());
+            }
+            core::spawn(fleet.clone().keep_running(node.index));
+        }
+        if world.nodes.len() > 1 && !fleet.plan().may_diverge() {
+            core::spawn(sampler::compare_nodes(fleet.clone()));
+        }
+        if fleet.plan().has(ConfigKey::MaxMemory) {
+            core::spawn(sampler::watch_evictions(fleet.clone()));
+        }
+        let plan = fleet.plan();
+        for (kind, count) in [("client", plan.clients), ("listener", plan.listeners)] {
+            for index in 0..count {
+                let (client, working) = (SwarmClient::new(fleet, kind, index), self.working.clone());
+                core::spawn(recording::named(kind, index, async move {
+                    if kind == "client" {
+                        client.work().await
+                    } else {
+                        client.listen().await
+                    }
+                    drop(working);
+                }));
+            }
+        }
+    }
+
+    async fn take_step(&mut self, number: usize) {
+        if self.fleet.world.options.adds(Feature::FailingDisk) && number + 1 == self.fleet.world.options.steps {
+            self.fail_disk().await;
+        }
+        self.pause().await;
+        if !self.fleet.world.is_stopping() {
+            self.step().await;
+        }
+    }
+
+    async fn end_faults(&mut self) {
+        time::sleep(Duration::from_millis(200)).await;
+        self.heal();
+        while Arc::strong_count(&self.working) > 1 && self.fleet.world.findings().is_empty() {
+            time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+
+    async fn finish(&mut self) {
+        ending::judge(&self.fleet).await;
+    }
+}
+
+impl SwarmSteps {
+    /// What a failing disk may lose is for the exact workloads to judge, so no promise counts from here on. The nodes must
+    /// still agree with each other and with their files.
+    async fn fail_disk(&mut self) {
+        let world = self.fleet.world.clone();
+        let mut random = SeededRandom::of(world.options.seed, "failing disk");
+        let node = random.index(world.nodes.len());
+        let calm = world.options.faults.clone();
+        let faults = if random.chance(2) {
+            DiskFaults { write_fails_one_in: 3, ..calm }
+        } else {
+            DiskFaults { capacity: 0, ..calm }
+        };
+        self.note(node, &format!("has a failing disk: {faults:?}"));
+        world.promises().begin_risk();
+        world.nodes[node].platter.set_faults(faults);
+        time::sleep(Duration::from_millis(random.below(100))).await;
+        world.nodes[node].platter.set_faults(world.options.faults.clone());
+    }
+
     async fn pause(&mut self) {
         let ms_max = *self.random.pick(&[20, 150, 400]);
         time::sleep(Duration::from_millis(self.random.below(ms_max))).await;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::worker::Worker;
 use crate::client::SimClient;
 use crate::judge::append::{ListStep, ListTransaction, TransactionOutcome};
 use crate::random::SeededRandom;
@@ -106,31 +106,21 @@ enum TransactionForm {
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, book: AppendRecorder, index: u64) {
-    let name = format!("append-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            let way = *random.pick(&[
-                TransactionForm::Queued,
-                TransactionForm::Queued,
-                TransactionForm::Script,
-                TransactionForm::Script,
-                TransactionForm::Plain,
-                TransactionForm::Discarded,
-                TransactionForm::Spoilt,
-            ]);
-            let count = if way == TransactionForm::Plain { 1 } else { random.between(1, 4) };
-            let (place, steps) = book.begin(&mut random, count);
-            transact(&world, &book, &name, &mut client, (place, way, steps)).await
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
-        world.rest().await;
+    let mut worker = Worker::new(&world, format!("append-{index}"), world.client());
+    while worker.begin_turn().await {
+        let way = *worker.random.pick(&[
+            TransactionForm::Queued,
+            TransactionForm::Queued,
+            TransactionForm::Script,
+            TransactionForm::Script,
+            TransactionForm::Plain,
+            TransactionForm::Discarded,
+            TransactionForm::Spoilt,
+        ]);
+        let count = if way == TransactionForm::Plain { 1 } else { worker.random.between(1, 4) };
+        let (place, steps) = book.begin(&mut worker.random, count);
+        let done = transact(&world, &book, &worker.name, &mut worker.client, (place, way, steps)).await;
+        worker.end_turn(done).await;
     }
 }
 

@@ -6,9 +6,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::worker::Worker;
 use crate::client::{SimClient, number};
-use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
 const KEY: &[u8] = b"counter";
@@ -59,19 +58,10 @@ impl CounterHistory {
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, history: CounterHistory, index: u64) {
-    let name = format!("counter-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            increment(&world, &history, &name, &mut client).await
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+    let mut worker = Worker::new(&world, format!("counter-{index}"), world.client());
+    while worker.begin_turn().await {
+        let done = increment(&world, &history, &worker.name, &mut worker.client).await;
+        worker.end_turn(done).await;
     }
 }
 

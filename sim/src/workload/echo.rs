@@ -5,7 +5,7 @@ use std::io;
 
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::worker::Worker;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
@@ -15,16 +15,12 @@ const PIPELINE_MAX: u64 = 60;
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("echo-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
+    let mut worker = Worker::new(&world, format!("echo-{index}"), world.strict_client());
     let mut next_word = 0;
     while !world.is_stopping() {
-        if let Err(error) = live(&world, &name, &mut client, &mut random, &mut next_word).await {
-            world.connection_failed(&name, &error);
-        }
-        client.disconnect();
-        think(&mut random).await;
+        let done = live(&world, &worker.name, &mut worker.client, &mut worker.random, &mut next_word).await;
+        worker.client.disconnect();
+        worker.end_turn(done).await;
     }
 }
 

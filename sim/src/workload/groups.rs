@@ -8,6 +8,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
+use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::judge::consumer_group::{ConsumerHistory, FinalStream, GroupDelivery};
 use crate::random::SeededRandom;
@@ -62,19 +63,14 @@ pub async fn add(world: SimWorld, book: GroupRecorder, index: u64) {
 
 /// Reads and acknowledges until the world stops.
 pub async fn work(world: SimWorld, book: GroupRecorder, index: u64) {
-    let name = format!("worker-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
+    let mut worker = Worker::new(&world, format!("worker-{index}"), world.client());
     while !world.is_stopping() {
-        let done = if client.is_connected() {
-            read(&world, &book, &name, &mut client, &mut random).await
+        let done = if worker.client.is_connected() {
+            read(&world, &book, &worker.name, &mut worker.client, &mut worker.random).await
         } else {
-            begin(&mut client).await
+            begin(&mut worker.client).await
         };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+        worker.end_turn(done).await;
     }
 }
 

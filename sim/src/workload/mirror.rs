@@ -5,7 +5,7 @@ use std::io;
 
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::worker::Worker;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
@@ -20,21 +20,14 @@ const ELEMENTS: u64 = 6;
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("mirror-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
-    while !world.is_stopping() {
-        let done = if !client.is_connected() {
-            client.connect().await
-        } else if random.chance(3) {
-            look(&world, &name, &mut client).await
+    let mut worker = Worker::new(&world, format!("mirror-{index}"), world.strict_client());
+    while worker.begin_turn().await {
+        let done = if worker.random.chance(3) {
+            look(&world, &worker.name, &mut worker.client).await
         } else {
-            change(&world, &name, &mut client, &mut random).await
+            change(&world, &worker.name, &mut worker.client, &mut worker.random).await
         };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+        worker.end_turn(done).await;
     }
 }
 

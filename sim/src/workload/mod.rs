@@ -43,6 +43,7 @@ pub mod slow;
 pub mod swap;
 pub mod tracking;
 pub mod witness;
+mod worker;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
+use super::worker::Worker;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
@@ -92,19 +93,10 @@ impl Voices {
 
 /// Publishes until the world stops.
 pub async fn publish(world: SimWorld, voices: Voices, topic: Topic, index: u64) {
-    let name = format!("publisher-{topic:?}-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client_in(0);
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            say(&world, &voices, topic, index, &name, &mut client, &mut random).await
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+    let mut worker = Worker::new(&world, format!("publisher-{topic:?}-{index}"), world.client_in(0));
+    while worker.begin_turn().await {
+        let done = say(&world, &voices, topic, index, &worker.name, &mut worker.client, &mut worker.random).await;
+        worker.end_turn(done).await;
     }
 }
 
@@ -147,15 +139,11 @@ async fn say(
 
 /// Listens until the world stops.
 pub async fn listen(world: SimWorld, voices: Voices, topic: Topic, index: u64) {
-    let name = format!("subscriber-{topic:?}-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client_in(0);
+    let mut worker = Worker::new(&world, format!("subscriber-{topic:?}-{index}"), world.client_in(0));
     while !world.is_stopping() {
-        if let Err(error) = hear(&world, &voices, topic, &name, &mut client, &mut random).await {
-            world.connection_failed(&name, &error);
-        }
-        client.disconnect();
-        think(&mut random).await;
+        let done = hear(&world, &voices, topic, &worker.name, &mut worker.client, &mut worker.random).await;
+        worker.client.disconnect();
+        worker.end_turn(done).await;
     }
 }
 

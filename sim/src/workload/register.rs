@@ -7,10 +7,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::worker::Worker;
 use crate::client::{SimClient, is_redirect, number};
 use crate::judge::linear::{RegisterAccess, RegisterOperation};
-use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
 /// After this many operations a key is left alone.
@@ -58,30 +57,20 @@ struct HistoryIndex {
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, history: RegisterHistory, index: u64) {
-    let name = format!("register-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
+    let mut worker = Worker::new(&world, format!("register-{index}"), world.client());
     let mut next_value = i64::try_from(index).unwrap_or(0) * 1_000_000 + 1;
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            let is_node = world.options.scenario.is_node();
-            let kind = match random.below(if is_node { 25 } else { 20 }) {
-                0..10 => RegisterAccess::Write(next_value),
-                10..20 => RegisterAccess::Read(None),
-                20..22 => RegisterAccess::Swap(next_value, None),
-                22..24 => RegisterAccess::WriteIfAbsent(next_value, false),
-                _ => RegisterAccess::Delete(false),
-            };
-            next_value += i64::from(kind.written().is_some());
-            operate(&world, &history, &name, &mut client, kind).await
-        } else {
-            client.connect().await
+    while worker.begin_turn().await {
+        let is_node = world.options.scenario.is_node();
+        let kind = match worker.random.below(if is_node { 25 } else { 20 }) {
+            0..10 => RegisterAccess::Write(next_value),
+            10..20 => RegisterAccess::Read(None),
+            20..22 => RegisterAccess::Swap(next_value, None),
+            22..24 => RegisterAccess::WriteIfAbsent(next_value, false),
+            _ => RegisterAccess::Delete(false),
         };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
-        world.rest().await;
+        next_value += i64::from(kind.written().is_some());
+        let done = operate(&world, &history, &worker.name, &mut worker.client, kind).await;
+        worker.end_turn(done).await;
     }
 }
 

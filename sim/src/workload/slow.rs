@@ -7,7 +7,7 @@ use std::time::Duration;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::think;
+use super::worker::Worker;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::tally;
@@ -24,16 +24,12 @@ const WAITING_MAX: i64 = (1 << 20) + (256 << 10) + VALUE as i64 + 10_000;
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, index: u64) {
-    let name = format!("slow-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
+    let mut worker = Worker::new(&world, format!("slow-{index}"), world.client());
     let mut observer = world.client();
     while !world.is_stopping() {
-        if let Err(error) = read(&world, &name, &mut client, &mut observer, &mut random).await {
-            world.connection_failed(&name, &error);
-        }
-        client.disconnect();
-        think(&mut random).await;
+        let done = read(&world, &worker.name, &mut worker.client, &mut observer, &mut worker.random).await;
+        worker.client.disconnect();
+        worker.end_turn(done).await;
     }
 }
 

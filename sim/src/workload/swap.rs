@@ -7,6 +7,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::counter::CounterHistory;
 use super::think;
+use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::random::SeededRandom;
 use crate::tally;
@@ -16,19 +17,10 @@ const KEY: &[u8] = b"swapped";
 
 /// Runs one client until the world stops.
 pub async fn run(world: SimWorld, history: CounterHistory, index: u64) {
-    let name = format!("swap-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            swap(&world, &history, &name, &mut client, &mut random).await
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+    let mut worker = Worker::new(&world, format!("swap-{index}"), world.strict_client());
+    while worker.begin_turn().await {
+        let done = swap(&world, &history, &worker.name, &mut worker.client, &mut worker.random).await;
+        worker.end_turn(done).await;
     }
 }
 

@@ -9,6 +9,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
+use super::worker::Worker;
 use crate::client::{SimClient, number};
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
@@ -32,29 +33,20 @@ fn key(writer: u64, key: u64) -> String {
 
 /// Writes rising numbers to keys of its own until the world stops.
 pub async fn write(world: SimWorld, written: LastWrites, index: u64) {
-    let name = format!("written-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client();
+    let mut worker = Worker::new(&world, format!("written-{index}"), world.client());
     let mut next = 1;
-    while !world.is_stopping() {
-        let done = if client.is_connected() {
-            let key = key(index, random.below(KEYS));
-            let text = next.to_string();
-            next += 1;
-            let sent_ns = time::monotonic_ns();
-            world.trace.note(&name, format_args!("{key} = {text}"));
-            client.call(&[b"SET", key.as_bytes(), text.as_bytes()]).await.map(|reply| {
-                if matches!(reply, Value::Simple(_)) {
-                    written.lock().insert(key, (next - 1, sent_ns));
-                }
-            })
-        } else {
-            client.connect().await
-        };
-        if let Err(error) = done {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+    while worker.begin_turn().await {
+        let key = key(index, worker.random.below(KEYS));
+        let text = next.to_string();
+        next += 1;
+        let sent_ns = time::monotonic_ns();
+        world.trace.note(&worker.name, format_args!("{key} = {text}"));
+        let done = worker.client.call(&[b"SET", key.as_bytes(), text.as_bytes()]).await.map(|reply| {
+            if matches!(reply, Value::Simple(_)) {
+                written.lock().insert(key, (next - 1, sent_ns));
+            }
+        });
+        worker.end_turn(done).await;
     }
 }
 

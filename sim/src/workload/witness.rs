@@ -13,6 +13,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
+use super::worker::Worker;
 use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::tally;
@@ -36,14 +37,10 @@ fn key(number: u64) -> Vec<u8> {
 
 /// Sets new keys, and reports those of other authors, until the world stops.
 pub async fn write(world: SimWorld, latest: Latest, index: u64) {
-    let name = format!("author-{index}");
-    let mut random = SeededRandom::of(world.options.seed, &name);
-    let mut client = world.client_in(DATABASE);
+    let mut worker = Worker::new(&world, format!("author-{index}"), world.client_in(DATABASE));
     while !world.is_stopping() {
-        if let Err(error) = write_one(&mut client, &latest, &mut random).await {
-            world.connection_failed(&name, &error);
-        }
-        think(&mut random).await;
+        let done = write_one(&mut worker.client, &latest, &mut worker.random).await;
+        worker.end_turn(done).await;
     }
 }
 

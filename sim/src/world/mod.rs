@@ -1,6 +1,8 @@
-//! The world of a timeline: its nodes, and the state that its tasks share. Every director works on this one world, with
+//! The world of a timeline: its nodes, and the state that its tasks share. Every course works on this one world, with
 //! one node or many.
 
+#[cfg(madsim)]
+mod lasting;
 pub mod node;
 #[cfg(madsim)]
 pub mod process;
@@ -49,6 +51,7 @@ struct WorldState {
     crashes: Vec<CrashAt>,
     troubles: Vec<(u64, u64)>,
     stop: bool,
+    are_steps_over: bool,
     is_healed: bool,
     is_resting: bool,
     losses_ns: Vec<u64>,
@@ -102,6 +105,11 @@ impl SimWorld {
     /// A client of the primary, in the database that the workloads share.
     pub fn client(&self) -> SimClient {
         self.client_in(self.options.database)
+    }
+
+    /// The same, for a workload that takes an error in reply to a read for a finding.
+    pub fn strict_client(&self) -> SimClient {
+        if self.nodes.len() > 1 { self.client().needing_primary() } else { self.client() }
     }
 
     /// Client number `index` of a workload with private keys: each has another database. The toy has only one.
@@ -165,6 +173,16 @@ impl SimWorld {
         while self.shared().is_resting && !self.is_stopping() {
             time::sleep(Duration::from_millis(20)).await;
         }
+    }
+
+    /// Notes that the director has taken its last step.
+    pub fn end_steps(&self) {
+        self.shared().are_steps_over = true;
+    }
+
+    /// Whether the added features must no longer get in the way of the judges.
+    pub fn are_steps_over(&self) -> bool {
+        self.shared().are_steps_over
     }
 
     /// Ends all faults.

@@ -18,7 +18,7 @@ use crate::disk::Platter;
 use crate::engine::disk::EngineFaults;
 use crate::options::Crash;
 use crate::random::SeededRandom;
-use crate::{busy, engine, recording, tally};
+use crate::{busy, director, engine, recording, tally};
 
 /// How long a start or an orderly stop may take.
 pub const PATIENCE: Duration = Duration::from_secs(15);
@@ -84,6 +84,9 @@ impl SimWorld {
 
     async fn live(self, place: SimNode, disk: Arc<dyn Disk>, mut settings: ConfigValues) -> io::Result<()> {
         let mut signals = Signals::catch()?;
+        if place.index < self.nodes.len() {
+            director::settings::add(&self, place.index, &mut settings);
+        }
         let has_engine = engine::configure(&self.options, place.index, &place.platter, &mut settings);
         let random = SeededRandom::of(self.options.seed, &format!("engine at {}", time::monotonic_ns()));
         let faults = Arc::new(Mutex::new(EngineFaults { reads_one_in: 0, batches_one_in: 0, random }));

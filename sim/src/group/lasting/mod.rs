@@ -29,10 +29,18 @@ fn lasts_ms(fault: LastingFault) -> u64 {
     2000 + if fault == LastingFault::SlowSurvivors { SLOW_DISKS_MS_MAX } else { SLOW_FAILOVER_MS_MAX }
 }
 
+/// In a cluster, the fault strikes the group that has this key.
+pub(super) const PROBE: &str = "probe";
+
+/// The name of another key of that group.
+pub(super) fn key_beside_probe(group: &SimGroup, name: &str) -> String {
+    if group.world.options.groups > 1 { format!("{{{PROBE}}}{name}") } else { name.to_owned() }
+}
+
 pub async fn run(group: &Arc<SimGroup>, fault: LastingFault) {
     let world = &group.world;
     let Some(mut striker) = Striker::prepare(group, fault).await else { return };
-    let watch = Watch::begin(group).await;
+    let watch = Watch::begin(group, striker.primary, &striker.members).await;
     let allowance = striker.strike().await;
     let seen = watch.finish(fault, striker.victims()).await;
     world.trace.note("lasting", format_args!("{seen:?}"));

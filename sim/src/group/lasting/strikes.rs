@@ -3,27 +3,23 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
 
-use super::lasts_ms;
 use super::symptoms::{Allowance, FAILOVER_MS_MAX, SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
-use crate::client::SimClient;
+use super::{PROBE, key_beside_probe, lasts_ms};
+use crate::client::{SimClient, try_ask};
 use crate::disk::DiskFaults;
 use crate::group::clients::DATABASE;
-use crate::group::nodes::{SimGroup, try_ask};
-use crate::group::steps::GroupDirector;
+use crate::group::nodes::SimGroup;
+use crate::group::steps::GroupSteps;
 use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::world::SimNode;
 
-const SLOW_SYNC: Duration = Duration::from_millis(600);
 /// Longer than the three time-outs for which a link may be silent.
 const LONG_COMMAND: Duration = Duration::from_secs(5);
 /// Each key takes a minute to save, which stands for much data.
 const SLOW_SNAPSHOTS: &str = "CONFIG SET rdb-key-save-delay 60000000";
-/// The group port is so much above the client port.
-const BUS_PORT_OFFSET: u16 = 10_000;
 
 /// Clients hardly notice.
 const NOTHING: Allowance =
@@ -37,12 +33,12 @@ const SLOW_FAILOVER: Allowance =
 
 pub struct Striker {
     group: Arc<SimGroup>,
-    director: GroupDirector,
+    steps: GroupSteps,
     random: SeededRandom,
     fault: LastingFault,
-    primary: usize,
+    pub primary: usize,
     /// The other nodes with data.
-    members: Vec<usize>,
+    pub members: Vec<usize>,
     victims: Vec<usize>,
 }
 
@@ -53,18 +49,18 @@ async fn ask(node: usize, commands: &str) {
 impl Striker {
     /// Brings the group into the state that the fault needs. `None` if the group does not become whole.
     pub async fn prepare(group: &Arc<SimGroup>, fault: LastingFault) -> Option<Self> {
-        let mut director = GroupDirector::new(group.clone());
+        let mut steps = GroupSteps::new(group.clone());
         if group.world.options.steps > 0 {
             // Packets that a cut has held back arrive up to two outages later.
-            director.calm().await;
-            director.calm().await;
+            steps.calm().await;
+            steps.calm().await;
         }
         group.until_whole().await.then_some(())?;
         let mut random = SeededRandom::of(group.world.options.seed, "victims");
-        let primary = group.world.primary().index;
-        let mut members: Vec<usize> = (0..group.data_nodes).filter(|node| *node != primary).collect();
-        members.rotate_left(random.index(group.data_nodes - 1));
-        let striker = Self { group: group.clone(), director, random, fault, primary, members, victims: Vec::new() };
+        let (primary, mut members) = group.owners_of(PROBE.as_bytes()).expect("a whole group has a primary");
+        let first = random.index(members.len());
+        members.rotate_left(first);
+        let striker = Self { group: group.clone(), steps, random, fault, primary, members, victims: Vec::new() };
         ask(primary, "INCR probe").await;
         match fault {
             LastingFault::UnfinishedCopy => striker.begin_copy().await,
@@ -93,7 +89,8 @@ impl Striker {
     async fn outrun_member(&self) {
         ask(self.members[1], "CONFIG SET repl-backlog-size 16kb").await;
         self.group.crash(self.members[0], Crash::Kill, 1000);
-        ask(self.primary, &vec![format!("SET burst {}", "x".repeat(8000)); 12].join(";")).await;
+        let key = key_beside_probe(&self.group, "burst");
+        ask(self.primary, &vec![format!("SET {key} {}", "x".repeat(8000)); 12].join(";")).await;
     }
 
     /// Makes the fault, and returns what it may cost.
@@ -111,26 +108,22 @@ impl Striker {
     }
 
     async fn make_fault(&mut self) -> Allowance {
-        let port = self.node(self.primary).address.port();
+        let impair = |this: &Self, node| this.impair(node, this.fault);
         // Such a node begins one full sync after another.
         let unsteady = |allowance| Allowance { full_syncs: None, ..allowance };
         match self.fault {
             LastingFault::Dead => self.strike_minority(FAILOVER, Self::kill),
-            LastingFault::Frozen => self.strike_minority(FAILOVER, |this, node| this.node(node).machine.pause()),
+            LastingFault::Frozen => self.strike_minority(FAILOVER, impair),
             LastingFault::Restarting => {
                 unsteady(self.strike_minority(Allowance { elections: None, ..SLOW_FAILOVER }, Self::keep_killing))
             }
-            LastingFault::FullDisk => unsteady(self.strike_minority(SLOW_FAILOVER, Self::fill_disk)),
-            LastingFault::SlowDisk => self.strike_minority(SLOW_FAILOVER, Self::slow_disk),
-            LastingFault::HangingDisk => {
-                self.strike_minority(SLOW_FAILOVER, |this, node| this.node(node).platter.hang())
-            }
-            LastingFault::Deaf => self.strike_minority(SLOW_FAILOVER, |this, node| this.cut(None, |_, to| to == node)),
-            LastingFault::Mute => {
-                self.strike_minority(SLOW_FAILOVER, |this, node| this.cut(None, |from, _| from == node))
-            }
-            LastingFault::CutBus => self.cut_port(port + BUS_PORT_OFFSET),
-            LastingFault::CutLinks => self.cut_port(port),
+            LastingFault::FullDisk => unsteady(self.strike_minority(SLOW_FAILOVER, impair)),
+            LastingFault::SlowDisk
+            | LastingFault::HangingDisk
+            | LastingFault::Deaf
+            | LastingFault::Mute
+            | LastingFault::CutBus
+            | LastingFault::CutLinks => self.strike_minority(SLOW_FAILOVER, impair),
             LastingFault::NoSnapshotRoom => self.fail_snapshot().await,
             LastingFault::WritingScript => self.run_writing_script().await,
             LastingFault::SlowStop => self.stop_slowly().await,
@@ -139,20 +132,20 @@ impl Striker {
                 self.kill_primary(Allowance { full_syncs: Some(0), ..SLOW_FAILOVER })
             }
             LastingFault::SlowSurvivors => {
-                self.members.iter().for_each(|node| self.slow_disk(*node));
+                self.members.iter().for_each(|node| self.impair(*node, LastingFault::SlowDisk));
                 self.kill_primary(Allowance { outage_ms: Some(SLOW_DISKS_MS_MAX), ..FAILOVER })
             }
             LastingFault::UnfinishedCopy => self.kill_primary(SLOW_FAILOVER),
             LastingFault::LaggingMember => self.kill_primary(FAILOVER),
             LastingFault::FullMajority => {
                 self.victims = self.members.clone();
-                self.members.iter().for_each(|node| self.fill_disk(*node));
+                self.members.iter().for_each(|node| self.impair(*node, LastingFault::FullDisk));
                 Allowance { outage_ms: None, elections: None, full_syncs: None, may_lose: true }
             }
             LastingFault::LongCommand => self.run_long_command().await,
             LastingFault::StopOfAll => self.stop_all().await,
             LastingFault::Switchover => {
-                self.director.send(self.members[0], "GROUP SWITCHOVER".to_owned());
+                self.steps.send(self.members[0], "GROUP SWITCHOVER".to_owned());
                 Allowance { elections: Some(1), ..NOTHING }
             }
         }
@@ -161,11 +154,11 @@ impl Striker {
     /// Strikes as many nodes as the group can do without, and mostly the primary among them.
     fn strike_minority(&mut self, with_primary: Allowance, strike: impl Fn(&Self, usize)) -> Allowance {
         let has_primary = !self.random.chance(3);
-        let count = ((self.group.data_nodes - 1) / 2).max(1);
+        let count = (self.members.len() / 2).max(1);
         let candidates = has_primary.then_some(self.primary).into_iter().chain(self.members.iter().copied());
         self.victims = candidates.take(count).collect();
         self.victims.iter().for_each(|node| strike(self, *node));
-        match (has_primary, self.group.data_nodes) {
+        match (has_primary, self.members.len() + 1) {
             (true, _) => with_primary,
             // Writes wait until the group goes on with one copy.
             (false, 2) => Allowance { outage_ms: with_primary.outage_ms, ..NOTHING },
@@ -202,26 +195,8 @@ impl Striker {
         });
     }
 
-    fn fill_disk(&self, node: usize) {
-        self.node(node).platter.set_faults(DiskFaults { is_copy_on_write: true, capacity: 0, ..DiskFaults::default() });
-    }
-
-    fn slow_disk(&self, node: usize) {
-        self.node(node).platter.set_sync_time(SLOW_SYNC);
-    }
-
-    /// Cuts the way from one node to another wherever `is_cut` says so.
-    fn cut(&self, port: Option<u16>, is_cut: impl Fn(usize, usize) -> bool) {
-        let nodes = &self.group.world.nodes;
-        for from in nodes.iter() {
-            for to in nodes.iter().filter(|to| to.index != from.index && is_cut(from.index, to.index)) {
-                wires::cut_port(from.address.ip(), to.address.ip(), port, end_ns(self.fault));
-            }
-        }
-    }
-
-    fn cut_port(&mut self, port: u16) -> Allowance {
-        self.strike_minority(SLOW_FAILOVER, |this, node| this.cut(Some(port), |from, to| from == node || to == node))
+    fn impair(&self, node: usize, fault: LastingFault) {
+        self.group.world.impair(node, fault, end_ns(self.fault));
     }
 
     /// Without a save point a node neither saves at its stop, nor refuses writes after a failed snapshot.
@@ -248,23 +223,25 @@ impl Striker {
 
     /// The last write is still on its way to the members.
     async fn stop_all(&self) -> Allowance {
-        self.members.iter().for_each(|node| self.director.cut(self.primary, *node, 200));
-        self.director.send(self.primary, "INCR late".to_owned());
+        self.members.iter().for_each(|node| self.steps.cut(self.primary, *node, 200));
+        self.steps.send(self.primary, format!("INCR {}", key_beside_probe(&self.group, "late")));
         time::sleep(Duration::from_millis(50)).await;
-        (0..self.group.world.nodes.len()).for_each(|node| self.terminate(node));
+        let is_cluster = self.group.world.options.groups > 1;
+        let is_in_group = |node: &usize| !is_cluster || *node == self.primary || self.members.contains(node);
+        (0..self.group.world.nodes.len()).filter(is_in_group).for_each(|node| self.terminate(node));
         Allowance { full_syncs: Some(0), ..SLOW_FAILOVER }
     }
 
     async fn run_endless_script(&mut self, node: usize, eval: &str, command: &str) {
         self.victims.push(node);
         let script = format!("redis.call('{command}',KEYS[1])repeat\tuntil(false)");
-        self.director.send(node, format!("READONLY;SELECT {DATABASE};{eval} {script} 1 probe"));
+        self.steps.send(node, format!("READONLY;SELECT {DATABASE};{eval} {script} 1 probe"));
         time::sleep(Duration::from_millis(100)).await;
     }
 
     async fn run_writing_script(&mut self) -> Allowance {
         self.run_endless_script(self.primary, "EVAL", "INCR").await;
-        self.director.send(self.members[0], "SENTINEL FAILOVER mymaster".to_owned());
+        self.steps.send(self.members[0], "SENTINEL FAILOVER mymaster".to_owned());
         SLOW_FAILOVER
     }
 
@@ -295,11 +272,8 @@ impl Striker {
     /// Only a restart ends a call that hangs, a script or a slow snapshot. From all other faults a node must recover by itself.
     pub fn mend(&self) {
         use LastingFault::{HangingDisk, ReadingScript, SlowStop, WritingScript};
-        self.director.heal();
-        for node in self.group.world.nodes.iter() {
-            node.platter.set_sync_time(Duration::ZERO);
-            node.machine.resume();
-        }
+        self.steps.heal();
+        self.group.world.repair_machines();
         if matches!(self.fault, HangingDisk | ReadingScript | WritingScript | SlowStop) {
             self.victims.iter().for_each(|node| self.group.crash(*node, Crash::Kill, 0));
         }

@@ -9,10 +9,10 @@ use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
 
-use super::lasts_ms;
-use crate::client::{SimClient, text};
+use super::{key_beside_probe, lasts_ms};
+use crate::client::{SimClient, text, try_ask};
 use crate::group::clients::DATABASE;
-use crate::group::nodes::{SimGroup, try_ask};
+use crate::group::nodes::SimGroup;
 use crate::options::LastingFault;
 use crate::{recording, tally};
 
@@ -72,6 +72,8 @@ struct Gaps {
 pub struct Watch {
     group: Arc<SimGroup>,
     primary: usize,
+    /// The nodes that have the data of the watched group.
+    copies: Vec<usize>,
     probes: Lock<Probes>,
 }
 
@@ -81,10 +83,11 @@ fn now_ms() -> u64 {
 
 impl Watch {
     /// Returns while all clients work.
-    pub async fn begin(group: &Arc<SimGroup>) -> Arc<Self> {
+    pub async fn begin(group: &Arc<SimGroup>, primary: usize, members: &[usize]) -> Arc<Self> {
         let world = &group.world;
-        let watch = Arc::new(Self { group: group.clone(), primary: world.primary().index, probes: Lock::default() });
-        for node in 0..group.data_nodes {
+        let copies = (0..group.data_nodes).filter(|node| *node == primary || members.contains(node)).collect();
+        let watch = Arc::new(Self { group: group.clone(), primary, copies, probes: Lock::default() });
+        for &node in &watch.copies {
             core::spawn(recording::named("probe", node as u64, watch.clone().probe_commits(node)));
             if world.options.has_async_group() {
                 core::spawn(recording::named("hasty probe", node as u64, watch.clone().probe_without_quorum(node)));
@@ -113,11 +116,12 @@ impl Watch {
 
     async fn probe_without_quorum(self: Arc<Self>, node: usize) {
         tally::reach("the promises of an asynchronous group were judged");
+        let request = format!("INCR {}", key_beside_probe(&self.group, "hasty"));
         let mut client = SimClient::of(node).in_database(DATABASE);
         while !self.probes.lock().is_over {
             let sent_ns = time::monotonic_ns();
             let mut pause_ms = 2 * PERIOD_MS;
-            if let Some(Value::Integer(count)) = try_ask(&mut client, "INCR hasty", PROBE_PATIENCE_MS).await {
+            if let Some(Value::Integer(count)) = try_ask(&mut client, &request, PROBE_PATIENCE_MS).await {
                 let deposed_ms =
                     self.deposed_ns(node).map_or(0, |since_ns| sent_ns.saturating_sub(since_ns) / 1_000_000);
                 let probes = &mut *self.probes.lock();
@@ -135,7 +139,8 @@ impl Watch {
     /// Since when only other nodes have been elected.
     fn deposed_ns(&self, node: usize) -> Option<u64> {
         let state = self.group.state();
-        state.elections.iter().rev().take_while(|(_, winner)| *winner != node).map(|(ns, _)| *ns).min()
+        let own = state.elections.iter().filter(|(_, winner)| self.copies.contains(winner));
+        own.rev().take_while(|(_, winner)| *winner != node).map(|(ns, _)| *ns).min()
     }
 
     /// What `INFO group` would show.
@@ -172,7 +177,9 @@ impl Watch {
 
     /// Watches for as long as the fault lasts.
     pub async fn finish(&self, fault: LastingFault, victims: Vec<usize>) -> Observation {
-        let sound: Vec<usize> = (0..self.group.world.nodes.len()).filter(|node| !victims.contains(node)).collect();
+        let arbiters = self.group.data_nodes..self.group.world.nodes.len();
+        let sound: Vec<usize> =
+            self.copies.iter().copied().chain(arbiters).filter(|node| !victims.contains(node)).collect();
         let Gaps { outage_ms, false_health_ms, false_alarm_ms } = self.measure_gaps(&sound, lasts_ms(fault)).await;
         let views: Vec<_> = sound.iter().filter_map(|node| self.view_of(*node)).collect();
         let state = self.group.state();
@@ -182,7 +189,7 @@ impl Watch {
             fault,
             victims,
             primary: self.primary,
-            data_nodes: self.group.data_nodes,
+            data_nodes: self.copies.len(),
             elections: state.elections.len(),
             winners: state.elections.iter().map(|(_, winner)| *winner).collect(),
             is_electing: views.iter().any(|view| view.is_electing),

@@ -1,18 +1,18 @@
-//! The directors of timelines, and the options that each of them needs.
+//! The courses of timelines, and the options that each of them needs.
 
 use std::collections::BTreeMap;
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 
-use super::{Crash, TimelineOptions};
+use super::{Crash, Scenario, TimelineOptions};
 use crate::disk::DiskFaults;
 use crate::random::SeededRandom;
 use crate::swarm::plan::SwarmPlan;
 use crate::trouble::Trouble;
 
-/// What starts the nodes of a timeline, and decides what happens to them.
+/// A topology, with the kind of steps that the director takes on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Director {
+pub enum Course {
     /// One node meets every class of faults, under the workloads.
     Faults,
     /// [`crate::operator`] changes the persistence settings of one node between its lives.
@@ -27,7 +27,19 @@ pub enum Director {
     Swarm,
 }
 
-impl Director {
+impl Course {
+    /// For [`Scenario::Mixed`], in which each topology is about as likely as any other.
+    pub fn draw_evenly(seed: u64) -> Self {
+        match SeededRandom::of(seed, "topology").below(16) {
+            0 => Self::Operator,
+            1 | 2 => Self::Faults,
+            3..6 => Self::Swarm,
+            6..8 => Self::Replication,
+            8..12 => Self::Group,
+            _ => Self::Cluster,
+        }
+    }
+
     /// The ordinary mix. A swarm's timeline is the shortest and the most varied, so it comes most often.
     pub(super) fn draw(seed: u64) -> Self {
         match SeededRandom::of(seed, "director").below(24) {
@@ -40,15 +52,15 @@ impl Director {
 }
 
 impl TimelineOptions {
-    /// Keeps only the workloads and faults that the director's judges can account for.
-    pub(super) fn fit_director(mut self) -> Self {
-        match self.director {
-            Director::Faults => {}
-            Director::Operator => self.fit_operator(),
-            Director::Replication => self.fit_replication(),
-            Director::Group => self.fit_group(),
-            Director::Cluster => self.fit_cluster(),
-            Director::Swarm => self.fit_swarm(),
+    /// Keeps only the workloads and faults that the course's judges can account for.
+    pub(super) fn fit_course(mut self) -> Self {
+        match self.course {
+            Course::Faults => {}
+            Course::Operator => self.fit_operator(),
+            Course::Replication => self.fit_replication(),
+            Course::Group => self.fit_group(),
+            Course::Cluster => self.fit_cluster(),
+            Course::Swarm => self.fit_swarm(),
         }
         if let Some(fault) = self.lasting {
             self.fit_lasting(fault);
@@ -81,12 +93,13 @@ impl TimelineOptions {
 
     /// Whether the nodes elect their primaries.
     pub fn has_groups(&self) -> bool {
-        matches!(self.director, Director::Group | Director::Cluster)
+        matches!(self.course, Course::Group | Course::Cluster)
     }
 
     /// Whether the nodes have `group-durability async`. The clients that are judged then ask for a quorum themselves.
     pub fn has_async_group(&self) -> bool {
-        self.has_groups() && SeededRandom::of(self.seed, "asynchronous group").chance(6)
+        let one_in = if matches!(self.scenario, Scenario::Mixed | Scenario::Excessive(_)) { 2 } else { 6 };
+        self.has_groups() && SeededRandom::of(self.seed, "asynchronous group").chance(one_in)
     }
 
     /// Whether the nodes of the group have `cluster-enabled yes`.

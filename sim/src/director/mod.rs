@@ -1,0 +1,82 @@
+//! The director of every timeline. The course supplies the nodes, its kind of steps and its judges. The director adds the drawn
+//! features to each step, and keeps one order: steps, healing, a lasting fault, the verdict.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `settings` | the directives that are added to a node's own |
+//! | `visitors` | administrators, writers that fill the memory, and busy shards |
+
+pub mod settings;
+mod visitors;
+
+use crate::features::Feature;
+use crate::options::{Course, LastingFault};
+use crate::world::SimWorld;
+use visitors::Visitors;
+
+/// The nodes of a [`Course`], and what can happen to them.
+pub(crate) trait Steps {
+    /// Starts the nodes, and the clients of the course.
+    async fn begin(&mut self);
+
+    /// Makes a fault or a change. `number` counts from 0.
+    async fn take_step(&mut self, number: usize);
+
+    /// Ends the faults of the steps.
+    async fn end_faults(&mut self);
+
+    /// Keeps the fault in place, and judges the service meanwhile.
+    async fn endure(&mut self, fault: LastingFault) {
+        unreachable!("the lasting fault {fault} is drawn only for a course that it fits");
+    }
+
+    /// Judges the healed nodes.
+    async fn finish(&mut self);
+}
+
+/// Runs the course until it ends or something is found, then tells the workloads to end.
+pub(crate) async fn direct(world: SimWorld, mut steps: impl Steps) {
+    let mut visitors = Visitors::new(&world);
+    steps.begin().await;
+    // On a single node, each life is a step.
+    for number in 0..world.options.steps + world.options.crashes.len() {
+        if !world.findings().is_empty() {
+            break;
+        }
+        visitors.arrive();
+        steps.take_step(number).await;
+    }
+    world.end_steps();
+    steps.end_faults().await;
+    visitors.leave().await;
+    if let Some(fault) = world.options.lasting.filter(|_| !world.is_stopping()) {
+        Feature::Lasting.note();
+        steps.endure(fault).await;
+    }
+    if world.findings().is_empty() {
+        steps.finish().await;
+    }
+    world.stop();
+}
+
+/// Notes the features that hold for the whole timeline, once it has ended.
+pub fn note_features(world: &SimWorld) {
+    let options = &world.options;
+    let topology = match options.course {
+        Course::Cluster => Feature::Cluster,
+        Course::Group => Feature::Group,
+        _ if options.nodes > 1 => Feature::Replicas,
+        _ => Feature::Node,
+    };
+    topology.note();
+    Feature::Async.note_if(options.has_async_group());
+    Feature::Quorum.note_if(options.has_groups() && !options.has_async_group());
+    Feature::Commands.note_if(options.has_groups() || options.course == Course::Swarm);
+    Feature::Administration.note_if(options.swarm.has_administrator);
+    Feature::Directives.note_if(!options.swarm.directives.is_empty());
+    Feature::MemoryLimit.note_if(options.swarm.has(simurgh_protocol::config::ConfigKey::MaxMemory));
+    Feature::BusyShards.note_if(options.busy.hold_us_max > 0);
+    Feature::FailingDisk.note_if(world.nodes.iter().any(|node| node.platter.injected() > 0));
+    Feature::BlockingDisk.note_if(options.is_disk_blocking);
+    Feature::Knobs.note_if(options.has_knobs);
+}

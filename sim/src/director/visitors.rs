@@ -1,0 +1,129 @@
+//! The added features that act at the beginning of each step. Acting all the time would cost much and meet no more faults.
+
+use std::time::Duration;
+
+use simurgh_kernel::{core, time};
+use simurgh_protocol::resp::decode::Value;
+
+use super::settings::MEMORY_BYTES;
+use crate::client::{SimClient, try_ask};
+use crate::features::Feature;
+use crate::options::Course;
+use crate::random::SeededRandom;
+use crate::request::Request;
+use crate::swarm::administration::{self, Vocabulary};
+use crate::swarm::directives;
+use crate::world::{Finding, SimWorld};
+use crate::{busy, recording};
+
+/// No judged key is in this database or the next.
+const DATABASE: u64 = 14;
+const VISIT: Duration = Duration::from_millis(300);
+const PAUSE_MS_MAX: u64 = 25;
+/// Without the transaction, a refused SELECT would let the others run in a database with judged keys.
+const ERASING: &str = "MULTI;SELECT 14;SET $key 1;{FLUSHDB|FLUSHDB ASYNC|SWAPDB 14 15};EXEC";
+
+pub struct Visitors {
+    world: SimWorld,
+    random: SeededRandom,
+}
+
+/// The families of administrative requests that the judges of a course can account for.
+fn families_of(course: Course) -> &'static [&'static str] {
+    match course {
+        // Its judges bound how long a client waits.
+        Course::Faults => &["walks", "directives", "connection", "tracking"],
+        // Its steps count full syncs, make their own pauses, and wait until no key has an expiry.
+        Course::Replication => &["walks", "directives", "connection", "tracking", "snapshots", "slow-scripts"],
+        _ => &[
+            "walks",
+            "directives",
+            "connection",
+            "tracking",
+            "snapshots",
+            "slow-scripts",
+            "pause",
+            "kills",
+            "reports",
+            "plugins",
+        ],
+    }
+}
+
+impl Visitors {
+    pub fn new(world: &SimWorld) -> Self {
+        Self { world: world.clone(), random: SeededRandom::of(world.options.seed, "visitors") }
+    }
+
+    /// Starts the visitors of one step.
+    pub fn arrive(&mut self) {
+        let world = self.world.clone();
+        if world.options.adds(Feature::Administration) {
+            for node in [world.primary().index, self.random.index(world.nodes.len())] {
+                let templates = self.draw_templates();
+                self.visit(Feature::Administration, SimClient::of(node).in_database(DATABASE), &templates);
+            }
+        }
+        if world.options.adds(Feature::MemoryLimit) {
+            let filler = format!("MULTI;SETRANGE visitor:$key {} x;PEXPIRE visitor:$key 300;EXEC", MEMORY_BYTES / 3);
+            let fillers: Vec<String> = (0..8).map(|key| filler.replace("$key", &key.to_string())).collect();
+            self.visit(Feature::MemoryLimit, world.hasty_client_in(DATABASE), &fillers);
+        }
+        if world.options.adds(Feature::BusyShards) {
+            Feature::BusyShards.note();
+            world.nodes.iter().for_each(|node| busy::hold_for(node, VISIT, self.random.bits()));
+        }
+    }
+
+    fn draw_templates(&mut self) -> Vec<String> {
+        let names = families_of(self.world.options.course).iter().filter(|_| self.random.chance(2));
+        let families = names.map(|name| administration::family(name).expect("the name of a family"));
+        families.flat_map(|family| family.templates).chain([&ERASING]).map(|text| (*text).to_owned()).collect()
+    }
+
+    fn visit(&mut self, feature: Feature, mut client: SimClient, templates: &[String]) {
+        let mut random = SeededRandom::of(self.random.bits(), "visit");
+        let vocabulary = Vocabulary {
+            keys: ["visitor:{a}1", "visitor:{a}2", "visitor:{b}"].map(str::to_owned).into(),
+            nodes: self.world.nodes.len(),
+            directives: self
+                .world
+                .options
+                .added_directives()
+                .into_iter()
+                .filter(|key| directives::may_change(*key))
+                .collect(),
+        };
+        let units: Vec<Vec<Request>> =
+            (0..10).map(|_| vocabulary.expand(random.pick::<String>(templates), &mut random)).collect();
+        let visit = async move {
+            for unit in units {
+                let replies = client.try_pipeline(&unit, VISIT).await;
+                feature.note_if(replies.is_some());
+                if replies.is_none() {
+                    return;
+                }
+                time::sleep(Duration::from_millis(random.below(PAUSE_MS_MAX))).await;
+            }
+        };
+        core::spawn(recording::named("visitor", feature as u64, visit));
+    }
+
+    /// Lifts the limit of memory, because the last judges need their writes.
+    pub async fn leave(&self) {
+        if !self.world.options.adds(Feature::MemoryLimit) {
+            return;
+        }
+        for node in 0..self.world.nodes.len() {
+            let lifted = time::timeout(Duration::from_secs(60), async {
+                let mut client = SimClient::of(node);
+                while !matches!(try_ask(&mut client, "CONFIG SET maxmemory 0", 1000).await, Some(Value::Simple(_))) {
+                    time::sleep(Duration::from_millis(100)).await;
+                }
+            });
+            if self.world.findings().is_empty() && lifted.await.is_err() {
+                self.world.find(Finding::Stuck, format!("node {node} takes no CONFIG SET after the last fault"));
+            }
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The manual's procedures that take a group or a cluster apart and put it together again.
+//!
+//! Each begins while all copies are equal, so even one that accepts a loss must lose nothing. The judges of the ending then run
+//! again. The judges of testimony rest, because a new group counts its terms and epochs from the start.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simurgh_cluster::group::STATE_FILE;
+use simurgh_kernel::time;
+use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::resp::decode::Value;
+
+use super::nodes::{SimGroup, name_of};
+use crate::features::Feature;
+use crate::options::Crash;
+use crate::random::SeededRandom;
+use crate::settings;
+use crate::swarm::fleet::files_of;
+use crate::world::Finding;
+use crate::world::node::host_and_port;
+
+/// Longer than a node needs to notice that it has no primary.
+const AWAY_MS: u64 = 3000;
+/// How often a command is tried, 200 ms apart. A node may not have heard yet of the step before it.
+const TRIES: usize = 100;
+
+#[derive(Debug, Clone, Copy)]
+enum Procedure {
+    Recover,
+    Recreate,
+    Replace,
+    TakeOver,
+    Rejoin,
+    MoveReplica,
+    ReassignSlots,
+}
+
+struct Operator {
+    group: Arc<SimGroup>,
+    random: SeededRandom,
+    primary: usize,
+    /// Another node with the primary's data, or the primary if there is none.
+    replica: usize,
+}
+
+/// Follows one procedure, if the timeline has that feature. Returns true if the ending must be judged again.
+pub async fn follow(group: &Arc<SimGroup>) -> bool {
+    let world = &group.world;
+    if !world.options.adds(Feature::Procedure) || world.is_stopping() {
+        return false;
+    }
+    let Some((primary, members)) = group.owners_of(b"a") else { return false };
+    let mut random = SeededRandom::of(world.options.seed, "procedure");
+    let replica = if members.is_empty() { primary } else { *random.pick(&members) };
+    let procedure = *random.pick(fitting(group, members.len()));
+    world.note_event(&world.nodes[primary], &format!("meets the procedure {procedure:?} with node {replica}"), None);
+    Feature::Procedure.note();
+    group.state().is_rebuilt = true;
+    Operator { group: group.clone(), random, primary, replica }.follow(procedure).await.is_some()
+}
+
+fn fitting(group: &SimGroup, replicas: usize) -> &'static [Procedure] {
+    use Procedure::{MoveReplica, ReassignSlots, Recover, Recreate, Rejoin, Replace, TakeOver};
+    let options = &group.world.options;
+    match (options.groups, replicas) {
+        (_, 0) => &[ReassignSlots],
+        (1, _) if options.has_cluster_mode() => &[Recover, Replace, TakeOver],
+        (1, _) => &[Recover, Recreate, Replace],
+        _ => &[TakeOver, Rejoin, Rejoin, MoveReplica, ReassignSlots],
+    }
+}
+
+impl Operator {
+    /// `None` after a finding.
+    async fn follow(&mut self, procedure: Procedure) -> Option<()> {
+        match procedure {
+            Procedure::Recover => self.recover().await,
+            Procedure::Recreate => self.recreate().await,
+            Procedure::Replace => self.replace().await,
+            Procedure::TakeOver => self.take_over().await,
+            Procedure::Rejoin => self.rejoin().await,
+            Procedure::MoveReplica => self.move_replica().await,
+            Procedure::ReassignSlots => self.reassign_slots().await,
+        }?;
+        // The nodes may still show the state before the last command.
+        time::sleep(Duration::from_millis(300)).await;
+        Some(())
+    }
+
+    async fn insist(&self, node: usize, command: &str) -> Option<()> {
+        let mut reply = None;
+        for _ in 0..TRIES {
+            reply = self.group.order(node, command).await;
+            if !matches!(reply, None | Some(Value::Error(_))) {
+                return Some(());
+            }
+            time::sleep(Duration::from_millis(200)).await;
+        }
+        self.group.world.find(Finding::Stuck, format!("node {node} keeps answering {command} with {reply:?}"));
+        None
+    }
+
+    fn wipe_all_but(&self, survivor: usize, down_ms: u64) {
+        for node in (0..self.group.world.nodes.len()).filter(|node| *node != survivor) {
+            self.group.crash(node, Crash::Wipe, down_ms);
+        }
+    }
+
+    /// The majority is gone for good.
+    async fn recover(&mut self) -> Option<()> {
+        let survivor = *self.random.pick(&[self.primary, self.replica]);
+        self.wipe_all_but(survivor, AWAY_MS);
+        self.insist(survivor, "GROUP RECOVER").await?;
+        // A node that is still the primary closes its clients, so the reply may be lost.
+        self.group.order(survivor, "GROUP RECOVER FORCE").await;
+        Some(())
+    }
+
+    /// The group becomes a single node, and that node a group.
+    async fn recreate(&self) -> Option<()> {
+        self.wipe_all_but(self.primary, 500);
+        self.group.crash(self.primary, Crash::Kill, 0);
+        let platter = &self.group.world.nodes[self.primary].platter;
+        let files = files_of(platter);
+        platter.wipe();
+        files.iter().filter(|(path, _)| path != STATE_FILE).for_each(|(path, bytes)| platter.put(path, bytes));
+        settings::set(&mut self.group.state().nodes[self.primary].settings, ConfigKey::GroupPeers, "");
+        self.insist(self.primary, "GROUP CREATE").await
+    }
+
+    /// A dead node is removed, and an empty one is added.
+    async fn replace(&self) -> Option<()> {
+        self.group.crash(self.replica, Crash::Wipe, AWAY_MS);
+        self.insist(self.primary, &format!("GROUP REMOVE {}", name_of(self.replica))).await?;
+        // An order that came late has removed the new node.
+        self.group.crash(self.replica, Crash::Wipe, 0);
+        Some(())
+    }
+
+    /// The order races with the group's own election, so it may be refused.
+    async fn take_over(&mut self) -> Option<()> {
+        self.group.crash(self.primary, Crash::Power, AWAY_MS);
+        time::sleep(Duration::from_millis(self.random.below(1500))).await;
+        self.group.order(self.replica, "CLUSTER FAILOVER TAKEOVER").await;
+        Some(())
+    }
+
+    /// As `redis-cli --cluster del-node`, and then `add-node`.
+    async fn rejoin(&mut self) -> Option<()> {
+        self.insist(self.primary, &format!("CLUSTER FORGET {}", self.group.id_of(self.replica))).await?;
+        let reset = format!("CLUSTER RESET {}", self.random.pick(&["SOFT", "HARD"]));
+        let meet = format!("CLUSTER MEET {}", host_and_port(Some(self.primary)));
+        for command in [&reset, "CLUSTER SET-CONFIG-EPOCH 1", "CLUSTER FLUSHSLOTS", &meet] {
+            self.insist(self.replica, command).await?;
+        }
+        self.replicate(self.primary).await
+    }
+
+    /// The replica leaves its group, and joins that of another key, which may be the same.
+    async fn move_replica(&mut self) -> Option<()> {
+        let (primary, _) = self.group.owners_of(b"b")?;
+        if primary == self.primary || self.random.chance(2) {
+            self.insist(self.replica, "CLUSTER REPLICATE NO ONE").await?;
+        }
+        self.replicate(primary).await
+    }
+
+    async fn replicate(&self, primary: usize) -> Option<()> {
+        self.insist(self.replica, &format!("CLUSTER REPLICATE {}", self.group.id_of(primary))).await
+    }
+
+    /// A slot keeps its keys while it has no owner.
+    async fn reassign_slots(&mut self) -> Option<()> {
+        let slot = simurgh_protocol::HashSlot::of_key(b"a");
+        for verb in ["DEL", "ADD"] {
+            let rest =
+                if self.random.chance(2) { format!("SLOTS {slot}") } else { format!("SLOTSRANGE {slot} {slot}") };
+            self.insist(self.primary, &format!("CLUSTER {verb}{rest}")).await?;
+            time::sleep(Duration::from_millis(self.random.below(500))).await;
+        }
+        Some(())
+    }
+}

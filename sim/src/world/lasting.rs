@@ -1,0 +1,53 @@
+//! The lasting faults of one machine, which are the same in every topology.
+
+use std::time::Duration;
+
+use simurgh_kernel::net::wires;
+
+use super::SimWorld;
+use crate::disk::DiskFaults;
+use crate::options::LastingFault;
+
+const SLOW_SYNC: Duration = Duration::from_millis(600);
+/// The group port is so much above the client port.
+const BUS_PORT_OFFSET: u16 = 10_000;
+
+impl SimWorld {
+    /// Gives the node's process, disk or network a fault. A cut ends at `end_ns`.
+    pub fn impair(&self, node: usize, fault: LastingFault, end_ns: u64) {
+        let place = &self.nodes[node];
+        let port = place.address.port();
+        let touches = |from, to| from == node || to == node;
+        match fault {
+            LastingFault::Frozen => place.machine.pause(),
+            LastingFault::FullDisk => {
+                place.platter.set_faults(DiskFaults { is_copy_on_write: true, capacity: 0, ..DiskFaults::default() });
+            }
+            LastingFault::SlowDisk => place.platter.set_sync_time(SLOW_SYNC),
+            LastingFault::HangingDisk => place.platter.hang(),
+            LastingFault::Deaf => self.cut_ways(None, end_ns, |_, to| to == node),
+            LastingFault::Mute => self.cut_ways(None, end_ns, |from, _| from == node),
+            LastingFault::CutBus => self.cut_ways(Some(port + BUS_PORT_OFFSET), end_ns, touches),
+            LastingFault::CutLinks => self.cut_ways(Some(port), end_ns, touches),
+            _ => unreachable!("{fault} is no fault of a machine"),
+        }
+    }
+
+    /// Cuts the way from one node to another wherever `is_cut` says so.
+    fn cut_ways(&self, port: Option<u16>, end_ns: u64, is_cut: impl Fn(usize, usize) -> bool) {
+        for from in self.nodes.iter() {
+            for to in self.nodes.iter().filter(|to| to.index != from.index && is_cut(from.index, to.index)) {
+                wires::cut_port(from.address.ip(), to.address.ip(), port, end_ns);
+            }
+        }
+    }
+
+    /// Ends the faults of all processes and disks, except a call that hangs.
+    pub fn repair_machines(&self) {
+        for node in self.nodes.iter() {
+            node.platter.set_faults(DiskFaults::default());
+            node.platter.set_sync_time(Duration::ZERO);
+            node.machine.resume();
+        }
+    }
+}
