@@ -10,6 +10,7 @@
 //! In a group only the `Group` events occur. They lead from any state to `Primary`, `Replica` or `Idle`.
 
 use simurgh_protocol::config::HostPort;
+use simurgh_protocol::sometimes;
 
 /// A FAILOVER under way.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -146,6 +147,7 @@ impl Role {
                 self.abort("a client sent FAILOVER ABORT")
             }
             (Self::Handing { target, .. }, RoleEvent::TakeoverUnanswered) => {
+                sometimes!(TakeoverInDoubt);
                 (Self::Handing { target: target.clone(), is_in_doubt: true }, Vec::new())
             }
             (Self::Handing { is_in_doubt: false, .. }, RoleEvent::TargetRefused(reason)) => self.abort(&reason),

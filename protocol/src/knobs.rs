@@ -102,6 +102,8 @@ knobs! {
     CheckpointKeys = 2..=64,
     /// Bytes that a checkpoint encodes in one hold, and that a load gathers for the engine.
     CheckpointBytes = 64..=4096,
+    /// Rounds after which a migration raises its fence in any case.
+    CatchUpRounds = 1..=2,
 }
 
 #[cfg(not(madsim))]

@@ -10,6 +10,7 @@ pub mod errors;
 pub mod glob;
 pub mod knobs;
 pub mod long_double;
+pub mod marks;
 pub mod mistakes;
 pub mod number;
 pub mod quoted;

@@ -18,7 +18,7 @@ use crate::options::{LastingChoice, Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
-use crate::tally::{CLUSTER_POINTS, ENGINE_POINTS, GROUP_POINTS, TimelineTally, all_points};
+use crate::tally::TimelineTally;
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
@@ -214,17 +214,12 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     println!("timelines that each class struck: {}", coverage.classes());
     if plan.scenario == Scenario::Node {
         println!("{}", coverage.missed());
-        let unreached: Vec<&str> = all_points().filter(|point| !sum.reached.contains_key(*point)).collect();
-        println!("reached by no seed: {}", if unreached.is_empty() { "nothing".into() } else { unreached.join("; ") });
     }
-    if plan.scenario == Scenario::Group(None) {
-        GROUP_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
-    }
-    if plan.scenario == Scenario::Cluster(None) {
-        CLUSTER_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
-    }
-    if plan.scenario == Scenario::Engine(None) {
-        ENGINE_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
+    println!("marks that never came: {:?}", coverage.missing_marks(plan.scenario));
+    let is_whole_mix = plan.without.is_empty() && plan.lasting == LastingChoice::Share;
+    if is_whole_mix && coverage.fails_on_marks(plan.scenario) && worst == TimelineResult::Passed {
+        println!("The campaign fails, because one of this length must reach every mark.");
+        worst = TimelineResult::Broken;
     }
     if plan.must_reach_all {
         let missing = reach::missing(&sum.used);

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Bound::{Excluded, Unbounded};
 
-use crate::tally::{CLASSES, TimelineTally};
+use crate::options::Scenario;
+use crate::tally::{CLASSES, TimelineTally, marks_of};
 
 /// Of so many timelines,
 const PER: u64 = 10_000;
@@ -12,6 +13,8 @@ const PER: u64 = 10_000;
 const CLASS_MIN: u64 = 500;
 /// and so many each two.
 const PAIR_MIN: u64 = 20;
+/// In a run with fewer timelines, it is luck whether the rarest marks come.
+const ALL_MARKS_FROM: u64 = 10_000;
 
 /// Each timeline counts once for a class, a pair or a point.
 #[derive(Debug, Default)]
@@ -51,6 +54,16 @@ impl Coverage {
     /// How many timelines reached a point.
     pub fn point(&self, point: &str) -> u64 {
         self.points.get(point).copied().unwrap_or(0)
+    }
+
+    /// The marks of the scenario that no timeline has reached.
+    pub fn missing_marks(&self, scenario: Scenario) -> Vec<&'static str> {
+        marks_of(scenario).iter().copied().filter(|mark| self.point(mark) == 0).collect()
+    }
+
+    /// Whether a mark never came although the campaign was long enough for all.
+    pub fn fails_on_marks(&self, scenario: Scenario) -> bool {
+        self.timelines >= ALL_MARKS_FROM && !self.missing_marks(scenario).is_empty()
     }
 
     /// How many timelines two classes struck.
@@ -123,6 +136,20 @@ mod tests {
         assert_eq!((coverage.timelines, coverage.sum.operations), (3, 20));
         assert_eq!((coverage.class("P1"), coverage.class("S1"), coverage.class("T3")), (2, 1, 0));
         assert_eq!((coverage.pair("P1", "N10"), coverage.pair("S1", "P1"), coverage.pair("S1", "T3")), (1, 1, 0));
+    }
+
+    #[test]
+    fn a_long_campaign_fails_until_each_mark_has_come() {
+        let scenario = Scenario::Mixed;
+        let mut coverage = Coverage::default();
+        assert!(!coverage.fails_on_marks(scenario));
+        (0..ALL_MARKS_FROM).for_each(|_| coverage.note(None));
+        for &mark in marks_of(scenario) {
+            assert!(coverage.fails_on_marks(scenario));
+            assert_eq!(coverage.missing_marks(scenario)[0], mark);
+            coverage.note(Some(&TimelineTally { reached: [(mark.to_owned(), 1)].into(), ..TimelineTally::default() }));
+        }
+        assert!(!coverage.fails_on_marks(scenario));
     }
 
     #[test]

@@ -9,6 +9,7 @@ pub mod arguments;
 pub mod busy;
 #[cfg(madsim)]
 pub mod campaign;
+pub mod chance;
 pub mod client;
 #[cfg(madsim)]
 pub mod cluster;
@@ -35,6 +36,8 @@ pub mod recording;
 #[cfg(madsim)]
 pub mod replication;
 pub mod request;
+#[cfg(madsim)]
+pub mod rules;
 #[cfg(madsim)]
 pub mod runner;
 pub mod scenario;

@@ -11,6 +11,7 @@ use std::fmt;
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 
+use crate::chance::Chances;
 use crate::disk::DiskFaults;
 use crate::features::Feature;
 use crate::random::SeededRandom;
@@ -95,6 +96,8 @@ pub struct TimelineOptions {
     pub swarm: SwarmPlan,
     /// Whether some of the server's constants are drawn small.
     pub has_knobs: bool,
+    /// Preemption, the time of commands, and rare outcomes.
+    pub chances: Chances,
     /// Whether the scenario's mistake is made. Without it the same timeline must pass.
     pub is_planted: bool,
     /// The disk answers at once unless it stalls, so that cores write the log themselves.
@@ -169,6 +172,7 @@ impl TimelineOptions {
             lasting: None,
             swarm: SwarmPlan::default(),
             has_knobs: is_node && !SeededRandom::of(seed, "knobs").chance(3),
+            chances: Chances::draw(seed, scenario),
             is_planted: true,
             is_disk_quick: is_node && SeededRandom::of(seed, "quick disk").chance(5),
             is_disk_blocking: is_node && SeededRandom::of(seed, "blocking disk").chance(4),
@@ -299,6 +303,9 @@ impl TimelineOptions {
             "lasting" => self.lasting = None,
             "mistake" => self.is_planted = false,
             "knobs" => self.has_knobs = false,
+            "preemption" => self.chances.preemption_one_in = 0,
+            "command-time" => self.chances.step_ns = 0,
+            "rare-outcomes" => self.chances.rare_outcomes_max = 0,
             "quick-disk" => self.is_disk_quick = false,
             "blocking-disk" => self.is_disk_blocking = false,
             "company" => self.clients.values_mut().for_each(|count| *count = 1.min(*count)),
@@ -354,6 +361,9 @@ impl TimelineOptions {
             "shards",
             "company",
             "knobs",
+            "preemption",
+            "command-time",
+            "rare-outcomes",
         ];
         let crashes = (0..self.crashes.len()).map(|count| format!("crashes-beyond-{count}"));
         let operations = [100, 300, 1000, 3000].map(|count| format!("operations-beyond-{count}"));

@@ -8,6 +8,7 @@ use anyhow::Context;
 use simurgh_judges::picture::Picture;
 use simurgh_kernel::core::{NodeStopped, PanicAsked};
 use simurgh_kernel::{rehearsal, simulation, time};
+use simurgh_protocol::marks::Mark;
 
 use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
@@ -82,6 +83,8 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     errors.catch(print);
     let (options, scenario) = (plan.options(seed)?, plan.scenario);
     println!("{options}");
+    println!("{:?}", options.chances);
+    options.chances.put_in_force(seed);
     if options.has_knobs {
         println!("knobs: {}", rehearsal::knobs::draw(seed));
     }
@@ -144,10 +147,7 @@ impl PictureFile {
 /// What the simulator and the node have counted.
 fn tally_of(lasted_ms: u64) -> TimelineTally {
     let mut tally = TimelineTally { lasted_ms, ..tally::tally() };
-    for (point, count) in rehearsal::points() {
-        let name = rehearsal::Point::ALL.iter().find(|(known, _)| *known == point).map_or("", |(_, name)| name);
-        tally.reached.insert(name.into(), count);
-    }
+    tally.reached.extend(Mark::counts().map(|(text, count)| (text.to_owned(), count)));
     tally
 }
 

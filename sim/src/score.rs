@@ -8,7 +8,7 @@ use anyhow::Context;
 use crate::campaign::{CampaignPlan, CampaignProgress, Enough, ending_of, report, tally_of};
 use crate::coverage::Coverage;
 use crate::runner::TimelineResult;
-use crate::tally::{CLASSES, all_points};
+use crate::tally::{CLASSES, marks_of};
 
 const FOLDER: &str = "target/sim";
 const PAGE: &str = "target/sim/score.md";
@@ -53,7 +53,7 @@ impl Score {
         }
         let _ = writeln!(text, "\n{}\n", self.coverage.missed());
         text += "| point | timelines that reached it |\n| --- | --- |\n";
-        for point in all_points() {
+        for point in marks_of(plan.scenario) {
             let _ = writeln!(text, "| {point} | {} |", self.coverage.point(point));
         }
         text

@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use simurgh_kernel::rehearsal::Point;
+use simurgh_protocol::marks::Mark;
 
+use crate::options::Scenario;
 use crate::world::promises::PromiseKind;
 
 /// The classes of faults of one node, by the names of the project's reliability notes.
@@ -242,9 +243,16 @@ pub fn tally() -> TimelineTally {
     TALLY.with_borrow(Clone::clone)
 }
 
-/// Every point that there is.
-pub fn all_points() -> impl Iterator<Item = &'static str> {
-    Point::ALL.iter().map(|(_, name)| *name).chain(POINTS)
+/// The marks of the server, or the points of the simulator, that a campaign of this scenario must reach.
+pub fn marks_of(scenario: Scenario) -> &'static [&'static str] {
+    match scenario {
+        Scenario::Mixed => Mark::ALL,
+        Scenario::Node => &POINTS,
+        Scenario::Group(None) => &GROUP_POINTS,
+        Scenario::Cluster(None) => &CLUSTER_POINTS,
+        Scenario::Engine(None) => &ENGINE_POINTS,
+        _ => &[],
+    }
 }
 
 /// One line, which reads back.

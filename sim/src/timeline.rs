@@ -34,6 +34,7 @@ pub const CLIENTS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 1, 1));
 /// Runs the timeline and returns its findings.
 pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String)> {
     let world = SimWorld::new(options, trace);
+    crate::rules::watch(&world);
     let mut clients = ClientMachine::start(&world);
     let machine = clients.machine;
     match world.options.course {

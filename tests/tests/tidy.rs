@@ -76,8 +76,8 @@ const ADAPTERS: &[&str] = &["storage/engines/src/disk"];
 const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
     ("io_uring", &["actors/kernel"]),
-    // The knobs and the planted mistakes only ask whether this is the simulator's build.
-    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/mistakes.rs"]),
+    // The knobs, the marks and the planted mistakes only ask whether this is the simulator's build.
+    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/marks.rs", "protocol/src/mistakes.rs"]),
     ("ractor", &["actors/kernel"]),
 ];
 

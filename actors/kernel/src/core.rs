@@ -354,7 +354,7 @@ mod simulated {
     impl Core {
         /// Starts an empty group.
         pub fn start(_name: &str, index: usize) -> io::Result<Self> {
-            Ok(Self { index, thread: Thread::default(), tasks: Lock::default() })
+            Ok(Self { index, thread: Thread::of_core(), tasks: Lock::default() })
         }
 
         /// The core's number.
@@ -388,6 +388,7 @@ mod simulated {
 
         /// Ends the group's tasks where they wait.
         pub fn stop(&self) {
+            self.thread.finish_poll();
             let tasks = std::mem::take(&mut *self.tasks.lock());
             for task in tasks {
                 task.abort();

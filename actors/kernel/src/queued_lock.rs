@@ -27,11 +27,11 @@ use shuttle::sync::{Mutex, MutexGuard};
 #[cfg(not(feature = "model-check"))]
 use std::sync::{Mutex, MutexGuard};
 
-use crate::rehearsal::{Point, reached};
+use crate::rehearsal::may_be_preempted;
 use lane::{Lane, Lanes};
 use occupancy::Occupancy;
 use queue::{Queue, Ready, Ticket};
-use simurgh_protocol::{SHARDS_MAX, ShardSet};
+use simurgh_protocol::{SHARDS_MAX, ShardSet, sometimes};
 use std::cell::UnsafeCell;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
@@ -150,7 +150,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
         match served {
             Some(job) => Entered::Here(Held::new(self, wanted), job),
             None => {
-                reached(Point::Queued);
+                sometimes!(Queued);
                 Entered::Queued
             }
         }
@@ -191,6 +191,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     #[must_use]
     #[inline]
     pub fn try_hold_one(&self, index: usize) -> Option<Held<'_, S, J>> {
+        may_be_preempted();
         let is_taken = self.locks[index].lane.hold() || self.take_contended(index, 0);
         is_taken.then(|| Held::new(self, ShardSet::one(index)))
     }
@@ -243,6 +244,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     /// Makes the caller the holder of `wanted`, or else returns its place in the queue.
     #[inline]
     fn take_or_join(&self, wanted: ShardSet) -> Result<(), Ticket> {
+        may_be_preempted();
         if wanted.count() >= self.tuning.wide {
             return self.join(wanted, self.tuning.spins);
         }
@@ -254,6 +256,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
                 return self.join(wanted, 0);
             }
             taken.insert(index);
+            may_be_preempted();
         }
         Ok(())
     }
@@ -263,6 +266,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     #[inline(never)]
     fn join(&self, wanted: ShardSet, spins: u32) -> Result<(), Ticket> {
         let Some(ticket) = self.with_queue(|queue| queue.join(wanted, self)) else { return Ok(()) };
+        may_be_preempted();
         for _ in 0..spins {
             if self.shared.first.load(Relaxed) != ticket.0 {
                 break;
@@ -275,9 +279,11 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
     /// Releases `set`, and runs the jobs that become ready.
     #[inline]
     fn release(&self, set: &mut ShardSet) {
+        may_be_preempted();
         if !self.release_unwatched(set) {
             self.pass_on(std::mem::take(set));
         }
+        may_be_preempted();
     }
 
     /// Releases locks up to the first that the queue watches. Returns whether none is left in `set`.
@@ -307,6 +313,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
             let Some((job, set)) = ready.jobs.pop_front() else { return };
             let mut held = Held::new(self, set);
             job.run(&mut held);
+            may_be_preempted();
             let mut left = held.end_for(self);
             if !self.release_unwatched(&mut left) {
                 self.with_queue(|queue| queue.pass_on(left, self, &mut ready));

@@ -1,6 +1,7 @@
 //! Simulated machines that can be killed, paused and cut off, with time and scheduling from a seed. Only the simulator
 //! uses this module.
 
+pub mod preemption;
 pub mod threads;
 
 use std::net::IpAddr;
@@ -80,6 +81,12 @@ impl Machine {
     /// Steps the machine's wall clock, and sets its drift in microseconds a second.
     pub fn step_clock(&self, step_us: i64, drift_ppm: i64) {
         time::step_clock(self.id, step_us, drift_ppm);
+    }
+
+    /// Whether the caller runs on it.
+    #[must_use]
+    pub fn is_current(&self) -> bool {
+        madsim::plugin::node() == self.id
     }
 
     /// Stops its tasks where they are.

@@ -8,14 +8,16 @@ use crate::primary_link::check_epoch;
 use crate::role::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::rehearsal::testify;
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
 use simurgh_node::execution::prefetch::PREFETCHED_TOGETHER;
 use simurgh_node::execution::primary::PrimarySession;
 use simurgh_node::execution::primary_run::PrimaryCommand;
 use simurgh_node::registry::shared::ClientShared;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::rdb::missing::MissingKey;
+use simurgh_store::facts::DiskFact;
 use simurgh_store::shards::{ShardHold, hold_all};
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
@@ -62,6 +64,7 @@ fn refuse_missing_types(commands: StreamCommands<'_>) -> Result<(), LinkError> {
 /// and the role's actor loads the data from it again before it takes on another duty.
 fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold<'_>) {
     let store = &node.store;
+    sometimes!(BatchAbandoned);
     store.commitment.set_copy(CopyState::Unknown);
     store.commitment.set_needs_full_sync(true);
     close_clients(node);
@@ -108,6 +111,7 @@ impl StreamApplier {
         if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {
             return Ok(0);
         }
+        rarely!(BatchPutOff, return Ok(0));
         let _guard = AbortOnUnwind::new();
         session.begin_hold();
         let mut later = commands.iter();
@@ -202,6 +206,7 @@ impl StreamApplier {
         while let Some(head) =
             self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)
         {
+            testify(|| DiskFact::LogSynced(head.file_position));
             self.synced = Some(head.offset);
         }
         if stage == AofStage::Off {

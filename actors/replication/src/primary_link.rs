@@ -19,7 +19,7 @@ use simurgh_node::client::Dispatch;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, rarely};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::ancestry::Ancestry;
@@ -290,6 +290,7 @@ impl<'a> PrimaryLink<'a> {
         loop {
             *has_asked = handshake.is_at_psync();
             self.send(handshake.request()).await?;
+            rarely!(HandshakeBroken if *has_asked, return Err(LinkError::Closed));
             let step = handshake.reply(&self.read_line().await?)?;
             if step == HandshakeStep::LegacySync && self.member.is_none() {
                 self.send(handshake.request()).await?;

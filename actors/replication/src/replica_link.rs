@@ -12,7 +12,7 @@ use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::persistence::SnapshotError;
@@ -147,6 +147,7 @@ impl ReplicaLink<'_> {
         let history = history.filter(|&(_, offset)| offset >= readable_from);
         let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
         let Some((id, first_bytes)) = found else {
+            sometimes!(ContinuationRefused);
             self.node.stats.sync_partial_err.add(1);
             return Ok(false);
         };
@@ -188,6 +189,7 @@ impl ReplicaLink<'_> {
 
     /// Sends from the append-only file until the backlog in memory has the rest.
     async fn send_from_files(&mut self, mut files: FileBacklog<'_>) -> Result<(), LinkError> {
+        sometimes!(ContinuedFromFile);
         tracing::info!("A replica continues from the append-only file after offset {}", files.offset);
         loop {
             self.subscription = self.node.store.stream.subscribe(&files.id, files.offset, false);

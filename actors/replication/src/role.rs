@@ -4,11 +4,13 @@
 //! hold of all shards. What takes time, such as the link to a new primary, follows in the role's actor.
 
 use simurgh_cluster::role::{RoleAction, RoleEvent};
+use simurgh_kernel::rehearsal::testify;
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::tracking_mode::TrackingFlags;
 use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
 use simurgh_store::control::pause::WriteFence;
+use simurgh_store::facts::Demoted;
 use simurgh_store::shards::AllShards;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::role_messages::RoleMessage;
@@ -16,9 +18,13 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The only way in which the role changes.
 pub fn change_role(node: &Node, _held: AllShards<'_>, event: RoleEvent) {
+    let was_primary = !node.store.replication.is_replica();
     let actions = node.store.replication.advance_role(event);
     for action in actions {
         perform(node, action);
+    }
+    if was_primary && node.store.replication.is_replica() {
+        testify(|| Demoted);
     }
     node.store.replication.role_actor.tell(RoleMessage::RoleChanged);
 }

@@ -2,7 +2,33 @@
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId};
+use simurgh_storage::aof::manifest::Manifest;
 use std::sync::Arc;
+
+/// Something that a node relies on from now on, also after a power loss.
+#[derive(Clone, Debug)]
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum DiskFact {
+    /// The file at this path has its new contents.
+    Replaced(String),
+    /// A start would load the files that this manifest names in `folder`.
+    ManifestInstalled { folder: String, manifest: Box<Manifest> },
+    /// The append-only file is synced up to this position.
+    LogSynced(u64),
+}
+
+/// A primary has stopped taking writes, and still holds all shards.
+#[derive(Clone, Debug)]
+pub struct Demoted;
+
+/// A primary is about to report leftovers as deleted.
+#[derive(Clone, Debug)]
+pub struct Purged {
+    /// Its epoch.
+    pub epoch: u64,
+    /// Its append-only file has the deletions up to here.
+    pub position: u64,
+}
 
 /// A node begins a full sync for a replica.
 #[derive(Clone, Debug)]

@@ -10,7 +10,8 @@
 //!
 //! A source that stops being the primary, and becomes it again without an election, begins anew with `Abandon`.
 
-use simurgh_protocol::planted;
+use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{planted, sometimes};
 
 /// After so many rounds the fence is raised although the target is far behind. Otherwise a busy slot would never move.
 const ROUNDS_MAX: u32 = 8;
@@ -100,6 +101,7 @@ impl ExportMachine {
             // An entry that was proposed may be committed at any time, so it is never taken back.
             (ExportStep::Finish { .. } | ExportStep::Fail { .. } | ExportStep::Abandon, _) => return,
             (step, ExportEvent::Failed(reason)) => {
+                sometimes!(FailedAfterFence if *step == ExportStep::Drain);
                 ExportStep::Fail { reason, is_untouched: *step == ExportStep::Connect }
             }
             (ExportStep::Connect, ExportEvent::Done) => ExportStep::Snapshot,
@@ -107,7 +109,9 @@ impl ExportMachine {
             (ExportStep::CatchUp, ExportEvent::Marked { offset, behind_bytes }) => {
                 self.rounds += 1;
                 self.marked_offset = offset;
-                let is_near = behind_bytes <= self.behind_bytes_max || self.rounds >= ROUNDS_MAX;
+                let is_near =
+                    behind_bytes <= self.behind_bytes_max || self.rounds >= Knob::CatchUpRounds.or(ROUNDS_MAX);
+                sometimes!(FencedFarBehind if is_near && behind_bytes > self.behind_bytes_max);
                 if is_near { ExportStep::Fence } else { ExportStep::CatchUp }
             }
             (ExportStep::Fence, ExportEvent::Done) => ExportStep::Drain,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, Migration, MigrationState};
 use simurgh_protocol::{HashSlot, SlotSet};
-use simurgh_system::facts::GroupFact;
+use simurgh_system::facts::{GroupFact, Purged};
 
 use super::tags::SimCluster;
 use crate::swarm::contents::Contents;
@@ -53,13 +53,20 @@ impl SlotInvariants {
                 self.marks.insert((group, offset), position);
                 Ok(())
             }
-            _ => Ok(()),
+            _ => fact.downcast_ref().map_or(Ok(()), |purged| self.judge_purge(purged)),
         };
         if let Err(what) = verdict
             && self.cluster.nodes.world.findings().is_empty()
         {
             self.cluster.nodes.find(what);
         }
+    }
+
+    fn judge_purge(&self, &Purged { epoch, position }: &Purged) -> Verdict {
+        if self.committed.values().any(|&(newest, committed)| newest == epoch && committed < position) {
+            return Err(format!("M2: epoch {epoch} reports leftovers as deleted before that is committed"));
+        }
+        Ok(())
     }
 
     /// The primary of an older epoch may believe what it likes, since it can commit nothing.

@@ -11,6 +11,7 @@
 
 mod clients;
 mod ending;
+mod flush;
 mod invariants;
 mod moves;
 mod tags;

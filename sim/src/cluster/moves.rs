@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
-use simurgh_protocol::{HashSlot, SlotSet};
+use simurgh_protocol::{HashSlot, SlotSet, rarely};
 
 use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
-use super::{clients, ending};
+use super::{clients, ending, flush};
 use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::director::Steps;
 use crate::group::{self, GroupSteps, lasting, procedures, resources};
@@ -137,6 +137,7 @@ impl ClusterSteps {
 
     async fn migrate(&mut self, planned: &Move) {
         let ranges = self.draw_ranges(planned);
+        rarely!(FlushAtSource, core::spawn(flush::strike(self.cluster.clone(), planned.source)));
         if self.random.chance(2) {
             let order = format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {}", planned.target_id);
             self.faults.send(planned.source, order);

@@ -46,9 +46,13 @@ impl FileSectors {
     }
 
     /// The contents that survive a power loss.
-    #[cfg(test)]
     pub fn platter(&self) -> &[u8] {
         &self.platter
+    }
+
+    /// Whether a sync would have nothing to do.
+    pub fn is_synced(&self) -> bool {
+        self.dirty.is_empty() && !self.length_dirty
     }
 
     /// Writes into the cache.

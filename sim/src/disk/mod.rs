@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile, Operation, transfer};
+use simurgh_protocol::rarely;
 
 use crate::random::SeededRandom;
 use crate::tally;
@@ -17,6 +18,7 @@ mod faults;
 mod file;
 mod log;
 mod names;
+mod synced;
 mod timing;
 
 pub use batch::BatchFailure;
@@ -283,6 +285,15 @@ impl DiskState {
         Ok(())
     }
 
+    /// A disk whose writes fail may also fail to change or sync a directory.
+    fn may_change_names(&mut self) -> io::Result<()> {
+        rarely!(DirectoryFailed if self.faults.write_fails_one_in > 0, {
+            self.failed_transfers += 1;
+            return Err(io::Error::other(INJECTED));
+        });
+        Ok(())
+    }
+
     /// Whether a read may go on.
     fn may_read(&mut self, path: &str, offset: usize, length: usize) -> io::Result<()> {
         let inode = self.inode(path)?;
@@ -378,7 +389,10 @@ impl Disk for SimDisk {
     }
 
     fn create<'a>(&'a self, path: &'a str) -> Operation<'a, LogFile> {
-        self.after_delay(CallKind::Plain, move |state| Ok(self.log_file(state.create(path)?, 0)))
+        self.after_delay(CallKind::Plain, move |state| {
+            state.may_change_names()?;
+            Ok(self.log_file(state.create(path)?, 0))
+        })
     }
 
     fn append<'a>(&'a self, path: &'a str) -> Operation<'a, LogFile> {
@@ -401,6 +415,7 @@ impl Disk for SimDisk {
         self.after_delay(CallKind::Plain, move |state| {
             let to = normal(to);
             state.directory(parent(&to))?;
+            state.may_change_names()?;
             let moved = state.names.rename(normal(from), to);
             if moved { Ok(()) } else { Err(ErrorKind::NotFound.into()) }
         })
@@ -408,6 +423,7 @@ impl Disk for SimDisk {
 
     fn unlink<'a>(&'a self, path: &'a str) -> Operation<'a, ()> {
         self.after_delay(CallKind::Movable, move |state| {
+            state.may_change_names()?;
             let found = state.names.unlink(normal(path));
             if found { Ok(()) } else { Err(ErrorKind::NotFound.into()) }
         })
@@ -416,6 +432,7 @@ impl Disk for SimDisk {
     fn sync_directory<'a>(&'a self, directory: &'a str) -> Operation<'a, ()> {
         self.after_delay(CallKind::Sync, move |state| {
             let directory = state.directory(directory)?;
+            state.may_change_names()?;
             state.names.sync(&directory);
             Ok(())
         })

@@ -43,6 +43,11 @@ impl Namespace {
         self.now.get(path).copied()
     }
 
+    /// Whether the platter has the same file under this name.
+    pub fn is_synced(&self, path: &str) -> bool {
+        self.now.get(path) == self.platter.get(path)
+    }
+
     /// Every name of a file, and the file.
     pub fn all(&self) -> impl Iterator<Item = (String, Inode)> {
         self.now.iter().map(|(path, inode)| (path.clone(), *inode))

@@ -47,6 +47,9 @@ impl TimelineOptions {
                 self.added.push(feature);
             }
         }
+        if self.course == Course::Faults {
+            self.clients.insert("detours", SeededRandom::of(self.seed, "detours").below(2));
+        }
         // Most features act during the steps.
         if self.lasting.is_some() {
             self.steps = 1;

@@ -18,6 +18,7 @@
 //! | [`tracking`] | cached reads of keys that others write | every stale value is invalidated |
 //! | [`pubsub`] | numbered messages, and keyspace events | heard in order, once, none invented, none missed between others |
 //! | [`witness`] | subscribers and readers that learn of other clients' writes | no crash undoes what they have learned |
+//! | [`detours`] | keys that expire, are renamed or come from another database | WATCH and blocked clients notice it |
 //! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
@@ -27,6 +28,7 @@
 pub mod append;
 pub mod bank;
 pub mod counter;
+pub mod detours;
 pub mod doomed;
 pub mod echo;
 pub mod expiry;
@@ -280,6 +282,14 @@ pub const ALL: &[Workload] = &[
         draw: |random| u64::from(random.chance(6)),
         is_for_toy: false,
         run: |world, _, index| Box::pin(slow::run(world, index)),
+    },
+    Workload {
+        name: "detours",
+        group: "detours",
+        // Only the mixed scenario adds it.
+        draw: |_| 0,
+        is_for_toy: false,
+        run: |world, _, index| Box::pin(detours::run(world, index)),
     },
 ];
 

@@ -15,6 +15,7 @@ use simurgh_protocol::resp::decode::Value;
 use super::think;
 use super::worker::Worker;
 use crate::client::SimClient;
+use crate::options::Scenario;
 use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
@@ -39,19 +40,24 @@ fn key(number: u64) -> Vec<u8> {
 pub async fn write(world: SimWorld, latest: Latest, index: u64) {
     let mut worker = Worker::new(&world, format!("author-{index}"), world.client_in(DATABASE));
     while !world.is_stopping() {
-        let done = write_one(&mut worker.client, &latest, &mut worker.random).await;
+        let done = write_one(&mut worker, &latest).await;
         worker.end_turn(done).await;
     }
 }
 
-async fn write_one(client: &mut SimClient, latest: &Latest, random: &mut SeededRandom) -> io::Result<()> {
+async fn write_one(worker: &mut Worker, latest: &Latest) -> io::Result<()> {
+    let Worker { world, client, random, .. } = worker;
     if !client.is_connected() {
         return client.connect().await;
     }
     if random.chance(3) {
         return client.call(&[b"EVAL", REPORT, b"1", &key(latest.load(Relaxed)), CHANNEL]).await.map(drop);
     }
-    let key = key(latest.fetch_add(1, Relaxed) + 1);
+    let number = latest.fetch_add(1, Relaxed) + 1;
+    let key = key(number);
+    if world.options.scenario == Scenario::Mixed && number.is_multiple_of(3) {
+        return client.call(&[b"MSET", &key, b"1", format!("twin:{number}").as_bytes(), b"1"]).await.map(drop);
+    }
     if random.chance(2) {
         return client.call(&[b"SET", &key, b"1"]).await.map(drop);
     }

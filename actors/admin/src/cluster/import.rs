@@ -8,7 +8,7 @@ use simurgh_node::client::rules::Rules;
 use simurgh_node::client::state::ImportSession;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError, planted};
+use simurgh_protocol::{Args, CommandError, planted, rarely};
 use simurgh_storage::Shards;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::stream::log::Promise;
@@ -53,6 +53,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     {
         return Err(NOT_READY);
     }
+    rarely!(ImportPutOff, return Err(NOT_READY));
     let keys = client.node.store.keys_in(shards, &migration.slots);
     planted!(LeftoversKept, let keys = 0);
     if keys > 0 {

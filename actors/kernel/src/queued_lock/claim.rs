@@ -2,8 +2,7 @@
 
 use super::queue::Ticket;
 use super::{Held, Job, QueuedLocks};
-use crate::rehearsal::{Point, reached};
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, sometimes};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
@@ -35,7 +34,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Future for Claim<'a, S, J> {
         if let Some(ticket) = self.ticket {
             let mut queue = owner.queue();
             ready!(queue.poll(ticket, cx.waker()));
-            reached(Point::QueuedTask);
+            sometimes!(QueuedTask);
             queue.fetch(ticket).expect("a ticket waits or is served");
             self.ticket = None;
         }

@@ -3,6 +3,7 @@
 use super::lane::Lanes;
 use super::occupancy::Visits;
 use super::{Job, QueuedLocks, members};
+use crate::rehearsal::may_be_preempted;
 use simurgh_protocol::ShardSet;
 
 /// A hold without a lifetime, which can move with its job. Dropping it leaves its locks held for ever.
@@ -94,6 +95,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
 
     #[inline]
     fn try_take_within(&mut self, index: usize, spins: u32) -> bool {
+        may_be_preempted();
         let is_taken = self.owner.lane(index).hold() || self.owner.take_contended(index, spins);
         if is_taken {
             self.set.insert(index);
@@ -132,6 +134,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         if is_released {
             self.set.remove(index);
         }
+        may_be_preempted();
         is_released
     }
 

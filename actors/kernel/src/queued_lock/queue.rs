@@ -13,8 +13,7 @@
 //! The locks of a wide hold that nobody waits for stay here as *spare*, so the next wide hold need not touch their lanes.
 
 use super::lane::Lanes;
-use crate::rehearsal::{Point, reached};
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, sometimes};
 use std::collections::VecDeque;
 use std::task::{Poll, Waker};
 
@@ -83,7 +82,7 @@ impl<J: ?Sized> Waiter<J> {
         *free |= self.reserved - self.kept;
         self.reserved = self.reserved & self.kept;
         if self.gives_way() {
-            reached(Point::GaveWay);
+            sometimes!(GaveWay);
         }
     }
 
@@ -254,7 +253,7 @@ impl<J: ?Sized> Queue<J> {
             }
             let taken = waiter.reserved & left;
             if !taken.is_empty() {
-                reached(Point::ReservedTaken);
+                sometimes!(ReservedTaken);
                 waiter.reserved -= taken;
                 waiter.missing |= taken;
                 left -= taken;

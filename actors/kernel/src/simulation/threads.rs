@@ -7,8 +7,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 
+use super::preemption::{self, CallProgress, Preemption, StoppableCall, TIME_STEP};
 use crate::lock::Lock;
-use crate::time;
+use crate::{core, random, time};
+
+type BoxedTask<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 thread_local! {
     static CURRENT: RefCell<Option<Thread>> = const { RefCell::new(None) };
@@ -17,6 +20,12 @@ thread_local! {
 #[derive(Debug, Default)]
 struct ThreadState {
     is_serving: bool,
+    /// Only cores are preempted, so the judges on other threads see one moment.
+    is_core: bool,
+    /// The time that commands have taken, and that has not passed yet.
+    work: Duration,
+    /// A task is stopped in the middle of its poll.
+    is_preempted: bool,
     /// The time of the blocking calls that the running task has just made.
     owed: Duration,
     is_blocked: bool,
@@ -35,8 +44,32 @@ impl Thread {
     }
 
     /// Makes `task` a task of this thread.
-    pub fn adopt<T>(&self, task: Pin<Box<dyn Future<Output = T> + Send>>) -> ThreadTask<T> {
-        ThreadTask { task, thread: self.clone(), call: None }
+    pub fn adopt<T>(&self, task: BoxedTask<T>) -> ThreadTask<T> {
+        ThreadTask { stage: Some(TaskStage::Waiting(task)), thread: self.clone(), call: None }
+    }
+
+    /// A new thread for a core.
+    pub fn of_core() -> Self {
+        Self(Arc::new(Lock::new(ThreadState { is_core: true, ..ThreadState::default() })))
+    }
+
+    pub(super) fn is_core(&self) -> bool {
+        self.0.lock().is_core
+    }
+
+    pub(super) fn add_work(&self, lasts: Duration) {
+        self.0.lock().work += lasts;
+    }
+
+    /// The time of the work so far, once that is enough for a sleep.
+    pub(super) fn take_work(&self) -> Option<Duration> {
+        let work = &mut self.0.lock().work;
+        (*work >= TIME_STEP).then(|| std::mem::take(work))
+    }
+
+    /// Blocks the caller until this thread is between two polls, which is where a real thread ends.
+    pub fn finish_poll(&self) {
+        while self.0.lock().is_preempted && preemption::stop_for(TIME_STEP) {}
     }
 
     /// Runs `work` on this thread, and also returns for how long it has blocked.
@@ -66,7 +99,16 @@ struct BlockingCall {
 impl BlockingCall {
     fn begin(thread: Thread, lasts: Duration) -> Self {
         thread.0.lock().is_blocked = true;
-        Self { thread, end: Box::pin(time::sleep(lasts)) }
+        Self {
+            thread,
+            end: if lasts.is_zero() { Box::pin(let_ready_tasks_run()) } else { Box::pin(time::sleep(lasts)) },
+        }
+    }
+}
+
+async fn let_ready_tasks_run() {
+    for _ in 0..=random::entropy_u64() % 8 {
+        core::yield_now().await;
     }
 }
 
@@ -78,9 +120,38 @@ impl Drop for BlockingCall {
     }
 }
 
+enum TaskStage<T: 'static> {
+    Waiting(BoxedTask<T>),
+    /// In the middle of a poll, which has already made blocking calls of this length.
+    Preempted(StoppableCall<(BoxedTask<T>, Poll<T>)>, Duration),
+}
+
+impl<T> TaskStage<T> {
+    fn advance(self, waker: &Waker) -> CallProgress<(BoxedTask<T>, Poll<T>)> {
+        match self {
+            Self::Waiting(mut task) => {
+                let waker = waker.clone();
+                let poll = move || {
+                    let poll = task.as_mut().poll(&mut Context::from_waker(&waker));
+                    (task, poll)
+                };
+                if Preemption::is_on() { StoppableCall::new(poll).resume() } else { CallProgress::Returned(poll()) }
+            }
+            Self::Preempted(call, owed) => {
+                // The stop may have used up a wake-up that was meant for the task.
+                waker.wake_by_ref();
+                Thread::current().0.lock().is_preempted = false;
+                block(owed);
+                call.resume()
+            }
+        }
+    }
+}
+
 /// A task that runs only while its thread is free.
-pub(crate) struct ThreadTask<T> {
-    task: Pin<Box<dyn Future<Output = T> + Send>>,
+pub(crate) struct ThreadTask<T: 'static> {
+    /// `None` while it runs.
+    stage: Option<TaskStage<T>>,
     thread: Thread,
     call: Option<BlockingCall>,
 }
@@ -89,7 +160,7 @@ impl<T> Future for ThreadTask<T> {
     type Output = T;
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<T> {
-        let Self { task, thread, call } = self.get_mut();
+        let Self { stage, thread, call } = self.get_mut();
         loop {
             if let Some(under_way) = call {
                 ready!(under_way.end.as_mut().poll(cx));
@@ -98,11 +169,22 @@ impl<T> Future for ThreadTask<T> {
             if thread.park(cx.waker()) {
                 return Poll::Pending;
             }
-            let (poll, owed) = thread.enter(|| task.as_mut().poll(cx));
-            if poll.is_ready() || owed.is_zero() {
-                return poll;
-            }
-            *call = Some(BlockingCall::begin(thread.clone(), owed));
+            let (progress, owed) = thread.enter(|| stage.take().expect("no poll has panicked").advance(cx.waker()));
+            let lasts = match progress {
+                CallProgress::Returned((task, poll)) => {
+                    *stage = Some(TaskStage::Waiting(task));
+                    if poll.is_ready() || owed.is_zero() {
+                        return poll;
+                    }
+                    owed
+                }
+                CallProgress::Stopped(stopped, lasts) => {
+                    *stage = Some(TaskStage::Preempted(stopped, owed));
+                    thread.0.lock().is_preempted = true;
+                    lasts
+                }
+            };
+            *call = Some(BlockingCall::begin(thread.clone(), lasts));
         }
     }
 }
@@ -119,7 +201,9 @@ pub(crate) fn is_in_blocking_call() -> bool {
 
 /// Runs `call` on a new thread, and waits for as long as it blocks that thread.
 pub(crate) async fn run_aside<T>(call: impl FnOnce() -> T) -> T {
-    let (result, owed) = Thread::default().enter(call);
+    let thread = Thread::default();
+    let (result, blocked) = thread.enter(|| preemption::without_stops(call));
+    let owed = blocked + thread.take_work().unwrap_or_default();
     if !owed.is_zero() {
         time::sleep(owed).await;
     }

@@ -7,9 +7,8 @@ use crate::client::pushes::Pushes;
 use crate::client::reply_mode::ReplyMode;
 use crate::registry::limits::clients_max;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::{Reply, planted};
+use simurgh_protocol::{Reply, planted, sometimes};
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::Promise;
 use std::collections::VecDeque;
@@ -102,7 +101,7 @@ impl Client {
         let waiting = self.output_waiting();
         let is_too_much = waiting > Knob::OutputPause.or(OUTPUT_PAUSE) && waiting > output_pause(self);
         if is_too_much {
-            reached(Point::OutputPause);
+            sometimes!(OutputPause);
         }
         planted!(UnboundedOutput, return false);
         is_too_much

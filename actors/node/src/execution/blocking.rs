@@ -17,10 +17,9 @@ use crate::execution::execute::HandlerCall;
 use crate::execution::routing::Router;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
-use simurgh_protocol::{Args, Reply, ShardSet, planted};
+use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
 use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::control::pause::Paused;
@@ -176,7 +175,7 @@ impl Client {
         let has_shards = held.try_extend(waiter.terms.shards);
         self.notice_trackers();
         if !has_shards {
-            reached(Point::RetryOfWaiter);
+            sometimes!(RetryOfWaiter);
             planted!(ForgottenRetry, return false);
             waiter.ask_back();
             self.tell(waiter, ConnectionMessage::Retry);
@@ -203,6 +202,7 @@ impl Client {
         if is_demoted || is_frozen || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
             return None;
         }
+        sometimes!(WaiterOfOtherDatabase if waiter.terms.database != self.session.database);
         let own = std::mem::replace(&mut self.reply, Reply::new(waiter.terms.protocol));
         let database = std::mem::replace(&mut self.session.database, waiter.terms.database);
         let no_touch = std::mem::replace(&mut self.session.no_touch, waiter.terms.no_touch);

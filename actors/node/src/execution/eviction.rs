@@ -10,10 +10,9 @@ use crate::execution::chore::Chore;
 use crate::execution::dropping::drop_keys;
 use crate::node::Node;
 use simurgh_kernel::core::{self, AbortOnUnwind};
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_storage::Random;
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
 use simurgh_store::configuration::Live;
@@ -151,7 +150,7 @@ pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> 
 /// Evicts from the held shards in turn, from `first` on. The result is unknown if they have run out of keys.
 #[cold]
 pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize) -> Room {
-    reached(Point::AwaitedEviction);
+    sometimes!(AwaitedEviction);
     let live = node.configuration.current();
     if !must_evict(node, &live) {
         return Room::Enough;

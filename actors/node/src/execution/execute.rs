@@ -13,7 +13,7 @@ use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
 use crate::execution::routing::Router;
 use crate::node::Node;
-use simurgh_kernel::time;
+use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup};
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::{CommandRules, Context, Shards};
@@ -47,8 +47,10 @@ impl<'a> HandlerCall<'a> {
     /// Returns whether the handler succeeded.
     #[inline]
     pub fn run(&self, client: &mut Client, shards: &mut dyn Shards) -> bool {
-        client
-            .with_context(shards, self.first_hash, |cx| simurgh_storage::execute(self.command, cx, self.args, self.raw))
+        client.with_context(shards, self.first_hash, |cx| {
+            rehearsal::take_time(|| simurgh_storage::effort::steps(self.command, cx, self.args));
+            simurgh_storage::execute(self.command, cx, self.args, self.raw)
+        })
     }
 }
 

@@ -15,9 +15,9 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
 use crate::client::transaction::Transaction;
 use simurgh_kernel::core::{self, AbortOnUnwind};
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{blocking, fiber, time};
 use simurgh_protocol::command::{Command, CommandTraits, Lookup};
+use simurgh_protocol::sometimes;
 use simurgh_storage::{Context, Shards, effort};
 use simurgh_store::shards::{HeldShards, ShardHold};
 
@@ -97,7 +97,7 @@ pub(super) fn execute_in_fiber(client: &mut Client, call: &HandlerCall<'_>, shar
 /// Takes the client and its shards to a worker. The client returns through its inbox.
 #[cold]
 pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
-    reached(Point::LongCommand);
+    sometimes!(LongCommand);
     let node = client.node.clone();
     let needed = client.incoming.peek().map(|next| client.shards_wanted(next));
     let detached = held.detach_part(needed.unwrap_or_default());

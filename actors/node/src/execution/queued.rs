@@ -6,10 +6,10 @@
 
 use super::batch::run_with;
 use crate::client::Client;
-use simurgh_kernel::rehearsal::{self, Point, reached};
+use simurgh_kernel::rehearsal;
 use simurgh_kernel::{blocking, core, random, time};
 use simurgh_protocol::command::{CommandFlags, Lookup};
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use simurgh_store::shards::{ShardHold, ShardJob};
 use std::cell::Cell;
 
@@ -20,7 +20,7 @@ thread_local! {
     static SPENT_NS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// Simulated commands take no time and all cores share a thread, so there the answer is drawn.
+/// Simulated cores share their thread-locals, so there the answer is drawn.
 fn has_allowance() -> bool {
     if rehearsal::is_on() {
         return !random::entropy_u64().is_multiple_of(8);
@@ -73,7 +73,7 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
 
 #[cold]
 fn send_home(client: Box<Client>, held: &mut ShardHold<'_>) {
-    reached(Point::SentHome);
+    sometimes!(SentHome);
     let detached = held.detach();
     let node = client.node.clone();
     node.core(client.shared.core()).spawn(async move {

@@ -6,8 +6,7 @@
 use super::wide_hold::hold_width;
 use crate::client::incoming::Prepared;
 use crate::node::Node;
-use simurgh_kernel::rehearsal::{Point, reached};
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_storage::{Context, ShardStep};
 use simurgh_store::shards::placement::Placement;
 
@@ -54,7 +53,7 @@ impl Slide {
         // A client may have begun to cache a key of the new shard since the hold began.
         cx.effects.watching = node.observers.tracking.is_active();
         let ShardStep::Taken(position) = step else { return None };
-        reached(Point::SlidHold);
+        sometimes!(SlidHold);
         held.insert(next.shard());
         if let Some(released) = released {
             held.remove(released);

@@ -14,10 +14,9 @@ use crate::client::Client;
 use crate::client::state::Venue;
 use crate::node::Node;
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_store::shards::ShardHold;
 use simurgh_store::shards::placement::Placement;
 use simurgh_store::stream::log::Promise;
@@ -137,7 +136,7 @@ impl Client {
                     break;
                 }
                 spare -= 1;
-                reached(Point::WidenedHold);
+                sometimes!(WidenedHold);
             }
         }
     }

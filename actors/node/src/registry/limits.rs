@@ -3,9 +3,9 @@
 use crate::registry::Clients;
 use crate::registry::line::line;
 use crate::registry::shared::ClientShared;
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
 use simurgh_protocol::config::{BytesOrPercent, Config, OutputLimit};
+use simurgh_protocol::sometimes;
 use simurgh_store::configuration::Live;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -60,7 +60,7 @@ impl Clients {
         if shared.is_output_cut.swap(true, Relaxed) {
             return;
         }
-        reached(Point::OutputLimit);
+        sometimes!(OutputLimit);
         self.stats.client_output_buffer_limit_disconnections.add(1);
         tracing::warn!("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.", line(shared));
     }

@@ -12,7 +12,7 @@ use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, rarely};
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::control::slots::ExportProgress;
 use simurgh_store::persistence::{SnapshotTarget, SyncTransfer};
@@ -104,6 +104,7 @@ impl Export<'_> {
                     Err("the target was too slow for cluster-slot-migration-write-pause-timeout".to_owned())
                 }),
                 ExportStep::Finish { offset } => {
+                    self.assert_fenced();
                     self.propose(MapChange::FinishMigration { number: self.number, offset }).await
                 }
                 ExportStep::Fail { reason, is_untouched } => self.fail(&reason, is_untouched).await,
@@ -112,8 +113,18 @@ impl Export<'_> {
                     self.propose(MapChange::FailMigration { number, reason, is_untouched: false }).await
                 }
             };
+            rarely!(ExportStepFailed, let outcome = Err("the answer was lost".to_owned()));
             machine.on(outcome.unwrap_or_else(ExportEvent::Failed));
         }
+    }
+
+    fn assert_fenced(&self) {
+        planted!(NoFence, return);
+        let routes = self.node.slots.routes().filter(|routes| routes.running(self.number).is_some());
+        assert!(
+            routes.is_none_or(|routes| routes.fences.contains(&self.number)),
+            "slots are fenced before they change their owner"
+        );
     }
 
     fn note_progress(&self, note: impl FnOnce(&mut ExportProgress)) {
@@ -185,6 +196,7 @@ impl Export<'_> {
         let collected = std::mem::take(self.collect()?);
         self.send(&collected).await?;
         let offset = self.link.as_mut().expect("the first step has connected").mark(is_last).await?;
+        rarely!(TargetFarBehind, return Ok(ExportEvent::Marked { offset, behind_bytes: u64::MAX }));
         Ok(ExportEvent::Marked { offset, behind_bytes: self.collect()?.len() as u64 })
     }
 

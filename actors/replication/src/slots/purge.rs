@@ -5,9 +5,12 @@
 use simurgh_cluster::group::{MapChange, Order};
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::rehearsal::testify;
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_protocol::rarely;
 use simurgh_storage::slot_for;
+use simurgh_store::facts::Purged;
 use simurgh_store::shards::stint::Stint;
 use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
@@ -79,6 +82,7 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
             }
         }
     }
+    rarely!(PurgeInterrupted, return None);
     let position = store.stream.head().file_position;
     store.log.sync_soon(CORE, position);
     // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
@@ -86,5 +90,5 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
         leads()?;
         time::sleep(LOOK).await;
     }
-    leads()
+    leads().inspect(|()| testify(|| Purged { epoch, position }))
 }

@@ -23,15 +23,17 @@ mod files;
 mod syncer;
 
 use self::syncer::Syncer;
+use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::persistence::group_commit::{GroupCommit, while_more_comes};
-use crate::stream::log::{FsyncMode, LogCut, RecordGroup};
+use crate::stream::log::{AofStage, FsyncMode, LogCut, RecordGroup};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
+use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, rarely};
 use simurgh_storage::aof::mark::ends_with_mark;
 use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
@@ -181,6 +183,7 @@ impl AofWriter {
 
     /// Writes the queued records on the caller's thread. Returns false if they are left to the writer.
     async fn write_here(&mut self, core: usize) -> bool {
+        rarely!(WriteLeftToWriter, return false);
         // Ending a file takes several syncs.
         if self.store.log.is_cut() {
             return false;
@@ -276,6 +279,14 @@ impl AofWriter {
     fn announce(&self) {
         if self.store.log.is_stalled() {
             return self.store.log.announce_attempt(self.sealer.position());
+        }
+        debug_assert!(self.synced <= self.sealer.position(), "only what is written can be synced");
+        if rehearsal::is_on()
+            && self.file.is_some()
+            && self.store.log.stage() == AofStage::On
+            && self.synced > self.store.log.synced()
+        {
+            rehearsal::testify(|| DiskFact::LogSynced(self.synced));
         }
         self.store.log.note_synced(self.synced);
         self.store.log.announce(self.sealer.position(), self.core);

@@ -1,8 +1,10 @@
 //! Reads the manifest of the append-only file, and replaces it atomically.
 
+use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_kernel::rehearsal::testify;
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
@@ -84,7 +86,11 @@ pub(crate) async fn install_manifest(disk: &dyn Disk, place: &AofLocation, manif
         return ManifestInstalled::No(failed(error));
     }
     match disk.sync_directory(&place.folder).await {
-        Ok(()) => ManifestInstalled::Yes,
+        Ok(()) => {
+            testify(|| DiskFact::Replaced(path.clone()));
+            testify(|| DiskFact::ManifestInstalled { folder: place.folder.clone(), manifest: manifest.clone().into() });
+            ManifestInstalled::Yes
+        }
         Err(error) => ManifestInstalled::Unknown(failed(error)),
     }
 }

@@ -25,9 +25,8 @@ use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifes
 use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{random, time};
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
 use simurgh_storage::aof::record;
@@ -135,7 +134,7 @@ pub(crate) async fn read_manifest(disk: &dyn Disk, place: &AofLocation) -> Resul
 /// Cuts a torn write or unused room off the last file.
 async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
     if let Some(cut) = &end.cut {
-        reached(Point::TornTail);
+        sometimes!(TornTail);
         tracing::warn!(
             file = %path, offset = cut.offset, dropped = cut.dropped, reason = %cut.reason,
             "the end of the append-only file was cut: a write had not finished when the server stopped"
@@ -344,7 +343,7 @@ async fn go_on_as(
 async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
     let mut offset = end.synced;
     if offset < end.keep {
-        reached(Point::Settled);
+        sometimes!(Settled);
     }
     while offset < end.keep {
         let piece = disk.read_range(path, offset, PIECE).await.map_err(disk_error(path))?;

@@ -20,7 +20,7 @@ use super::{PendingSnapshot, SnapshotError, SnapshotOutcome, SnapshotTarget};
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use crate::stream::log::{AofEvent, NextIncrement};
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::Arc;
@@ -39,6 +39,7 @@ pub(super) async fn rewrite(
         forget_history(store, &place).await;
         return outcome;
     };
+    sometimes!(RewriteCancelled if matches!(error, SnapshotError::Cancelled));
     store.log.advance(match error {
         SnapshotError::Cancelled => AofEvent::RewriteCancelled,
         SnapshotError::Disk { .. } | SnapshotError::Switch(_) => AofEvent::RewriteFailed,

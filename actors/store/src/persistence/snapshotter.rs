@@ -5,12 +5,14 @@
 
 use super::output::{PIECE, SnapshotOutput, failed};
 use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotTarget, schedule};
+use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::shards::stint::Stint;
 use crate::shards::{HeldShards, ShardHold, hold_all};
 use crate::stream::log::AofEvent;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::rehearsal::testify;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -209,6 +211,7 @@ async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut All
         return renamed;
     }
     store.disk.sync_directory("").await.map_err(|error| failed(name, error))?;
+    testify(|| DiskFact::Replaced(name.clone()));
     // A FLUSHALL after the cut cancels the plan under this lock.
     store.persistence.state().unsaved_flush.take_if(|_| !plan.is_cancelled());
     Ok(())

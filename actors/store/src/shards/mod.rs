@@ -17,7 +17,7 @@ pub mod transient;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::queued_lock::{Held, Job, QueuedLocks};
 use simurgh_kernel::time;
-use simurgh_protocol::{ShardSet, planted};
+use simurgh_protocol::{ShardSet, planted, rarely};
 use simurgh_storage::{Shard, ShardStep, Shards};
 use std::any::Any;
 use std::marker::PhantomData;
@@ -85,6 +85,7 @@ impl Shards for HeldShards<'_, '_> {
     }
 
     fn step_to(&mut self, next: usize, done: Option<usize>) -> ShardStep {
+        rarely!(NextShardBusy, return ShardStep::Busy);
         // A hold that keeps several shards does not wait: it is likely to be what the other holder waits for.
         if !(self.0.try_take(next) || (done.is_some() && self.0.try_take_very_soon(next))) {
             return ShardStep::Busy;

@@ -6,7 +6,7 @@
 use super::change_stream::{ChangeStream, StreamHead, StreamState};
 use super::log::AofLog;
 use simurgh_cluster::group::{EpochStart, GroupId, LogPlace};
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 
 fn id_of(start: EpochStart) -> ReplicationId {
@@ -77,6 +77,7 @@ impl ChangeStream {
         let starts = ids.filter_map(|id| EpochStart::parse(id.as_str()));
         let mut later: Vec<_> = starts.filter(|start| start.group == group && start.epoch > own).collect();
         later.sort_by_key(|start| start.epoch);
+        sometimes!(EpochsCaughtUp if later.len() > 1);
         state.later_epochs = later.into();
         planted!(EpochAheadOfData, {
             state.enter_epochs_before(u64::MAX);

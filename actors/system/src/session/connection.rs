@@ -15,7 +15,6 @@ use super::limits;
 use crate::session::buffers::take_buffers_back;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{core, time};
 use simurgh_node::client::Client;
 use simurgh_node::client::wait::Close;
@@ -24,6 +23,7 @@ use simurgh_node::registry::detached::DetachedSender;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_node::{Node, Registered};
+use simurgh_protocol::sometimes;
 use simurgh_replication::{ReplicaConnection, adopt_replica};
 use simurgh_storage::blocking::Waiter;
 use simurgh_store::shards::{HeldShards, hold_set};
@@ -199,7 +199,7 @@ impl Connection {
             }
         } else if let Some(mut client) = self.client.take() {
             if client.sendable() < client.output_waiting() {
-                reached(Point::UnsentReply);
+                sometimes!(UnsentReply);
             }
             let replica = client.session.replica.take().filter(|_| self.becomes_link);
             let replica =

@@ -19,6 +19,7 @@ use raft::eraftpb::{
 use raft::{
     CAMPAIGN_TRANSFER, GetEntriesContext, RaftState, RawNode, SnapshotStatus, StateRole, Storage, StorageError,
 };
+use simurgh_protocol::sometimes;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Applied entries that stay in the log. A node that is further behind gets the whole map.
@@ -176,6 +177,7 @@ fn drain(node: &mut RawNode<ControlLog>) -> Vec<Message> {
         let mut ready = node.ready();
         messages.extend(ready.take_messages());
         if !ready.snapshot().is_empty() {
+            sometimes!(RaftSnapshot);
             let applied = SNAPSHOT_IN_MEMORY.decode(&ready.snapshot().data).expect("`import` has encoded it");
             let log = node.mut_store();
             *log = ControlLog { term: log.term, vote: log.vote, ..ControlLog::at(applied) };

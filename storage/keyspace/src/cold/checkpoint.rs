@@ -18,7 +18,7 @@ use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
 use simurgh_formats::engine::keys;
 use simurgh_formats::rdb::value::write_value;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
 use std::collections::BTreeMap;
@@ -157,6 +157,7 @@ impl Database {
 
     /// The database leaves its shard, so the checkpoint will not end in it.
     pub(crate) fn forget_frozen_keys(&mut self) {
+        debug_assert!(!self.has_uncollected_changes(), "a checkpoint gets every key that its cut has frozen");
         self.cold.iter_mut().for_each(|cold| cold.frozen = ChangeSet::default());
     }
 }
@@ -220,6 +221,7 @@ pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root
 impl Shard {
     /// Takes a step of the checkpoint. Returns true once `out` has all of the shard's frozen keys.
     pub fn collect_changes(&mut self, bytes_max: usize, out: &mut Vec<EncodedChange>) -> bool {
+        sometimes!(FlushInCheckpoint if !self.flushed_changes.is_empty());
         out.append(&mut self.flushed_changes);
         let next = self.databases.used_from(0).find(|(_, database)| database.has_uncollected_changes());
         let Some((number, _)) = next else { return true };

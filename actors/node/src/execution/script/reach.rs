@@ -8,8 +8,7 @@ use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::script::host::ScriptHost;
 use simurgh_kernel::fiber;
-use simurgh_kernel::rehearsal::{Point, reached};
-use simurgh_protocol::{ShardSet, planted};
+use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_scripting::{CallError, KeyReach};
 
 const CANNOT_WAIT: &str = "ERR a key that the script has not declared is in use, and the script cannot wait for it";
@@ -36,7 +35,7 @@ impl ScriptHost<'_> {
             let can_restart = !self.has_acted;
             planted!(RepeatedScript, let can_restart = true);
             if can_restart {
-                reached(Point::ScriptAgain);
+                sometimes!(ScriptAgain);
                 self.restarts = true;
                 return Err(CallError::Ends);
             }
@@ -53,7 +52,7 @@ impl ScriptHost<'_> {
             return Err(CANNOT_WAIT.into());
         }
         while !self.shards.try_overtake(lacking) {
-            reached(Point::ScriptWait);
+            sometimes!(ScriptWait);
             self.watcher.note_held(self.shards.held());
             self.watcher.wait_for_shards();
         }

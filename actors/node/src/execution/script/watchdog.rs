@@ -4,9 +4,8 @@ use crate::client::Client;
 use crate::execution::script::turns::note_wait;
 use crate::node::Node;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{fiber, time};
-use simurgh_protocol::{ShardSet, planted};
+use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_scripting::Watchdog;
 use simurgh_store::scripting::running::{FunctionCall, LongScript, ScriptFate};
 use std::cell::{Cell, OnceCell};
@@ -66,7 +65,7 @@ impl ScriptWatchdog {
     /// Ends a slice and yields the core. On return, the script's running time has been checked.
     pub fn take_turns(&self) -> &LongScript {
         let long = self.register();
-        reached(Point::ScriptTurn);
+        sometimes!(ScriptTurn);
         note_wait(self.held.get());
         if !fiber::suspend() {
             self.node.scripting.running.look(long);

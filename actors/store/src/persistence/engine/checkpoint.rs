@@ -20,6 +20,7 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::sync::{MutexGuard, oneshot};
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::sometimes;
 use simurgh_storage::Shard;
 use simurgh_storage::Shards;
 use simurgh_storage::aof::manifest::Manifest;
@@ -128,6 +129,7 @@ impl<'a> Checkpoint<'a> {
 
     /// Publishes the batch, and makes its keys clean. After a failure they are listed as changed again.
     async fn end(mut self, is_installed: bool) {
+        sometimes!(CheckpointUndone if self.stored.is_some() && !is_installed);
         if let Some((mut writer, stored, root)) = self.stored.take().filter(|_| is_installed) {
             self.engine.figures.last_checkpoint_bytes.store(stored.bytes, Relaxed);
             writer.publish(self.engine, stored);

@@ -8,9 +8,8 @@ use super::{AofWriter, append};
 use crate::persistence::{AofLocation, SnapshotJob};
 use crate::stream::log::{AofEvent, AofStage};
 use simurgh_kernel::disk::{Failure, Sync};
-use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -92,7 +91,7 @@ impl AofWriter {
             }
             Failure::Write(_) | Failure::Sync(_) | Failure::Poisoned(_) => {
                 if self.store.log.queued_bytes() > 0 {
-                    reached(Point::SyncErrorInGroupCommit);
+                    sometimes!(SyncErrorInGroupCommit);
                 }
                 let why = format!(
                     "The append-only file in {folder} could not be synced ({failure}). Check the disk before a restart"
@@ -110,6 +109,7 @@ impl AofWriter {
             self.store.cancel_snapshot(SnapshotJob::Rewrite);
         }
         if before == AofStage::On {
+            sometimes!(FileAbandoned);
             self.store.log.set_stalled(true);
             self.refuse_writes(error);
         }
@@ -131,7 +131,7 @@ impl AofWriter {
     }
 
     fn accept_writes(&self) {
-        reached(Point::Refusal);
+        sometimes!(Refusal);
         tracing::info!("The append-only file no longer holds up write commands");
         self.store.log.set_refusal(None);
     }

@@ -11,6 +11,7 @@ use crate::persistence::{
 use crate::stream::log::{AofEvent, AofStage, LogCut, NextIncrement};
 use simurgh_kernel::disk::LogFile;
 use simurgh_kernel::time;
+use simurgh_protocol::sometimes;
 use simurgh_storage::aof::manifest::temporary_name;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -29,6 +30,7 @@ impl AofWriter {
         } else {
             Err("the previous increment was closed".to_owned())
         };
+        sometimes!(SwitchFailed if switched.is_err());
         if switched.is_ok() {
             self.store.log.advance(AofEvent::Opened);
         }
@@ -37,6 +39,7 @@ impl AofWriter {
     }
 
     async fn begin_file(&mut self, starts: bool) -> Result<NextIncrement, String> {
+        assert!(!self.file.as_ref().is_some_and(LogFile::needs_sync), "an increment is synced before the next begins");
         let store = self.store.clone();
         let place = AofLocation::of(&store);
         let mut manifest = current_manifest(&store, &place).await.map_err(|error| error.to_string())?;

@@ -8,6 +8,7 @@ use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::disk::{Failure, LogFile, SyncHandle};
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::time;
+use simurgh_protocol::rarely;
 use std::sync::Arc;
 
 /// The thread, and the sync that runs on it.
@@ -30,6 +31,7 @@ impl Syncer {
 
     /// A handle for [`Syncer::begin`]. Without a thread or a free descriptor there is none, and the writer syncs by itself.
     pub fn handle(&self, file: &LogFile) -> Option<SyncHandle> {
+        rarely!(NoSyncHandle, return None);
         self.core.as_ref().and_then(|_| file.sync_handle().ok())
     }
 

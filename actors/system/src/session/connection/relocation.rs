@@ -1,7 +1,7 @@
 //! Moves a connection to another core, between two batches. The client notices nothing.
 
 use super::{Connection, Registered, leave_shards};
-use simurgh_kernel::rehearsal::{Point, reached};
+use simurgh_protocol::sometimes;
 use std::pin::Pin;
 
 impl Connection {
@@ -16,7 +16,7 @@ impl Connection {
     }
 
     pub(super) fn move_to(mut self, core: usize, registered: Registered) {
-        reached(Point::MovedConnection);
+        sometimes!(MovedConnection);
         let node = self.node.clone();
         node.clients.move_to(&self.shared, core);
         node.stats.moved_connections.add(1);

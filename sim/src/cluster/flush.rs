@@ -1,0 +1,47 @@
+//! Flushes a database at the source of a migration. The target does not get that command, so the migration must fail.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simurgh_cluster::group::MigrationState;
+use simurgh_kernel::time;
+
+use super::tags::SimCluster;
+use crate::client::{SimClient, text, try_ask};
+
+/// No client uses this database, so no other judge misses a key.
+const DATABASE: u64 = 11;
+/// For how many milliseconds the source is watched for a migration.
+const LOOKS: usize = 500;
+
+/// The number of a migration that has cut its snapshot at this node, and has yet to raise its fence.
+fn sending(cluster: &SimCluster, source: usize) -> Option<u64> {
+    let server = cluster.nodes.world.nodes[source].server()?;
+    let (number, progress) = server.slots.exports().last_key_value().map(|(number, it)| (*number, *it))?;
+    (progress.keys_total > 0 && matches!(progress.step, "snapshotting" | "replicating")).then_some(number)
+}
+
+pub async fn strike(cluster: Arc<SimCluster>, source: usize) {
+    let mut client = SimClient::of(source).in_database(DATABASE).greeting("CLIENT DURABILITY no");
+    try_ask(&mut client, "PING", 1000).await;
+    for _ in 0..LOOKS {
+        if let Some(number) = sending(&cluster, source) {
+            let is_flushed = try_ask(&mut client, "FLUSHDB", 1000).await.is_some_and(|reply| text(&reply) == "OK");
+            if is_flushed && sending(&cluster, source) == Some(number) {
+                expect_failure(&cluster, number).await;
+            }
+            return;
+        }
+        time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+async fn expect_failure(cluster: &SimCluster, number: u64) {
+    let state = || Some(cluster.state().map.as_ref()?.migrations.get(&number)?.state.clone());
+    while state() == Some(MigrationState::Running) {
+        time::sleep(Duration::from_millis(100)).await;
+    }
+    if state() == Some(MigrationState::Succeeded) {
+        cluster.nodes.find(format!("M3: migration {number} succeeds although its source was flushed"));
+    }
+}

@@ -1,0 +1,42 @@
+//! Rules that hold in every topology, judged at the moment at which a node relies on them. A breach then shows without the crash
+//! or the failover that would turn it into a loss. `docs/simulation-reach.md` lists them.
+
+mod files;
+mod roles;
+
+use std::any::Any;
+
+use simurgh_kernel::rehearsal;
+use simurgh_system::facts::Demoted;
+
+use crate::options::{Course, Scenario};
+use crate::world::{Finding, SimNode, SimWorld};
+
+type Verdict = Result<(), String>;
+
+/// Judges what the world's nodes testify from now on, in the mixed scenario. A planted mistake must show to the clients.
+pub fn watch(world: &SimWorld) {
+    // The operator also starts servers from other disks on the node's machine.
+    if world.options.scenario != Scenario::Mixed || world.options.course == Course::Operator {
+        return;
+    }
+    let world = world.clone();
+    rehearsal::set_common_judge(move |fact| {
+        let Some(node) = world.nodes.iter().find(|node| node.machine.is_current()) else { return };
+        if let Err(what) = judge(node, fact)
+            && world.findings().is_empty()
+        {
+            world.find(Finding::Broken, format!("node {}: {what}", node.index));
+        }
+    });
+}
+
+fn judge(node: &SimNode, fact: &dyn Any) -> Verdict {
+    if fact.is::<Demoted>() {
+        return node.server().map_or(Ok(()), |server| roles::judge_demotion(&server));
+    }
+    if let Some(fact) = fact.downcast_ref() {
+        return files::judge(&node.platter, fact);
+    }
+    fact.downcast_ref().map_or(Ok(()), roles::judge_group)
+}
