@@ -108,7 +108,7 @@ pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -
     check_may_wait(client)?;
     let prepared = PreparedGroup::new(&node).map_err(|error| CommandError::Owned(format!("ERR {error}")))?;
     let (answer, outcome) = oneshot::channel();
-    prepared.start(&node, Some((order, answer)));
+    prepared.start_with(&node, order, answer);
     client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
     client.pending.wait = Some(Wait::Order);
     Ok(())

@@ -1,9 +1,11 @@
 //! The group's actor: gives the controller its events, and performs its actions in order.
 //!
-//! It waits for each save. So a node whose disk fails falls silent, and the others take it for lost.
+//! Actions wait for the saves before them, while the actor goes on. Only if a save fails or does not end does the actor wait too.
+//! The node falls silent then, and the others take it for lost.
 
 use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
+use super::former_primary;
 use super::state_file::StateFile;
 use super::{relay, settings, users};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
@@ -17,12 +19,11 @@ use simurgh_kernel::{core, random, rehearsal, time};
 use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
 use simurgh_node::observers::pubsub::Publisher;
-use simurgh_store::control::group::{GroupMessage, OrderOutcome};
+use simurgh_store::control::group::{GroupMessage, LoadedData, OrderOutcome};
 use simurgh_store::facts::GroupFact;
 use simurgh_store::stream::peers::monotonic_ms;
 use simurgh_store::stream::role_messages::RoleMessage;
-use std::collections::BTreeMap;
-use std::pin::pin;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -33,9 +34,19 @@ pub(super) struct GroupArguments {
     pub settings: GroupSettings,
     pub saved: Option<SavedState>,
     pub listeners: Vec<Listener>,
-    pub has_keys: bool,
+    pub file: Arc<StateFile>,
+    pub loaded: oneshot::Receiver<LoadedData>,
     pub events: broadcast::Sender<SentinelEvent>,
     pub first: Option<(Order, oneshot::Sender<OrderOutcome>)>,
+}
+
+/// The result of an event, while it waits for a save.
+#[derive(Default)]
+struct Step {
+    actions: Vec<GroupAction>,
+    view: Option<Arc<GroupView>>,
+    is_vetted: bool,
+    may_stop: bool,
 }
 
 pub(super) struct GroupState {
@@ -48,7 +59,9 @@ pub(super) struct GroupState {
     /// The clients that wait, by ticket.
     waiting: BTreeMap<u64, oneshot::Sender<OrderOutcome>>,
     last_ticket: u64,
-    file: StateFile,
+    file: Arc<StateFile>,
+    /// Each with the number of the save that it waits for.
+    held: VecDeque<(u64, Step)>,
     /// The version of the configuration that the controller has.
     generation: u64,
 }
@@ -61,13 +74,21 @@ impl Actor for GroupActor {
     async fn pre_start(
         &self,
         myself: ActorRef<GroupMessage>,
-        GroupArguments { node, settings, saved, listeners, has_keys, events, first }: GroupArguments,
+        GroupArguments { node, settings, saved, listeners, file, loaded, events, first }: GroupArguments,
     ) -> Result<GroupState, ActorProcessingErr> {
-        node.store.replication.role_actor.started().await;
-        // On a node that has been serving, the head may not be on the disk yet.
-        let loaded = node.store.stream.marked_head(&node.store.log).filter(|_| first.is_none());
-        let mut data = DataWatch::new(has_keys, loaded.and_then(|head| head.place()));
-        let (status, now_ms) = (data.status(&node), monotonic_ms() as u64);
+        let mut data = DataWatch::default();
+        let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
+        let has_peers = saved.as_ref().and_then(SavedState::map).is_some_and(|map| map.nodes.len() > 1);
+        // Most starts are so quick that a run of its own for the load would gain nothing.
+        match time::timeout(Duration::from_millis(settings.timeout_ms / 4), &mut loaded).await {
+            Ok(found) => data.begin(found),
+            Err(_) if !has_peers => data.begin(loaded.await),
+            Err(_) => {
+                let actor = myself.clone();
+                core::spawn(async move { _ = actor.cast(GroupMessage::Loaded(loaded.await)) });
+            }
+        }
+        let (status, now_ms) = (data.status(&node, file.progress()), monotonic_ms() as u64);
         let controller = GroupController::new(settings, saved, status, random::entropy_u64(), now_ms);
         if let Some((order, answer)) = first {
             myself.cast(GroupMessage::Ordered(order, answer))?;
@@ -78,16 +99,16 @@ impl Actor for GroupActor {
         listeners.into_iter().for_each(|listener| core::spawn(bus.clone().accept(listener)));
         core::spawn(forward_changes(node.clone()));
         core::spawn(relay::send_messages(node.clone(), bus.clone()));
-        let (dialers, file) = (Dialers::new(bus), StateFile::new(node.store.disk.clone()));
         Ok(GroupState {
             node,
             controller,
             data,
-            dialers,
+            dialers: Dialers::new(bus),
             events,
             waiting: BTreeMap::new(),
             last_ticket: 0,
             file,
+            held: VecDeque::new(),
             generation: u64::MAX,
         })
     }
@@ -101,6 +122,11 @@ impl Actor for GroupActor {
         match message {
             GroupMessage::Happened(GroupEvent::Ticked) => state.tick().await,
             GroupMessage::Happened(event) => _ = state.step(event).await,
+            GroupMessage::Loaded(found) => {
+                state.data.begin(found);
+                let _ = state.step(GroupEvent::Loaded).await;
+                state.dialers.bus.set_run(state.controller.run());
+            }
             GroupMessage::Received(envelope, verdict) => {
                 _ = verdict.send(state.step(GroupEvent::Received(envelope)).await)
             }
@@ -118,6 +144,13 @@ impl Actor for GroupActor {
     }
 }
 
+/// Never returns if the load has failed, because the process ends then.
+async fn until_loaded(node: Arc<Node>, loaded: oneshot::Receiver<LoadedData>) -> LoadedData {
+    let Ok(found) = loaded.await else { return std::future::pending().await };
+    node.store.replication.role_actor.started().await;
+    found
+}
+
 async fn forward_changes(node: Arc<Node>) {
     loop {
         node.store.commitment.changed.notified().await;
@@ -131,7 +164,6 @@ impl GroupState {
         self.node.store.commitment.note_own_sync(&self.node.store.log, None);
         self.follow_configuration().await;
         let _ = self.step(GroupEvent::Ticked).await;
-        self.file.continue_refresh();
         self.dialers.close_unused();
         let (node, pause) = (self.node.clone(), Duration::from_millis(self.controller.next_tick_ms()));
         core::spawn(async move {
@@ -151,29 +183,62 @@ impl GroupState {
 
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
-        let (status, mut verdict, mut answers) = (self.data.status(&self.node), Ok(()), Vec::new());
-        let (mut has_duty, mut for_role) = (true, Vec::new());
+        self.outwait_failing_disk().await;
+        let saves = self.file.progress();
+        self.release(saves.written);
+        let status = self.data.status(&self.node, saves);
+        let mut verdict = Ok(());
+        let mut step = Step::default();
         for action in self.controller.on(event, status, monotonic_ms() as u64) {
+            if let GroupAction::Disconnect(reason) = action {
+                verdict = Err(reason);
+            } else if action.may_overtake() {
+                if matches!(action, GroupAction::Save(_)) {
+                    self.held.push_back((saves.asked, std::mem::take(&mut step)));
+                }
+                self.perform(Step { actions: vec![action], ..Step::default() });
+            } else {
+                step.actions.push(action);
+            }
+        }
+        step.view = self.controller.has_news().then(|| Arc::new(self.controller.view()));
+        step.is_vetted = self.controller.is_vetted();
+        step.may_stop = self.controller.may_stop();
+        self.held.push_back((self.file.progress().asked, step));
+        self.release(saves.written);
+        verdict
+    }
+
+    fn release(&mut self, written: u64) {
+        while let Some((_, step)) = self.held.pop_front_if(|(save, _)| *save <= written) {
+            self.perform(step);
+        }
+    }
+
+    fn perform(&mut self, Step { actions, view, is_vetted, may_stop }: Step) {
+        let mut answers = Vec::new();
+        let mut for_role = Vec::new();
+        for action in actions {
             match action {
-                GroupAction::Save(bytes) => has_duty = self.save(bytes).await,
+                GroupAction::Save(bytes) => self.file.save(bytes),
                 GroupAction::Refresh(bytes) => self.file.refresh(bytes),
                 GroupAction::Connect(address) => _ = self.dialers.to(address),
-                GroupAction::Send(address, frame) => _ = self.dialers.to(address).try_send(frame),
-                // The next event assigns one that is up to date.
-                GroupAction::Assign(_) if !has_duty => {}
+                GroupAction::Send(address, frame) | GroupAction::SendAtOnce(address, frame) => {
+                    _ = self.dialers.to(address).try_send(frame)
+                }
                 GroupAction::Assign(duty) => for_role.push(RoleMessage::DutyAssigned(duty)),
                 GroupAction::Route(slots) => for_role.push(RoleMessage::SlotsAssigned(slots)),
                 GroupAction::SetUsers(changes) => users::put_in_force(&self.node, &changes),
                 GroupAction::Answer { ticket, outcome } => {
                     answers.extend(self.waiting.remove(&ticket).zip(Some(outcome)))
                 }
-                GroupAction::Disconnect(reason) => verdict = Err(reason),
+                GroupAction::Disconnect(_) => unreachable!("`step` answers the connection"),
                 GroupAction::Inform(line) => tracing::info!("{line}"),
                 GroupAction::Warn(line) => tracing::warn!("{line}"),
             }
         }
-        if self.controller.has_news() {
-            self.publish(Arc::new(self.controller.view()));
+        if let Some(view) = view {
+            self.publish(view, is_vetted);
         }
         let role_actor = &self.node.store.replication.role_actor;
         for_role.into_iter().for_each(|message| role_actor.tell(message));
@@ -185,31 +250,39 @@ impl GroupState {
                 let _ = client.send(outcome);
             }
         }
-        verdict
+        if may_stop {
+            self.node.store.shutdown.departure.allow();
+        }
     }
 
-    /// Returns false if the save took so long that the node has given up its duty meanwhile.
-    async fn save(&mut self, bytes: Vec<u8>) -> bool {
-        let mut saved = pin!(self.file.save(bytes));
-        if time::timeout(Duration::from_millis(self.controller.patience_ms()), &mut saved).await.is_ok() {
-            return true;
+    /// Waits for a save that has failed or does not end. The node cannot learn of an election meanwhile, so it gives up its duty.
+    async fn outwait_failing_disk(&mut self) {
+        let saves = self.file.progress();
+        let left = Duration::from_millis(self.controller.patience_ms().saturating_sub(saves.waited_ms()));
+        let is_in_trouble = saves.is_saving() && (saves.is_failing || left.is_zero());
+        if !is_in_trouble || time::timeout(left, self.file.until_saved()).await.is_ok() {
+            return;
         }
         tracing::warn!("This node waits for its disk to write {STATE_FILE}, and gives up its duty in the group");
         self.node.store.replication.role_actor.tell(RoleMessage::DutyAssigned(self.controller.stand_aside()));
         if let Some(view) = self.node.group.view() {
             self.node.group.publish(Arc::new(view.cut_off_by(format!("This node cannot write {STATE_FILE}"))));
         }
-        saved.await;
-        false
+        // The next event assigns a duty that is up to date.
+        for (_, step) in &mut self.held {
+            step.actions.retain(|action| !matches!(action, GroupAction::Assign(_)));
+        }
+        self.file.until_saved().await;
     }
 
     /// Sentinel's events stay on this node. They never enter the change stream.
-    fn publish(&self, view: Arc<GroupView>) {
-        rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted: self.controller.is_vetted() });
+    fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
+        rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted });
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };
         log_changes(&before, &view);
+        former_primary::dismiss_clients(&self.node, &before, &view);
         let sender = Publisher { client: NO_CLIENT, embargo: None };
         crate::sentinel_port::route::tell_client_ports(&self.node, &before, &view, &sender);
         for event in sentinel::events(&before, &view, AskedPort::Sentinel) {

@@ -22,6 +22,8 @@ use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const INCOMING_MAX: usize = 2 * NODES_MAX;
@@ -49,7 +51,7 @@ pub(super) enum BusError {
 /// What the connections of a node share.
 pub(super) struct Bus {
     node: Arc<Node>,
-    run: u64,
+    run: AtomicU64,
     secret: Vec<u8>,
     pub timeout: Duration,
     incoming: Arc<Semaphore>,
@@ -93,12 +95,16 @@ impl Bus {
         let live = node.configuration.current();
         Arc::new(Self {
             node,
-            run,
+            run: run.into(),
             secret: live.settings.text(ConfigKey::GroupSecret),
             timeout: Duration::from_millis(live.config.group_timeout_ms),
             incoming: Arc::new(Semaphore::new(INCOMING_MAX)),
             complaints: Lock::default(),
         })
+    }
+
+    pub fn set_run(&self, run: u64) {
+        self.run.store(run, Relaxed);
     }
 
     pub async fn within<T, E: Into<BusError>>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, BusError> {
@@ -198,7 +204,8 @@ impl Bus {
         let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
         let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });
         let handshake = handshakes.find(|it| it.check(Side::Dialer, &proof).is_ok()).ok_or(WireError::Secret)?;
-        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.to_le_bytes()].concat()).await?;
+        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.load(Relaxed).to_le_bytes()].concat())
+            .await?;
         Ok((stream, agreement))
     }
 
@@ -265,7 +272,7 @@ impl Bus {
 
 /// A task for each address that messages go to.
 pub(super) struct Dialers {
-    bus: Arc<Bus>,
+    pub bus: Arc<Bus>,
     /// Each with the time of its last use.
     channels: BTreeMap<NodeAddress, (mpsc::Sender<Bytes>, i64)>,
 }

@@ -1,13 +1,39 @@
 //! What the controller is told about the node's data.
 
-use simurgh_cluster::group::{DataStatus, LinkReport, LogPlace, NodeLoad};
+use super::state_file::SaveProgress;
+use simurgh_cluster::group::{DataStatus, Hindrance, LinkReport, LogPlace, NodeLoad, SafetySettings, stall_ms};
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_protocol::config::{Config, MaxMemoryPolicy};
+use simurgh_store::control::group::LoadedData;
+use simurgh_store::persistence::Store;
 use simurgh_store::stream::commitment::CopyState;
-use simurgh_store::stream::log::AofStage;
+use simurgh_store::stream::log::{AofLog, AofStage};
 use simurgh_store::stream::peers::UpstreamStage;
 
+/// Measures for how long a sync of the log has been due.
+#[derive(Default)]
+struct SyncWatch {
+    position: u64,
+    looked_ns: u64,
+    waited_ns: u64,
+}
+
+impl SyncWatch {
+    /// A gap between two looks counts only up to `gap_ms_max`, because the whole process may have stood still.
+    fn waited_ms(&mut self, log: &AofLog, gap_ms_max: u64) -> u64 {
+        let (position, now_ns) = (log.synced(), time::monotonic_ns());
+        let is_waiting = position == self.position && position < log.wanted() && log.stage() == AofStage::On;
+        let gap_ns = now_ns.saturating_sub(self.looked_ns).min(gap_ms_max * 1_000_000);
+        *self = Self { position, looked_ns: now_ns, waited_ns: if is_waiting { self.waited_ns + gap_ns } else { 0 } };
+        self.waited_ns / 1_000_000
+    }
+}
+
+#[derive(Default)]
 pub(super) struct DataWatch {
+    is_loaded: bool,
+    syncs: SyncWatch,
     had_keys: bool,
     /// The last end of the log that a restart is known to find.
     synced: Option<LogPlace>,
@@ -18,25 +44,51 @@ pub(super) struct DataWatch {
 }
 
 impl DataWatch {
-    /// `loaded` is the end of the log that the start has found.
-    pub fn new(had_keys: bool, loaded: Option<LogPlace>) -> Self {
-        Self { had_keys, synced: loaded, awaited: None, load: Default::default() }
+    pub fn begin(&mut self, loaded: LoadedData) {
+        *self = Self { is_loaded: true, had_keys: loaded.has_keys, synced: loaded.end, ..Self::default() };
     }
 
-    pub fn status(&mut self, node: &Node) -> DataStatus {
-        self.follow_syncs(node);
-        let (store, live) = (&node.store, node.configuration.current());
+    pub fn status(&mut self, node: &Node, saves: SaveProgress) -> DataStatus {
+        if self.is_loaded {
+            self.follow_syncs(node);
+        }
+        let (store, config) = (&node.store, &node.configuration.current().config);
         self.had_keys |= store.commitment.copy() != CopyState::Unknown;
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
             link: link_of(node),
             committed: store.commitment.committed(),
-            is_disk_failing: store.log.refuses(),
-            priority: live.config.replication.priority,
-            needs_replica: live.config.replication.replicas_min > 0,
+            hindrance: self.hindrance(store, config),
+            has_long_script: node.scripting.running.longest_ms() > config.group_timeout_ms,
+            is_applying: store.replication.is_applying(),
+            is_saving: saves.is_saving(),
+            save_ms: saves.write_ms(),
+            priority: config.replication.priority,
+            safety: SafetySettings {
+                waits_for_quorum: config.waits_for_quorum,
+                memory_bytes_max: config.max_memory_bytes,
+                may_evict: config.max_memory_policy != MaxMemoryPolicy::NoEviction,
+                replicas_min: config.replication.replicas_min,
+            },
             load: self.load(node),
         }
+    }
+
+    fn hindrance(&mut self, store: &Store, config: &Config) -> Option<Hindrance> {
+        let stall_ms = stall_ms(config.group_timeout_ms);
+        let scripts = &store.scripting.running;
+        let needs_snapshots = config.stop_writes_on_save_error && store.counts_on_snapshots(config);
+        let lacks_checkpoint = store.engine.as_ref().is_some_and(|engine| engine.refusal(config).is_some());
+        let hindrances = [
+            (!self.is_loaded, Hindrance::Loading),
+            (store.log.refuses(), Hindrance::LogFails),
+            (self.syncs.waited_ms(&store.log, stall_ms / 4) > stall_ms, Hindrance::LogHangs),
+            (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
+            (store.shutdown.departure.is_announced(), Hindrance::Stopping),
+            ((needs_snapshots && store.persistence.save_failed()) || lacks_checkpoint, Hindrance::SnapshotFails),
+        ];
+        hindrances.into_iter().find_map(|(applies, hindrance)| applies.then_some(hindrance))
     }
 
     /// The figures are about a second old.
@@ -54,7 +106,8 @@ impl DataWatch {
 
     fn follow_syncs(&mut self, node: &Node) {
         let store = &node.store;
-        let head = store.stream.marked_head(&store.log).and_then(|head| Some((head.place()?, head.file_position)));
+        let head =
+            store.stream.marked_head_unless_busy(&store.log).and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let (position, has_file) = (store.log.synced(), store.log.stage() == AofStage::On);
         let is_synced = |(_, awaited): &(LogPlace, u64)| has_file && *awaited <= position;

@@ -7,6 +7,7 @@
 //! | `state_file` | writes the state |
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
+//! | `former_primary` | sends clients away that have come for the primary |
 //! | `bus` | connections between nodes |
 //! | `relay` | Pub/Sub messages for other nodes of a cluster |
 //! | `sentinel_port` | a port that speaks only Sentinel's commands |
@@ -20,6 +21,7 @@
 mod actor;
 mod bus;
 mod data_status;
+mod former_primary;
 mod relay;
 mod sentinel_port;
 mod settings;
@@ -30,5 +32,5 @@ mod users;
 pub use sentinel_port::route::SentinelRoute;
 pub use settings::{announced_ports, check_directives, conflict_with_group};
 pub use start::GroupError;
-pub use start::{PreparedGroup, announce_stop};
+pub use start::{LoadingGroup, PreparedGroup, announce_stop};
 pub use users::{changed_users, own_users};

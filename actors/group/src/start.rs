@@ -1,6 +1,7 @@
 //! Starts a node's part in a group: at its start, or by GROUP CREATE.
 
 use super::actor::{GroupActor, GroupArguments};
+use super::state_file::StateFile;
 use super::{sentinel_port, settings, users};
 use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, STATE_FILE, SavedState};
 use simurgh_cluster::role::RoleEvent;
@@ -13,7 +14,7 @@ use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
 use simurgh_replication::role::change_role;
 use simurgh_storage::Shard;
-use simurgh_store::control::group::OrderOutcome;
+use simurgh_store::control::group::{LoadedData, OrderOutcome};
 use simurgh_store::shards::{AllShards, hold_all};
 use std::io;
 use std::sync::Arc;
@@ -47,7 +48,7 @@ pub struct PreparedGroup {
     listeners: Vec<Listener>,
     core: Core,
     sentinel: Option<(Core, Vec<Listener>)>,
-    has_keys: bool,
+    file_core: Core,
 }
 
 impl PreparedGroup {
@@ -87,28 +88,29 @@ impl PreparedGroup {
         let start = |name| Core::start(name, 0).map_err(GroupError::Thread);
         let sentinel = if settings.sentinel_port == 0 { None } else { Some((start("sentinel")?, sentinel_listeners)) };
         let core = start("group")?;
+        let file_core = start("group-file")?;
         node.group.publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
         node.store.commitment.enter_group();
-        Ok(Self { settings, saved: None, listeners, core, sentinel, has_keys: true })
+        Ok(Self { settings, saved: None, listeners, core, sentinel, file_core })
     }
 
-    /// The data is loaded. Takes back the id that a start draws, before a rewrite can store it.
-    pub async fn note_loaded(&mut self, node: &Node) {
-        let mut held = hold_all(&node.store.shards).await;
-        node.store.stream.begin_relay();
-        self.has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
-            || node.scripting.libraries().all().next().is_some();
-        let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
-        let highest_of = |shard: &Shard| shard.used_databases().map(|(number, _)| number).max();
-        let highest = (0..node.store.layout.shards).filter_map(|index| highest_of(held.get(index))).max();
-        if let Some(highest) = highest.filter(|highest| *highest >= cluster.databases as usize) {
-            tracing::warn!("Database {highest} has keys that no client can reach. Raise cluster-databases");
-        }
+    /// Starts the actor before the data is loaded.
+    pub fn start(self, node: &Arc<Node>) -> LoadingGroup {
+        self.spawn(node, None)
     }
 
-    /// Starts the actor, whose first event is `first` if there is one.
-    pub fn start(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) {
-        let Self { settings, saved, listeners, core, sentinel, has_keys } = self;
+    /// Starts the actor on a node that has been serving. The order is its first event.
+    pub fn start_with(self, node: &Arc<Node>, order: Order, answer: oneshot::Sender<OrderOutcome>) {
+        // The end of the log may not be on the disk yet.
+        let _ = self.spawn(node, Some((order, answer))).0.send(LoadedData { has_keys: true, end: None });
+    }
+
+    fn spawn(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) -> LoadingGroup {
+        let Self { settings, saved, listeners, core, sentinel, file_core } = self;
+        let file = Arc::new(StateFile::default());
+        file_core.spawn(abort_on_panic(file.clone().keep_writing(node.clone())));
+        node.group.keep_core(file_core);
+        let (loading, loaded) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_MAX);
         if let Some((core, listeners)) = sentinel {
             for listener in listeners {
@@ -116,12 +118,34 @@ impl PreparedGroup {
             }
             node.group.keep_core(core);
         }
-        let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, has_keys, events, first };
+        let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, file, loaded, events, first };
         let supervisor = node.listening.supervisor().expect("the supervisor runs before any group");
         core.spawn(abort_on_panic(async move {
             Actor::spawn_linked(None, GroupActor, arguments, supervisor).await.expect("an actor without a name starts");
         }));
         node.group.keep_core(core);
+        LoadingGroup(loading)
+    }
+}
+
+/// A group whose actor waits for the node's data.
+pub struct LoadingGroup(oneshot::Sender<LoadedData>);
+
+impl LoadingGroup {
+    /// The data is loaded. Takes back the id that a start draws, before a rewrite can store it.
+    pub async fn note_loaded(self, node: &Node) {
+        let mut held = hold_all(&node.store.shards).await;
+        node.store.stream.begin_relay();
+        let has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
+            || node.scripting.libraries().all().next().is_some();
+        let end = node.store.stream.marked_head(&node.store.log).and_then(|head| head.place());
+        let _ = self.0.send(LoadedData { has_keys, end });
+        let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
+        let highest_of = |shard: &Shard| shard.used_databases().map(|(number, _)| number).max();
+        let highest = (0..node.store.layout.shards).filter_map(|index| highest_of(held.get(index))).max();
+        if let Some(highest) = highest.filter(|highest| *highest >= cluster.databases as usize) {
+            tracing::warn!("Database {highest} has keys that no client can reach. Raise cluster-databases");
+        }
     }
 }
 

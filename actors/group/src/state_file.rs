@@ -1,10 +1,15 @@
-//! Writes `cluster/state`. The file is replaced as a whole, by one write at a time.
+//! Writes `cluster/state` on a thread of its own, so that a disk which hangs does not stop the group's thread.
+//!
+//! The file is replaced as a whole. Of the contents that come during a write, only the newest is written.
 
-use simurgh_cluster::group::STATE_FILE;
+use simurgh_cluster::group::{GroupEvent, STATE_FILE};
 use simurgh_kernel::disk::Disk;
-use simurgh_kernel::sync::oneshot;
-use simurgh_kernel::{core, time};
+use simurgh_kernel::lock::Lock;
+use simurgh_kernel::sync::Notify;
+use simurgh_kernel::time;
+use simurgh_node::Node;
 use simurgh_store::persistence::write_new;
+use simurgh_store::stream::peers::monotonic_ms;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,82 +18,145 @@ const NEXT_STATE_FILE: &str = "cluster/state.new";
 const SAVE_RETRY: Duration = Duration::from_millis(200);
 
 type SaveError = Box<dyn std::error::Error + Send + Sync>;
-/// A failure gives the bytes back.
-type RefreshOutcome = Result<(), (SaveError, Vec<u8>)>;
 
-pub(super) struct StateFile {
-    disk: Arc<dyn Disk>,
-    has_folder: bool,
-    /// Tells of the end of a write in the background.
-    refreshing: Option<oneshot::Receiver<RefreshOutcome>>,
-    /// The newest bytes that are not written yet.
+/// How far the writes have come.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct SaveProgress {
+    /// The numbers of the last save that was asked for, and of the last that is on the disk.
+    pub asked: u64,
+    pub written: u64,
+    /// The last attempt has failed.
+    pub is_failing: bool,
+    waiting_since_ms: i64,
+    writing_since_ms: Option<i64>,
+    last_write_ms: u64,
+}
+
+impl SaveProgress {
+    pub fn is_saving(self) -> bool {
+        self.written < self.asked
+    }
+
+    /// For how long a save has waited, and no write has ended.
+    pub fn waited_ms(self) -> u64 {
+        if self.is_saving() { ms_since(self.waiting_since_ms) } else { 0 }
+    }
+
+    /// How long the last write took, or the present one if that is longer.
+    pub fn write_ms(self) -> u64 {
+        self.last_write_ms.max(self.writing_since_ms.map_or(0, ms_since))
+    }
+}
+
+fn ms_since(then_ms: i64) -> u64 {
+    monotonic_ms().abs_diff(then_ms)
+}
+
+#[derive(Default)]
+struct Mailbox {
+    /// The newest contents that are not written yet.
     waiting: Option<Vec<u8>>,
-    has_warned: bool,
+    progress: SaveProgress,
+}
+
+#[derive(Default)]
+pub(super) struct StateFile {
+    mailbox: Lock<Mailbox>,
+    asked: Notify,
+    written: Notify,
 }
 
 impl StateFile {
-    pub fn new(disk: Arc<dyn Disk>) -> Self {
-        Self { disk, has_folder: false, refreshing: None, waiting: None, has_warned: false }
+    pub fn progress(&self) -> SaveProgress {
+        self.mailbox.lock().progress
     }
 
-    /// Tries until the bytes are on the disk.
-    pub async fn save(&mut self, bytes: Vec<u8>) {
-        self.waiting = None;
-        if let Some(refreshed) = self.refreshing.take() {
-            let _ = refreshed.await;
+    /// Begins a write that actions wait for.
+    pub fn save(&self, bytes: Vec<u8>) {
+        let Mailbox { waiting, progress } = &mut *self.mailbox.lock();
+        if !progress.is_saving() {
+            progress.waiting_since_ms = monotonic_ms();
         }
-        let mut has_failed = false;
-        while let Err(error) = self.try_save(bytes.clone()).await {
-            if !std::mem::replace(&mut has_failed, true) {
-                tracing::error!(
-                    "Cannot write {STATE_FILE}: {error}. This node takes no part in its group until it can"
-                );
+        progress.asked += 1;
+        *waiting = Some(bytes);
+        self.asked.notify_one();
+    }
+
+    /// Begins a write that nothing waits for.
+    pub fn refresh(&self, bytes: Vec<u8>) {
+        self.mailbox.lock().waiting = Some(bytes);
+        self.asked.notify_one();
+    }
+
+    pub async fn until_saved(&self) {
+        while self.progress().is_saving() {
+            self.written.notified().await;
+        }
+    }
+
+    /// The task of the file's thread. It tries until the contents are on the disk.
+    pub async fn keep_writing(self: Arc<Self>, node: Arc<Node>) {
+        // Whether the failure that was logged last has held up a save.
+        let mut logged = None;
+        loop {
+            let Some((bytes, before)) = self.begin_write() else {
+                self.asked.notified().await;
+                continue;
+            };
+            let Err(error) = replace(node.store.disk.as_ref(), bytes.clone(), before.written == 0).await else {
+                logged = None;
+                self.note_written(before.asked);
+                if before.is_saving() {
+                    node.group.tell(GroupEvent::DataChanged);
+                }
+                continue;
+            };
+            if logged.replace(before.is_saving()) != Some(before.is_saving()) {
+                log_failure(&error, before.is_saving());
             }
+            self.note_failure(bytes);
             time::sleep(SAVE_RETRY).await;
         }
     }
 
-    /// Writes in the background, unless newer bytes come first.
-    pub fn refresh(&mut self, bytes: Vec<u8>) {
-        self.waiting = Some(bytes);
-        self.continue_refresh();
+    fn begin_write(&self) -> Option<(Vec<u8>, SaveProgress)> {
+        let mut mailbox = self.mailbox.lock();
+        let bytes = mailbox.waiting.take()?;
+        mailbox.progress.writing_since_ms = Some(monotonic_ms());
+        Some((bytes, mailbox.progress))
     }
 
-    /// Begins the next write in the background once the last has ended, also if that has failed.
-    pub fn continue_refresh(&mut self) {
-        match self.refreshing.as_mut().map(oneshot::Receiver::try_recv) {
-            Some(Err(oneshot::error::TryRecvError::Empty)) => return,
-            Some(Ok(Ok(()))) => self.has_warned = false,
-            Some(Ok(Err((error, bytes)))) => {
-                if !std::mem::replace(&mut self.has_warned, true) {
-                    tracing::warn!(
-                        "Cannot update {STATE_FILE}: {error}. Until it can, this node may not notice if its append-only file \
-                         is cut, and cannot take part in an election"
-                    );
-                }
-                self.waiting.get_or_insert(bytes);
-            }
-            Some(Err(_)) | None => {}
-        }
-        self.refreshing = self.waiting.take().map(|bytes| {
-            let (disk, (end, ended)) = (self.disk.clone(), oneshot::channel());
-            core::spawn(async move {
-                let _ = end.send(replace(disk.as_ref(), bytes.clone()).await.map_err(|error| (error, bytes)));
-            });
-            ended
-        });
+    fn note_written(&self, number: u64) {
+        let progress = &mut self.mailbox.lock().progress;
+        progress.written = number;
+        progress.is_failing = false;
+        progress.waiting_since_ms = monotonic_ms();
+        progress.last_write_ms = progress.writing_since_ms.take().map_or(0, ms_since);
+        self.written.notify_one();
     }
 
-    async fn try_save(&mut self, bytes: Vec<u8>) -> Result<(), SaveError> {
-        if !self.has_folder {
-            self.disk.create_directory(FOLDER).await?;
-            self.has_folder = true;
-        }
-        replace(self.disk.as_ref(), bytes).await
+    fn note_failure(&self, bytes: Vec<u8>) {
+        let mut mailbox = self.mailbox.lock();
+        mailbox.waiting.get_or_insert(bytes);
+        mailbox.progress.is_failing = true;
     }
 }
 
-async fn replace(disk: &dyn Disk, bytes: Vec<u8>) -> Result<(), SaveError> {
+fn log_failure(error: &SaveError, is_awaited: bool) {
+    if is_awaited {
+        tracing::error!("Cannot write {STATE_FILE}: {error}. This node takes no part in its group until it can");
+    } else {
+        tracing::warn!(
+            "Cannot update {STATE_FILE}: {error}. Until it can, this node may not notice if its append-only file is cut, and \
+             cannot take part in an election"
+        );
+    }
+}
+
+async fn replace(disk: &dyn Disk, bytes: Vec<u8>, is_first: bool) -> Result<(), SaveError> {
+    if is_first {
+        disk.create_directory(FOLDER).await?;
+    }
     write_new(disk, NEXT_STATE_FILE, bytes).await?;
     disk.rename(NEXT_STATE_FILE, STATE_FILE).await?;
     Ok(disk.sync_directory(FOLDER).await?)

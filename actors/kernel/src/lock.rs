@@ -4,7 +4,7 @@
 //! to all others. Code that must not leave half a change stops the node instead, with
 //! [`AbortOnUnwind`](crate::core::AbortOnUnwind).
 
-use std::sync::{LockResult, Mutex, MutexGuard, PoisonError};
+use std::sync::{LockResult, Mutex, MutexGuard, PoisonError, TryLockError};
 
 /// A mutex that stays usable after its holder has panicked. Across an `await`, use [`crate::sync::Mutex`] instead.
 #[derive(Debug, Default)]
@@ -23,6 +23,15 @@ impl<T> Lock<T> {
     #[inline]
     pub fn lock(&self) -> LockGuard<'_, T> {
         ignore_poison(self.0.lock())
+    }
+
+    /// `None` while another thread has the lock.
+    pub fn try_lock(&self) -> Option<LockGuard<'_, T>> {
+        match self.0.try_lock() {
+            Ok(guard) => Some(guard),
+            Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
+            Err(TryLockError::WouldBlock) => None,
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use crate::role::change_role;
 use crate::role::redirect_waits;
+use crate::urgent_hold::hold_for_group;
 use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
@@ -13,7 +14,7 @@ use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::reload::{Reload, reload};
-use simurgh_store::shards::{AllShards, hold_all};
+use simurgh_store::shards::AllShards;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::{AofStage, Promise};
@@ -39,7 +40,7 @@ impl DutyKeeper {
     pub async fn take_on(&mut self, node: &Arc<Node>, Assignment { group, node: id, duty }: Assignment) {
         self.count.fetch_add(1, Ordering::AcqRel);
         #[allow(unused_mut, reason = "only a planted mistake changes the shards")]
-        let mut held = hold_all(&node.store.shards).await;
+        let mut held = hold_for_group(node).await;
         let _guard = AbortOnUnwind::new();
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, successor }) => {

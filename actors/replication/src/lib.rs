@@ -3,7 +3,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `role`, `role_actor` | changes of role, and the actor that follows them up |
-//! | `duty` | the role that a group assigns |
+//! | `duty`, `urgent_hold` | the role that a group assigns, and the hold of all shards for it |
 //! | `slots` | the slots that a cluster assigns, and their migration |
 //! | `member_feed`, `member_link` | the two ends of the link to a member of a group |
 //! | `replica_link`, `replica_actor` | a primary's connection to one replica, and its actor |
@@ -44,6 +44,7 @@ mod role_actor;
 mod send_snapshot;
 mod slots;
 mod switchover;
+mod urgent_hold;
 mod version_probe;
 
 pub use migration::Migration;

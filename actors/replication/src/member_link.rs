@@ -79,7 +79,7 @@ impl PrimaryLink<'_> {
             (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
         reader.strip(&mut self.input, 0);
         loop {
-            let applied = self.apply_input(&mut splitter, &mut applier).await?;
+            let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
             let head = store.stream.marked_head(&store.log).ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
             check_epoch(self.node, self.epoch)?;
@@ -105,6 +105,22 @@ impl PrimaryLink<'_> {
             unless(synced, self.receive(if has_file { TICK } else { SHORT_TICK })).await.transpose()?;
             reader.strip(&mut self.input, from);
         }
+    }
+
+    /// The time that this takes does not count as silence of the primary.
+    async fn apply_as_member(
+        &mut self,
+        splitter: &mut CommandSplitter,
+        applier: &mut StreamApplier,
+    ) -> Result<Applied, LinkError> {
+        let replication = &self.node.store.replication;
+        replication.note_applying(Some(self.epoch));
+        let applied = self.apply_input(splitter, applier).await;
+        if matches!(applied, Ok(Applied::UntilReportIsDue)) {
+            self.note_heard();
+        }
+        replication.note_applying(None);
+        applied
     }
 
     fn give_up_copy(&self) -> LinkError {

@@ -165,6 +165,7 @@ pub(super) struct PrimaryLink<'a> {
 
 impl Drop for PrimaryLink<'_> {
     fn drop(&mut self) {
+        self.node.store.replication.note_applying(None);
         if let Some(client) = &self.client {
             self.node.forget_client(client);
         }

@@ -1,5 +1,6 @@
 //! What the nodes of a group tell each other. Any message may be lost, late or repeated. `formats` has their bytes.
 
+use super::condition::{Condition, Hindrance};
 use super::consensus::{AppliedState, RaftMessage};
 use super::map::{MapChange, MapEntry, RequestNumber};
 use super::names::{GroupId, LogEnd, NodeAddress, NodeId, is_valid_name};
@@ -77,6 +78,7 @@ pub(super) struct Beacon {
     /// This is the last beacon of an orderly stop.
     pub is_stopping: bool,
     pub load: NodeLoad,
+    pub condition: Condition,
 }
 
 /// What a node says that looks for a cluster.
@@ -165,6 +167,22 @@ impl Beacon {
             && self.trusted_runs.len() <= TRUSTED_RUNS_MAX
     }
 
+    /// In version 3 of the protocol, a beacon can tell only two of the hindrances.
+    pub fn hindrance(&self) -> Option<Hindrance> {
+        let stopping = self.is_stopping.then_some(Hindrance::Stopping);
+        stopping.or(self.condition.hindrance).or(self.is_disk_failing.then_some(Hindrance::LogFails))
+    }
+
+    /// Whether the node could acknowledge a primary's stream.
+    pub fn can_copy(&self) -> bool {
+        !self.hindrance().is_some_and(Hindrance::stops_copy)
+    }
+
+    /// Whether the node may replace a primary without an operator's order.
+    pub fn can_take_over(&self) -> bool {
+        self.is_vetted && self.hindrance().is_none() && !self.refuses_failover
+    }
+
     /// The beacon without the figures that move all the time.
     pub fn without_counters(&self) -> Self {
         let epoch_only = |end: LogEnd| LogEnd { offset: 0, ..end };
@@ -176,6 +194,7 @@ impl Beacon {
             synced: epoch_only(self.synced),
             committed: self.committed.map(epoch_only),
             link: self.link.map(|link| LinkReport { silent_ms: 0, stalled_ms: 0, ..link }),
+            condition: Condition { is_applying: false, is_saving: false, ..self.condition },
             ..self.clone()
         }
     }

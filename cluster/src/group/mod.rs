@@ -13,14 +13,16 @@
 //! | `message`, `wire` | what nodes tell each other, and its bytes |
 //! | `versions`, `formats` | the versions of the protocol, and the frozen types of each |
 //! | `relay` | the frames of Pub/Sub between groups |
+//! | `condition` | whether a write would commit on a node, and if not, why |
 //! | `peers` | what a node has heard of the others |
 //! | `planner` | the leader's decisions: elections, members, joining nodes |
 //! | `controller` | one node's machine: events in, actions out |
 //! | `saved` | the file that a node keeps between starts |
 //! | `quorum` | the primary's count of acknowledgements |
 //! | `link` | the frames on the stream's link to a member |
-//! | `view`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
+//! | `view`, `status`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
 
+mod condition;
 mod consensus;
 mod controller;
 mod formats;
@@ -36,12 +38,14 @@ pub mod relay;
 mod saved;
 pub mod sentinel;
 mod slot_map;
+mod status;
 #[cfg(test)]
 mod tests;
 mod versions;
 mod view;
 pub mod wire;
 
+pub use condition::{Hindrance, SafetySettings, stall_ms};
 pub use controller::{
     Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order, SlotAssignment,
 };

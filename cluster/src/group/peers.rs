@@ -47,6 +47,15 @@ impl PeerTable {
         self.memories.get(&node).is_some_and(|memory| memory.run != run && has_less(memory))
     }
 
+    /// Whether another process with the newcomer's id still runs at another address. The one that came first keeps the id.
+    pub fn has_rival(&self, node: NodeId, newcomer: &Peer, timeout_ms: u64) -> bool {
+        self.heard.get(&node).is_some_and(|known| {
+            let is_running =
+                !known.beacon.is_stopping && newcomer.heard_ms.saturating_sub(known.heard_ms) <= timeout_ms;
+            is_running && known.run != newcomer.run && known.beacon.node.address != newcomer.beacon.node.address
+        })
+    }
+
     /// `map_nodes` is the size of this node's map.
     pub fn note(&mut self, node: NodeId, peer: Peer, is_in_map: bool, map_nodes: usize) {
         if is_in_map {

@@ -153,7 +153,9 @@ impl TestGroup {
                             .push_back((index, GroupEvent::Connected { address, run, local_host: "host".into() }));
                     }
                 }
-                GroupAction::Send(address, frame) => self.transmit(index, address.port.into(), frame),
+                GroupAction::Send(address, frame) | GroupAction::SendAtOnce(address, frame) => {
+                    self.transmit(index, address.port.into(), frame)
+                }
                 GroupAction::Disconnect(reason) => _ = self.complaints.insert(reason.to_owned()),
                 GroupAction::Assign(assignment) => self.assign(index, assignment),
                 GroupAction::Answer { outcome, .. } => self.answers.push(outcome),

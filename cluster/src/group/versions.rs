@@ -27,9 +27,8 @@ pub struct VersionRange {
 }
 
 impl VersionRange {
-    /// What a server of this release offers. Version 4 is left out while it carries nothing that a user needs, because a
-    /// group that has moved to it cannot go back to 0.3.0.
-    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V3 };
+    /// What a server of this release offers.
+    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V4 };
 
     pub(super) fn contains(self, version: ProtocolVersion) -> bool {
         (self.oldest..=self.newest).contains(&version)

@@ -1,5 +1,6 @@
 //! A group as one node sees it, for INFO, GROUP STATUS, Sentinel's commands and the health checks.
 
+use super::condition::{Hindrance, SafetySettings};
 use super::map::{ClusterMap, majority_of};
 use super::message::NodeLoad;
 use super::names::{GroupId, LogEnd, NodeId};
@@ -13,7 +14,7 @@ use std::sync::Arc;
 pub enum GroupState {
     /// Every node is online and counts.
     Ok,
-    /// Writes work, but a node is down or catching up.
+    /// Writes work, but a node is down, hindered or catching up.
     Degraded,
     /// No primary can commit.
     NoPrimary,
@@ -112,8 +113,12 @@ pub struct NodeView {
     pub synced: LogEnd,
     /// The committed bytes that it has not synced.
     pub lag_bytes: u64,
-    /// Its append-only file refuses writes.
-    pub is_disk_failing: bool,
+    /// Why a write would not commit on it.
+    pub hindrance: Option<Hindrance>,
+    /// `None` until it has told them.
+    pub safety: Option<SafetySettings>,
+    /// The run that this node has accepted for it.
+    pub run: Option<u64>,
     /// The newest version of the protocol that it knows. `None` until it is heard.
     pub newest_version: Option<ProtocolVersion>,
     /// `replica-priority`.
@@ -246,6 +251,12 @@ impl GroupView {
         self.nodes.iter().find(|node| node.role == NodeRole::Primary)
     }
 
+    /// Why the primary commits no writes.
+    #[must_use]
+    pub fn hindrance(&self) -> Option<Hindrance> {
+        self.primary()?.hindrance
+    }
+
     /// The node with this name or client address.
     pub fn named(&self, name: &str) -> Result<&NodeView, String> {
         let by_name = self.nodes.iter().find(|node| node.entry.name == name);
@@ -259,111 +270,5 @@ impl GroupView {
     #[must_use]
     pub fn acks(&self) -> usize {
         if self.members == 0 { 0 } else { majority_of(self.members) }
-    }
-
-    /// GROUP STATUS: a verdict, a line for each node, and advice.
-    #[must_use]
-    pub fn describe(&self) -> String {
-        let mut lines = vec![self.verdict()];
-        let width = self.nodes.iter().map(|node| node.entry.name.len()).max().unwrap_or(0);
-        lines.extend(self.nodes.iter().map(|node| self.describe_node(node, width)));
-        lines.extend(self.advice());
-        lines.join("\n") + "\n"
-    }
-
-    fn verdict(&self) -> String {
-        let (service, primary) = (&self.service, self.primary().map_or("", |node| node.entry.name.as_str()));
-        let copies = format!("a quorum is {} of {} copies", self.acks(), self.members);
-        match self.state {
-            GroupState::Ok => format!("The group {service} is healthy: {primary} is the primary, and {copies}."),
-            GroupState::Degraded => {
-                format!("The group {service} takes writes, but is not whole: {primary} is the primary, and {copies}.")
-            }
-            GroupState::NoPrimary => format!("The group {service} has no primary that can commit writes."),
-            GroupState::NoMajority => format!("This node hears no majority of the group {service}."),
-            GroupState::Joining => {
-                format!("This node is in no group yet: {}.", self.obstacle.as_deref().unwrap_or("it is starting"))
-            }
-            GroupState::Removed => "This node has been removed from its group.".to_owned(),
-        }
-    }
-
-    fn describe_node(&self, node: &NodeView, width: usize) -> String {
-        let mut facts = vec![node.role.name().to_owned(), node.health.name().to_owned()];
-        facts.extend((node.lag_bytes > 0).then(|| format!("{} bytes behind", node.lag_bytes)));
-        facts.extend(node.is_disk_failing.then(|| "cannot write its append-only file".to_owned()));
-        let newer = node.newest_version.filter(|newest| *newest > self.version);
-        facts.extend(newer.map(|newest| format!("ready for protocol {newest}")));
-        facts.extend((!node.is_voter).then(|| "no vote".to_owned()));
-        facts.extend((Some(node.id) == self.leader).then(|| "leads elections".to_owned()));
-        facts.extend((node.id == self.own_id).then(|| "this node".to_owned()));
-        let address = Some(node.entry.address.to_string()).filter(|address| *address != node.entry.name);
-        format!("  {:width$}  {}", node.entry.name, address.into_iter().chain(facts).collect::<Vec<_>>().join(", "))
-    }
-
-    fn advice(&self) -> Option<String> {
-        let down = self.nodes.iter().filter(|node| node.health == NodeHealth::Down);
-        let down = down.map(|node| node.entry.name.as_str()).collect::<Vec<_>>().join(", ");
-        if let Some(obstacle) = self.obstacle.as_ref().filter(|_| self.state == GroupState::NoMajority) {
-            return Some(format!(
-                "{obstacle}, so it hears nobody. Mend its disk, and ask another node about the group."
-            ));
-        }
-        Some(match self.state {
-            GroupState::Ok if self.nodes.len() < 2 && !self.others.is_empty() => {
-"This group has no replica, so its slots are not served while this node is down. See CLUSTER REPLICATE.".into()
-}
-GroupState::Ok if self.nodes.len() + self.others.len() < 3 => {
-                "With fewer than three nodes, the group cannot replace a primary that fails. Add a node or an arbiter."
-                    .into()
-            }
-            GroupState::Ok if self.lacks_peers => {
-                "List all nodes in this node's group-peers. Otherwise it starts as a single node if it loses its folder.".into()
-            }
-            GroupState::Degraded if !down.is_empty() => {
-                format!(
-                    "Start {down} again. A node that is gone for good is replaced by an empty one of the same name."
-                )
-            }
-            GroupState::NoPrimary | GroupState::NoMajority if !down.is_empty() => {
-                format!("Start {down} again, or mend the network. If they are gone for good, see GROUP RECOVER.")
-            }
-            GroupState::NoPrimary => {
-                "If this lasts, the nodes' logs say why. If disks were lost, see GROUP RECOVER.".into()
-            }
-            GroupState::Removed => "To add it again, start it with an empty folder.".into(),
-            GroupState::Ok | GroupState::Degraded | GroupState::NoMajority | GroupState::Joining => return None,
-        })
-    }
-
-    /// GROUP RECOVER: what a new group on this node's data would lose. The error says why none is needed.
-    pub fn describe_recovery(&self) -> Result<String, &'static str> {
-        if matches!(self.state, GroupState::Ok | GroupState::Degraded) {
-            return Err("the group has a primary and a majority, so there is nothing to recover. See GROUP REMOVE");
-        }
-        let place = |end: LogEnd| format!("epoch {}, offset {}", end.epoch, end.offset);
-        let mut lines = vec![
-            format!("Recovery makes {} the only member of a new group, with the data that it has.", self.own_name),
-            format!(
-                "Its data ends at {}. Every later write is lost, even if it was acknowledged.",
-                place(self.data_end)
-            ),
-        ];
-        for node in self.nodes.iter().filter(|node| node.id != self.own_id && node.role != NodeRole::Arbiter) {
-            let (name, end) = (&node.entry.name, place(node.synced));
-            lines.push(match node.health {
-                NodeHealth::Down if node.synced.epoch == 0 => format!("  {name} is down, and may have later writes."),
-                NodeHealth::Down => format!("  {name} is down, and may have later writes. It was last seen at {end}."),
-                _ if node.synced > self.own_end => {
-                    format!("  {name} is up and has more, to {end}. Recover there instead.")
-                }
-                NodeHealth::Online | NodeHealth::Syncing => format!("  {name} is up and has no more."),
-            });
-        }
-        lines.push(
-            "Start the other nodes only with empty folders: with their old ones they could go on as a second group."
-                .into(),
-        );
-        Ok(lines.join("\n") + "\n")
     }
 }

@@ -125,8 +125,8 @@ pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(CommandError::Text("ERR You should send CLUSTER FAILOVER to a replica"));
     }
     match (view.target_in(view.id), args.len()) {
-        (Some(_), 2) => give_order(client, Order::Switchover(Some(view.own_name.clone())), None),
-        (Some(_), _) if is_member => give_order(client, Order::Switchover(Some(view.own_name.clone())), None),
+        (Some(_), 2) => give_order(client, Order::TakeOver, None),
+        (Some(_), _) if is_member => give_order(client, Order::TakeOver, None),
         (None, 2) => Err(CommandError::Text("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")),
         _ => give_order(client, Order::Change(vec![MapChange::Elect { accepts_loss: args.is(2, "TAKEOVER") }]), None),
     }

@@ -1,7 +1,7 @@
 //! INFO group: the group as this node sees it.
 
 use super::{InfoSource, Lines};
-use simurgh_cluster::group::{NodeRole, NodeView};
+use simurgh_cluster::group::{Hindrance, NodeRole, NodeView};
 
 pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let Some(view) = source.node.group.view() else { return };
@@ -29,15 +29,18 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_acks", view.acks());
     lines.field("group_committed_offset", view.committed_offset);
     lines.field("group_protocol", view.version);
+    lines.field("group_hindrance", view.hindrance().map_or("none", Hindrance::name));
+    lines.field("group_differing_settings", view.differences().len());
     for (index, node) in view.nodes.iter().enumerate() {
         let (name, host, port) = (&node.entry.name, &node.entry.address.host, node.entry.address.port);
         let (role, voter, state, lag) = (node.role.name(), u8::from(node.is_voter), node.health.name(), node.lag_bytes);
+        let hindrance = node.hindrance.map_or("none", Hindrance::name);
         let newest = node.newest_version.map_or(0, |version| version.0);
         lines.field(
             &format!("group_node{index}"),
             format_args!(
                 "name={name},host={host},port={port},role={role},voter={voter},state={state},lag_bytes={lag},\
-                 protocol_max={newest}"
+                 hindrance={hindrance},protocol_max={newest}"
             ),
         );
     }

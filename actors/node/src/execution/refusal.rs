@@ -20,6 +20,13 @@ pub enum Refusal {
     Http,
 }
 
+/// Whether a former primary refuses the write of a client that was sent to it. Some libraries look for the primary again only when
+/// their connection ends.
+fn seeks_primary(client: &Client, refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::Command(CommandError::Text(text)) if text.starts_with("READONLY"))
+        && client.node.group.was_named_primary(client.shared.connected_ms)
+}
+
 impl Client {
     /// Replies with the error, and aborts an open transaction.
     #[cold]
@@ -29,6 +36,9 @@ impl Client {
         }
         let mark = self.reply.len();
         self.answer_refusal(found, refusal);
+        if seeks_primary(self, refusal) {
+            self.pending.close.get_or_insert(Close::AfterReply);
+        }
         if self.reply.len() > mark {
             self.node.stats.count_error(&self.reply.bytes()[mark..]);
         }

@@ -16,6 +16,7 @@ mod libraries;
 mod purge;
 mod target_link;
 
+use crate::urgent_hold::hold_for_group;
 use export::{ExportActor, ExportJob};
 use simurgh_cluster::group::SlotAssignment;
 use simurgh_cluster::{HashSlot, SlotSet};
@@ -29,7 +30,7 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Reply, planted};
 use simurgh_store::control::slots::Routes;
 use simurgh_store::facts::GroupFact;
-use simurgh_store::shards::{AllShards, hold_all};
+use simurgh_store::shards::AllShards;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -45,7 +46,7 @@ impl SlotKeeper {
     /// Routes requests by a new map.
     pub async fn assign(node: &Node, assignment: Option<SlotAssignment>) {
         let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
-        let mut held = hold_all(&node.store.shards).await;
+        let mut held = hold_for_group(node).await;
         (0..node.store.layout.shards).for_each(|index| held.get(index).hidden.set(&hidden));
         let before = node.slots.routes();
         node.slots.assign(AllShards::of_hold(&held, &node.store.shards), assignment);

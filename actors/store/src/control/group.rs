@@ -1,20 +1,34 @@
 //! The way to the group's actor (`actors/group/src/actor.rs`), and the view that it publishes.
 
 use super::relay::{OutgoingMessage, RelayQueue};
-use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, Order};
+use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, LogPlace, Order};
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Notify, oneshot};
+use simurgh_kernel::time;
 use std::sync::{Arc, OnceLock};
+
+/// Other nodes may learn of a new primary this much later.
+const NEWS_DELAY_MS: i64 = 1000;
 
 /// The outcome of an order. The error is a sentence for the operator.
 pub type OrderOutcome = Result<(), String>;
+
+/// What a start has found in the node's files.
+#[derive(Clone, Copy, Debug)]
+pub struct LoadedData {
+    pub has_keys: bool,
+    /// The end of the log.
+    pub end: Option<LogPlace>,
+}
 
 /// What has happened.
 pub enum GroupMessage {
     /// Something on this node.
     Happened(GroupEvent),
+    /// The load has ended, and the actor had not waited for it.
+    Loaded(LoadedData),
     /// A peer's message. Its connection reads on once it has the answer, and ends at an error.
     Received(Envelope, oneshot::Sender<Result<(), &'static str>>),
     /// A client waits for this order.
@@ -27,6 +41,8 @@ pub struct GroupHandle {
     actor: OnceLock<ActorRef<GroupMessage>>,
     view: Lock<Option<Arc<GroupView>>>,
     published: Notify,
+    /// When this node last learned of its successor as the primary, in Unix time.
+    replaced_ms: Lock<Option<i64>>,
     /// Pub/Sub messages for other nodes.
     pub messages: RelayQueue<OutgoingMessage>,
     /// The threads of the group and of its Sentinel port.
@@ -65,6 +81,15 @@ impl GroupHandle {
         let before = self.view.lock().replace(view);
         self.published.notify_waiters();
         before
+    }
+
+    pub fn note_replaced(&self) {
+        *self.replaced_ms.lock() = Some(time::wall_ms());
+    }
+
+    /// Whether a client that connected at this time may have been told that this node is the primary.
+    pub fn was_named_primary(&self, connected_ms: i64) -> bool {
+        self.replaced_ms.lock().is_some_and(|replaced_ms| connected_ms <= replaced_ms + NEWS_DELAY_MS)
     }
 
     /// The routes or the role have changed.

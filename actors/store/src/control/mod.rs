@@ -1,6 +1,7 @@
 //! Switches that hold back or stop the work of a whole node.
 
 pub mod debug;
+pub mod departure;
 pub mod group;
 pub mod pause;
 pub mod relay;

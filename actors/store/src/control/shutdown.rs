@@ -1,11 +1,13 @@
 //! The request to stop a node, and how far the stop has come.
 
+use super::departure::Departure;
 use simurgh_kernel::sync::Notify;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The progress of a stop.
 #[derive(Debug, Default)]
 pub struct Shutdown {
+    pub departure: Departure,
     asked: AtomicBool,
     pub forced: AtomicBool,
     /// A half-done script keeps its shards until the node exits.

@@ -12,6 +12,9 @@ use simurgh_protocol::planted;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+/// A stop waits this many times `group-timeout-ms` for a successor.
+const HANDOVER_TIMEOUTS: u64 = 2;
+
 impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
     pub async fn stop_on_signal(&self, signal: Signal) -> bool {
@@ -32,16 +35,31 @@ impl Store {
         if self.loading.is_loading.load(Ordering::Acquire) {
             return true;
         }
+        self.shutdown.departure.announce();
         if is_now {
             // Ends the wait of another stop.
             self.replication.drain.abort();
+        } else {
+            self.hand_over().await;
         }
         let stops = (is_now || self.drain_to_replicas().await) && self.write_last_files(saves, forced).await;
+        if !stops {
+            self.shutdown.departure.take_back();
+        }
         // A stop that began after SHUTDOWN ABORT needs the fence.
         if !stops && self.replication.drain.running().is_none() {
             self.pause.lift_fence(WriteFence::Shutdown);
         }
         stops
+    }
+
+    /// The primary of a group finds a successor first, so that no client waits for its last snapshot.
+    async fn hand_over(&self) {
+        if self.commitment.led().is_some() && !self.scripting.running.is_busy() && !self.log.refuses() {
+            let patience =
+                Duration::from_millis(HANDOVER_TIMEOUTS * self.configuration.current().config.group_timeout_ms);
+            self.shutdown.departure.until_allowed(&self.commitment.changed, patience).await;
+        }
     }
 
     /// Holds back writes, and waits up to `shutdown-timeout` until replicas have the whole stream. They can then continue after

@@ -160,6 +160,12 @@ impl LongScripts {
         self.is_busy.load(Ordering::Acquire)
     }
 
+    /// For how long the oldest script has run, or 0.
+    pub fn longest_ms(&self) -> u64 {
+        let started_ns = self.scripts().iter().map(|script| script.started_ns).min();
+        started_ns.map_or(0, |started_ns| time::monotonic_ns().saturating_sub(started_ns) / 1_000_000)
+    }
+
     /// The shards of slow scripts.
     pub fn busy(&self) -> ShardSet {
         self.scripts().iter().filter(|script| script.is_slow()).fold(ShardSet::EMPTY, |set, script| set | script.held())

@@ -193,7 +193,7 @@ impl StreamState {
 #[derive(Debug)]
 pub struct ChangeStream {
     /// Each commit writes here, and each hold reads the flags below.
-    state: CachePadded<Lock<StreamState>>,
+    pub(super) state: CachePadded<Lock<StreamState>>,
     has_backlog: AtomicBool,
     wants_records: AtomicBool,
 }

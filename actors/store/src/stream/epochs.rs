@@ -49,6 +49,12 @@ impl ChangeStream {
         state.marks_id.then(|| state.marked_head(log))
     }
 
+    /// The same, but also `None` while another thread has the stream. Appending a large value takes long.
+    pub fn marked_head_unless_busy(&self, log: &AofLog) -> Option<StreamHead> {
+        let state = self.state.try_lock()?;
+        state.marks_id.then(|| state.marked_head(log))
+    }
+
     /// Adds this node's own changes from now on, under the id of `epoch`. Returns where the epoch begins, and the end of its
     /// first record. All shards are held.
     pub fn begin_epoch(&self, log: &AofLog, group: GroupId, epoch: u64) -> (EpochStart, StreamHead) {

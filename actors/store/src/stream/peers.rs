@@ -194,6 +194,8 @@ pub struct Replication {
     peers: Lock<ReplicationPeers>,
     is_replica: AtomicBool,
     epoch: AtomicU64,
+    /// The epoch whose link is applying commands, or 0.
+    applying_epoch: AtomicU64,
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
     pub awaits_base: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
@@ -252,6 +254,15 @@ impl Replication {
     #[inline]
     pub fn is_replica(&self) -> bool {
         self.is_replica.load(Ordering::Acquire)
+    }
+
+    /// Whether the link to the primary is applying commands, and so does not read.
+    pub fn is_applying(&self) -> bool {
+        self.applying_epoch.load(Ordering::Relaxed) == self.epoch()
+    }
+
+    pub fn note_applying(&self, epoch: Option<u64>) {
+        self.applying_epoch.store(epoch.unwrap_or(0), Ordering::Relaxed);
     }
 
     /// Counts the changes of role or primary.

@@ -2,7 +2,7 @@
 
 use super::HttpServer;
 use super::response::HttpResponse;
-use simurgh_cluster::group::{GroupView, NodeHealth, NodeRole};
+use simurgh_cluster::group::{GroupState, GroupView, NodeHealth, NodeRole};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -97,7 +97,9 @@ fn is_arbiter(node: &Node) -> bool {
 
 /// Whether the node counts in its group. A rollout then goes on to the next node.
 fn does_its_part(view: &GroupView) -> bool {
-    view.node(view.own_id).is_some_and(|own| own.health == NodeHealth::Online && own.role != NodeRole::Joining)
+    let is_cut_off = view.state == GroupState::NoMajority;
+    !is_cut_off
+        && view.node(view.own_id).is_some_and(|own| own.health == NodeHealth::Online && own.role != NodeRole::Joining)
 }
 
 /// A failing disk stops only writes. It must not take a node out of service for readers.
@@ -119,6 +121,11 @@ pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<Rea
         let has_save_failed = needs_snapshots && store.persistence.save_failed();
         checks.push(("aof", store.log.refuses() || awaits_base, "the append-only file takes no writes"));
         checks.push(("snapshot", has_save_failed, "the last save failed, so writes are refused"));
+        if let Some(view) = server.node.group.view() {
+            let hindrance = view.node(view.own_id).and_then(|own| own.hindrance);
+            let hindrance = hindrance.filter(|hindrance| config.waits_for_quorum || !hindrance.concerns_members());
+            checks.push(("commit", hindrance.is_some(), hindrance.map_or("", |hindrance| hindrance.describe())));
+        }
     }
     checks.into_iter().map(|(name, has_failed, failure)| ReadinessCheck { name, has_failed, failure }).collect()
 }

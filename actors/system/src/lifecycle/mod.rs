@@ -105,8 +105,9 @@ pub fn start_node_with<'a>(
         let lock = lock_folder(options.disk.as_ref()).await?;
         let engine = open_configured_engine(&options).await?;
         let mut starting = StartingNode::new(options, None, engine)?;
-        let mut group = PreparedGroup::at_start(&starting.node).await?;
+        let group = PreparedGroup::at_start(&starting.node).await?;
         let supervisor = starting.listen(bind(&starting.config)?).await?;
+        let group = group.map(|group| group.start(&starting.node));
         on_listening();
         let aof = load_data(&starting.node, &starting.config).await.inspect_err(|_| {
         if starting.node.store.loading.is_member.load(Ordering::Relaxed) {
@@ -116,14 +117,11 @@ pub fn start_node_with<'a>(
             );
         }
     })?;
-        if let Some(group) = &mut group {
+        if let Some(group) = group {
             group.note_loaded(&starting.node).await;
         }
         let running = starting.run(supervisor, aof, lock);
         running.start_replication();
-        if let Some(group) = group {
-            group.start(&running.node, None);
-        }
         Ok(running)
     })
 }

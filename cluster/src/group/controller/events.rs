@@ -1,5 +1,6 @@
 //! What goes into a controller, and what comes out.
 
+use crate::group::condition::{Hindrance, SafetySettings};
 use crate::group::map::{ClusterMap, MapChange, UserChanges};
 use crate::group::message::{Envelope, LinkReport, NodeLoad};
 use crate::group::names::{GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId};
@@ -61,12 +62,20 @@ pub struct DataStatus {
     pub link: Option<LinkReport>,
     /// On a primary: its epoch, and the committed offset.
     pub committed: Option<LogEnd>,
-    /// The append-only file refuses writes.
-    pub is_disk_failing: bool,
+    /// What hinders writes on this node, as far as that shows without the other nodes.
+    pub hindrance: Option<Hindrance>,
+    /// A script has run for the timeout, though perhaps not for `busy-reply-threshold`.
+    pub has_long_script: bool,
+    /// On a member: it applies the stream at this moment.
+    pub is_applying: bool,
+    /// A [`GroupAction::Save`] has not ended.
+    pub is_saving: bool,
+    /// How long the last write of the state file took, or the present one if that is longer.
+    pub save_ms: u64,
     /// `replica-priority`.
     pub priority: u64,
-    /// `min-replicas-to-write` is set.
-    pub needs_replica: bool,
+    /// The directives that should be the same on all nodes.
+    pub safety: SafetySettings,
     /// How busy it is.
     pub load: NodeLoad,
 }
@@ -74,8 +83,10 @@ pub struct DataStatus {
 /// What an operator asks of the group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// Moves the primary's role to the node of this name, or to the best member. It is answered when it begins.
+    /// Moves the primary's role to the node of this name, or to the best member. It is answered when the primary has resigned.
     Switchover(Option<String>),
+    /// Moves the primary's role to this node. As CLUSTER FAILOVER in Redis, it is answered when it begins.
+    TakeOver,
     /// Removes the node of this name.
     Remove(String),
     /// Changes users on all nodes, unless one of them has changed meanwhile.
@@ -139,6 +150,8 @@ pub enum GroupEvent {
     },
     /// CONFIG SET has changed directives. The list of peers stays.
     Configured(Box<GroupSettings>),
+    /// After a start with [`Hindrance::Loading`]: the data is loaded.
+    Loaded,
     /// The node is about to stop.
     Stopping,
 }
@@ -195,7 +208,7 @@ pub struct SlotAssignment {
     pub is_behind: bool,
 }
 
-/// Something for the actor to do. An action may begin only when those before it are done.
+/// Something for the actor to do. Unless [`GroupAction::may_overtake`], it waits for each save before it.
 #[derive(Debug)]
 pub enum GroupAction {
     /// Replace the state file, and sync it.
@@ -206,6 +219,8 @@ pub enum GroupAction {
     Connect(NodeAddress),
     /// Send a frame, or drop it if the connection is down.
     Send(NodeAddress, Bytes),
+    /// The same for a frame that rests on nothing unsaved. A slow disk then does not make the node look dead.
+    SendAtOnce(NodeAddress, Bytes),
     /// Route requests by this from now on, or refuse all. A duty that follows rests on it.
     Route(Option<SlotAssignment>),
     /// Change the node's role.
@@ -225,4 +240,12 @@ pub enum GroupAction {
     Inform(String),
     /// Log a warning.
     Warn(String),
+}
+
+impl GroupAction {
+    /// Whether the action may begin while an earlier save is under way.
+    #[must_use]
+    pub fn may_overtake(&self) -> bool {
+        matches!(self, Self::Save(_) | Self::Refresh(_) | Self::Connect(_) | Self::SendAtOnce(..) | Self::Disconnect(_))
+    }
 }

@@ -98,6 +98,9 @@ impl GroupController {
         if let Some(cause) = self.expulsion_of(node, run, cluster, &peer.beacon) {
             return self.send_to(peer.beacon.node.address, Message::Expelled { node, run, cause });
         }
+        if self.peers.has_rival(node, &peer, self.settings.timeout_ms) {
+            return self.refuse("a running node has its id. Do not start two nodes from copies of one folder");
+        }
         let is_fellow = cluster == self.cluster();
         let applied = self.raft.as_ref().map(|raft| &raft.log().applied);
         let map_nodes = applied.map_or(0, |applied| applied.map.nodes.len());

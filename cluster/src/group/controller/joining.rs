@@ -38,7 +38,7 @@ impl GroupController {
     /// Takes the next step of a node without a group.
     pub(super) fn seek_group(&mut self) {
         self.choose_name();
-        if self.raft.is_some() || self.identity.is_removed {
+        if self.raft.is_some() || self.identity.is_removed || self.is_loading {
             return;
         }
         let obstacle = match self.offered_cluster() {
@@ -80,6 +80,7 @@ impl GroupController {
             return self.application();
         }
         Some(match (self.offered_cluster(), self.roster()) {
+            _ if self.is_loading => Applicant::Waiting,
             (Some(cluster), _) if self.may_give_up_data(cluster) => {
                 Applicant::Joins { cluster, groups_wanted: self.settings.groups_wanted }
             }
@@ -296,9 +297,8 @@ impl GroupController {
         identity.synced = Default::default();
         identity.is_removed = false;
         identity.name = self.settings.node_name.clone().or(identity.name.take());
-        self.life = identity.version + 1;
         self.raft = None;
-        self.end_at_start = self.synced_end();
+        self.begin_life();
         self.peers.memories.clear();
         (self.promise, self.resigned, self.handover) = (None, None, None);
         self.must_save = true;

@@ -3,38 +3,50 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `events` | the inputs and outputs |
+//! | `starting` | the start of a run, and its vetting |
+//! | `saving` | the state file, and slow disks |
 //! | `inbox` | messages of peers |
 //! | `outbox` | beacons, and where they go |
 //! | `joining` | forming a group, joining one, and leaving it |
 //! | `meeting` | a cluster of one node, and how it joins another |
 //! | `routes` | what requests are routed by |
 //! | `orders` | what operators ask for |
+//! | `fitness` | whether a write would commit on this node |
+//! | `succession` | how a primary gives up its role |
 //! | `survey` | the [`GroupView`](super::GroupView) |
 
 mod events;
+mod fitness;
 mod inbox;
 mod joining;
 mod meeting;
 mod orders;
 mod outbox;
 mod routes;
+mod saving;
+mod starting;
+mod succession;
 mod survey;
 
 pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order, SlotAssignment};
 
-use super::consensus::{self, Consensus, ELECTION_TICKS};
-use super::map::{ClusterMap, GroupRecord, MapEntry, RequestNumber, UserChanges, majority_of};
-use super::message::{Beacon, Message};
+use super::condition::Hindrance;
+use super::consensus::{Consensus, ELECTION_TICKS};
+use super::map::{ClusterMap, GroupRecord, MapEntry, RequestNumber, UserChanges};
+use super::message::Beacon;
 use super::names::{GroupId, LogEnd, LogPlace, Members, NodeId, mix};
 use super::peers::PeerTable;
 use super::planner::{Decision, Planner};
 use super::saved::{Identity, SavedState};
+use fitness::Fitness;
 use meeting::Meetings;
-use orders::{Handover, PendingRequest};
+use orders::PendingRequest;
 use outbox::Addresses;
 use routes::RouteState;
+use saving::OnDisk;
 use simurgh_protocol::planted;
 use std::collections::{BTreeMap, VecDeque};
+use succession::{Handover, OrderedSwitchover};
 
 /// A primary that hears no majority of its members for this many timeouts steps down, so that its clients look elsewhere.
 const ALONE_TIMEOUTS: u64 = 3;
@@ -52,6 +64,7 @@ pub struct GroupController {
     end_at_start: LogEnd,
     random: u64,
     started_ms: u64,
+    run_began_ms: u64,
     now_ms: u64,
     data: DataStatus,
     raft: Option<Box<dyn Consensus>>,
@@ -59,7 +72,9 @@ pub struct GroupController {
     addresses: Addresses,
     /// The peers have had their chance to recognise an old copy. Until then the node neither votes nor follows.
     is_vetted: bool,
+    is_loading: bool,
     is_stopping: bool,
+    fitness: Fitness,
     /// Each group's newest epoch, and since when it is known.
     epochs_seen: BTreeMap<GroupId, (u64, u64)>,
     meetings: Meetings,
@@ -71,6 +86,7 @@ pub struct GroupController {
     /// The epoch that this node has given up.
     resigned: Option<u64>,
     handover: Option<Handover>,
+    switchovers: Vec<OrderedSwitchover>,
     requests: VecDeque<PendingRequest>,
     request_count: u64,
     /// The last request of each other node that this one has taken.
@@ -84,6 +100,7 @@ pub struct GroupController {
     /// Why the node is not in a group yet.
     obstacle: Option<String>,
     must_save: bool,
+    on_disk: Option<OnDisk>,
     /// When the state file was last written, and the ends of all logs that it has.
     saved_ends: (u64, Vec<LogEnd>),
     actions: Vec<GroupAction>,
@@ -96,7 +113,7 @@ impl std::fmt::Debug for GroupController {
 }
 
 impl GroupController {
-    /// A node that has just loaded its data. `random` seeds its ids.
+    /// A node that has just loaded its data, or that reports [`Hindrance::Loading`]. `random` seeds its ids.
     #[must_use]
     pub fn new(settings: GroupSettings, saved: Option<SavedState>, data: DataStatus, random: u64, now_ms: u64) -> Self {
         let users = saved.as_ref().map(|saved| saved.users().clone()).unwrap_or_default();
@@ -108,13 +125,16 @@ impl GroupController {
             end_at_start: LogEnd::default(),
             random,
             started_ms: now_ms,
+            run_began_ms: now_ms,
             now_ms,
             data,
             raft: None,
             peers: PeerTable { heard: BTreeMap::new(), memories: BTreeMap::new(), watching_since_ms: now_ms },
             addresses: Addresses::default(),
             is_vetted: false,
+            is_loading: data.hindrance == Some(Hindrance::Loading),
             is_stopping: false,
+            fitness: Fitness::default(),
             epochs_seen: BTreeMap::new(),
             meetings: Meetings::default(),
             routes: RouteState::default(),
@@ -123,6 +143,7 @@ impl GroupController {
             promise: None,
             resigned: None,
             handover: None,
+            switchovers: Vec::new(),
             requests: VecDeque::new(),
             request_count: 0,
             proposed: BTreeMap::new(),
@@ -132,6 +153,7 @@ impl GroupController {
             last_beacon: None,
             obstacle: None,
             must_save: true,
+            on_disk: None,
             saved_ends: (now_ms, Vec::new()),
             actions: Vec::new(),
         };
@@ -140,32 +162,8 @@ impl GroupController {
         if let Some(saved) = saved {
             controller.resume(saved);
         }
-        controller.life = controller.identity.version + 1;
-        controller.end_at_start = controller.synced_end();
+        controller.begin_life();
         controller
-    }
-
-    fn resume(&mut self, SavedState { identity, memories, log }: SavedState) {
-        self.identity = identity;
-        self.peers.memories = memories;
-        let Some(log) = log else { return };
-        let was_arbiter = log.applied.map.nodes.get(&self.identity.id).map(|entry| entry.is_arbiter);
-        self.identity.former_cluster = Some(log.applied.map.id);
-        self.raft = consensus::start(self.identity.id, log);
-        if self.identity.is_removed {
-            return;
-        }
-        let has_lost_writes = self.synced_end().lacks(self.identity.synced);
-        planted!(OldCopyTrusted, let has_lost_writes = false);
-        if self.raft.is_none() {
-            self.take_new_id("its saved state contradicts itself");
-        } else if has_lost_writes {
-            self.take_new_id("its append-only file has less than it once had");
-        } else if self.settings.node_name.is_some() && self.settings.node_name != self.identity.name {
-            self.take_new_id("group-node-name has changed, or its folder is a copy of another node's");
-        } else if was_arbiter.is_some_and(|was| was != self.settings.is_arbiter) {
-            self.take_new_id("group-arbiter has changed");
-        }
     }
 
     /// What a connection to this node is told, so that the node recognises itself among its peers.
@@ -215,6 +213,7 @@ impl GroupController {
         }
         self.now_ms = now_ms;
         self.data = data;
+        self.note_saved();
         let is_tick = matches!(event, GroupEvent::Ticked);
         self.has_news = true;
         match event {
@@ -228,6 +227,7 @@ impl GroupController {
             GroupEvent::LogSettled { epoch, end } => self.note_settled(epoch, end),
             GroupEvent::SuccessorCaughtUp { epoch } => self.note_successor_ready(epoch),
             GroupEvent::Ordered { ticket, order } => self.take_order(ticket, order),
+            GroupEvent::Loaded => self.note_loaded(),
             GroupEvent::Stopping => self.is_stopping = true,
         }
         if !self.has_news {
@@ -236,22 +236,25 @@ impl GroupController {
         self.seek_group();
         self.advance_meetings(is_tick);
         self.check_vetting();
+        self.judge_fitness();
+        self.review_leading();
         self.advance_requests(is_tick);
         self.decide(is_tick);
         self.propose_gathered();
+        self.advance_switchovers(is_tick);
         self.follow_map();
         self.finish(is_tick)
     }
 
     fn tick(&mut self) {
         self.ticks += 1;
-        if let Some(raft) = self.raft.as_mut().filter(|_| self.is_vetted && !self.identity.is_removed) {
+        let counts_time = self.is_vetted && !self.identity.is_removed && !self.awaits_saves();
+        if let Some(raft) = self.raft.as_mut().filter(|_| counts_time) {
             raft.tick();
         }
         let applied = self.raft.as_ref().map(|raft| &raft.log().applied);
         let is_known = |node| applied.is_some_and(|state| state.includes(node) || state.map.nodes.contains_key(&node));
         self.peers.forget_strangers(is_known, self.now_ms.saturating_sub(self.patience_ms()));
-        self.review_leading();
     }
 
     /// A member that could not apply the stream has lost its place in it. It promises nothing, because its log would rank below
@@ -260,35 +263,6 @@ impl GroupController {
         let end = self.end_of(place);
         if end >= self.synced_end() && self.promise.is_none_or(|(promised, _)| promised < epoch) {
             self.promise = Some((epoch, end));
-        }
-    }
-
-    fn check_vetting(&mut self) {
-        let Some(map) = self.map().filter(|_| !self.is_vetted) else { return };
-        let has_accepted = |node: &NodeId| {
-            *node == self.identity.id
-                || !self.is_contact(*node)
-                || self.peers.heard.get(node).is_some_and(|peer| peer.beacon.trusted_runs.contains(&self.run))
-        };
-        let is_over = self.now_ms - self.started_ms >= self.settings.timeout_ms || map.nodes.keys().all(has_accepted);
-        self.is_vetted |= is_over;
-    }
-
-    /// A primary steps down if it is cut off, and hands over if its disk fails.
-    fn review_leading(&mut self) {
-        self.handover.take_if(|handover| self.now_ms >= handover.until_ms);
-        let Duty::Lead { epoch, members, .. } = self.duty() else { return };
-        let patience_ms = self.patience_ms();
-        let is_near =
-            |node: &&NodeId| **node == self.identity.id || self.peers.silent_ms(**node, self.now_ms) <= patience_ms;
-        if members.iter().filter(is_near).count() < majority_of(members.len()) {
-            self.resigned = Some(epoch);
-            self.warn("This node hears no majority of the members, so it stops being the primary".to_owned());
-        } else if self.data.is_disk_failing
-            && self.handover.is_none()
-            && let Ok(successor) = self.choose_successor(None)
-        {
-            self.begin_handover(epoch, successor);
         }
     }
 
@@ -348,8 +322,11 @@ impl GroupController {
     /// What the map asks of this node's data.
     fn duty(&self) -> Duty {
         let id = self.identity.id;
-        let takes_part =
-            self.is_vetted && !self.identity.is_removed && !self.settings.is_arbiter && !self.lacks_cluster_mode();
+        let takes_part = self.is_vetted
+            && !self.is_loading
+            && !self.identity.is_removed
+            && !self.settings.is_arbiter
+            && !self.lacks_cluster_mode();
         let Some((map, group)) = self.map().zip(self.record()).filter(|_| takes_part) else { return Duty::Idle };
         match (group.election, &group.reign) {
             (Some(election), _) => Duty::Promise { epoch: election.epoch },
@@ -405,7 +382,7 @@ impl GroupController {
             self.send_beacons(is_tick);
         }
         for (node, message) in output.messages {
-            self.send(node, Message::Raft { to: node, message });
+            self.send_for_raft(node, message);
         }
         if let Some(save) = save {
             self.actions.insert(0, save);
@@ -415,37 +392,6 @@ impl GroupController {
             self.refresh();
         }
         std::mem::take(&mut self.actions)
-    }
-
-    fn save(&mut self) -> GroupAction {
-        self.identity.version += 1;
-        GroupAction::Save(self.encode_state())
-    }
-
-    /// Keeps the saved ends of the logs about one timeout old, so that a log that was cut is noticed even after all nodes have
-    /// restarted.
-    fn refresh(&mut self) {
-        let is_due = self.now_ms - self.saved_ends.0 >= self.settings.timeout_ms;
-        if is_due && self.known_ends() != self.saved_ends.1 {
-            planted!(EndsNeverRefreshed, return);
-            let bytes = self.encode_state();
-            self.actions.push(GroupAction::Refresh(bytes));
-        }
-    }
-
-    fn known_ends(&self) -> Vec<LogEnd> {
-        self.peers.memories.values().map(|memory| memory.synced).chain([self.synced_end()]).collect()
-    }
-
-    fn encode_state(&mut self) -> Vec<u8> {
-        self.saved_ends = (self.now_ms, self.known_ends());
-        // A node that goes to another group gives up its log.
-        if self.group() != self.identity.group {
-            (self.identity.group, self.identity.synced) = (self.group(), LogEnd::default());
-        }
-        self.identity.synced = self.identity.synced.max(self.synced_end());
-        let log = self.raft.as_ref().map(|raft| raft.log().clone());
-        SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log }.encode()
     }
 
     /// The map, if the node is in a group.
@@ -474,6 +420,9 @@ impl GroupController {
     }
 
     fn synced_end(&self) -> LogEnd {
+        if self.is_loading && self.group() == self.identity.group {
+            return self.identity.synced;
+        }
         self.end_of(self.data.synced)
     }
 

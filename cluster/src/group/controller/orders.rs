@@ -1,6 +1,6 @@
-//! What operators ask for: a switchover, the removal of a node, and changes of the map.
+//! What operators ask for: the removal of a node and changes of the map.
 
-use super::{Duty, GroupController, Order};
+use super::{GroupController, Order};
 use crate::group::map::{MapChange, MapEntry, RequestNumber, majority_of};
 use crate::group::message::Message;
 use crate::group::names::NodeId;
@@ -8,21 +8,9 @@ use crate::group::view::{NodeHealth, NodeRole, NodeView};
 
 /// A request that is not committed within this many timeouts gets an error.
 const REQUEST_TIMEOUTS: u64 = 5;
-/// Writes wait at most this many timeouts for a switchover.
-const HANDOVER_TIMEOUTS: u64 = 2;
 /// Redis's CLUSTER MEET and ADDSLOTS never time out, so its tools do not try them again.
 const CLUSTER_PATIENCE_MS_MIN: u64 = 15_000;
-const REQUESTS_MAX: usize = 1024;
-
-/// A switchover on the primary.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Handover {
-    pub epoch: u64,
-    pub successor: NodeId,
-    /// The successor has every write, so the election may begin.
-    pub is_ready: bool,
-    pub until_ms: u64,
-}
+pub(super) const REQUESTS_MAX: usize = 1024;
 
 /// A request that waits for its entry. One is sent at a time, because the map remembers only a node's last number.
 #[derive(Debug)]
@@ -37,7 +25,11 @@ pub(super) struct PendingRequest {
 impl GroupController {
     pub(super) fn take_order(&mut self, ticket: u64, order: Order) {
         let outcome = match order {
-            Order::Switchover(name) => self.order_switchover(name.as_deref()),
+            Order::Switchover(name) => match self.order_switchover(ticket, name.as_deref()) {
+                Ok(()) => return,
+                Err(refusal) => Err(refusal),
+            },
+            Order::TakeOver => self.order_takeover(),
             Order::Found { host, users } => self.found_anew(host, users),
             Order::Remove(name) => match self.check_removal(&name) {
                 Ok(node) => return self.queue(ticket, vec![MapChange::Remove { node, is_forced: false }]),
@@ -57,53 +49,6 @@ impl GroupController {
             },
         };
         self.answer(ticket, outcome);
-    }
-
-    fn order_switchover(&mut self, name: Option<&str>) -> Result<(), String> {
-        let reign = self.record().and_then(|group| group.current_reign()).ok_or("the group has no primary")?;
-        let (epoch, primary) = (reign.epoch, reign.primary);
-        let successor = self.choose_successor(name)?;
-        if primary == self.identity.id {
-            self.begin_handover(epoch, successor);
-        } else {
-            self.send(primary, Message::HandOver { epoch, to: successor });
-        }
-        Ok(())
-    }
-
-    /// The member of this name, or the one that `replica-priority` and its lag make the best.
-    pub(super) fn choose_successor(&self, name: Option<&str>) -> Result<NodeId, String> {
-        let view = self.view();
-        let is_fit = |node: &&NodeView| node.role == NodeRole::Member && node.health == NodeHealth::Online;
-        let Some(name) = name else {
-            let fit = view.nodes.iter().filter(is_fit).filter(|node| node.priority != 0);
-            let best = fit.min_by_key(|node| (node.priority, Some(node.id) == view.leader, node.lag_bytes));
-            return Ok(best.ok_or("no other member is online and has a replica-priority above 0")?.id);
-        };
-        let node = view.named(name)?;
-        match node.role {
-            NodeRole::Primary => Err(format!("{name} is the primary already")),
-            _ if is_fit(&node) => Ok(node.id),
-            NodeRole::Member | NodeRole::Joining | NodeRole::Arbiter => {
-                Err(format!("{name} is not a member that is online. See GROUP STATUS"))
-            }
-        }
-    }
-
-    pub(super) fn begin_handover(&mut self, epoch: u64, successor: NodeId) {
-        let Duty::Lead { epoch: led, members, successor: None } = self.duty() else { return };
-        if led == epoch && successor != self.identity.id && members.contains(&successor) {
-            let until_ms = self.now_ms + HANDOVER_TIMEOUTS * self.settings.timeout_ms;
-            self.handover = Some(Handover { epoch, successor, is_ready: false, until_ms });
-            let name = self.map().map(|map| map.name_of(successor)).unwrap_or_default();
-            self.inform(format!("Switchover to {name}: writes wait until it has caught up"));
-        }
-    }
-
-    pub(super) fn note_successor_ready(&mut self, epoch: u64) {
-        if let Some(handover) = self.handover.as_mut().filter(|handover| handover.epoch == epoch) {
-            handover.is_ready = true;
-        }
     }
 
     /// Refuses a removal after which the group could not work.

@@ -4,6 +4,8 @@
 //! In a small cluster all nodes are contacts.
 
 use super::{Duty, GroupAction, GroupController};
+use crate::group::condition::{Condition, Hindrance};
+use crate::group::consensus::RaftMessage;
 use crate::group::map::GROUP_NODES_MAX;
 use crate::group::message::{Beacon, Envelope, Message, TRUSTED_RUNS_MAX};
 use crate::group::names::{NodeAddress, NodeId, is_valid_name};
@@ -24,10 +26,20 @@ pub(super) struct Addresses {
     pub listed_runs: BTreeMap<NodeAddress, u64>,
     /// This node's IP address on its first connection.
     pub local_host: Option<String>,
+    /// The run that this process had while it loaded its data.
+    first_run: Option<u64>,
+}
+
+impl Addresses {
+    pub fn rename_run(&mut self, old: u64, new: u64) {
+        self.first_run = Some(old);
+        self.listed_runs.values_mut().filter(|run| **run == old).for_each(|run| *run = new);
+    }
 }
 
 impl GroupController {
     pub(super) fn note_connection(&mut self, address: NodeAddress, run: u64, local_host: String) {
+        let run = if self.addresses.first_run == Some(run) { self.run } else { run };
         if self.settings.peers.contains(&address) {
             self.addresses.listed_runs.insert(address.clone(), run);
         }
@@ -37,7 +49,7 @@ impl GroupController {
         // Earlier messages to that address were dropped.
         self.send_meetings();
         if let Some(beacon) = self.beacon().filter(|_| !self.identity.is_removed && run != self.run) {
-            self.send_to(address, Message::Beacon(Box::new(beacon)));
+            self.send_beacon(beacon, [address].into());
         }
     }
 
@@ -45,7 +57,7 @@ impl GroupController {
         self.map().is_none_or(|map| map.nodes.len() <= GROUP_NODES_MAX)
     }
 
-    fn is_voter(&self, node: NodeId) -> bool {
+    pub(super) fn is_voter(&self, node: NodeId) -> bool {
         self.raft.as_ref().is_some_and(|raft| raft.log().applied.voters.contains(&node))
     }
 
@@ -129,12 +141,19 @@ impl GroupController {
             committed: data.committed,
             resignation: (handover.map(|handover| (handover.epoch, Some(handover.successor))))
                 .or(stops.or(self.resigned).map(|epoch| (epoch, None))),
-            needs_replica: data.needs_replica,
+            needs_replica: data.safety.replicas_min > 0,
             may_lead_alone: self.settings.may_lead_alone,
             refuses_failover: self.settings.refuses_failover,
-            is_disk_failing: data.is_disk_failing,
+            is_disk_failing: data.hindrance == Some(Hindrance::LogFails),
             is_stopping: self.is_stopping,
             load: data.load,
+            condition: Condition {
+                hindrance: self.fitness.hindrance,
+                is_applying: data.is_applying,
+                is_saving: data.is_saving,
+                has_slow_saves: self.has_slow_saves(),
+                safety: Some(data.safety),
+            },
         })
     }
 
@@ -153,9 +172,27 @@ impl GroupController {
         let has_news = news != self.last_beacon;
         if is_tick || has_news {
             self.last_beacon = news;
-            let frame = self.frame(Message::Beacon(Box::new(beacon)));
             let audience = self.audience(has_news || self.ticks.is_multiple_of(FAR_TICKS));
-            self.actions.extend(audience.into_iter().map(|address| GroupAction::Send(address, frame.clone())));
+            self.send_beacon(beacon, audience);
+        }
+    }
+
+    /// Peers remember a beacon's version, so a beacon that overtakes a save names the version before it.
+    fn send_beacon(&mut self, mut beacon: Beacon, audience: BTreeSet<NodeAddress>) {
+        let saved = self.saved_so_far();
+        if let Some(saved) = saved {
+            beacon.version = saved.version;
+            beacon.map_index = saved.map_index;
+        }
+        let send = if saved.is_some() { GroupAction::SendAtOnce } else { GroupAction::Send };
+        let frame = self.frame(Message::Beacon(Box::new(beacon)));
+        self.actions.extend(audience.into_iter().map(|address| send(address, frame.clone())));
+    }
+
+    pub(super) fn send_for_raft(&mut self, to: NodeId, message: RaftMessage) {
+        let send = if self.may_send_at_once(&message) { GroupAction::SendAtOnce } else { GroupAction::Send };
+        if let Some(address) = self.address_of(to) {
+            self.actions.push(send(address, self.frame(Message::Raft { to, message })));
         }
     }
 

@@ -58,10 +58,13 @@ impl GroupController {
         let is_settled = view.members == view.nodes.iter().filter(|node| node.role.is_member()).count()
             && applied.voters.iter().all(|node| applied.map.nodes.contains_key(node))
             && applied.voters.len() >= applied.map.nodes.len().min(VOTERS_MAX);
-        let is_whole = |node: &NodeView| node.health == NodeHealth::Online && node.role != NodeRole::Joining;
+        let is_whole = |node: &NodeView| {
+            node.health == NodeHealth::Online && node.role != NodeRole::Joining && node.hindrance.is_none()
+        };
         view.state = match committed {
             _ if !self.has_majority() => GroupState::NoMajority,
             None => GroupState::NoPrimary,
+            Some(_) if view.hindrance().is_some() => GroupState::NoPrimary,
             Some(_) if view.nodes.iter().all(is_whole) && is_settled => GroupState::Ok,
             Some(_) => GroupState::Degraded,
         };
@@ -117,7 +120,9 @@ impl GroupController {
             health,
             synced,
             lag_bytes: committed.filter(|_| has_lag).map_or(0, |end| end.offset.saturating_sub(synced.offset)),
-            is_disk_failing: alive.get(&id).is_some_and(|peer| peer.beacon.is_disk_failing),
+            hindrance: alive.get(&id).and_then(|peer| peer.beacon.hindrance()),
+            safety: last.and_then(|peer| peer.beacon.condition.safety),
+            run: last.map(|peer| peer.run),
             newest_version: last.map(|peer| peer.newest_version),
             priority: last.map_or(0, |peer| peer.beacon.priority),
             load: alive.get(&id).map(|peer| peer.beacon.load),

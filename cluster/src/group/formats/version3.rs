@@ -62,6 +62,8 @@ frozen! {
         is_disk_failing: bool,
         is_stopping: bool,
         load: NodeLoad,
+    } omits {
+        condition: working::Condition::default(),
     };
 
     enum Applicant {

@@ -1,12 +1,12 @@
-//! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, and the entry that raises it.
+//! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it, and
+//! a node's condition.
 //!
-//! This file has the types that differ from version 3, and the types that contain them. They may change until a release has
-//! this version in `VersionRange::OFFERED`.
+//! This file has the types that differ from version 3, and the types that contain them. Their fields and variants never change.
 
 use super::frozen::{Frozen, frozen};
 use super::version3::{
-    Beacon, ClusterMap, Expulsion, GroupId, Identity, MapChange, MapEntry, Members, Memory, NodeAddress, NodeId, Pairs,
-    RaftKind, RequestNumber, VoterChange,
+    Applicant, ClusterMap, Expulsion, GroupId, Identity, LinkReport, LogEnd, MapChange, MapEntry, Members, Memory,
+    NodeAddress, NodeEntry, NodeId, NodeLoad, Pairs, RaftKind, RequestNumber, VoterChange,
 };
 use super::working;
 use crate::group::versions::ProtocolVersion;
@@ -46,6 +46,60 @@ frozen! {
         is_transfer: bool,
         entries: Vec<LogEntry>,
         snapshot: Option<Box<AppliedState>>,
+    };
+
+    struct Beacon {
+        node: NodeEntry,
+        service: String,
+        group: Option<GroupId>,
+        cluster_nodes: u64,
+        priority: u64,
+        life: u64,
+        end_at_start: LogEnd,
+        version: u64,
+        synced: LogEnd,
+        is_vetted: bool,
+        trusted_runs: Vec<u64>,
+        map_index: u64,
+        leader: Option<NodeAddress>,
+        applicant: Option<Applicant>,
+        promise: Option<(u64, LogEnd)>,
+        link: Option<LinkReport>,
+        committed: Option<LogEnd>,
+        resignation: Option<(u64, Option<NodeId>)>,
+        needs_replica: bool,
+        may_lead_alone: bool,
+        refuses_failover: bool,
+        is_disk_failing: bool,
+        is_stopping: bool,
+        load: NodeLoad,
+        condition: Condition,
+    };
+
+    struct Condition {
+        hindrance: Option<Hindrance>,
+        is_applying: bool,
+        is_saving: bool,
+        has_slow_saves: bool,
+        safety: Option<SafetySettings>,
+    };
+
+    enum Hindrance {
+        Loading,
+        Stopping,
+        LogFails,
+        LogHangs,
+        Script,
+        SnapshotFails,
+        Unreachable,
+        NoQuorum,
+    };
+
+    struct SafetySettings {
+        waits_for_quorum: bool,
+        memory_bytes_max: u64,
+        may_evict: bool,
+        replicas_min: u64,
     };
 
     enum Message {

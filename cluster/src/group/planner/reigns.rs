@@ -3,6 +3,7 @@
 //! Time decides only when something is tried. That no write is lost rests on [`ReignPlanner::appoint`] alone.
 
 use super::Planner;
+use crate::group::condition::{Hindrance, give_up_ms};
 use crate::group::map::{Election, GroupRecord, MapEntry, Reign, majority_of};
 use crate::group::message::Beacon;
 use crate::group::names::{LogEnd, Members, NodeId};
@@ -12,8 +13,6 @@ use std::collections::BTreeMap;
 
 /// A node that is no further behind than this becomes a member.
 const CAUGHT_UP_BYTES: u64 = 4 << 20;
-/// While a primary prepares a snapshot it sends a byte each second.
-const LINK_PATIENCE_MS_MIN: u64 = 3000;
 
 pub(super) struct ReignPlanner<'a> {
     pub planner: &'a Planner<'a>,
@@ -54,23 +53,44 @@ impl ReignPlanner<'_> {
             (epoch == election.epoch).then_some((*node, end))
         };
         let promises: BTreeMap<NodeId, LogEnd> = candidates.iter().filter_map(promise_of).collect();
-        let is_covered = |members: &Members| {
-            let missing = members.iter().filter(|node| !promises.contains_key(node)).count();
-            planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
-            missing < majority_of(members.len())
+        // Whether the promises that end at or before `end` suffice by themselves. No committed write lies beyond it then.
+        let has_all_commits = |end: LogEnd| {
+            sets.iter().all(|members| {
+                let missing = members.iter().filter(|node| promises.get(node).is_none_or(|own| *own > end)).count();
+                planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
+                missing < majority_of(members.len())
+            })
         };
         // A node that is ahead of the winner needs a full sync, so it is worth a short wait.
         let is_near = |node: &NodeId| self.beacon(*node).is_some() && !self.planner.lost.contains(node);
         let is_one_missing = candidates.iter().any(|node| is_near(node) && !promises.contains_key(node));
-        if !sets.iter().all(is_covered) || (is_one_missing && self.epoch_age_ms < self.planner.timeout_ms / 5) {
+        let is_awaited = |wait_ms: u64| is_one_missing && self.epoch_age_ms < wait_ms;
+        if !has_all_commits(*promises.values().max()?) || is_awaited(self.planner.timeout_ms / 5) {
             return None;
         }
-        let (&primary, _) = promises.iter().max_by_key(|(node, end)| self.rank(**node, **end, election))?;
+        let rank = |(node, end): &(&NodeId, &LogEnd)| self.rank(**node, **end, election);
+        let (mut primary, _) = promises.iter().max_by_key(rank)?;
+        if self.must_yield(*primary) {
+            let best_other = promises.iter().filter(|(node, _)| !self.must_yield(**node)).max_by_key(rank);
+            let successor = best_other.filter(|(_, end)| has_all_commits(**end));
+            match successor {
+                Some((successor, _)) => primary = successor,
+                None if is_awaited(self.planner.timeout_ms) => return None,
+                None => {}
+            }
+        }
+        let primary = *primary;
         let members = match &group.reign {
             Some(_) => self.wanted_members(primary, sets.iter().rfind(|members| members.contains(&primary))?, None),
             None => self.data_nodes(),
         };
         Some(MapEntry::Appoint { epoch: election.epoch, primary, run: self.planner.alive[&primary].run, members })
+    }
+
+    /// Whether the node could not pass its last writes on. A node with another hindrance may win, and hands over.
+    fn must_yield(&self, node: NodeId) -> bool {
+        let hindrance = self.beacon(node).and_then(Beacon::hindrance);
+        hindrance.is_some_and(|hindrance| hindrance.is_stuck() || hindrance == Hindrance::Unreachable)
     }
 
     /// The log decides. The rest only breaks ties.
@@ -80,6 +100,7 @@ impl ReignPlanner<'_> {
         let is_former = self.group.reign.as_ref().is_some_and(|reign| reign.primary == node);
         (
             end,
+            self.beacon(node).is_some_and(|beacon| beacon.hindrance().is_none()),
             election.preferred == Some(node),
             priority != 0 && !self.refuses_failover(node),
             !is_former,
@@ -90,12 +111,17 @@ impl ReignPlanner<'_> {
 
     fn review(&self, reign: &Reign) -> Option<MapEntry> {
         let elect = |preferred| Some(MapEntry::Elect { after: reign.epoch, preferred });
-        let Some(primary) = self.beacon(reign.primary) else {
-            let is_gone = self.planner.failed.contains(&reign.primary) || !self.group.nodes.contains(&reign.primary);
+        let is_loading = self.beacon(reign.primary).and_then(Beacon::hindrance) == Some(Hindrance::Loading);
+        let Some(primary) = self.beacon(reign.primary).filter(|_| !is_loading) else {
+            let is_gone = is_loading
+                || self.planner.failed.contains(&reign.primary)
+                || !self.group.nodes.contains(&reign.primary);
+            // A primary that has restarted may be back soon, with writes that only it has.
+            let patience_ms = if is_loading { self.planner.failover_ms } else { self.planner.timeout_ms };
             // Nobody else could win if the primary is the only member.
             let is_replaceable =
                 reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node));
-            return if is_gone && is_replaceable && !self.is_followed(reign, self.planner.timeout_ms) {
+            return if is_gone && is_replaceable && !self.is_followed(reign, patience_ms, false) {
                 elect(None)
             } else {
                 None
@@ -113,28 +139,40 @@ impl ReignPlanner<'_> {
         if committed.is_some() && !reign.is_active {
             return Some(MapEntry::Activate { epoch: reign.epoch });
         }
-        let members = self.wanted_members(reign.primary, &reign.members, committed);
+        // The first commit may need a node that is no member yet.
+        let reached = committed.or(Some(primary.synced).filter(|end| end.epoch == reign.epoch));
+        let members = self.wanted_members(reign.primary, &reign.members, reached);
         if members != reign.members {
             return Some(MapEntry::Reconfigure { after: reign.epoch, members });
         }
-        let is_majority_alive =
-            members.iter().filter(|node| self.beacon(**node).is_some()).count() >= majority_of(members.len());
-        let has_successor = members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node));
-        if is_majority_alive && has_successor && !self.is_followed(reign, self.link_patience_ms()) {
-            elect(None)
-        } else {
-            None
-        }
+        if self.is_unreachable(reign) { elect(None) } else { None }
+    }
+
+    /// Whether enough members could follow the primary and do not, and one of them may take its place.
+    fn is_unreachable(&self, reign: &Reign) -> bool {
+        let others =
+            || reign.members.iter().filter(|node| **node != reign.primary).filter_map(|node| self.beacon(*node));
+        let sound = others().filter(|beacon| beacon.is_vetted && beacon.can_copy()).count();
+        // Between two nodes, nobody can tell which end of the link has failed. Dropping the member costs less.
+        let may_drop_member = self.data_nodes().len() == 2 && self.may_go_alone(reign.primary);
+        let patience_ms = self.link_patience_ms() * if may_drop_member { 2 } else { 1 };
+        sound + 1 >= majority_of(reign.members.len())
+            && others().any(Beacon::can_take_over)
+            && !self.is_followed(reign, patience_ms, true)
     }
 
     fn link_patience_ms(&self) -> u64 {
-        (3 * self.planner.timeout_ms).max(LINK_PATIENCE_MS_MIN).max(self.planner.failover_ms)
+        give_up_ms(self.planner.timeout_ms, self.planner.failover_ms)
     }
 
-    /// Whether enough members for a commit have heard the primary's stream within `patience_ms`.
-    fn is_followed(&self, reign: &Reign, patience_ms: u64) -> bool {
+    /// Whether enough members for a commit have heard the primary's stream within `patience_ms`. While the primary `is_heard`
+    /// itself, members count that are too busy to read.
+    fn is_followed(&self, reign: &Reign, patience_ms: u64, is_heard: bool) -> bool {
         let hears = |node: NodeId| {
             let Some(peer) = self.planner.alive.get(&node) else { return false };
+            if is_heard && peer.beacon.condition.is_applying && peer.beacon.can_copy() {
+                return true;
+            }
             let link = peer.beacon.link.filter(|link| link.epoch == reign.epoch);
             let age_ms = self.planner.now_ms.saturating_sub(peer.heard_ms);
             link.map_or(self.epoch_age_ms, |link| link.silent_ms.saturating_add(age_ms)) <= patience_ms
@@ -143,8 +181,14 @@ impl ReignPlanner<'_> {
         count >= majority_of(reign.members.len())
     }
 
-    /// Drops the nodes that have left, and adds those that are near the `committed` offset. Only a group with two data nodes,
-    /// or one of an asynchronous cluster, goes on with one copy.
+    /// A group goes on with one copy if it has two data nodes and a third node votes, or if it is part of an asynchronous cluster.
+    fn may_go_alone(&self, primary: NodeId) -> bool {
+        let is_pair = self.data_nodes().len() == 2 && self.planner.map().nodes.len() > 2;
+        let beacon = self.beacon(primary);
+        beacon.is_some_and(|beacon| beacon.can_copy() && !beacon.needs_replica && (is_pair || beacon.may_lead_alone))
+    }
+
+    /// Drops the nodes that have left, and adds those that are near the `committed` offset.
     fn wanted_members(&self, primary: NodeId, current: &Members, committed: Option<LogEnd>) -> Members {
         let data_nodes = self.data_nodes();
         let has_caught_up = |node: &NodeId| {
@@ -156,11 +200,11 @@ impl ReignPlanner<'_> {
         };
         let is_useless = |node: &NodeId| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
-            self.planner.lost.contains(node) || link.is_some_and(|link| link.stalled_ms > self.link_patience_ms())
+            self.planner.lost.contains(node)
+                || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy())
+                || link.is_some_and(|link| link.stalled_ms > self.link_patience_ms())
         };
-        let may_go_alone = self
-            .beacon(primary)
-            .is_some_and(|beacon| !beacon.needs_replica && (data_nodes.len() == 2 || beacon.may_lead_alone));
+        let may_go_alone = self.may_go_alone(primary);
         let is_wanted = |node: &NodeId| {
             *node == primary || ((current.contains(node) || has_caught_up(node)) && !(may_go_alone && is_useless(node)))
         };

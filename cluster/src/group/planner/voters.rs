@@ -62,7 +62,8 @@ impl Planner<'_> {
         let reign_of =
             |node: NodeId| self.map().group_of(node)?.1.current_reign().filter(|reign| reign.primary == node);
         reign_of(self.leader).filter(|reign| reign.is_active)?;
-        self.other_voters().find(|node| reign_of(*node).is_none()).map(Decision::Transfer)
+        let is_sound = |node| self.beacon(node).is_some_and(|it| it.can_copy() && !it.condition.has_slow_saves);
+        self.other_voters().find(|node| reign_of(*node).is_none() && is_sound(*node)).map(Decision::Transfer)
     }
 
     fn other_voters(&self) -> impl Iterator<Item = NodeId> {

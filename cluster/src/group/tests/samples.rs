@@ -209,6 +209,7 @@ fn beacon(number: u16) -> Box<Beacon> {
         is_disk_failing: number == 4,
         is_stopping: number == 5,
         load: NodeLoad { keys: 66, memory_bytes: 67, commands_per_second: 68 },
+        condition: Default::default(),
     })
 }
 

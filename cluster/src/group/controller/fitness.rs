@@ -1,0 +1,50 @@
+//! This node's verdict on itself: what its data reports, and on a primary what the members report about their links.
+
+use super::{Duty, GroupController};
+use crate::group::condition::{Hindrance, stall_ms};
+use crate::group::map::majority_of;
+use crate::group::message::Beacon;
+use crate::group::names::{Members, NodeId};
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Fitness {
+    pub hindrance: Option<Hindrance>,
+    /// When the hindrance was first seen.
+    pub since_ms: u64,
+}
+
+impl GroupController {
+    pub(super) fn judge_fitness(&mut self) {
+        let hindrance = self.data.hindrance.or_else(|| match self.duty() {
+            Duty::Lead { epoch, members, .. } => self.judge_links(epoch, &members),
+            // Until a link works again, an election of this node would end as the last one did.
+            Duty::Idle | Duty::Promise { .. } | Duty::Follow { .. } => {
+                let has_link = self.data.link.is_some_and(|link| link.is_up);
+                self.fitness.hindrance.filter(|earlier| *earlier == Hindrance::Unreachable && !has_link)
+            }
+        });
+        if hindrance != self.fitness.hindrance {
+            self.fitness = Fitness { hindrance, since_ms: self.now_ms };
+        }
+    }
+
+    fn judge_links(&self, epoch: u64, members: &Members) -> Option<Hindrance> {
+        let stall_ms = stall_ms(self.settings.timeout_ms);
+        let beacon_of = |node: &NodeId| {
+            let is_heard = self.peers.silent_ms(*node, self.now_ms) <= stall_ms;
+            self.peers.heard.get(node).filter(|_| is_heard).map(|peer| &peer.beacon)
+        };
+        let sound: Vec<&Beacon> = members.iter().filter_map(beacon_of).filter(|beacon| beacon.can_copy()).collect();
+        let link_of = |beacon: &Beacon| beacon.link.filter(|link| link.epoch == epoch);
+        let hears = |beacon: &Beacon| {
+            beacon.condition.is_applying || link_of(beacon).is_none_or(|link| link.silent_ms <= stall_ms)
+        };
+        let acknowledges = |beacon: &Beacon| link_of(beacon).is_none_or(|link| link.stalled_ms <= stall_ms);
+
+        let needed = majority_of(members.len()) - 1;
+        if sound.len() >= needed && sound.iter().filter(|beacon| hears(beacon)).count() < needed {
+            return Some(Hindrance::Unreachable);
+        }
+        (sound.iter().filter(|beacon| acknowledges(beacon)).count() < needed).then_some(Hindrance::NoQuorum)
+    }
+}
