@@ -29,6 +29,9 @@ use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
 use std::path::Path;
 use std::sync::Arc;
 
+const SECRET_IS_FIXED: &str =
+    "the group-secret of a node of a group changes only with a restart, or to the value of group-second-secret";
+
 /// CONFIG GET pattern \[pattern ...\].
 pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let patterns: Vec<&[u8]> = args.from(2).collect();
@@ -139,10 +142,12 @@ impl PreparedChange {
         if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
             check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
-            let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key));
+            let second_secret = node.configuration.current().settings.filled(ConfigKey::GroupSecondSecret);
+            let is_prepared = second_secret == Some(self.change.settings.text(ConfigKey::GroupSecret));
+            let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key) && !is_prepared);
             conflict_with_group(&self.change.settings.config())
                 .or(moves.map(|key| (key, "the addresses of a node of a group change only with a restart")))
-                .or(secret.map(|key| (key, "the group-secret of a node of a group changes only with a restart")))
+                .or(secret.map(|key| (key, SECRET_IS_FIXED)))
                 .map_or(Ok(()), |(key, why)| Err(SetError::failed(key, why)))?;
             check_directives(&self.change.settings)
                 .map_err(|error| SetError::failed(self.change.changed[0], error.to_string()))?;

@@ -1,5 +1,6 @@
 //! REPLCONF, PSYNC and SYNC: a connection becomes a replica. `actors/replication/src/replica_link.rs` serves it from then on.
 
+use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
 use simurgh_node::client::Client;
 use simurgh_node::client::wait::Wait;
@@ -85,6 +86,12 @@ fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), Comma
     }
     let replica = client.session.replica.get_or_insert_default();
     check_group(&client.node.store, replica.profile.member)?;
+    if let Some(claim) = replica.profile.member
+        && client.node.group.view().is_some_and(|view| MemberTicket::is_required(&view))
+        && client.shared.member.get().is_none_or(|login| login.ticket.node != claim.node)
+    {
+        return Err(CommandError::Text("NOMASTERLINK Can't SYNC as a member without that member's ticket"));
+    }
     if replica.profile.filter != SnapshotFilter::Everything && !replica.profile.reads_eof {
         return Err(CommandError::Text("ERR Filtered replica requires EOF capability"));
     }

@@ -52,7 +52,6 @@ pub(super) enum BusError {
 pub(super) struct Bus {
     node: Arc<Node>,
     run: AtomicU64,
-    secret: Vec<u8>,
     pub timeout: Duration,
     incoming: Arc<Semaphore>,
     /// The lines that were logged, with the time.
@@ -96,7 +95,6 @@ impl Bus {
         Arc::new(Self {
             node,
             run: run.into(),
-            secret: live.settings.text(ConfigKey::GroupSecret),
             timeout: Duration::from_millis(live.config.group_timeout_ms),
             incoming: Arc::new(Semaphore::new(INCOMING_MAX)),
             complaints: Lock::default(),
@@ -169,9 +167,13 @@ impl Bus {
         }
     }
 
+    fn secret(&self) -> Vec<u8> {
+        self.node.configuration.current().settings.text(ConfigKey::GroupSecret)
+    }
+
     /// What stands in for `group-secret` in cluster mode.
     fn password(&self) -> Option<Vec<u8>> {
-        password_of(&self.node).filter(|_| self.secret.is_empty() && self.node.store.layout.hasher.is_for_cluster())
+        password_of(&self.node).filter(|_| self.secret().is_empty() && self.node.store.layout.hasher.is_for_cluster())
     }
 
     /// A node that lets anyone run any command has nothing that a secret could protect.
@@ -181,8 +183,8 @@ impl Bus {
             && !live.settings.on(ConfigKey::ProtectedMode)
             && live.settings.users.is_open()
             && live.settings.users.default_user().is_unrestricted();
-        let own = (!self.secret.is_empty() || is_trusted || is_open).then(|| self.secret.clone());
-        own.into_iter().chain(self.password()).collect()
+        let own = (!self.secret().is_empty() || is_trusted || is_open).then(|| self.secret());
+        own.into_iter().chain(live.settings.filled(ConfigKey::GroupSecondSecret)).chain(self.password()).collect()
     }
 
     /// The acceptor's side of the handshake.
@@ -217,7 +219,7 @@ impl Bus {
             |_| BusError::Refused("it closed the connection. Its log says why; group-secret may be missing or differ");
         let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(closed)?)?;
         let is_local = stream.local_address()?.is_local();
-        let secret = self.password().filter(|_| !is_local).unwrap_or_else(|| self.secret.clone());
+        let secret = self.password().filter(|_| !is_local).unwrap_or_else(|| self.secret());
         let handshake = Handshake { secret: &secret, dialer: greeting(), acceptor };
         send(&mut stream, &[handshake.dialer.bytes(), &handshake.proof(Side::Dialer)].concat()).await?;
         // The peer has this node's greeting by now, so both ends can log the versions.

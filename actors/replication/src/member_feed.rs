@@ -27,6 +27,15 @@ pub(super) struct MemberFeed {
 }
 
 impl ReplicaLink<'_> {
+    /// Ends the link of a process whose place in the group another has taken.
+    pub(super) fn check_ticket(&self) -> Result<(), LinkError> {
+        let Some((login, view)) = self.client.member.get().zip(self.node.group.view()) else { return Ok(()) };
+        if view.node(login.ticket.node).is_some() && !login.ticket.is_current(&view) {
+            return Err(LinkError::Refused("another process runs as this member".to_owned()));
+        }
+        Ok(())
+    }
+
     /// Sends bytes of the stream, in a frame if this is a member's link.
     pub(super) async fn write_stream(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
         let Some(claim) = self.profile.member else { return self.write(bytes).await };

@@ -7,6 +7,7 @@ use super::outgoing::{password_of, timeout_of, user_of};
 use super::{LinkError, unless};
 use crate::outgoing::connect_to;
 use crate::role::change_role;
+use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{
     CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
 };
@@ -278,8 +279,12 @@ impl<'a> PrimaryLink<'a> {
         let config = &live.config.replication;
         let reached = history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset));
         planted!(PsyncOffByOne, let reached = reached.map(|(id, offset)| (id, offset - 1)));
-        let password = password_of(self.node);
+        let secret = live.settings.text(ConfigKey::GroupSecret);
+        let view = self.node.group.view().filter(|view| MemberTicket::is_required(view));
+        let ticket = view.and_then(|view| MemberTicket::issue(&view, &secret));
+        let password = password_of(self.node).filter(|_| ticket.is_none() || secret.is_empty());
         let mut handshake = ReplicaHandshake::new(&Greeting {
+            ticket: ticket.as_deref(),
             user: user.as_deref(),
             password: password.as_deref(),
             port: config.announced_port,

@@ -292,6 +292,7 @@ impl ReplicaLink<'_> {
             while self.tick.as_mut().poll(cx).is_ready() {
                 self.tick = Box::pin(time::sleep(TICK));
                 self.check_timeout()?;
+                self.check_ticket()?;
                 self.check_limits()?;
             }
             poll(self, cx).map(Ok)

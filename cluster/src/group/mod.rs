@@ -19,6 +19,7 @@
 //! | `controller` | one node's machine: events in, actions out |
 //! | `saved` | the file that a node keeps between starts |
 //! | `quorum` | the primary's count of acknowledgements |
+//! | `ticket` | how a member proves who it is |
 //! | `link` | the frames on the stream's link to a member |
 //! | `view`, `status`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
 
@@ -41,6 +42,7 @@ mod slot_map;
 mod status;
 #[cfg(test)]
 mod tests;
+mod ticket;
 mod versions;
 mod view;
 pub mod wire;
@@ -60,5 +62,6 @@ pub use node_entry::{Announced, NodeEntry};
 pub use quorum::{Checkpoints, Quorum};
 pub use saved::{STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};
+pub use ticket::MemberTicket;
 pub use versions::{ProtocolVersion, VersionRange};
 pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};

@@ -3,6 +3,7 @@
 //! A primary that refuses PSYNC is asked for SYNC, whose answer is the snapshot itself.
 
 use super::{MemberClaim, PeerError, parse_count};
+use simurgh_protocol::acl::MEMBER_LOGIN;
 use simurgh_protocol::resp::encode_command;
 use std::collections::VecDeque;
 
@@ -17,6 +18,8 @@ const WITHOUT_PSYNC: [&[u8]; 2] = [b"-ERR", b"-NOPERM"];
 /// What a replica tells its primary.
 #[derive(Clone, Copy, Default)]
 pub struct Greeting<'a> {
+    /// A member's ticket. It comes first, because a primary at `maxclients` reads nothing else.
+    pub ticket: Option<&'a str>,
     /// `masteruser`.
     pub user: Option<&'a [u8]>,
     /// `masterauth`.
@@ -69,7 +72,10 @@ impl ReplicaHandshake {
             is_failover: greeting.is_failover,
             ancestry: String::new(),
         };
-        handshake.add("PING", &[]);
+        match greeting.ticket {
+            Some(ticket) => handshake.add("AUTH", &[MEMBER_LOGIN, ticket.as_bytes()]),
+            None => handshake.add("PING", &[]),
+        }
         match (greeting.user, greeting.password) {
             (Some(user), Some(password)) => handshake.add("AUTH", &[user, password]),
             (None, Some(password)) => handshake.add("AUTH", &[password]),

@@ -49,6 +49,13 @@ impl AclUser {
         }
     }
 
+    /// What a member of a group may do at its primary.
+    pub(super) fn of_members(name: &[u8]) -> Self {
+        let rules: [&[u8]; 4] = [b"on", b"+ping", b"+replconf", b"+psync"];
+        let user = Self::blank(name.into(), ChannelDefault::None);
+        user.with_rules(&rules, ChannelDefault::None).expect("these rules are valid")
+    }
+
     /// What remains of a deleted user until its connection has closed.
     pub fn without_permissions(&self) -> Self {
         Self::blank(self.name.clone(), ChannelDefault::None)

@@ -6,10 +6,16 @@ use super::rule::AclError;
 use super::selector::ChannelDefault;
 use super::user::AclUser;
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 /// The user of a new connection. It cannot be removed.
 pub const DEFAULT_USER: &[u8] = b"default";
+
+/// The name under which a member of a group presents its ticket. No user's name has a space.
+pub const MEMBER_LOGIN: &[u8] = b"group member";
+
+/// The user of a link that has proved `group-secret`. It is in no table, so no change of users ends the link.
+pub static MEMBER_USER: LazyLock<Arc<AclUser>> = LazyLock::new(|| Arc::new(AclUser::of_members(b"(member)")));
 
 /// The users. Clones share the table until one of them changes.
 #[derive(Clone, Debug, PartialEq)]
@@ -41,7 +47,9 @@ impl AclUsers {
 
     /// The present version of `user`. `None` once it has been removed, even if a new user has its name.
     pub fn successor_of(&self, user: &AclUser) -> Option<&Arc<AclUser>> {
-        self.get(user.name()).filter(|present| present.is_same_as(user))
+        self.get(user.name())
+            .filter(|present| present.is_same_as(user))
+            .or_else(|| MEMBER_USER.is_same_as(user).then_some(&*MEMBER_USER))
     }
 
     /// All users, in the order of their names.

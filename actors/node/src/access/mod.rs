@@ -5,4 +5,5 @@
 pub mod audit;
 pub mod audit_line;
 pub mod log;
+pub mod member;
 pub mod tls;

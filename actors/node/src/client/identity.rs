@@ -2,6 +2,7 @@
 
 use crate::access::audit_line::AuditLine;
 use crate::access::log::Attempt;
+use crate::access::member::{MemberLogin, UNKNOWN_MEMBER};
 use crate::access::tls::{certified_names, certified_user};
 use crate::client::Client;
 use crate::client::wait::Close;
@@ -9,7 +10,7 @@ use crate::registry::line::line;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
-use simurgh_protocol::acl::{AclUser, DEFAULT_USER, UserSeat};
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, UserSeat};
 use simurgh_protocol::command::Origin;
 use simurgh_store::stats::hot_keys::HotKeySession;
 use simurgh_store::stats::slot_loads::RequestLoad;
@@ -35,6 +36,13 @@ pub struct ClientIdentity {
     pub request_load: Option<RequestLoad>,
 }
 
+/// A refusal is not logged, because a member that has just started may come before its first beacon.
+fn sign_in_member(client: &mut Client, password: &[u8]) -> Result<(), CommandError> {
+    let login = MemberLogin::verify(&client.node, password).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
+    client.shared.member.get_or_init(|| login);
+    if login.has_secret { client.sign_in(MEMBER_USER.clone(), "group-secret") } else { Ok(()) }
+}
+
 impl Client {
     pub fn user_name(&self) -> &[u8] {
         self.session.identity.user.as_deref().map_or(DEFAULT_USER, AclUser::name)
@@ -49,6 +57,9 @@ impl Client {
     pub fn identify(&mut self, certificate: Option<CertificateFacts>) {
         self.sign_out();
         self.audit("connect", |line| line.literal("authenticated", self.session.authenticated));
+        if self.shared.member.get().is_some_and(|login| login.has_secret) {
+            return self.sign_in(MEMBER_USER.clone(), "group-secret").expect("members have no limit");
+        }
         let Some(certificate) = certificate else { return };
         let Some(names) = certified_names(&self.live.settings, &certificate) else { return };
         let Some(user) = certified_user(&self.live.settings, &certificate).cloned() else {
@@ -74,6 +85,9 @@ impl Client {
 
     /// Signs in with a password, which came with `command`.
     pub fn authenticate(&mut self, command: &[u8], name: &[u8], password: &[u8]) -> Result<(), CommandError> {
+        if name == MEMBER_LOGIN && self.node.store.commitment.is_in_group() {
+            return sign_in_member(self, password);
+        }
         if let Some(user) = self.live.settings.users.authenticate(name, password) {
             return self.sign_in(user.clone(), "password");
         }

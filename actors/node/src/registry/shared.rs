@@ -1,6 +1,7 @@
 //! The part of a client that other threads may read. Its connection refreshes the relaxed atomics after each batch.
 
 use super::counts::{ClientContribution, States};
+use crate::access::member::MemberLogin;
 use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
 use crate::registry::subscriptions::Subscriptions;
 use crate::registry::tracking_mode::TrackingMode;
@@ -11,9 +12,9 @@ use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 
 /// Texts that a client has set.
@@ -83,6 +84,8 @@ pub struct ClientShared {
     pub follows_moved: AtomicBool,
     /// A reply may wait for a quorum, whatever `group-durability` says.
     pub has_chosen_quorum: AtomicBool,
+    /// Set on the link of a member of this node's group.
+    pub member: OnceLock<MemberLogin>,
     /// The client has sent READONLY.
     pub is_read_only: AtomicBool,
     pub is_monitor: AtomicBool,
@@ -150,6 +153,7 @@ impl ClientShared {
             may_redirect: AtomicBool::new(false),
             follows_moved: AtomicBool::new(false),
             has_chosen_quorum: AtomicBool::new(false),
+            member: OnceLock::new(),
             is_read_only: AtomicBool::new(false),
             is_replica: AtomicBool::new(false),
             stream_behind: AtomicU64::new(0),

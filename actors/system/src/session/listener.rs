@@ -5,6 +5,7 @@
 
 use crate::session::connection::serve;
 use crate::session::handshake::{handshake, needs_tls};
+use crate::session::spare_seats;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::net::tls::CertificateFacts;
@@ -110,12 +111,15 @@ impl ListenerState {
             return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
         }
         let core = self.next % self.cores.len();
-        match node.clients.add(address, core, time::wall_ms(), live.config.max_clients as usize) {
+        let limit = live.config.max_clients as usize;
+        let is_spare = node.clients.len() >= limit;
+        let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };
+        match node.clients.add(address, core, time::wall_ms(), limit + spare_seats) {
             // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
             Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
             Some(shared) => {
                 self.next = self.next.wrapping_add(1);
-                self.cores[core].spawn(welcome(node.clone(), shared, incoming, is_tls));
+                self.cores[core].spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0));
             }
             // A TLS client cannot be told without a handshake.
             None => turn_away(node, &remote, incoming.open().ok().filter(|_| !is_tls), FULL).await,
@@ -155,12 +159,16 @@ fn is_exhausted(error: &io::Error) -> bool {
 }
 
 /// Serves a connection on its core.
-async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedSocket, is_tls: bool) {
+async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedSocket, is_tls: bool, is_spare: bool) {
     let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
     let _ = stream.set_nodelay(true);
     let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
     let opened = if is_tls { Box::pin(secure(&node, &shared, stream)).await } else { Some((stream, None)) };
-    let Some((stream, certificate)) = opened else { return node.clients.remove(shared.id) };
+    let Some((mut stream, certificate)) = opened else { return node.clients.remove(shared.id) };
+    if is_spare && Box::pin(spare_seats::admit(&node, &shared, &mut stream)).await.is_none() {
+        node.clients.remove(shared.id);
+        return Box::pin(turn_away(&node, &shared.address.remote, Some(stream), FULL)).await;
+    }
     node.stats.total_connections_received.add(1);
     let deadline_ns = time::monotonic_ns() + LOADING_WAIT_NS;
     while is_loading_briefly(&node) && time::monotonic_ns() < deadline_ns {

@@ -5,3 +5,4 @@ pub mod connection;
 mod handshake;
 mod limits;
 pub mod listener;
+mod spare_seats;

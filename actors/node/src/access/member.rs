@@ -1,0 +1,28 @@
+//! The login of a group's member at its primary. `simurgh_cluster::group::MemberTicket` has the proof.
+
+use crate::node::Node;
+use simurgh_cluster::group::MemberTicket;
+use simurgh_protocol::config::ConfigKey;
+
+/// The reply to a ticket that is not accepted.
+pub const UNKNOWN_MEMBER: &str =
+    "WRONGPASS this node does not hear that member on its group port, or their group-secret differs";
+
+/// A ticket that this node has accepted.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberLogin {
+    pub ticket: MemberTicket,
+    /// A ticket under an empty secret says which member this is, and does not replace a password.
+    pub has_secret: bool,
+}
+
+impl MemberLogin {
+    pub fn verify(node: &Node, password: &[u8]) -> Option<Self> {
+        let view = node.group.view()?;
+        let settings = &node.configuration.current().settings;
+        let second = settings.filled(ConfigKey::GroupSecondSecret);
+        std::iter::once(settings.text(ConfigKey::GroupSecret)).chain(second).find_map(|secret| {
+            Some(Self { ticket: MemberTicket::verify(&view, &secret, password)?, has_secret: !secret.is_empty() })
+        })
+    }
+}
