@@ -63,6 +63,8 @@ impl PreparedGroup {
             return Ok(None);
         }
         if let Some(saved) = &saved {
+            // Until the others are heard, they may lack anything.
+            node.store.replication.peers().slowest_member = Some(0);
             users::put_in_force(node, saved.users());
             node.store.loading.is_member.store(saved.is_in_group(), Relaxed);
         }
@@ -91,6 +93,7 @@ impl PreparedGroup {
         let file_core = start("group-file")?;
         node.group.publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
         node.store.commitment.enter_group();
+        node.store.stream.log_verbatim();
         Ok(Self { settings, saved: None, listeners, core, sentinel, file_core })
     }
 

@@ -1,18 +1,22 @@
-//! Rebuilds the part of a primary's stream that has left memory, from the append-only file and the stream's insertions.
+//! Reads the part of a primary's stream that has left memory from the append-only file, and from the increments that are kept beside it.
 //!
-//! Only groups with a valid checksum are used, and their length must match the offsets in their marks. A rewrite deletes older
-//! increments without regard to replicas.
+//! In a group the files hold the stream itself. Otherwise they hold its changes, and memory has the insertions between those. Only
+//! groups with a valid checksum are used, and their length must match the offsets in their marks.
 
 use super::LinkError;
 use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::aof::groups::{SealedGroups, read_groups, sealer_after};
+use simurgh_storage::aof::groups::{SealedGroups, read_groups, sealer_after, stream_in};
+use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
 use simurgh_storage::aof::replay::GROUP_BYTES_MAX;
 use simurgh_storage::aof::seal::LINE_BYTES_MAX;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::{AofLocation, Store};
+use simurgh_store::stream::SubscriptionEnd;
 use simurgh_store::stream::log::AofStage;
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -45,44 +49,58 @@ pub(super) struct FileBacklog<'a> {
     place: IncrementPlace,
     /// `place` is exactly at `offset`, not somewhere before it.
     is_aligned: bool,
+    is_verbatim: bool,
 }
 
 fn out_of_reach() -> LinkError {
-    let why = "the append-only file no longer has its offset. Raise repl-backlog-size or auto-aof-rewrite-min-size";
+    let why = "the append-only file no longer has its offset. Raise repl-backlog-size or repl-log-size";
     LinkError::Refused(why.to_owned())
 }
 
 impl<'a> FileBacklog<'a> {
     /// A reader of history `id` after `offset`. Only its first read shows whether the files still reach that far back.
-    pub fn open(store: &'a Store, core: usize, id: &ReplicationId, offset: u64) -> Option<Self> {
+    /// A member may be several ids behind, because it learns where each ends.
+    pub fn open(store: &'a Store, core: usize, id: &ReplicationId, offset: u64, is_member: bool) -> Option<Self> {
         let head = store.stream.head();
-        store.stream.insertions(&head.lineage.id, offset..offset)?;
-        let place = store.replication.increment_index().before(offset);
-        (head.has_reached(id, offset) && store.log.stage() == AofStage::On).then_some(Self {
-            store,
-            core,
-            id: head.lineage.id,
-            offset,
-            place,
-            is_aligned: false,
-        })
+        let is_verbatim = store.stream.is_logged_verbatim();
+        if !is_verbatim {
+            store.stream.insertions(&head.lineage.id, offset..offset)?;
+        }
+        let first_needed = IncrementPlace { sequence: store.persistence.kept.first_after(offset), byte: 0 };
+        let place = store.replication.increment_index().before(offset).max(first_needed);
+        let is_shared = head.has_reached(id, offset) || (is_member && store.stream.has_token(id, offset));
+        let reader = Self { store, core, id: head.lineage.id, offset, place, is_aligned: false, is_verbatim };
+        (is_shared && store.log.stage() == AofStage::On).then_some(reader)
     }
 
-    /// The next bytes of the stream. Like replies, they wait until the append-only file keeps its promise for them.
+    /// The next bytes of the stream.
     pub async fn read(&mut self) -> Result<Vec<u8>, LinkError> {
         loop {
             core::yield_now().await;
             let groups = self.next_groups().await?;
-            let head = self.store.stream.head();
-            let mark = groups.mark.filter(|mark| mark.id().is_some_and(|id| head.has_reached(&id, mark.offset)));
+            let stream = &self.store.stream;
+            let head = stream.head();
+            if head.lineage.id != self.id {
+                return Err(SubscriptionEnd::NewHistory.into());
+            }
+            let is_ours = |id, end| head.has_reached(&id, end) || (self.is_verbatim && stream.has_token(&id, end));
+            let mark = groups.mark.filter(|mark| mark.id().is_some_and(|id| is_ours(id, mark.offset)));
             let Some(end) = mark.map(|mark| mark.offset).filter(|&end| end > self.offset) else { continue };
-            let merged =
-                self.store.stream.insertions(&self.id, self.offset..end).and_then(|it| it.merge(&groups.changes, end));
-            let (bytes, _) = merged.filter(|&(_, older)| older == 0 || !self.is_aligned).ok_or_else(out_of_reach)?;
+            let found = self.stream_up_to(end, groups.changes);
+            let (bytes, _) = found.filter(|&(_, older)| older == 0 || !self.is_aligned).ok_or_else(out_of_reach)?;
             (self.offset, self.is_aligned) = (end, true);
-            self.store.log.until_kept(self.core, head.file_position).await;
             return Ok(bytes);
         }
+    }
+
+    /// The stream from this reader's offset to `end`, where `records` end too, and how many bytes of `records` are older.
+    fn stream_up_to(&self, end: u64, mut records: Vec<u8>) -> Option<(Vec<u8>, usize)> {
+        if !self.is_verbatim {
+            return self.store.stream.insertions(&self.id, self.offset..end)?.merge(&records, end);
+        }
+        let older = records.len().checked_sub(usize::try_from(end - self.offset).ok()?)?;
+        records.drain(..older);
+        Some((records, older))
     }
 
     async fn next_groups(&mut self) -> Result<SealedGroups, LinkError> {
@@ -90,7 +108,16 @@ impl<'a> FileBacklog<'a> {
         loop {
             // The manifest comes first: an increment is complete once it has a successor.
             let (path, successor) = self.locate().ok_or_else(out_of_reach)?;
-            let groups = self.read_window(&path).await?;
+            let groups = match self.read_window(&path).await {
+                // A rewrite has just moved the file.
+                Err(LinkError::Io(error)) if error.kind() == ErrorKind::NotFound => {
+                    self.store.persistence.kept.until_settled().await;
+                    let moved = self.locate().filter(|(now, _)| *now != path);
+                    moved.ok_or_else(out_of_reach)?;
+                    continue;
+                }
+                read => read?,
+            };
             if groups.length > 0 {
                 self.place.byte += groups.length as u64;
                 return Ok(groups);
@@ -108,12 +135,18 @@ impl<'a> FileBacklog<'a> {
 
     /// Moves past deleted increments. Returns the path of the current one, and the number of the next.
     fn locate(&mut self) -> Option<(String, Option<u64>)> {
-        let (location, state) = (AofLocation::of(self.store), self.store.persistence.state());
-        let mut files =
-            state.manifest.as_ref()?.increments().iter().filter(|file| file.sequence >= self.place.sequence);
-        let (file, successor) = (files.next()?, files.next());
-        self.place = self.place.max(IncrementPlace { sequence: file.sequence, byte: 0 });
-        Some((location.path(&file.name), successor.map(|file| file.sequence)))
+        let location = AofLocation::of(self.store);
+        let manifest = self.store.persistence.state().manifest.clone()?;
+        let is_increment = |file: &&ManifestFile| {
+            ManifestFile::from_name(&file.name).is_some_and(|(_, file)| file.kind == FileKind::Increment)
+        };
+        let named = manifest.history().iter().filter(is_increment).chain(manifest.increments());
+        let mut paths: BTreeMap<_, _> = named.map(|file| (file.sequence, location.path(&file.name))).collect();
+        paths.extend(self.store.persistence.kept.paths(&location));
+        let mut files = paths.split_off(&self.place.sequence).into_iter();
+        let (sequence, path) = files.next()?;
+        self.place = self.place.max(IncrementPlace { sequence, byte: 0 });
+        Some((path, files.next().map(|(successor, _)| successor)))
     }
 
     async fn read_window(&self, path: &str) -> Result<SealedGroups, LinkError> {
@@ -121,7 +154,10 @@ impl<'a> FileBacklog<'a> {
         loop {
             let bytes = self.store.disk.read_range(path, self.place.byte - seal_bytes, window).await?;
             let (seal, rest) = bytes.split_at_checked(seal_bytes as usize).ok_or_else(out_of_reach)?;
-            let groups = read_groups(rest, sealer_after(seal));
+            let mut groups = read_groups(rest, sealer_after(seal));
+            if self.is_verbatim {
+                groups.changes = stream_in(&rest[..groups.length]);
+            }
             if groups.length > 0 || bytes.len() < window || window >= GROUP_BYTES_MAX {
                 return Ok(groups);
             }

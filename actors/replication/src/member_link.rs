@@ -4,6 +4,7 @@
 //! what they saw is committed.
 
 use super::apply::StreamApplier;
+use super::file_backlog::index_increment;
 use super::primary_link::{Applied, PrimaryLink};
 use super::{LinkError, unless};
 use crate::primary_link::check_epoch;
@@ -30,6 +31,8 @@ const CORE: usize = 0;
 const TICK: Duration = Duration::from_millis(100);
 /// The same while the link also waits for a base or for the end of a pause.
 const SHORT_TICK: Duration = Duration::from_millis(5);
+/// A member notes a place in its file after so many bytes, because it may have to serve the others from there.
+const INDEX_BYTES: u64 = 1 << 20;
 
 /// What a member has applied, synced and told.
 #[derive(Default)]
@@ -44,6 +47,7 @@ struct MemberProgress {
     /// Reads are served once this offset is committed. Earlier changes have no positions that replies could wait for.
     readable_from: Option<u64>,
     told: Option<(u64, u64)>,
+    indexed_offset: u64,
 }
 
 impl PrimaryLink<'_> {
@@ -131,6 +135,10 @@ impl PrimaryLink<'_> {
     /// Asks for a sync of what was applied, and notes the syncs that have ended. Returns whether a restart would find them.
     fn note_head(&self, progress: &mut MemberProgress, head: &StreamHead) -> bool {
         let log = &self.node.store.log;
+        if head.offset - progress.indexed_offset >= INDEX_BYTES {
+            progress.indexed_offset = head.offset;
+            index_increment(&self.node.store);
+        }
         progress.unsynced.push(head.offset, head.file_position);
         progress.uncommitted.push(head.offset, head.file_position);
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.

@@ -116,14 +116,18 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
     };
     client.is_replica.store(true, Relaxed);
     client.recount();
-    node.store.replication.peers().replicas.insert(client.id, replica);
+    node.store.replication.peers().attach(client.id, replica);
     tracing::info!("Replica {address} asks for synchronization");
     address
 }
 
 impl Drop for ReplicaLink<'_> {
     fn drop(&mut self) {
-        self.node.store.replication.peers().replicas.remove(&self.client.id);
+        let mut peers = self.node.store.replication.peers();
+        let left = peers.replicas.remove(&self.client.id);
+        if let Some(replica) = left.filter(|replica| self.profile.member.is_none() && replica.applied > 0) {
+            peers.note_absent(replica);
+        }
     }
 }
 
@@ -180,7 +184,9 @@ impl ReplicaLink<'_> {
         if let Some(subscription) = self.node.store.stream.subscribe(id, offset, self.profile.member.is_some()) {
             return Ok(Some((self.subscription.insert(subscription).head.lineage.id, Vec::new())));
         }
-        let Some(mut files) = FileBacklog::open(&self.node.store, self.client.core(), id, offset) else {
+        let Some(mut files) =
+            FileBacklog::open(&self.node.store, self.client.core(), id, offset, self.profile.member.is_some())
+        else {
             return Ok(None);
         };
         let read = self.keep_alive(files.read()).await?;
@@ -358,7 +364,7 @@ impl ReplicaLink<'_> {
         if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
             let head = self.subscription.take().map(|subscription| subscription.head);
             self.files = head.and_then(|head| {
-                FileBacklog::open(&self.node.store, self.client.core(), &head.lineage.id, head.offset)
+                FileBacklog::open(&self.node.store, self.client.core(), &head.lineage.id, head.offset, false)
                     .filter(|files| files.id == head.lineage.id)
             });
         }

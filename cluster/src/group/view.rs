@@ -266,6 +266,13 @@ impl GroupView {
         })
     }
 
+    /// The lowest offset that another node with data has synced. It is 0 for a node that has not been heard.
+    #[must_use]
+    pub fn slowest_offset(&self) -> Option<u64> {
+        let others = self.nodes.iter().filter(|node| node.id != self.own_id && node.role != NodeRole::Arbiter);
+        others.map(|node| node.synced.offset).min()
+    }
+
     /// The copies that a write needs.
     #[must_use]
     pub fn acks(&self) -> usize {

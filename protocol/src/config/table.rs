@@ -491,6 +491,9 @@ rows! {
     ReplBacklogSize => memory("repl-backlog-size", "1mb", Bounds::new(1, i64::MAX).clamped(16384, i64::MAX)).effect(ConfigEffect::LimitClients);
     /// How many seconds it is kept without replicas.
     ReplBacklogTtl => integer("repl-backlog-ttl", "3600", LONG);
+    /// How much of the append-only file is kept after a rewrite or a checkpoint, while a member or a replica lacks it. No part is kept
+    /// for longer than `repl-backlog-ttl`.
+    ReplLogSize => memory("repl-log-size", "8gb", LONG);
     /// Gather small packets for replicas.
     ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no");
     /// Whether a replica serves, hides or drops its old data while it loads a snapshot.

@@ -62,6 +62,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
         );
         lines.field("aof_current_size", size);
         lines.field("aof_base_size", node.store.persistence.aof_base_size.load(Relaxed));
+        lines.field("aof_kept_size", node.store.persistence.kept.bytes());
         lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
         lines.field("aof_buffer_length", backlog);
         lines.field("aof_pending_bio_fsync", 0);

@@ -65,6 +65,11 @@ pub trait Disk: Send + std::marker::Sync {
     /// A file's length.
     fn length<'a>(&'a self, path: &'a str) -> Operation<'a, u64>;
 
+    /// The room that is left on the file system of a directory, if this disk can tell.
+    fn free_bytes<'a>(&'a self, _directory: &'a str) -> Operation<'a, u64> {
+        Box::pin(std::future::ready(Err(io::ErrorKind::Unsupported.into())))
+    }
+
     /// The names in a directory, sorted.
     fn list<'a>(&'a self, directory: &'a str) -> Operation<'a, Vec<String>>;
 

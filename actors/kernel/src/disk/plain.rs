@@ -149,6 +149,13 @@ impl Disk for PlainDisk {
         self.aside(path, |path| fs::metadata(path).map(|found| found.len()))
     }
 
+    fn free_bytes<'a>(&'a self, directory: &'a str) -> Operation<'a, u64> {
+        self.aside(directory, |path| {
+            let space = rustix::fs::statvfs(path)?;
+            Ok(space.f_bavail.saturating_mul(space.f_frsize))
+        })
+    }
+
     fn list<'a>(&'a self, directory: &'a str) -> Operation<'a, Vec<String>> {
         done(list(&self.at(directory)))
     }

@@ -10,7 +10,7 @@ use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{Reply, planted, sometimes};
 use simurgh_store::stream::embargo::Embargo;
-use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::log::{AofLog, Promise};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -55,6 +55,18 @@ pub struct OutputState {
 pub(crate) struct LentReplies {
     pub reply: Reply,
     sent: usize,
+}
+
+impl OutputState {
+    /// Whether the last reply waits behind so many uncommitted bytes that the client should send no more for now.
+    #[inline]
+    pub fn outruns_group(&self, log: &AofLog) -> bool {
+        const UNCOMMITTED_BYTES_MAX: u64 = 8 << 20;
+        self.holds.back().is_some_and(|last| {
+            last.promise >= Promise::Quorum
+                && log.safe().saturating_sub(log.kept(Promise::Quorum)) > UNCOMMITTED_BYTES_MAX
+        })
+    }
 }
 
 /// Output that waits.

@@ -12,6 +12,7 @@ mod append_only;
 pub mod engine;
 mod flush;
 mod group_commit;
+pub mod kept;
 pub mod loading;
 pub mod log_writer;
 mod manifest_file;
@@ -114,6 +115,7 @@ pub struct Persistence {
     pub aof_base_size: AtomicU64,
     /// Notified when the log writer has closed its file for good.
     pub log_closed: Notify,
+    pub kept: kept::KeptLog,
     pub sync_queue: sync_queue::SyncQueue,
     state: Lock<PersistenceState>,
     begun: Lock<Option<PendingSnapshot>>,

@@ -5,7 +5,7 @@
 //! switch    increments: old, new                the log writer: old synced, new begun, manifest on the disk, only then written to
 //! base      temp-...base.rdb                    the snapshotter: written and synced beside, renamed, directory synced
 //! rebase    base: new; history: old; increments: new         in one step, by a new manifest
-//! tidy up   history deleted, then a manifest without it
+//! tidy up   history deleted or kept for replicas, then a manifest without it
 //! ```
 //!
 //! After a crash at any step, the manifest names a complete set of files; the next start sets other files aside. After `CONFIG
@@ -145,6 +145,9 @@ async fn forget_history(store: &Store, place: &AofLocation) {
         return;
     }
     for file in &history {
+        if store.persistence.kept.keep(store, place, &file.name).await {
+            continue;
+        }
         if let Err(error) = store.disk.unlink(&place.path(&file.name)).await
             && error.kind() != std::io::ErrorKind::NotFound
         {

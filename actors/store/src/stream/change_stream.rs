@@ -11,6 +11,7 @@ use super::log::{AofLog, FsyncMode};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
+use super::verbatim::{MessageAllowance, StreamBefore};
 use crossbeam_utils::CachePadded;
 use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;
@@ -79,7 +80,9 @@ pub(super) struct StreamState {
     /// What the append-only file lacks of a primary's stream.
     insertions: StreamInsertions,
     /// A new reader does not know the database yet.
-    must_select: bool,
+    pub must_select: bool,
+    /// Set if the append-only file gets all of the stream, and so lacks no insertions.
+    pub verbatim: Option<MessageAllowance>,
     /// The bytes come from a primary, so this node adds none of its own.
     pub is_relay: bool,
     /// The id was drawn at a restart, and no other node has seen it.
@@ -101,7 +104,7 @@ impl StreamState {
     }
 
     #[inline]
-    fn push(&mut self, bytes: &[u8]) {
+    pub fn push(&mut self, bytes: &[u8]) {
         self.head.offset += bytes.len() as u64;
         if self.is_read {
             self.pass_on(bytes);
@@ -134,7 +137,7 @@ impl StreamState {
     fn push_command(&mut self, words: &[&[u8]]) {
         let mut bytes = Vec::new();
         encode_command(&mut bytes, words.iter().copied());
-        if self.subscribers.has_backlog() {
+        if self.subscribers.has_backlog() && self.verbatim.is_none() {
             self.insertions.push(self.head.offset, &bytes, self.subscribers.kept_bytes());
         }
         self.push(&bytes);
@@ -166,9 +169,17 @@ impl StreamState {
     }
 
     /// Hands changes to the append-only file. The stream's lock gives both the same order.
-    fn write(&mut self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64, is_verbatim: bool) -> u64 {
+    pub fn write(
+        &mut self,
+        log: &AofLog,
+        core: usize,
+        effects: &Effects,
+        now_ms: i64,
+        is_verbatim: bool,
+        before: Option<&StreamBefore>,
+    ) -> u64 {
         if effects.has_records() && log.mode() != FsyncMode::Off {
-            self.head.file_position = log.append(core, effects, now_ms, self.mark(), is_verbatim);
+            self.head.file_position = log.append(core, effects, now_ms, self.mark(), is_verbatim, before);
         } else {
             self.insertions.restart_at(self.head.offset);
             log.note_mark(self.mark());
@@ -176,8 +187,17 @@ impl StreamState {
         self.head.file_position
     }
 
+    /// Follows commands that change no data. The append-only file gets them in a group, and otherwise only the new offset.
+    pub fn write_transient(&mut self, log: &AofLog, before: Option<StreamBefore>) {
+        let count = before.map_or(0, |before| self.head.offset - before.mark.offset);
+        match before.filter(|_| count <= self.subscribers.kept_bytes() && self.has_room_for(log, count as usize)) {
+            Some(before) => _ = log.append_verbatim(None, &self.subscribers.last_bytes(count), &before, self.mark()),
+            None => log.note_mark(self.mark()),
+        }
+    }
+
     /// Goes on under another id. Replicas learn it when they reconnect.
-    fn rename(&mut self, id: ReplicationId) {
+    pub fn rename(&mut self, id: ReplicationId) {
         self.branch(Lineage::after(id, self.head.lineage.id, self.head.offset));
         self.subscribers.end_all();
     }
@@ -212,6 +232,7 @@ impl ChangeStream {
             dropped_writes: 0,
             naming: StreamNaming::of(renames),
             must_select: true,
+            verbatim: None,
             is_relay: false,
             is_id_unused: false,
             later_epochs: VecDeque::new(),
@@ -280,6 +301,7 @@ impl ChangeStream {
     /// Adds what this node's commands changed, while their shards are held. Returns the position in the append-only file.
     pub fn append(&self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
         let mut state = self.state();
+        let before = state.before();
         let mut is_verbatim = !state.is_relay;
         if is_verbatim && state.naming.is_some() {
             is_verbatim = state.push_named(effects);
@@ -292,27 +314,7 @@ impl ChangeStream {
         } else if let Some(mirror) = &state.mirror {
             mirror.local_changes(effects);
         }
-        state.write(log, core, effects, now_ms, is_verbatim)
-    }
-
-    /// Adds a primary's bytes verbatim; they leave `database` selected. The append-only file gets what they changed here.
-    pub fn append_raw(
-        &self,
-        log: &AofLog,
-        core: usize,
-        effects: &Effects,
-        now_ms: i64,
-        (bytes, database): (&[u8], usize),
-    ) -> u64 {
-        let mut state = self.state();
-        assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
-        state.push(bytes);
-        let end = state.head.offset;
-        (state.head.database, state.head.last_write) = (database as u32, end);
-        if !state.later_epochs.is_empty() {
-            state.enter_epochs_before(end);
-        }
-        state.write(log, core, effects, now_ms, false)
+        state.write(log, core, effects, now_ms, is_verbatim, before.as_ref())
     }
 
     /// Adds a command for replicas only: a message from a client in `database`, or without one, PING or GETACK.
@@ -321,6 +323,7 @@ impl ChangeStream {
         if state.is_relay || !state.subscribers.has_backlog() {
             return;
         }
+        let before = state.before();
         planted!(AnnotationInStream, state.push(b"#TS:1\r\n"));
         if let Some(database) = database.filter(|&database| !state.has_selected(database)) {
             state.select(database, &[]);
@@ -337,7 +340,7 @@ impl ChangeStream {
             let end = state.head.offset;
             state.insertions.restart_at(end);
         }
-        log.note_mark(state.mark());
+        state.write_transient(log, before);
     }
 
     /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them. A member of a group may
@@ -376,38 +379,6 @@ impl ChangeStream {
         log.note_mark(state.mark());
         let head = state.head;
         StreamSubscription::new(self, state.subscribers.add(head.offset).expect("a backlog has its own end"), head)
-    }
-
-    /// Stops adding this node's changes. Returns what a primary may continue. All shards are held.
-    pub fn begin_relay(&self) -> Option<StreamHead> {
-        let mut state = self.state();
-        state.is_relay = true;
-        state.later_epochs.clear();
-        self.note_source(&mut state);
-        if std::mem::take(&mut state.is_id_unused)
-            && let Some((id, end)) = state.head.lineage.before
-            && end == state.head.offset + 1
-        {
-            state.branch(Lineage::new(id));
-        }
-        state.subscribers.has_backlog().then_some(state.head)
-    }
-
-    /// Adds this node's changes again, under a new id. All shards are held.
-    pub fn end_relay(&self) {
-        let mut state = self.state();
-        (state.is_relay, state.must_select) = (false, true);
-        self.note_source(&mut state);
-        planted!(PromotionKeepsId, return);
-        state.rename(fresh_id());
-    }
-
-    /// The primary continues the stream under `id`.
-    pub fn continue_as(&self, id: ReplicationId) {
-        let mut state = self.state();
-        if state.head.lineage.id != id {
-            state.rename(id);
-        }
     }
 
     /// A primary's snapshot has replaced the data. All shards are held.

@@ -68,10 +68,11 @@ impl ChangeStream {
         }
         self.note_source(&mut state);
         let start = EpochStart { group, epoch, offset: state.head.offset };
+        let before = state.before();
         state.enter(start);
         let database = state.head.database as usize;
         state.select(database, &[]);
-        log.note_mark(state.mark());
+        state.write_transient(log, before);
         (start, state.marked_head(log))
     }
 

@@ -8,6 +8,7 @@
 //! Records are appended while their shards are held, so they have the order in which the commands ran. A reply waits until its
 //! position is safe. The log writer decides when to sync.
 
+mod append;
 mod buffer;
 mod promise;
 mod quorum;
@@ -27,7 +28,6 @@ use crossbeam_utils::CachePadded;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_protocol::planted;
-use simurgh_storage::Effects;
 use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
 use simurgh_storage::snapshot::SnapshotPlan;
@@ -207,30 +207,6 @@ impl AofLog {
         self.synced.store(position, Ordering::Release);
     }
 
-    /// Adds records while their shards are held, and returns the position after them. `core` will wait for that position.
-    pub(super) fn append(&self, core: usize, effects: &Effects, now_ms: i64, mark: StreamMark, is_own: bool) -> u64 {
-        let end = {
-            let mut buffer = self.buffer();
-            buffer
-                .stamp(self.has_timestamps.load(Ordering::Relaxed).then(|| u64::try_from(now_ms).unwrap_or(0) / 1000));
-            buffer.add(effects, mark, is_own);
-            let fill = &self.fill;
-            fill.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
-            fill.appends.store(fill.appends.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
-            fill.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
-            if buffer.bytes.len() > CONGESTED_BYTES {
-                self.is_congested.store(true, Ordering::Relaxed);
-            }
-            buffer.end
-        };
-        if self.refuses() {
-            // An expiry must not hold up reads until the writer's next attempt.
-            self.attempted.fetch_max(end, Ordering::AcqRel);
-        }
-        self.waiting[core].tell();
-        end
-    }
-
     /// Sends later records to a new file. All shards are held. The receiver yields that file once the old one is synced.
     pub fn cut(&self, starts: bool, plan: Arc<SnapshotPlan>) -> oneshot::Receiver<Result<NextIncrement, String>> {
         let switched = self.buffer().begin_cut(starts, plan);
@@ -257,7 +233,7 @@ impl AofLog {
     /// The change stream has moved without a change of data. The writer's next round stores its offset.
     pub(super) fn note_mark(&self, mark: StreamMark) {
         if self.mode() != FsyncMode::Off {
-            self.buffer().set_mark(mark, false);
+            self.buffer().skip_to(mark);
         }
     }
 

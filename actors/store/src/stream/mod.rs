@@ -2,9 +2,11 @@
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `change_stream` | id, offset, `append`, `append_raw`, `subscribe` |
+//! | `change_stream` | id, offset, `append`, `subscribe` |
+//! | `relay` | the stream of a replica, whose bytes come from its primary |
 //! | `ancestry` | the earlier ids, for tokens |
 //! | `epochs`, `commitment` | in a group: the ids of its epochs, and how far it has committed |
+//! | `verbatim` | in a group: the append-only file holds the stream itself |
 //! | `dropped_writes` | commands of the primary that have failed here |
 //! | `naming` | renamed commands, for replicas that are Redis or Valkey |
 //! | `subscribers` | the backlog and its readers |
@@ -30,8 +32,10 @@ pub mod mirror;
 mod naming;
 pub mod old_data;
 pub mod peers;
+mod relay;
 pub mod role_messages;
 mod subscribers;
+mod verbatim;
 
 pub use change_stream::{ChangeStream, StreamHead, StreamStart, fresh_id};
 pub use subscribers::{BacklogLimits, StreamSubscription, SubscriptionEnd};

@@ -15,6 +15,9 @@ use simurgh_storage::lineage::ReplicationId;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
+/// How many replicas that have left are remembered.
+const ABSENT_MAX: usize = 64;
+
 /// Whole seconds since a reading of the monotonic clock.
 pub fn seconds_since(then_ns: u64) -> u64 {
     time::monotonic_ns().saturating_sub(then_ns) / 1_000_000_000
@@ -146,6 +149,10 @@ pub struct ReplicationPeers {
     pub uptime: LinkUptime,
     /// By client id.
     pub replicas: BTreeMap<u64, AttachedReplica>,
+    /// Replicas that may return, oldest first.
+    absent: Vec<AttachedReplica>,
+    /// In a group: the lowest offset that another node has synced.
+    pub slowest_member: Option<u64>,
     /// When a replica last left, or this node was promoted.
     pub alone_since_ns: u64,
 }
@@ -153,6 +160,26 @@ pub struct ReplicationPeers {
 impl ReplicationPeers {
     pub fn role(&self) -> &Role {
         &self.role
+    }
+
+    pub fn attach(&mut self, client: u64, replica: AttachedReplica) {
+        self.absent.retain(|absent| absent.address != replica.address);
+        self.replicas.insert(client, replica);
+    }
+
+    /// A replica that has connected again may still have had its old link.
+    pub fn note_absent(&mut self, replica: AttachedReplica) {
+        if self.replicas.values().all(|attached| attached.address != replica.address) {
+            self.absent.drain(..self.absent.len().saturating_sub(ABSENT_MAX - 1));
+            self.absent.push(replica);
+        }
+    }
+
+    /// The lowest offset from which a member or a replica may want to continue. A replica is awaited for `seconds_max`.
+    pub fn slowest_offset(&self, seconds_max: u64) -> Option<u64> {
+        let awaited = self.absent.iter().filter(|replica| seconds_since(replica.heard_ns) < seconds_max);
+        let attached = self.replicas.values().filter(|it| it.acknowledges || it.stage != ReplicaStage::Online);
+        awaited.chain(attached).map(|replica| replica.applied).chain(self.slowest_member).min()
     }
 
     pub fn online(&self) -> impl Iterator<Item = &AttachedReplica> {

@@ -18,6 +18,7 @@ use simurgh_replication::RoleActor;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::engine::{Checkpointer, OpenedEngine};
+use simurgh_store::persistence::kept::KeptLog;
 use simurgh_store::persistence::log_writer::{AofWriter, LogWriter, write_for};
 use simurgh_store::persistence::snapshotter::Snapshotter;
 use simurgh_store::stream::fresh_id;
@@ -123,6 +124,7 @@ impl StartingNode {
             spawn_supervised(checkpoint_core, Checkpointer, node.store.clone(), supervisor.clone());
             spawn_supervised(timer_core, ColdTimer, node.clone(), supervisor.clone());
         }
+        snapshot_core.spawn(KeptLog::prune(node.store.clone()));
         spawn_supervised(&snapshot_core, Snapshotter, node.store.clone(), supervisor);
         node.store.loading.is_loading.store(false, Ordering::Release);
         node.listening.gate.open_after_loading();

@@ -64,9 +64,58 @@ pub fn read_groups(bytes: &[u8], mut sealer: Option<Sealer>) -> SealedGroups {
     groups
 }
 
+/// The change stream up to the last mark of `sealed`, as far back as these groups hold it without a gap. [`read_groups`] has checked them.
+#[must_use]
+pub fn stream_in(mut sealed: &[u8]) -> Vec<u8> {
+    let mut stream = Vec::with_capacity(sealed.len());
+    let mut ranges = Vec::new();
+    // The offset of the last mark, and the bytes of `stream` before it.
+    let mut offset = None;
+    let mut marked = 0;
+    while !sealed.is_empty() {
+        if !sealed.starts_with(b"#") {
+            ranges.clear();
+            let Parsed::Complete { length } = record::parse(sealed, &RecordLimits::default(), &mut ranges) else {
+                return Vec::new();
+            };
+            stream.extend_from_slice(&sealed[..length]);
+            sealed = &sealed[length..];
+            continue;
+        }
+        let AnnotationLine::Whole(line) = first_line(sealed, true) else { return Vec::new() };
+        sealed = &sealed[line.len()..];
+        let Annotation::Mark(mark, is_same) = seal::parse(line) else { continue };
+        if !is_same {
+            stream.truncate(marked);
+        }
+        if mark.offset.checked_sub((stream.len() - marked) as u64) != offset {
+            stream.drain(..marked);
+        }
+        offset = Some(mark.offset);
+        marked = stream.len();
+    }
+    stream.truncate(marked);
+    stream
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_stream_reaches_back_to_the_last_bytes_that_the_file_lacks() {
+        const PING: &[u8] = b"*1\r\n$4\r\nPING\r\n";
+        let replicated = Some((crate::lineage::ReplicationId::of([1; 3]), 0));
+        let mut file = Vec::new();
+        // Each row has the mark after one more PING, and the number of PINGs that are known to be the stream's end.
+        for (offset, is_same, count) in
+            [(14, true, 1), (14, false, 1), (28, true, 2), (99, false, 0), (113, true, 1), (200, true, 1)]
+        {
+            file.extend_from_slice(PING);
+            StreamMark { offset, replicated }.write(&mut file, is_same);
+            assert_eq!(stream_in(&file), PING.repeat(count), "at {offset}");
+        }
+    }
 
     #[test]
     fn a_cut_or_damaged_group_is_left_out() {

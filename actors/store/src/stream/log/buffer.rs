@@ -1,5 +1,6 @@
 //! The bytes that wait for the append-only file: records, timestamps, and the stream's offset at the end of each group.
 
+use crate::stream::verbatim::StreamBefore;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
@@ -107,8 +108,40 @@ impl AofBuffer {
         self.set_mark(mark, is_own && self.mark.offset + added == mark.offset);
     }
 
+    /// Makes the file select what the stream has selected, so that the next records can be the stream's own bytes. A mark sets the
+    /// SELECT apart from them.
+    pub fn align(&mut self, before: &StreamBefore) {
+        let Some((_, database)) = before.mark.replicated else { return };
+        let is_aligned = self.database == Some(database as usize)
+            && self.mark.offset == before.mark.offset
+            && self.unwritten_mark != Some(false);
+        if !is_aligned {
+            self.write_mark();
+            let length = self.bytes.len();
+            encode_command(&mut self.bytes, [b"SELECT", database.to_string().as_bytes()].into_iter());
+            self.end += (self.bytes.len() - length) as u64;
+            self.set_mark(before.mark, false);
+            self.write_mark();
+        }
+        self.database = (!before.must_select).then_some(database as usize);
+    }
+
+    /// Adds the bytes that bring the change stream to `mark`.
+    pub fn add_verbatim(&mut self, bytes: &[u8], before: &StreamBefore, mark: StreamMark) {
+        self.align(before);
+        self.bytes.extend_from_slice(bytes);
+        self.end += bytes.len() as u64;
+        self.database = mark.replicated.map(|(_, database)| database as usize);
+        self.set_mark(mark, before.mark.offset + bytes.len() as u64 == mark.offset);
+    }
+
+    /// The stream has reached `mark` by bytes that the file does not get, or by none.
+    pub fn skip_to(&mut self, mark: StreamMark) {
+        self.set_mark(mark, mark == self.mark);
+    }
+
     #[inline]
-    pub fn set_mark(&mut self, mark: StreamMark, is_same: bool) {
+    fn set_mark(&mut self, mark: StreamMark, is_same: bool) {
         self.unwritten_mark = Some(is_same && self.unwritten_mark != Some(false));
         self.mark = mark;
     }

@@ -148,7 +148,7 @@ impl Connection {
         if client.pending.close.is_some() {
             return self.poll_discard(cx);
         }
-        if self.node.store.is_congested() {
+        if self.node.store.is_congested() || client.output.outruns_group(&self.node.store.log) {
             // No event marks the end of congestion, so poll.
             let rest = self.rest.get_or_insert_with(|| Box::pin(time::sleep(CONGESTED)));
             if rest.as_mut().poll(cx).is_ready() {

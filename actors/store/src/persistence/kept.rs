@@ -1,0 +1,149 @@
+//! Increments that a rewrite or a checkpoint has replaced, and that a member or a replica still lacks.
+//!
+//! They move to the folder `kept` beside the manifest, which does not name them. No start loads them, so losing one costs only a full
+//! sync. They go once nobody needs them, at `repl-log-size` and `repl-backlog-ttl`, and before the disk runs short.
+
+use super::{AofLocation, Store};
+use simurgh_kernel::lock::Lock;
+use simurgh_kernel::sync::{Mutex, Notify};
+use simurgh_kernel::time;
+use simurgh_protocol::config::ConfigKey;
+use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+const FOLDER: &str = "kept";
+const REVIEW_PERIOD: Duration = Duration::from_millis(250);
+
+/// Its name has all fields but the length.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct KeptFile {
+    sequence: u64,
+    /// The file has nothing of the stream beyond this offset.
+    end_offset: u64,
+    /// In Unix time.
+    replaced_s: u64,
+    bytes: u64,
+}
+
+impl KeptFile {
+    fn path(self, place: &AofLocation) -> String {
+        place.path(&format!("{FOLDER}/{}-{}-{}.log", self.sequence, self.end_offset, self.replaced_s))
+    }
+
+    fn from_name(name: &str) -> Option<Self> {
+        let mut numbers = name.strip_suffix(".log")?.splitn(3, '-').map(|number| number.parse().ok());
+        Some(Self { sequence: numbers.next()??, end_offset: numbers.next()??, replaced_s: numbers.next()??, bytes: 0 })
+    }
+}
+
+/// The kept increments of a node.
+#[derive(Default)]
+pub struct KeptLog {
+    files: Lock<BTreeSet<KeptFile>>,
+    /// Held while a file is on its way into the folder.
+    moving: Mutex<()>,
+    added: Notify,
+}
+
+fn now_s() -> u64 {
+    u64::try_from(time::wall_ms() / 1000).unwrap_or(0)
+}
+
+impl KeptLog {
+    pub fn bytes(&self) -> u64 {
+        self.files.lock().iter().map(|file| file.bytes).sum()
+    }
+
+    /// Each file's number as an increment, and its path.
+    pub fn paths(&self, place: &AofLocation) -> Vec<(u64, String)> {
+        self.files.lock().iter().map(|file| (file.sequence, file.path(place))).collect()
+    }
+
+    /// No increment with a lower number has bytes after `offset`.
+    pub fn first_after(&self, offset: u64) -> u64 {
+        self.files.lock().iter().rfind(|file| file.end_offset <= offset).map_or(0, |file| file.sequence + 1)
+    }
+
+    pub async fn until_settled(&self) {
+        drop(self.moving.lock().await);
+    }
+
+    /// Keeps a file that has been replaced. Returns false if the caller should delete it.
+    pub(super) async fn keep(&self, store: &Store, place: &AofLocation, name: &str) -> bool {
+        let Some((_, ManifestFile { kind: FileKind::Increment, sequence, .. })) = ManifestFile::from_name(name) else {
+            return false;
+        };
+        let file = KeptFile { sequence, end_offset: store.stream.head().offset, replaced_s: now_s(), bytes: 0 };
+        is_needed(store, file) && self.move_in(store, place, &place.path(name), file).await.is_ok()
+    }
+
+    async fn move_in(&self, store: &Store, place: &AofLocation, path: &str, file: KeptFile) -> io::Result<()> {
+        let _moving = self.moving.lock().await;
+        let bytes = store.disk.length(path).await?;
+        store.disk.create_directory(&place.path(FOLDER)).await?;
+        store.disk.rename(path, &file.path(place)).await?;
+        self.files.lock().insert(KeptFile { bytes, ..file });
+        self.added.notify_one();
+        Ok(())
+    }
+
+    /// Finds the files of an earlier run. Those that do not precede the loaded increments are from another data set.
+    async fn open(&self, store: &Store) {
+        let place = AofLocation::of(store);
+        let manifest = store.persistence.state().manifest.clone().unwrap_or_default();
+        let first_loaded = manifest.increments().first().map_or(0, |file| file.sequence);
+        let names = store.disk.list(&place.path(FOLDER)).await.unwrap_or_default();
+        for file in names.iter().filter_map(|name| KeptFile::from_name(name)) {
+            let path = file.path(&place);
+            match store.disk.length(&path).await {
+                Ok(bytes) if file.sequence < first_loaded => _ = self.files.lock().insert(KeptFile { bytes, ..file }),
+                Ok(_) | Err(_) => _ = store.disk.unlink(&path).await,
+            }
+        }
+    }
+
+    /// Deletes files, oldest first, for as long as the node runs.
+    pub async fn prune(store: Arc<Store>) {
+        let kept = &store.persistence.kept;
+        kept.open(&store).await;
+        loop {
+            let Some(oldest) = kept.files.lock().first().copied() else {
+                kept.added.notified().await;
+                continue;
+            };
+            if is_needed(&store, oldest) && has_room(&store, kept.bytes()).await {
+                time::sleep(REVIEW_PERIOD).await;
+                continue;
+            }
+            kept.files.lock().remove(&oldest);
+            let path = oldest.path(&AofLocation::of(&store));
+            if let Err(error) = store.disk.unlink(&path).await
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                tracing::warn!("{path} is no longer needed but cannot be deleted: {error}. It is safe to delete it");
+            }
+        }
+    }
+}
+
+fn is_needed(store: &Store, file: KeptFile) -> bool {
+    let seconds = store.configuration.current().config.replication.backlog_seconds;
+    let seconds_max = if seconds == 0 { u64::MAX } else { seconds };
+    let can_serve = store.stream.has_backlog() && (store.stream.is_logged_verbatim() || !store.stream.is_relay());
+    let slowest = store.replication.peers().slowest_offset(seconds_max);
+    can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
+}
+
+/// The next rewrite and the next snapshot must still fit. A quota does not show in the free space, so any failed write counts too.
+async fn has_room(store: &Store, kept_bytes: u64) -> bool {
+    let persistence = &store.persistence;
+    let has_failed = store.log.refuses() || persistence.save_failed() || persistence.state().rewrites.failures > 0;
+    let bytes_max: u64 = store.configuration.current().settings.number(ConfigKey::ReplLogSize);
+    let reserve = kept_bytes + 2 * (persistence.aof_earlier_size.load(Relaxed) + persistence.aof_size.load(Relaxed));
+    let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;
+    !has_failed && kept_bytes <= bytes_max && free.unwrap_or(u64::MAX) > reserve
+}

@@ -1,0 +1,74 @@
+//! The stream of a replica. Its bytes come from the primary, and the node adds none of its own.
+
+use super::change_stream::{ChangeStream, StreamHead, fresh_id};
+use super::log::AofLog;
+use simurgh_protocol::planted;
+use simurgh_storage::Effects;
+use simurgh_storage::lineage::{Lineage, ReplicationId};
+
+impl ChangeStream {
+    /// Adds a primary's bytes verbatim; they leave `database` selected. Outside a group, the append-only file gets what they
+    /// changed here.
+    pub fn append_raw(
+        &self,
+        log: &AofLog,
+        core: usize,
+        effects: &Effects,
+        now_ms: i64,
+        (bytes, database): (&[u8], usize),
+    ) -> u64 {
+        let mut state = self.state();
+        assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
+        let before = state.before();
+        state.push(bytes);
+        let end = state.head.offset;
+        (state.head.database, state.head.last_write) = (database as u32, end);
+        if !state.later_epochs.is_empty() {
+            state.enter_epochs_before(end);
+        }
+        let changes: usize = effects.runs().map(|(_, records)| records.len()).sum();
+        // Effects have no SELECT, so they are somewhat shorter than the stream even without any message.
+        let surplus = bytes.len().saturating_sub(2 * changes);
+        if let Some(before) = before.filter(|_| !bytes.is_empty() && state.has_room_for(log, surplus)) {
+            let change = (changes > 0).then_some((core, now_ms));
+            let position = log.append_verbatim(change, bytes, &before, state.mark());
+            if change.is_some() {
+                state.head.file_position = position;
+            }
+            return state.head.file_position;
+        }
+        state.write(log, core, effects, now_ms, false, None)
+    }
+
+    /// Stops adding this node's changes. Returns what a primary may continue. All shards are held.
+    pub fn begin_relay(&self) -> Option<StreamHead> {
+        let mut state = self.state();
+        state.is_relay = true;
+        state.later_epochs.clear();
+        self.note_source(&mut state);
+        if std::mem::take(&mut state.is_id_unused)
+            && let Some((id, end)) = state.head.lineage.before
+            && end == state.head.offset + 1
+        {
+            state.branch(Lineage::new(id));
+        }
+        state.subscribers.has_backlog().then_some(state.head)
+    }
+
+    /// Adds this node's changes again, under a new id. All shards are held.
+    pub fn end_relay(&self) {
+        let mut state = self.state();
+        (state.is_relay, state.must_select) = (false, true);
+        self.note_source(&mut state);
+        planted!(PromotionKeepsId, return);
+        state.rename(fresh_id());
+    }
+
+    /// The primary continues the stream under `id`.
+    pub fn continue_as(&self, id: ReplicationId) {
+        let mut state = self.state();
+        if state.head.lineage.id != id {
+            state.rename(id);
+        }
+    }
+}
