@@ -122,3 +122,18 @@ fn a_write_behind_a_long_script_evicts_by_the_policy_from_all_shards() {
     wait_until("keys are evicted", || info_number(&mut client, "evicted_keys") > 0);
     assert_eq!(ask(&mut client, "KEYS lasting:*").split(' ').count(), 1000);
 }
+
+#[test]
+fn a_write_behind_a_long_script_gets_the_room_that_the_script_frees() {
+    const SCRIPT: &str =
+        "redis.call('SETRANGE', 'large', 30000000, 'x') for n = 1, 3e7 do end redis.call('DEL', 'large')";
+    let server = start_on(2, "--appendonly no --busy-reply-threshold 600000");
+    let mut client = connect(&server);
+    let limit = info_number(&mut client, "used_memory") + 16 * MEGABYTE;
+    ask_ok(&mut client, &format!("CONFIG SET maxmemory {limit}"));
+    let mut runner = connect(&server);
+    runner.send(format!("EVAL \"{SCRIPT}\" 0\r\n").as_bytes()).unwrap();
+    while !runner.has_reply(Duration::from_millis(30)).unwrap() {
+        assert_eq!(ask(&mut client, "SET one more"), "OK");
+    }
+}

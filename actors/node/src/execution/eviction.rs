@@ -136,6 +136,12 @@ fn evict(node: &Node, live: &Live, search: Search) -> Room {
     run_pass(node, live, |pass| pass.evict_from_next(search))
 }
 
+/// For a request that has found no room and then waited for its shards. Their holder may have freed memory.
+#[cold]
+pub(super) fn room_after_wait(node: &Node) -> Room {
+    if must_evict(node, &node.configuration.current()) { Room::None } else { Room::Enough }
+}
+
 /// The further shards that a request asks for with [`Room::Awaited`]. If one shard made all the room, it would lose its best keys too.
 #[cold]
 pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> ShardSet {
@@ -210,6 +216,12 @@ fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut Pass<'_>) -> Con
     room
 }
 
+/// A shard with a long hold is not, unless most shards have one.
+fn is_worth_awaiting(node: &Node, index: usize) -> bool {
+    let long = node.store.shards.held_for_long();
+    !long.has(index) || long.iter().count() > node.store.layout.shards / 2
+}
+
 /// One pass of eviction.
 struct Pass<'a> {
     node: &'a Node,
@@ -247,7 +259,7 @@ impl<'a> Pass<'a> {
                     busy.push(index);
                     self.skipped += 1;
                     // The few idle shards must not make all the room.
-                    if self.skipped > store.layout.shards / 2 && !store.shards.held_for_long().has(index) {
+                    if self.skipped > store.layout.shards / 2 && is_worth_awaiting(self.node, index) {
                         break;
                     }
                 }

@@ -5,7 +5,9 @@
 //! thread that serves no connections, the client takes its shards to its own core.
 
 use super::batch::run_with;
+use super::eviction::room_after_wait;
 use crate::client::Client;
+use crate::client::state::Room;
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::{blocking, core, random, time};
 use simurgh_protocol::command::{CommandFlags, Lookup};
@@ -60,6 +62,9 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     client.batch.limited_since = Some(began);
     if client.incoming.is_lent() {
         client.incoming.waits = client.incoming.waits.saturating_add(1);
+    }
+    if client.batch.room == Room::None {
+        client.batch.room = room_after_wait(&client.node);
     }
     let shared = client.shared.clone();
     let shards = held.set_with_gate();
