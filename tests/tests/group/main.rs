@@ -2,11 +2,15 @@
 
 mod cluster_mode;
 mod disks;
+mod fitness;
+mod identity;
+mod log;
 mod membership;
 mod nodes;
 mod peers;
 mod promises;
 mod released;
+mod restarts;
 mod sentinel;
 mod settings;
 mod users;

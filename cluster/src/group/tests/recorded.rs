@@ -1,12 +1,15 @@
 //! The bytes of each released version. A node of that release reads and writes exactly these, so the files in `recorded/`
 //! never change. Each line has the name of a sample and its bytes.
 
-use super::{OLD, samples};
+use super::{NEW, OLD, samples};
+use crate::group::condition::Condition;
+use crate::group::consensus::{LogEntry, Payload};
 use crate::group::message::Message;
 use crate::group::wire::{Agreement, Greeting, Handshake, Side};
 use crate::group::*;
 
 const VERSION_3: &str = include_str!("recorded/version-3.txt");
+const VERSION_4: &str = include_str!("recorded/version-4.txt");
 
 fn line(name: &str, bytes: &[u8]) -> String {
     let digits: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -74,7 +77,52 @@ fn version_3_is_read_as_recorded() {
     }
 }
 
+/// The samples of version 3, and a beacon for each hindrance.
+fn messages_of_version_4() -> Vec<(String, Message)> {
+    use Hindrance::*;
+    let mut messages: Vec<_> = samples::messages().into_iter().collect();
+    let hindrances = [Loading, Stopping, LogFails, LogHangs, Script, SnapshotFails, Unreachable, NoQuorum];
+    for (number, hindrance) in hindrances.into_iter().enumerate() {
+        let mut beacon = samples::beacon(0);
+        beacon.condition = Condition {
+            hindrance: Some(hindrance),
+            is_applying: number == 0,
+            is_saving: number == 1,
+            has_slow_saves: number == 2,
+            safety: Some(SafetySettings {
+                waits_for_quorum: number == 3,
+                memory_bytes_max: 90,
+                may_evict: number == 4,
+                replicas_min: 91,
+            }),
+        };
+        messages.push((format!("hindrance/{}", hindrance.name()), Message::Beacon(beacon)));
+    }
+    messages
+}
+
+/// Most types are those of version 3, so a frame's length and checksum stand for it.
+#[test]
+fn version_4_is_written_as_recorded_and_read_again() {
+    let mut lines = Vec::new();
+    for (name, message) in messages_of_version_4() {
+        let envelope = Envelope { newest_version: ProtocolVersion::V4, ..samples::envelope(message) };
+        let frame = wire::encode(&envelope, ProtocolVersion::V4);
+        lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
+        assert_eq!(Agreement::new(NEW, NEW).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+    }
+    for (name, mut state) in samples::states() {
+        let Some(log) = &mut state.log else { continue };
+        let payload = Payload::RaiseVersion(ProtocolVersion::V4);
+        log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
+        lines.push(line(&format!("state/{name}"), &state.encode()));
+        assert_eq!(SavedState::decode(&state.encode()), Ok(state));
+    }
+    let written = lines.join("\n") + "\n";
+    assert!(written == VERSION_4, "version 4 is now written as:\n{written}");
+}
+
 #[test]
 fn only_recorded_versions_are_offered() {
-    assert_eq!(VersionRange::OFFERED, OLD, "record the bytes of the new version, and test them in this file");
+    assert_eq!(VersionRange::OFFERED, NEW, "record the bytes of the new version, and test them in this file");
 }

@@ -183,7 +183,7 @@ fn applicant(number: u16) -> Option<Applicant> {
     }
 }
 
-fn beacon(number: u16) -> Box<Beacon> {
+pub fn beacon(number: u16) -> Box<Beacon> {
     Box::new(Beacon {
         node: node(number),
         service: "mymaster".into(),

@@ -1,0 +1,51 @@
+//! A node stays alive and cannot do its part. The simulator has the faults of disks and links.
+
+use crate::nodes::{primary_of, three};
+use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
+use std::fs;
+
+#[test]
+fn a_primary_that_cannot_save_its_snapshot_hands_over() {
+    let [a, b, c] = three("--save 3600 100");
+    fs::create_dir(a.server.folder().join("dump.rdb")).unwrap();
+    wait_until("a save begins", || a.ask("BGSAVE").starts_with("Background"));
+    let primary = primary_of(&[&b, &c]);
+    assert_eq!(primary.ask("SET k 1"), "OK");
+    primary.wait_for("group_state", "degraded");
+    assert_has(&primary.ask("GROUP STATUS"), "refuses writes after a failed snapshot");
+}
+
+#[test]
+fn endless_scripts_on_the_primary_and_on_a_member_do_not_stop_the_group() {
+    let [a, b, c] = three("--busy-reply-threshold 100");
+    let mut writer = connect(&a.server);
+    assert_eq!(ask(&mut writer, "SET k whole"), "OK");
+    wait_until("b serves reads", || b.ask("GET k") == "whole");
+    let mut reader = connect(&b.server);
+    reader.send(b"EVAL_RO \"while true do end\" 1 k\r\n").unwrap();
+    writer.send(b"EVAL \"redis.call('SET', KEYS[1], 'half') while true do end\" 1 k\r\n").unwrap();
+    assert_eq!(primary_of(&[&c, &b]).ask("GETSET k new"), "whole");
+    assert_has(&c.field("group_node0"), "hindrance=script");
+}
+
+#[test]
+fn a_group_whose_members_do_not_acknowledge_says_so() {
+    let [a, b, c] = three("");
+    for member in [&b, &c] {
+        assert_eq!(member.ask("CLIENT PAUSE 600000 WRITE"), "OK");
+    }
+    let mut client = connect(&a.server);
+    client.send(b"SET k 1\r\n").unwrap();
+    b.wait_for("group_hindrance", "no-quorum");
+    assert_eq!(b.field("group_state"), "no-primary");
+    assert_eq!(b.ask("CLIENT UNPAUSE"), "OK");
+    a.wait_for("group_state", "degraded");
+}
+
+#[test]
+fn settings_of_safety_that_differ_are_named() {
+    let [a, b, _c] = three("");
+    assert_eq!(b.ask("CONFIG SET group-durability async maxmemory 1gb"), "OK");
+    a.wait_for("group_differing_settings", "2");
+    assert_has(&a.ask("GROUP STATUS"), "group-durability is async on b, and quorum on the primary");
+}

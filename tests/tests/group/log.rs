@@ -1,0 +1,72 @@
+//! A member that has been away continues from the files of whichever node is the primary.
+
+use crate::nodes::{GroupNode, primary_of, three, wait_until_whole};
+use simurgh_tests::kit::{ask, ask_ok, connect, info_number, wait_until};
+
+/// Far more than the backlog in memory holds, with all that the stream has besides changes.
+fn write_and_publish(primary: &GroupNode) {
+    let mut client = connect(&primary.server);
+    let value = "x".repeat(10_000);
+    for number in 0..12 {
+        ask_ok(&mut client, &format!("SELECT {}", number % 3));
+        ask_ok(&mut client, &format!("RPUSH list {number}{value}"));
+        ask_ok(&mut client, &format!("PUBLISH news {value}"));
+        ask_ok(&mut client, "WAIT 2 1");
+    }
+}
+
+fn figure(node: &GroupNode, name: &str) -> u64 {
+    info_number(&mut connect(&node.server), name)
+}
+
+fn rewrite_and_keep(node: &GroupNode) {
+    let before = figure(node, "aof_kept_size");
+    ask(&mut connect(&node.server), "BGREWRITEAOF");
+    wait_until("the increment is kept", || figure(node, "aof_kept_size") > before + 200_000);
+}
+
+fn continues_across_rewrites_a_restart_and_a_promotion(options: &str) {
+    let [mut a, mut b, mut c] = three(&format!("--repl-backlog-size 16kb {options}"));
+    c.server.kill();
+    for _ in 0..2 {
+        write_and_publish(&a);
+        rewrite_and_keep(&b);
+    }
+    write_and_publish(&a);
+    let digest = a.ask("DEBUG DIGEST");
+    a.server.kill();
+    b.server.kill();
+    b.server.launch().unwrap();
+    c.server.launch().unwrap();
+    wait_until("c has all data", || c.ask("DEBUG DIGEST") == digest);
+    assert_eq!(primary_of(&[&b, &c]).ask("SET k 1"), "OK");
+    assert_eq!(figure(&b, "sync_full"), 0);
+    a.server.launch().unwrap();
+    wait_until_whole(&[&a, &b, &c]);
+    let kept = b.server.aof_folder().join("kept");
+    wait_until("the kept files are deleted", || std::fs::read_dir(&kept).unwrap().count() == 0);
+}
+
+#[test]
+fn a_member_continues_across_rewrites_a_restart_and_a_promotion() {
+    continues_across_rewrites_a_restart_and_a_promotion("");
+}
+
+#[test]
+fn a_member_continues_across_checkpoints_a_restart_and_a_promotion() {
+    continues_across_rewrites_a_restart_and_a_promotion("--storage-engine fjall --maxmemory 64mb");
+}
+
+#[test]
+fn a_member_beyond_the_limit_of_the_log_makes_a_full_sync() {
+    let [a, _b, mut c] = three("--repl-backlog-size 16kb");
+    c.server.kill();
+    write_and_publish(&a);
+    rewrite_and_keep(&a);
+    assert_eq!(a.ask("CONFIG SET repl-log-size 1kb"), "OK");
+    wait_until("the increment is deleted", || figure(&a, "aof_kept_size") == 0);
+    let before = figure(&a, "sync_full");
+    c.server.launch().unwrap();
+    wait_until("c has all data", || c.ask("DEBUG DIGEST") == a.ask("DEBUG DIGEST"));
+    assert_eq!(figure(&a, "sync_full"), before + 1);
+}
