@@ -30,7 +30,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 const SECRET_IS_FIXED: &str =
-    "the group-secret of a node of a group changes only with a restart, or to the value of group-second-secret";
+    "the group-secret of a node of a group changes only with a restart, or by a swap with group-second-secret";
 
 /// CONFIG GET pattern \[pattern ...\].
 pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -142,8 +142,12 @@ impl PreparedChange {
         if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
             check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
-            let second_secret = node.configuration.current().settings.filled(ConfigKey::GroupSecondSecret);
-            let is_prepared = second_secret == Some(self.change.settings.text(ConfigKey::GroupSecret));
+            let secrets_of = |settings: &ConfigValues| {
+                (settings.text(ConfigKey::GroupSecret), settings.text(ConfigKey::GroupSecondSecret))
+            };
+            let (first, second) = secrets_of(&node.configuration.current().settings);
+            let is_prepared =
+                !first.is_empty() && !second.is_empty() && secrets_of(&self.change.settings) == (second, first);
             let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key) && !is_prepared);
             conflict_with_group(&self.change.settings.config())
                 .or(moves.map(|key| (key, "the addresses of a node of a group change only with a restart")))

@@ -14,7 +14,7 @@ use simurgh_cluster::group::{
 };
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::Listener;
-use simurgh_kernel::sync::{broadcast, oneshot};
+use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::{core, random, rehearsal, time};
 use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
@@ -35,6 +35,7 @@ pub(super) struct GroupArguments {
     pub saved: Option<SavedState>,
     pub listeners: Vec<Listener>,
     pub file: Arc<StateFile>,
+    pub entered: Arc<Notify>,
     pub loaded: oneshot::Receiver<LoadedData>,
     pub events: broadcast::Sender<SentinelEvent>,
     pub first: Option<(Order, oneshot::Sender<OrderOutcome>)>,
@@ -74,15 +75,15 @@ impl Actor for GroupActor {
     async fn pre_start(
         &self,
         myself: ActorRef<GroupMessage>,
-        GroupArguments { node, settings, saved, listeners, file, loaded, events, first }: GroupArguments,
+        GroupArguments { node, settings, saved, listeners, file, entered, loaded, events, first }: GroupArguments,
     ) -> Result<GroupState, ActorProcessingErr> {
-        let mut data = DataWatch::default();
+        let mut data = DataWatch::new(entered);
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
-        let has_peers = saved.as_ref().and_then(SavedState::map).is_some_and(|map| map.nodes.len() > 1);
+        let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
         // Most starts are so quick that a run of its own for the load would gain nothing.
         match time::timeout(Duration::from_millis(settings.timeout_ms / 4), &mut loaded).await {
             Ok(found) => data.begin(found),
-            Err(_) if !has_peers => data.begin(loaded.await),
+            Err(_) if !may_vote => data.begin(loaded.await),
             Err(_) => {
                 let actor = myself.clone();
                 core::spawn(async move { _ = actor.cast(GroupMessage::Loaded(loaded.await)) });

@@ -2,6 +2,7 @@
 
 use super::state_file::SaveProgress;
 use simurgh_cluster::group::{DataStatus, Hindrance, LinkReport, LogPlace, NodeLoad, SafetySettings, stall_ms};
+use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::{Config, MaxMemoryPolicy};
@@ -10,6 +11,7 @@ use simurgh_store::persistence::Store;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::{AofLog, AofStage};
 use simurgh_store::stream::peers::UpstreamStage;
+use std::sync::Arc;
 
 /// Measures for how long a sync of the log has been due.
 #[derive(Default)]
@@ -33,6 +35,8 @@ impl SyncWatch {
 #[derive(Default)]
 pub(super) struct DataWatch {
     is_loaded: bool,
+    /// Notified when the synced log has entered another epoch.
+    entered: Arc<Notify>,
     syncs: SyncWatch,
     had_keys: bool,
     /// The last end of the log that a restart is known to find.
@@ -44,8 +48,14 @@ pub(super) struct DataWatch {
 }
 
 impl DataWatch {
+    pub fn new(entered: Arc<Notify>) -> Self {
+        Self { entered, ..Self::default() }
+    }
+
     pub fn begin(&mut self, loaded: LoadedData) {
-        *self = Self { is_loaded: true, had_keys: loaded.has_keys, synced: loaded.end, ..Self::default() };
+        self.is_loaded = true;
+        self.had_keys = loaded.has_keys;
+        self.synced = loaded.end;
     }
 
     pub fn status(&mut self, node: &Node, saves: SaveProgress) -> DataStatus {
@@ -112,6 +122,9 @@ impl DataWatch {
         let (position, has_file) = (store.log.synced(), store.log.stage() == AofStage::On);
         let is_synced = |(_, awaited): &(LogPlace, u64)| has_file && *awaited <= position;
         if let Some((place, _)) = head.filter(is_synced).or(self.awaited.filter(is_synced)) {
+            if self.synced.map(|known| known.end.epoch) != Some(place.end.epoch) {
+                self.entered.notify_one();
+            }
             // A member that has given up its copy has a random id.
             let is_lost = self.synced.is_some_and(|known| known.group != place.group) && store.replication.is_replica();
             let is_followed = store.replication.peers().member.is_some_and(|claim| claim.group == place.group);

@@ -5,6 +5,7 @@
 //! | `settings` | the directives of a group, and those that it forbids |
 //! | `start` | reads the state, binds the ports and starts the thread, before the actor runs |
 //! | `state_file` | writes the state |
+//! | `epoch_file` | where earlier epochs have ended |
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `former_primary` | sends clients away that have come for the primary |
@@ -21,6 +22,7 @@
 mod actor;
 mod bus;
 mod data_status;
+mod epoch_file;
 mod former_primary;
 mod relay;
 mod sentinel_port;

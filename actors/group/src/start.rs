@@ -2,13 +2,13 @@
 
 use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
-use super::{sentinel_port, settings, users};
+use super::{epoch_file, sentinel_port, settings, users};
 use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, STATE_FILE, SavedState};
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::Actor;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::net::Listener;
-use simurgh_kernel::sync::{broadcast, oneshot};
+use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
@@ -112,6 +112,8 @@ impl PreparedGroup {
         let Self { settings, saved, listeners, core, sentinel, file_core } = self;
         let file = Arc::new(StateFile::default());
         file_core.spawn(abort_on_panic(file.clone().keep_writing(node.clone())));
+        let entered = Arc::new(Notify::new());
+        file_core.spawn(epoch_file::keep_writing(node.clone(), entered.clone()));
         node.group.keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         let (events, _) = broadcast::channel(EVENTS_MAX);
@@ -121,7 +123,8 @@ impl PreparedGroup {
             }
             node.group.keep_core(core);
         }
-        let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, file, loaded, events, first };
+        let arguments =
+            GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, events, first };
         let supervisor = node.listening.supervisor().expect("the supervisor runs before any group");
         core.spawn(abort_on_panic(async move {
             Actor::spawn_linked(None, GroupActor, arguments, supervisor).await.expect("an actor without a name starts");
@@ -139,6 +142,7 @@ impl LoadingGroup {
     pub async fn note_loaded(self, node: &Node) {
         let mut held = hold_all(&node.store.shards).await;
         node.store.stream.begin_relay();
+        node.store.stream.recall_ancestry(epoch_file::read(node).await.unwrap_or_default());
         let has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
             || node.scripting.libraries().all().next().is_some();
         let end = node.store.stream.marked_head(&node.store.log).and_then(|head| head.place());

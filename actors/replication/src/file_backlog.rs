@@ -62,10 +62,12 @@ impl<'a> FileBacklog<'a> {
     /// A member may be several ids behind, because it learns where each ends.
     pub fn open(store: &'a Store, core: usize, id: &ReplicationId, offset: u64, is_member: bool) -> Option<Self> {
         let head = store.stream.head();
-        let is_verbatim = store.stream.is_logged_verbatim();
-        if !is_verbatim {
-            store.stream.insertions(&head.lineage.id, offset..offset)?;
+        let verbatim_from = store.stream.verbatim_from();
+        let has_insertions = || store.stream.insertions(&head.lineage.id, offset..offset).is_some();
+        if !verbatim_from.map_or_else(has_insertions, |from| from <= offset) {
+            return None;
         }
+        let is_verbatim = verbatim_from.is_some();
         let first_needed = IncrementPlace { sequence: store.persistence.kept.first_after(offset), byte: 0 };
         let place = store.replication.increment_index().before(offset).max(first_needed);
         let is_shared = head.has_reached(id, offset) || (is_member && store.stream.has_token(id, offset));

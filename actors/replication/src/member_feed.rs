@@ -5,7 +5,7 @@
 
 use super::LinkError;
 use super::replica_link::ReplicaLink;
-use simurgh_cluster::group::LinkFrame;
+use simurgh_cluster::group::{LinkFrame, MemberTicket};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
 use simurgh_store::stream::StreamHead;
@@ -27,13 +27,14 @@ pub(super) struct MemberFeed {
 }
 
 impl ReplicaLink<'_> {
-    /// Ends the link of a process whose place in the group another has taken.
+    /// Ends the link of a process whose place in the group another has taken, and one from before the group knew tickets.
     pub(super) fn check_ticket(&self) -> Result<(), LinkError> {
-        let Some((login, view)) = self.client.member.get().zip(self.node.group.view()) else { return Ok(()) };
-        if view.node(login.ticket.node).is_some() && !login.ticket.is_current(&view) {
-            return Err(LinkError::Refused("another process runs as this member".to_owned()));
-        }
-        Ok(())
+        let Some((claim, view)) = self.profile.member.zip(self.node.group.view()) else { return Ok(()) };
+        let is_valid = match self.client.member.get() {
+            Some(login) => view.node(claim.node).is_none() || login.ticket.is_current(&view),
+            None => !(self.is_streaming && MemberTicket::is_required(&view)),
+        };
+        if is_valid { Ok(()) } else { Err(LinkError::Refused("it must prove again that it is a member".to_owned())) }
     }
 
     /// Sends bytes of the stream, in a frame if this is a member's link.

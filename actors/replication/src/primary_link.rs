@@ -280,8 +280,7 @@ impl<'a> PrimaryLink<'a> {
         let reached = history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset));
         planted!(PsyncOffByOne, let reached = reached.map(|(id, offset)| (id, offset - 1)));
         let secret = live.settings.text(ConfigKey::GroupSecret);
-        let view = self.node.group.view().filter(|view| MemberTicket::is_required(view));
-        let ticket = view.and_then(|view| MemberTicket::issue(&view, &secret));
+        let ticket = self.node.group.view().and_then(|view| MemberTicket::issue(&view, &secret));
         let password = password_of(self.node).filter(|_| ticket.is_none() || secret.is_empty());
         let mut handshake = ReplicaHandshake::new(&Greeting {
             ticket: ticket.as_deref(),

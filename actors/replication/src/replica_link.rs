@@ -46,7 +46,7 @@ pub(super) struct ReplicaLink<'a> {
     pub feed: MemberFeed,
     /// Takes the place of the subscription while the replica is further behind than memory reaches.
     files: Option<FileBacklog<'a>>,
-    is_streaming: bool,
+    pub is_streaming: bool,
     socket: &'a mut NetStream,
     input: Vec<u8>,
     tick: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -109,6 +109,7 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
         address: address.clone(),
         stage: ReplicaStage::WaitsForSnapshot,
         acknowledges: request != SyncRequest::Legacy,
+        is_member: profile.member.is_some(),
         is_foreign: profile.is_foreign_server(),
         applied: 0,
         synced: None,
@@ -125,7 +126,7 @@ impl Drop for ReplicaLink<'_> {
     fn drop(&mut self) {
         let mut peers = self.node.store.replication.peers();
         let left = peers.replicas.remove(&self.client.id);
-        if let Some(replica) = left.filter(|replica| self.profile.member.is_none() && replica.applied > 0) {
+        if let Some(replica) = left.filter(|replica| !replica.is_member && replica.applied > 0) {
             peers.note_absent(replica);
         }
     }

@@ -7,6 +7,7 @@ use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_kernel::rehearsal::testify;
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
+use simurgh_node::registry::shared::ClientShared;
 use simurgh_node::registry::tracking_mode::TrackingFlags;
 use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
 use simurgh_store::control::pause::WriteFence;
@@ -70,7 +71,11 @@ pub(super) fn close_clients(node: &Node) {
     if node.store.layout.hasher.is_for_cluster() {
         return close_clients_in_doubt(node);
     }
-    node.clients.all().iter().filter(|client| !client.is_primary.load(Relaxed)).for_each(|client| client.kill());
+    node.clients.all().iter().filter(|client| !must_stay(client)).for_each(|client| client.kill());
+}
+
+fn must_stay(client: &ClientShared) -> bool {
+    client.is_primary.load(Relaxed) || client.awaits_shutdown.load(Relaxed)
 }
 
 /// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those
@@ -79,7 +84,7 @@ fn close_clients_in_doubt(node: &Node) {
     let store = &node.store;
     let has_open_replies = store.stream.head().file_position > store.log.kept(Promise::Quorum)
         || store.commitment.has_open_round(&store.log);
-    for client in node.clients.all().iter().filter(|client| !client.is_primary.load(Relaxed)) {
+    for client in node.clients.all().iter().filter(|client| !must_stay(client)) {
         let wants_quorum = store.log.has_promised_quorum() || client.has_chosen_quorum.load(Relaxed);
         let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
         if is_observer || client.is_replica.load(Relaxed) || (wants_quorum && (has_open_replies || client.waits())) {

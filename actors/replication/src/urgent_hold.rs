@@ -18,11 +18,17 @@ pub(super) async fn hold_for_group(node: &Node) -> ShardHold<'_> {
     loop {
         let patience = Duration::from_millis(node.configuration.current().config.group_timeout_ms);
         if let Ok(held) = time::timeout(patience, &mut hold).await {
+            if !store.replication.is_replica() {
+                store.replication.note_applying(None);
+            }
             return held;
         }
         let led = store.commitment.led().map(|start| start.epoch);
         let own_epoch = led.or(store.replication.peers().member.map(|claim| claim.epoch));
         let Some(view) = node.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
+        if led.is_some() {
+            store.replication.note_applying(Some(store.replication.epoch()));
+        }
         for kind in [ScriptKind::Eval, ScriptKind::Function] {
             if node.scripting.running.kill(kind).is_ok() {
                 tracing::warn!("A script that has only read is killed, because the group waits for this node");

@@ -92,7 +92,8 @@ impl SafetySettings {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Condition {
     pub hindrance: Option<Hindrance>,
-    /// It applies the stream and does not read its link, so the link's silence says nothing about the primary.
+    /// It applies the stream and does not read its link, so the link's silence says nothing about the primary. On a primary: its new
+    /// epoch waits for a long command, so nobody can follow yet.
     pub is_applying: bool,
     /// Its messages for Raft wait for `cluster/state`.
     pub is_saving: bool,

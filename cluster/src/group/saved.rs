@@ -114,6 +114,14 @@ impl SavedState {
         self.log.as_ref().map(|log| &log.applied.map)
     }
 
+    /// Whether the node has peers, and can tell them that it is loading.
+    #[must_use]
+    pub fn may_vote_while_loading(&self) -> bool {
+        self.log
+            .as_ref()
+            .is_some_and(|log| log.applied.map.nodes.len() > 1 && log.applied.version >= ProtocolVersion::V4)
+    }
+
     /// Whether the node has joined a group.
     #[must_use]
     pub fn is_in_group(&self) -> bool {

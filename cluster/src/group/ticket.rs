@@ -28,23 +28,26 @@ impl MemberTicket {
         view.version >= ProtocolVersion::V4
     }
 
-    /// The password with which the node that has `view` logs in at its primary.
+    /// The password with which the node that has `view` logs in at its primary, unless that is too old for tickets.
     #[must_use]
     pub fn issue(view: &GroupView, secret: &[u8]) -> Option<String> {
+        if !Self::is_required(view) && view.primary()?.newest_version? < ProtocolVersion::V4 {
+            return None;
+        }
         let ticket = Self { node: view.own_id, run: view.node(view.own_id)?.run? };
         let primary_run = view.map.as_ref()?.groups.get(&view.id)?.reign.as_ref()?.run;
         let proof = u128::from_be_bytes(*ticket.mac(secret, primary_run).finalize().into_bytes().first_chunk()?);
         Some(format!("{}:{}:{proof}", ticket.node.0, ticket.run))
     }
 
-    /// Checks such a password on the primary.
+    /// Checks the proof in such a password, on the primary.
     #[must_use]
     pub fn verify(view: &GroupView, secret: &[u8], password: &[u8]) -> Option<Self> {
         let mut words = std::str::from_utf8(password).ok()?.splitn(3, ':');
         let ticket = Self { node: NodeId(words.next()?.parse().ok()?), run: words.next()?.parse().ok()? };
         let proof: u128 = words.next()?.parse().ok()?;
         ticket.mac(secret, view.node(view.own_id)?.run?).verify_truncated_left(&proof.to_be_bytes()).ok()?;
-        ticket.is_current(view).then_some(ticket)
+        Some(ticket)
     }
 
     /// Whether this still is the run that stands for the node.

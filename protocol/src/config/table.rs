@@ -544,7 +544,7 @@ rows! {
     /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
     GroupPort => integer("group-port", "0", PORT).own_start_only();
     /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted.
-    /// In a group it can change only to the value of `group-second-secret`.
+    /// In a group it can change only by a swap with `group-second-secret`.
     GroupSecret => text("group-secret", "").secret();
     /// A further secret that is accepted from peers, so that `group-secret` can change node by node.
     GroupSecondSecret => text("group-second-secret", "").secret();

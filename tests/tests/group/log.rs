@@ -32,6 +32,12 @@ fn continues_across_rewrites_a_restart_and_a_promotion(options: &str) {
         write_and_publish(&a);
         rewrite_and_keep(&b);
     }
+    for next in [&b, &a] {
+        assert_eq!(next.ask(&format!("GROUP SWITCHOVER {}", next.name)), "OK");
+        next.wait_for("group_role", "primary");
+        assert_eq!(next.ask("SET k 0"), "OK");
+        wait_until("a follows or leads", || a.field("group_node0").contains("state=online"));
+    }
     write_and_publish(&a);
     let digest = a.ask("DEBUG DIGEST");
     a.server.kill();

@@ -4,7 +4,7 @@ use super::{change_map, find_node, map_of, view};
 use crate::group::{give_order, order_behind_fence};
 use crate::wrong_subcommand;
 use simurgh_cluster::SlotSet;
-use simurgh_cluster::group::{GroupView, MapChange, NodeAddress, NodeRole, Order, is_valid_name};
+use simurgh_cluster::group::{GroupView, Hindrance, MapChange, NodeAddress, NodeRole, Order, is_valid_name};
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -124,7 +124,8 @@ pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     if !client.node.store.replication.is_replica() || view.primary().is_some_and(|primary| primary.id == view.own_id) {
         return Err(CommandError::Text("ERR You should send CLUSTER FAILOVER to a replica"));
     }
-    match (view.target_in(view.id), args.len()) {
+    let cannot_hand_over = matches!(view.hindrance(), Some(Hindrance::Loading | Hindrance::Unreachable));
+    match (view.target_in(view.id).filter(|_| !cannot_hand_over), args.len()) {
         (Some(_), 2) => give_order(client, Order::TakeOver, None),
         (Some(_), _) if is_member => give_order(client, Order::TakeOver, None),
         (None, 2) => Err(CommandError::Text("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")),

@@ -17,6 +17,12 @@ pub struct MemberLogin {
 }
 
 impl MemberLogin {
+    /// Whether this node hears that member's run on the group port.
+    pub fn is_vetted(&self, node: &Node) -> bool {
+        node.group.view().is_some_and(|view| self.ticket.is_current(&view))
+    }
+
+    /// Checks the proof under both secrets.
     pub fn verify(node: &Node, password: &[u8]) -> Option<Self> {
         let view = node.group.view()?;
         let settings = &node.configuration.current().settings;

@@ -91,16 +91,14 @@ impl KeptLog {
         Ok(())
     }
 
-    /// Finds the files of an earlier run. Those that do not precede the loaded increments are from another data set.
+    /// Finds the files of an earlier run.
     async fn open(&self, store: &Store) {
         let place = AofLocation::of(store);
-        let manifest = store.persistence.state().manifest.clone().unwrap_or_default();
-        let first_loaded = manifest.increments().first().map_or(0, |file| file.sequence);
         let names = store.disk.list(&place.path(FOLDER)).await.unwrap_or_default();
         for file in names.iter().filter_map(|name| KeptFile::from_name(name)) {
             let path = file.path(&place);
             match store.disk.length(&path).await {
-                Ok(bytes) if file.sequence < first_loaded => _ = self.files.lock().insert(KeptFile { bytes, ..file }),
+                Ok(bytes) if precedes_manifest(store, file) => _ = self.files.lock().insert(KeptFile { bytes, ..file }),
                 Ok(_) | Err(_) => _ = store.disk.unlink(&path).await,
             }
         }
@@ -130,10 +128,19 @@ impl KeptLog {
     }
 }
 
+/// Any other file is from an earlier data set, or from before `appendonly no`.
+fn precedes_manifest(store: &Store, file: KeptFile) -> bool {
+    let state = store.persistence.state();
+    let first = state.manifest.as_ref().and_then(|manifest| manifest.increments().first());
+    first.is_some_and(|first| file.sequence < first.sequence)
+}
+
 fn is_needed(store: &Store, file: KeptFile) -> bool {
     let seconds = store.configuration.current().config.replication.backlog_seconds;
     let seconds_max = if seconds == 0 { u64::MAX } else { seconds };
-    let can_serve = store.stream.has_backlog() && (store.stream.is_logged_verbatim() || !store.stream.is_relay());
+    let stream = &store.stream;
+    let is_unbroken = stream.verbatim_from().map_or(!stream.is_relay(), |from| from < file.end_offset);
+    let can_serve = stream.has_backlog() && is_unbroken && precedes_manifest(store, file);
     let slowest = store.replication.peers().slowest_offset(seconds_max);
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }

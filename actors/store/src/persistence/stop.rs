@@ -5,6 +5,7 @@ use crate::control::pause::WriteFence;
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::AofStage;
+use crate::stream::peers::AttachedReplica;
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
 use simurgh_protocol::config::ConfigKey;
@@ -35,14 +36,19 @@ impl Store {
         if self.loading.is_loading.load(Ordering::Acquire) {
             return true;
         }
-        self.shutdown.departure.announce();
         if is_now {
             // Ends the wait of another stop.
             self.replication.drain.abort();
-        } else {
+        }
+        let is_primary_of_group = !is_now && self.commitment.led().is_some();
+        // A handover ends the links of plain replicas, so they come first.
+        let goes_on = !is_primary_of_group || self.drain_to(|replica| !replica.is_member).await;
+        self.shutdown.departure.announce();
+        if is_primary_of_group && goes_on {
             self.hand_over().await;
         }
-        let stops = (is_now || self.drain_to_replicas().await) && self.write_last_files(saves, forced).await;
+        let is_left = |replica: &AttachedReplica| replica.is_member || !is_primary_of_group;
+        let stops = goes_on && (is_now || self.drain_to(is_left).await) && self.write_last_files(saves, forced).await;
         if !stops {
             self.shutdown.departure.take_back();
         }
@@ -55,7 +61,7 @@ impl Store {
 
     /// The primary of a group finds a successor first, so that no client waits for its last snapshot.
     async fn hand_over(&self) {
-        if self.commitment.led().is_some() && !self.scripting.running.is_busy() && !self.log.refuses() {
+        if !self.scripting.running.is_busy() && !self.log.refuses() {
             let patience =
                 Duration::from_millis(HANDOVER_TIMEOUTS * self.configuration.current().config.group_timeout_ms);
             self.shutdown.departure.until_allowed(&self.commitment.changed, patience).await;
@@ -64,21 +70,21 @@ impl Store {
 
     /// Holds back writes, and waits up to `shutdown-timeout` until replicas have the whole stream. They can then continue after
     /// the restart. Returns false after SHUTDOWN ABORT. The caller lifts the fence if the node does not stop.
-    async fn drain_to_replicas(&self) -> bool {
+    async fn drain_to(&self, counts: impl Fn(&AttachedReplica) -> bool) -> bool {
         let seconds = self.configuration.current().config.replication.shutdown_seconds;
-        if seconds == 0 || self.replication.is_replica() || self.replication.peers().replicas.is_empty() {
+        if seconds == 0 || self.replication.is_replica() || !self.replication.peers().replicas.values().any(&counts) {
             return true;
         }
         let wait = self.replication.drain.join(seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         // Writes under way end first. A script that does not end must not prevent the stop.
         drop(time::timeout(Duration::from_secs(1), hold_all(&self.shards)).await);
-        if self.has_lagging_replica() {
+        if self.has_lagging_replica(&counts) {
             tracing::info!("Waiting for replicas before shutting down");
             self.request_acks(self.stream.head().offset);
         }
         while !wait.is_aborted() {
-            if !self.has_lagging_replica() || self.shutdown.is_asked() {
+            if !self.has_lagging_replica(&counts) || self.shutdown.is_asked() {
                 break;
             }
             if wait.remaining_ms() == 0 {
@@ -90,9 +96,12 @@ impl Store {
         self.replication.drain.finish(&wait)
     }
 
-    fn has_lagging_replica(&self) -> bool {
+    fn has_lagging_replica(&self, counts: impl Fn(&AttachedReplica) -> bool) -> bool {
         let offset = self.stream.head().offset;
-        self.replication.peers().online().any(|replica| replica.acknowledges && replica.applied < offset)
+        self.replication
+            .peers()
+            .online()
+            .any(|replica| counts(replica) && replica.acknowledges && replica.applied < offset)
     }
 
     async fn write_last_files(&self, saves: bool, forced: bool) -> bool {

@@ -29,6 +29,13 @@ impl Ancestry {
         self.0.iter().any(|(ancestor, end)| ancestor == id && offset <= *end)
     }
 
+    /// The ids that have ended by `offset`.
+    #[must_use]
+    pub fn up_to(mut self, offset: u64) -> Self {
+        self.0.retain(|(_, end)| *end <= offset);
+        self
+    }
+
     pub fn ids(&self) -> impl Iterator<Item = ReplicationId> {
         self.0.iter().map(|(id, _)| *id)
     }
@@ -104,6 +111,13 @@ impl ChangeStream {
     /// Adds the earlier ids that another node knows for the current one.
     pub fn learn_ancestry(&self, ancestry: &Ancestry) {
         self.state().ancestry.merge(ancestry);
+    }
+
+    /// Adds the ids from before a restart. They come first, so that no later id is forgotten before them.
+    pub fn recall_ancestry(&self, mut earlier: Ancestry) {
+        let ancestry = &mut self.state().ancestry;
+        earlier.merge(ancestry);
+        *ancestry = earlier;
     }
 
     /// An upgrade begins to record changes, which the offset may not have counted so far. All shards are held.

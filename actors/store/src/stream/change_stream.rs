@@ -22,6 +22,7 @@ use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::mark::StreamMark;
+use simurgh_storage::aof::record;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -83,6 +84,8 @@ pub(super) struct StreamState {
     pub must_select: bool,
     /// Set if the append-only file gets all of the stream, and so lacks no insertions.
     pub verbatim: Option<MessageAllowance>,
+    /// Such a file is known to lack bytes just before this offset.
+    pub gap_end: u64,
     /// The bytes come from a primary, so this node adds none of its own.
     pub is_relay: bool,
     /// The id was drawn at a restart, and no other node has seen it.
@@ -192,7 +195,10 @@ impl StreamState {
         let count = before.map_or(0, |before| self.head.offset - before.mark.offset);
         match before.filter(|_| count <= self.subscribers.kept_bytes() && self.has_room_for(log, count as usize)) {
             Some(before) => _ = log.append_verbatim(None, &self.subscribers.last_bytes(count), &before, self.mark()),
-            None => log.note_mark(self.mark()),
+            None => {
+                self.note_gap();
+                log.note_mark(self.mark());
+            }
         }
     }
 
@@ -233,6 +239,7 @@ impl ChangeStream {
             naming: StreamNaming::of(renames),
             must_select: true,
             verbatim: None,
+            gap_end: 0,
             is_relay: false,
             is_id_unused: false,
             later_epochs: VecDeque::new(),
@@ -323,7 +330,8 @@ impl ChangeStream {
         if state.is_relay || !state.subscribers.has_backlog() {
             return;
         }
-        let before = state.before();
+        // DEBUG REPLICATE can send what no load would take.
+        let before = state.before().filter(|_| record::changes_nothing(words[0]));
         planted!(AnnotationInStream, state.push(b"#TS:1\r\n"));
         if let Some(database) = database.filter(|&database| !state.has_selected(database)) {
             state.select(database, &[]);
@@ -386,6 +394,7 @@ impl ChangeStream {
         self.void_mirror();
         let mut state = self.state();
         state.head = StreamHead::at(Lineage::new(id), offset, database);
+        state.note_gap();
         (state.ancestry, state.dropped_writes) = (Ancestry::default(), 0);
         if let Some(naming) = &mut state.naming {
             naming.original_up_to = 0;

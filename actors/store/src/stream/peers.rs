@@ -62,6 +62,8 @@ pub struct AttachedReplica {
     pub stage: ReplicaStage,
     /// False for readers that used SYNC.
     pub acknowledges: bool,
+    /// It is a node of this node's group.
+    pub is_member: bool,
     /// It is Redis or Valkey.
     pub is_foreign: bool,
     /// The offset that it has applied.
@@ -283,7 +285,8 @@ impl Replication {
         self.is_replica.load(Ordering::Acquire)
     }
 
-    /// Whether the link to the primary is applying commands, and so does not read.
+    /// Whether the link to the primary is applying commands, and so does not read. On a primary: whether a new epoch
+    /// waits for a long command.
     pub fn is_applying(&self) -> bool {
         self.applying_epoch.load(Ordering::Relaxed) == self.epoch()
     }

@@ -37,6 +37,9 @@ impl ChangeStream {
             }
             return state.head.file_position;
         }
+        if !bytes.is_empty() {
+            state.note_gap();
+        }
         state.write(log, core, effects, now_ms, false, None)
     }
 

@@ -48,6 +48,11 @@ impl StreamState {
             .then(|| StreamBefore { mark: self.mark(), must_select: self.must_select })
     }
 
+    /// The file has not got the stream's last bytes.
+    pub(super) fn note_gap(&mut self) {
+        self.gap_end = self.head.offset;
+    }
+
     /// Whether the file takes so many bytes that change no data.
     pub(super) fn has_room_for(&mut self, log: &AofLog, bytes: usize) -> bool {
         let takes = |allowance: &mut MessageAllowance| {
@@ -64,8 +69,10 @@ impl ChangeStream {
         state.verbatim = state.naming.is_none().then(MessageAllowance::default);
     }
 
-    pub fn is_logged_verbatim(&self) -> bool {
-        self.state().verbatim.is_some()
+    /// If the file follows the stream byte for byte: the lowest offset from which it may have no gap.
+    pub fn verbatim_from(&self) -> Option<u64> {
+        let state = self.state();
+        state.verbatim.as_ref().map(|_| state.gap_end)
     }
 }
 

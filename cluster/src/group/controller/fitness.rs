@@ -42,7 +42,10 @@ impl GroupController {
         let acknowledges = |beacon: &Beacon| link_of(beacon).is_none_or(|link| link.stalled_ms <= stall_ms);
 
         let needed = majority_of(members.len()) - 1;
-        if sound.len() >= needed && sound.iter().filter(|beacon| hears(beacon)).count() < needed {
+        if !self.data.is_applying
+            && sound.len() >= needed
+            && sound.iter().filter(|beacon| hears(beacon)).count() < needed
+        {
             return Some(Hindrance::Unreachable);
         }
         (sound.iter().filter(|beacon| acknowledges(beacon)).count() < needed).then_some(Hindrance::NoQuorum)

@@ -75,8 +75,8 @@ pub struct GroupController {
     is_loading: bool,
     is_stopping: bool,
     fitness: Fitness,
-    /// Each group's newest epoch, and since when it is known.
-    epochs_seen: BTreeMap<GroupId, (u64, u64)>,
+    /// Each group's newest epoch and whether it is an election, and since when that is known.
+    epochs_seen: BTreeMap<GroupId, ((u64, bool), u64)>,
     meetings: Meetings,
     routes: RouteState,
     /// The last event may have changed the view.
@@ -311,8 +311,9 @@ impl GroupController {
 
     fn note_epochs(&mut self) {
         let seen = |(id, group): (&GroupId, &GroupRecord)| {
-            let known = self.epochs_seen.get(id).copied().filter(|(epoch, _)| *epoch == group.epoch());
-            (*id, known.unwrap_or((group.epoch(), self.now_ms)))
+            let stage = (group.epoch(), group.election.is_some());
+            let known = self.epochs_seen.get(id).copied().filter(|(seen, _)| *seen == stage);
+            (*id, known.unwrap_or((stage, self.now_ms)))
         };
         if self.raft.as_ref().is_some_and(|raft| raft.leader() == Some(self.identity.id)) || self.is_small() {
             self.epochs_seen = self.map().into_iter().flat_map(|map| &map.groups).map(seen).collect();

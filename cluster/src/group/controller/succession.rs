@@ -9,6 +9,7 @@ use crate::group::condition::{Hindrance, give_up_ms, stall_ms};
 use crate::group::map::{MapChange, Reign, majority_of};
 use crate::group::message::Message;
 use crate::group::names::{Members, NodeId};
+use crate::group::versions::ProtocolVersion;
 use crate::group::view::{NodeHealth, NodeRole, NodeView};
 
 /// Writes wait at most this many timeouts for a successor to catch up.
@@ -80,7 +81,13 @@ impl GroupController {
         let timeout_ms = self.settings.timeout_ms;
         let lasted_ms = stall_ms(timeout_ms) + self.now_ms - self.fitness.since_ms;
         let may_pass = lasted_ms < give_up_ms(timeout_ms, self.settings.failover_ms);
-        self.fitness.hindrance.filter(|hindrance| !(hindrance.concerns_members() || (hindrance.is_stuck() && may_pass)))
+        self.fitness.hindrance.filter(|hindrance| match hindrance {
+            Hindrance::LogFails | Hindrance::Stopping => true,
+            Hindrance::LogHangs | Hindrance::Script => !may_pass,
+            // Before version 4, two nodes would not know this of each other, and would hand over for ever.
+            Hindrance::SnapshotFails => self.version_in_force() >= ProtocolVersion::V4,
+            Hindrance::Loading | Hindrance::Unreachable | Hindrance::NoQuorum => false,
+        })
     }
 
     /// The successor of an unfit primary. A primary that is stuck may have lost its links to sound members.
@@ -118,7 +125,8 @@ impl GroupController {
         if self.now_ms < handover.until_ms {
             return (handover.is_ready || is_successor_fit).then_some(handover);
         }
-        let cannot_finish = self.data.has_long_script
+        // A switchover keeps asynchronous writes too, so there it waits until the script is a hindrance.
+        let cannot_finish = (self.data.has_long_script && self.data.safety.waits_for_quorum)
             || self.fitness.hindrance.is_some_and(|it| it.is_stuck() || it == Hindrance::LogFails);
         (cannot_finish && is_successor_fit && !handover.is_ready).then(|| Handover {
             is_ready: true,
@@ -156,17 +164,19 @@ impl GroupController {
     /// Unless this fails, the answer follows later.
     pub(super) fn order_switchover(&mut self, ticket: u64, name: Option<&str>) -> Result<(), String> {
         let &Reign { epoch, primary, .. } = self.reign()?;
-        let successor = self.choose_successor(name)?;
         if self.switchovers.len() >= REQUESTS_MAX {
             return Err("too many switchovers are waiting".to_owned());
         }
-        let may_succeed = successor == self.identity.id || (name.is_none() && !self.settings.is_arbiter);
+        let may_succeed = !self.settings.is_arbiter
+            && self.has_majority()
+            && name.is_none_or(|name| self.identity.name.as_deref() == Some(name));
         // Without a handover, only writes that have waited for a quorum are sure to be kept.
         let safety = self.peers.heard.get(&primary).and_then(|peer| peer.beacon.condition.safety);
         if self.is_down(primary) && may_succeed && safety.is_some_and(|safety| safety.waits_for_quorum) {
             self.queue(ticket, vec![MapChange::RequireEpoch(epoch), MapChange::Elect { accepts_loss: false }]);
             return Ok(());
         }
+        let successor = self.choose_successor(name)?;
         self.ask_for_handover(successor);
         let is_named = name.is_some();
         self.switchovers.push(OrderedSwitchover { ticket, primary, successor, is_named, began_ms: self.now_ms });

@@ -5,7 +5,7 @@
 use super::Planner;
 use crate::group::condition::{Hindrance, give_up_ms};
 use crate::group::map::{Election, GroupRecord, MapEntry, Reign, majority_of};
-use crate::group::message::Beacon;
+use crate::group::message::{Beacon, LinkReport};
 use crate::group::names::{LogEnd, Members, NodeId};
 use simurgh_protocol::planted;
 use std::cmp::Reverse;
@@ -17,7 +17,7 @@ const CAUGHT_UP_BYTES: u64 = 4 << 20;
 pub(super) struct ReignPlanner<'a> {
     pub planner: &'a Planner<'a>,
     pub group: &'a GroupRecord,
-    /// For how long the leader has known of the newest epoch.
+    /// For how long the leader has known of the newest election or reign.
     pub epoch_age_ms: u64,
 }
 
@@ -145,7 +145,7 @@ impl ReignPlanner<'_> {
         if members != reign.members {
             return Some(MapEntry::Reconfigure { after: reign.epoch, members });
         }
-        if self.is_unreachable(reign) { elect(None) } else { None }
+        if !primary.condition.is_applying && self.is_unreachable(reign) { elect(None) } else { None }
     }
 
     /// Whether enough members could follow the primary and do not, and one of them may take its place.
@@ -198,11 +198,13 @@ impl ReignPlanner<'_> {
                     && committed.offset.saturating_sub(beacon.synced.offset) <= CAUGHT_UP_BYTES
             })
         };
+        // In a larger group, silent links replace the primary.
+        let silent_ms = |link: LinkReport| if data_nodes.len() == 2 { link.silent_ms } else { 0 };
         let is_useless = |node: &NodeId| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
             self.planner.lost.contains(node)
                 || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy())
-                || link.is_some_and(|link| link.stalled_ms > self.link_patience_ms())
+                || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > self.link_patience_ms())
         };
         let may_go_alone = self.may_go_alone(primary);
         let is_wanted = |node: &NodeId| {

@@ -184,6 +184,12 @@ fn take_line_end(bytes: &[u8], at: usize, rest_min: usize) -> Result<usize, Reco
     Ok(at + 2)
 }
 
+/// Whether this is one of the commands that a primary sends between its changes. A load skips them.
+#[must_use]
+pub fn changes_nothing(name: &[u8]) -> bool {
+    ["PING", "REPLCONF", "PUBLISH", "SPUBLISH"].iter().any(|known| name.eq_ignore_ascii_case(known.as_bytes()))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

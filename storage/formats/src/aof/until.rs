@@ -67,6 +67,8 @@ pub struct CutPointFinder {
     is_timed: bool,
     /// Whether no record has come since the last timestamp.
     follows_timestamp: bool,
+    /// Only a repeated SELECT has ended the timestamps.
+    suspects_restart: bool,
     /// Whether something so far may have been written after the wanted second.
     may_be_later: bool,
     database: Option<u32>,
@@ -87,6 +89,7 @@ impl CutPointFinder {
             place: CutPoint { keep: offset, sealer: None, from: offset },
             is_timed: false,
             follows_timestamp: false,
+            suspects_restart: false,
             may_be_later: false,
             database: None,
             ranges: Vec::new(),
@@ -144,7 +147,10 @@ impl CutPointFinder {
             Parsed::Incomplete { .. } => Ok(false),
             Parsed::Malformed { offset: at, fault } => Err(UntilError::Damaged { offset: offset + at as u64, fault }),
             Parsed::Complete { length } => {
-                self.take_record(&RecordRole::of(&Args::new(rest, &self.ranges)));
+                let arguments = Args::new(rest, &self.ranges);
+                if !record::changes_nothing(arguments.get(0).unwrap_or_default()) {
+                    self.take_record(&RecordRole::of(&arguments));
+                }
                 self.advance(length);
                 Ok(true)
             }
@@ -157,7 +163,10 @@ impl CutPointFinder {
             RecordRole::Exec => self.in_transaction = false,
             RecordRole::Select(database) => {
                 // Only a server that has just started selects the same database again. With timestamps on, it writes one first.
-                self.is_timed &= database != self.database || self.follows_timestamp;
+                if self.is_timed && database == self.database && !self.follows_timestamp {
+                    self.is_timed = false;
+                    self.suspects_restart = true;
+                }
                 self.database = database;
             }
             RecordRole::Command => {
@@ -170,9 +179,20 @@ impl CutPointFinder {
     fn take_annotation(&mut self, length: usize) {
         let line = &self.buffer[self.scan..self.scan + length];
         match seal::parse(line) {
-            Annotation::Start(sealer) => self.stand_at(sealer, length),
+            Annotation::Start(sealer) => {
+                self.suspects_restart = false;
+                self.stand_at(sealer, length);
+            }
+            // The stream of a group repeats a SELECT for each new reader.
+            Annotation::Mark(_, true) if self.suspects_restart => {
+                self.suspects_restart = false;
+                self.is_timed = true;
+                self.may_be_later = false;
+                self.advance(length);
+            }
             Annotation::Seal(seal) => self.stand_at(Sealer::new(seal.position, seal.chain), length),
             Annotation::Timestamp => {
+                self.suspects_restart = false;
                 let second = seal::second_of(line).filter(|&second| second != TIME_UNKNOWN);
                 (self.is_timed, self.follows_timestamp) = (second.is_some(), true);
                 match (self.until, second) {

@@ -13,6 +13,8 @@ use std::time::Duration;
 
 const CHANGED_KEYS_MAX: u64 = 100_000;
 const WRITTEN_BYTES_MAX: u64 = 64 << 20;
+/// Messages make the log grow, and change no key.
+const INCREMENT_BYTES_MAX: u64 = 4 * WRITTEN_BYTES_MAX;
 /// A small `maxmemory` lowers both limits, because a checkpoint needs a copy of each value, and some 400 bytes beside it.
 const MEMORY_PER_CHANGED_KEY: u64 = 3072;
 const MEMORY_PER_WRITTEN_BYTE: u64 = 8;
@@ -179,6 +181,7 @@ impl StorageEngine {
             && (is_asked
                 || is_root_outdated
                 || is_needed
+                || store.persistence.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
                 || self.is_behind(&live.config)
                 || reaches(backlog, &live.config, cache, 1))
     }

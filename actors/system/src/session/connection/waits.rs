@@ -19,6 +19,7 @@ use simurgh_store::persistence::Reload;
 use simurgh_store::shards::census::Census;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
@@ -82,7 +83,10 @@ impl Connection {
             }
             Wait::Shutdown { saves, forced, is_now } => {
                 self.shared.note_paused(true);
+                let has_no_open_reply = self.client.as_ref().is_some_and(|client| client.awaited_of_group().is_none());
+                self.shared.awaits_shutdown.store(has_no_open_reply, Relaxed);
                 let stops = self.node.store.prepare_stop(saves, forced, is_now).await;
+                self.shared.awaits_shutdown.store(false, Relaxed);
                 self.shared.note_paused(false);
                 if !stops {
                     if let Some(client) = &mut self.client {

@@ -1,0 +1,45 @@
+//! `cluster/epochs`: where the epochs before the present one have ended. With it, a node that has restarted can serve a member that
+//! stands in one of them.
+//!
+//! ```text
+//! <checksum> <id of the present epoch> <earlier id>:<its end> ...
+//! ```
+//!
+//! What precedes an epoch never changes, so the file is true for any log in that epoch. It is not synced: its loss costs a full sync at most.
+
+use simurgh_cluster::group::EpochStart;
+use simurgh_kernel::disk::Sync;
+use simurgh_kernel::sync::Notify;
+use simurgh_node::Node;
+use simurgh_storage::aof::seal::Sealer;
+use simurgh_store::stream::ancestry::Ancestry;
+use std::sync::Arc;
+
+const PATH: &str = "cluster/epochs";
+const BYTES_MAX: usize = 4096;
+
+fn checksum(text: &str) -> String {
+    let mut sum = Sealer::new(0, 0);
+    sum.absorb(text.as_bytes());
+    format!("{:016x}", sum.chain())
+}
+
+/// Writes the file whenever the log has `entered` another epoch.
+pub(super) async fn keep_writing(node: Arc<Node>, entered: Arc<Notify>) {
+    loop {
+        entered.notified().await;
+        let id = node.store.stream.head().lineage.id;
+        let Some(start) = EpochStart::parse(id.as_str()) else { continue };
+        let text = format!("{id}{}", node.store.stream.ancestry_of(&id).up_to(start.offset));
+        if let Ok(mut file) = node.store.disk.create(PATH).await {
+            let _ = file.append(format!("{} {text}", checksum(&text)).into_bytes(), Sync::No).await;
+        }
+    }
+}
+
+/// The epochs before the one in which the loaded log ends.
+pub(super) async fn read(node: &Node) -> Option<Ancestry> {
+    let bytes = node.store.disk.read_range(PATH, 0, BYTES_MAX).await.ok()?;
+    let (_, text) = std::str::from_utf8(&bytes).ok()?.split_once(' ').filter(|(sum, text)| *sum == checksum(text))?;
+    text.strip_prefix(node.store.stream.head().lineage.id.as_str()).map(Ancestry::parse)
+}
