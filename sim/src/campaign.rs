@@ -13,8 +13,8 @@ use anyhow::Context;
 
 use crate::coverage::Coverage;
 use crate::features::FeaturePairs;
-use crate::group::{OPEN_FAULTS, OpenFault, orders};
-use crate::options::{LastingChoice, Scenario, TimelineOptions};
+use crate::group::{MENDED_FAULTS, OPEN_FAULTS, OpenFault, orders};
+use crate::options::{LastingChoice, LastingFault, Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
@@ -277,19 +277,31 @@ pub fn note_in_ledger(what: &str) {
     }
 }
 
-/// The seed of each open fault must still show it, and the seeds of `sim/seeds.txt` must pass.
+/// The seed of each open fault must still show it, and those of mended faults and of `sim/seeds.txt` must pass.
 pub fn regressions(plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
-    let mut are_all_shown = true;
+    let mut is_as_listed = true;
     for fault in OPEN_FAULTS {
-        are_all_shown &= is_still_open(fault, plan)?;
+        is_as_listed &= is_still_open(fault, plan)?;
+    }
+    for &(seed, lasting) in MENDED_FAULTS {
+        let plan = plan_under(lasting, plan);
+        let output = plan.one(seed)?;
+        if ending_of(&output).is_failure() {
+            report(seed, &plan, ending_of(&output), &output);
+            is_as_listed = false;
+        }
     }
     let ending = run(crate::focus::regressions().map(|(seed, _)| seed), plan)?;
-    Ok(if are_all_shown || ending.is_failure() { ending } else { TimelineResult::Broken })
+    Ok(if is_as_listed || ending.is_failure() { ending } else { TimelineResult::Broken })
+}
+
+fn plan_under(lasting: LastingFault, plan: &CampaignPlan) -> CampaignPlan {
+    CampaignPlan { scenario: Scenario::Group(None), lasting: LastingChoice::Only(lasting), ..plan.clone() }
 }
 
 fn is_still_open(fault: &OpenFault, plan: &CampaignPlan) -> anyhow::Result<bool> {
     let (seed, lasting) = fault.shown_by;
-    let plan = CampaignPlan { scenario: Scenario::Group(None), lasting: LastingChoice::Only(lasting), ..plan.clone() };
+    let plan = plan_under(lasting, plan);
     let output = plan.one(seed)?;
     let ending = ending_of(&output);
     let is_shown =

@@ -37,7 +37,7 @@ pub(crate) use clients::{DATABASE, start_swarm};
 pub(crate) use ending::compare_copies;
 pub(crate) use invariants::Invariants;
 pub(crate) use journal::Journal;
-pub(crate) use lasting::{OPEN_FAULTS, OpenFault};
+pub(crate) use lasting::{MENDED_FAULTS, OPEN_FAULTS, OpenFault};
 pub(crate) use nodes::SimGroup;
 pub(crate) use steps::{GroupSteps, OUTAGE_MS_MAX};
 

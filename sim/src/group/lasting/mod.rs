@@ -19,7 +19,7 @@ use super::nodes::SimGroup;
 use crate::options::LastingFault;
 use crate::tally;
 use crate::world::Finding;
-pub use open::{OPEN_FAULTS, OpenFault};
+pub use open::{MENDED_FAULTS, OPEN_FAULTS, OpenFault};
 use strikes::Striker;
 use symptoms::{SLOW_DISKS_MS_MAX, SLOW_FAILOVER_MS_MAX};
 use watch::Watch;
