@@ -1,8 +1,8 @@
 //! The login of a group's member at its primary. `simurgh_cluster::group::MemberTicket` has the proof.
 
-use crate::node::Node;
 use simurgh_cluster::group::MemberTicket;
-use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::control::group::GroupHandle;
 
 /// The reply to a ticket that is not accepted.
 pub const UNKNOWN_MEMBER: &str =
@@ -18,14 +18,13 @@ pub struct MemberLogin {
 
 impl MemberLogin {
     /// Whether this node hears that member's run on the group port.
-    pub fn is_vetted(&self, node: &Node) -> bool {
-        node.group.view().is_some_and(|view| self.ticket.is_current(&view))
+    pub fn is_vetted(&self, group: &GroupHandle) -> bool {
+        group.view().is_some_and(|view| self.ticket.is_current(&view))
     }
 
     /// Checks the proof under both secrets.
-    pub fn verify(node: &Node, password: &[u8]) -> Option<Self> {
-        let view = node.group.view()?;
-        let settings = &node.configuration.current().settings;
+    pub fn verify(group: &GroupHandle, settings: &ConfigValues, password: &[u8]) -> Option<Self> {
+        let view = group.view()?;
         let second = settings.filled(ConfigKey::GroupSecondSecret);
         std::iter::once(settings.text(ConfigKey::GroupSecret)).chain(second).find_map(|secret| {
             Some(Self { ticket: MemberTicket::verify(&view, &secret, password)?, has_secret: !secret.is_empty() })

@@ -38,12 +38,12 @@ pub struct ClientIdentity {
 
 /// Only a wrong proof at a primary is logged. A true member may come before its first beacon, or to a primary that has restarted.
 fn sign_in_member(client: &mut Client, password: &[u8]) -> Result<(), CommandError> {
-    let login = MemberLogin::verify(&client.node, password);
+    let login = MemberLogin::verify(&client.node.group, &client.live.settings, password);
     if login.is_none() && client.node.store.commitment.led().is_some() {
         client.node.stats.acl_access_denied_auth.add(1);
         client.record_refusal("auth", b"AUTH", MEMBER_USER.name());
     }
-    let login = login.filter(|login| login.is_vetted(&client.node)).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
+    let login = login.filter(|login| login.is_vetted(&client.node.group)).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
     client.shared.member.get_or_init(|| login);
     if login.has_secret { client.sign_in(MEMBER_USER.clone(), "group-secret") } else { Ok(()) }
 }

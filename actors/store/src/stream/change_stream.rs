@@ -7,11 +7,11 @@
 //! `appendonly no`, changes are not even encoded.
 
 use super::ancestry::Ancestry;
-use super::log::{AofLog, FsyncMode};
+use super::log::{AofLog, FsyncMode, StreamBefore};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
-use super::verbatim::{MessageAllowance, StreamBefore};
+use super::verbatim::MessageAllowance;
 use crossbeam_utils::CachePadded;
 use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;

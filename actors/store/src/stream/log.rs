@@ -16,7 +16,7 @@ mod stage;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use buffer::{LogCut, NextIncrement, RecordGroup};
+pub(crate) use buffer::{LogCut, NextIncrement, RecordGroup, StreamBefore};
 pub use promise::mode_of;
 pub use promise::{DurabilityLevel, FsyncMode, Promise};
 pub(crate) use stage::AofEvent;

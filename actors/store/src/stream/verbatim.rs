@@ -5,9 +5,8 @@
 //! supply that part of the stream.
 
 use super::change_stream::{ChangeStream, StreamState};
-use super::log::{AofLog, FsyncMode};
+use super::log::{AofLog, FsyncMode, StreamBefore};
 use simurgh_kernel::time;
-use simurgh_storage::aof::mark::StreamMark;
 
 const BURST_BYTES: u64 = 16 << 20;
 const BYTES_PER_MS: u64 = 2 << 10;
@@ -30,14 +29,6 @@ impl MessageAllowance {
         }
         fits
     }
-}
-
-/// Where the stream stood before some bytes were added.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct StreamBefore {
-    pub mark: StreamMark,
-    /// The next change names its database, although that may be selected already.
-    pub must_select: bool,
 }
 
 impl StreamState {

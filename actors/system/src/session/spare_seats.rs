@@ -26,7 +26,8 @@ pub(super) fn count(node: &Node) -> usize {
 /// Reads and answers the first request if it is a member's login. `None` if it is not.
 pub(super) async fn admit(node: &Node, client: &ClientShared, stream: &mut NetStream) -> Option<()> {
     let password = time::timeout(PATIENCE, read_ticket(stream)).await.ok()??;
-    client.member.set(MemberLogin::verify(node, &password).filter(|login| login.is_vetted(node))?).ok()?;
+    let login = MemberLogin::verify(&node.group, &node.configuration.current().settings, &password);
+    client.member.set(login.filter(|login| login.is_vetted(&node.group))?).ok()?;
     stream.write_all(b"+OK\r\n").await.ok()?;
     stream.flush().await.ok()
 }

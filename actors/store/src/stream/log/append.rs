@@ -1,8 +1,7 @@
 //! How records enter the buffer of the append-only file.
 
-use super::buffer::AofBuffer;
+use super::buffer::{AofBuffer, StreamBefore};
 use super::{AofLog, CONGESTED_BYTES};
-use crate::stream::verbatim::StreamBefore;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::mark::StreamMark;
 use std::sync::atomic::Ordering;

@@ -1,6 +1,5 @@
 //! The bytes that wait for the append-only file: records, timestamps, and the stream's offset at the end of each group.
 
-use crate::stream::verbatim::StreamBefore;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
@@ -36,6 +35,14 @@ impl LogCut {
     pub fn is_needless(&self) -> bool {
         !self.starts && self.plan.is_cancelled()
     }
+}
+
+/// Where the stream stood before some bytes were added.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StreamBefore {
+    pub mark: StreamMark,
+    /// The next change names its database, although that may be selected already.
+    pub must_select: bool,
 }
 
 /// A group that is ready to be sealed and written.
