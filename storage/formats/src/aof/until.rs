@@ -296,13 +296,26 @@ mod tests {
     }
 
     #[test]
+    fn the_pings_and_repeated_selects_of_a_group_leave_no_write_undated() {
+        const WRITE: &str = "*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n*1\r\n$7\r\nFLUSHDB\r\n";
+        let mark = format!("#OFFSET:9:0:{}:same\r\n", "1".repeat(40));
+        let mut finder = CutPointFinder::new(Until::Second(5), 0);
+        let steps =
+            [("*1\r\n$4\r\nPING\r\n", false), ("#TS:1\r\n", false), (WRITE, false), (WRITE, true), (&mark, false)];
+        for (bytes, may_be_later) in steps {
+            assert_eq!(finder.feed(bytes.as_bytes()), Ok(None));
+            assert_eq!(finder.may_be_later(), may_be_later, "after {bytes:?}");
+        }
+    }
+
+    #[test]
     fn damage_is_reported_and_a_foreign_file_has_no_position() {
         assert_eq!(
             CutPointFinder::new(Until::Position(5), 3).feed(b"*1\r\n$4\r\nPING\r\nx"),
             Err(UntilError::Damaged { offset: 17, fault: RecordFault::NoArray })
         );
         let mut finder = CutPointFinder::new(Until::Position(0), 0);
-        assert_eq!(finder.feed(b"*1\r\n$4\r\nPING\r\n"), Ok(None));
+        assert_eq!(finder.feed(b"*1\r\n$7\r\nFLUSHDB\r\n"), Ok(None));
         assert_eq!((finder.place().position(), finder.may_be_later()), (None, true));
         assert_eq!(CutPointFinder::new(Until::Second(5), 0).feed(&[b'#'; 1023]), Err(UntilError::Line(0)));
         // However much comes at once.
