@@ -152,7 +152,9 @@ impl ReignPlanner<'_> {
     fn is_unreachable(&self, reign: &Reign) -> bool {
         let others =
             || reign.members.iter().filter(|node| **node != reign.primary).filter_map(|node| self.beacon(*node));
-        let sound = others().filter(|beacon| beacon.is_vetted && beacon.can_copy()).count();
+        // A member that has just started has not tried its link yet.
+        let has_tried = |beacon: &Beacon| beacon.link.is_some_and(|link| link.epoch == reign.epoch);
+        let sound = others().filter(|beacon| has_tried(beacon) && beacon.can_copy()).count();
         // Between two nodes, nobody can tell which end of the link has failed. Dropping the member costs less.
         let may_drop_member = self.data_nodes().len() == 2 && self.may_go_alone(reign.primary);
         let patience_ms = self.link_patience_ms() * if may_drop_member { 2 } else { 1 };

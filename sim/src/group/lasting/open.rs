@@ -59,4 +59,6 @@ pub const MENDED_FAULTS: &[(u64, Fault)] = &[
     (5, Fault::SlowStop),
     // A restart forgets where earlier epochs have ended.
     (10, Fault::StopOfAll),
+    // A member that has just started counts as one that cannot reach the primary.
+    (5356, Fault::Restarting),
 ];
