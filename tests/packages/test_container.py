@@ -325,7 +325,11 @@ def test_the_values_in_the_manual_start_a_group_from_a_backup_with_tls_and_users
     name, port = sentinel.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
     assert client(addresses[name], port=int(port), **login).incr("count") == 2
     pytest.raises(redis.RedisError, client(addresses[name], password="secret").ping)
-    for wrong, named in ("restore.path=a", "restore.volume"), ("restore.path=a,cluster.enabled=true", "cluster restore"):
+    for wrong, named in (
+        ("restore.path=a", "restore.volume"),
+        ("restore.path=a,cluster.enabled=true", "cluster restore"),
+        ("restore.path=a,restore.volume.hostPath.path=/b,config=appendonly no", "would start empty"),
+    ):
         assert named in attempt("helm", "template", CHART, REQUIRED, "--set", wrong).stdout
 
 

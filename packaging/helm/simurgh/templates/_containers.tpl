@@ -15,6 +15,8 @@ securityContext:
   {{- fail "restore.path is not for a cluster. Install an empty one, and run `simurgh cluster restore`" -}}
 {{- else if not .Values.restore.volume -}}
   {{- fail "set restore.volume to the volume that holds restore.path" -}}
+{{- else if regexMatch "(?im)^\\s*(appendonly\\s+\\W?no|appenddirname)\\b" (.Values.config | default "") -}}
+  {{- fail "restore.path needs appendonly yes and no appenddirname in config, or the server would start empty" -}}
 {{- end -}}
 - name: restore
   {{- include "simurgh.container" . | nindent 2 }}
