@@ -3,6 +3,7 @@
 mod copies;
 mod folders;
 mod foreign;
+mod formats;
 mod loading;
 mod moves;
 mod operator;
