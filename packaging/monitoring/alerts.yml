@@ -179,7 +179,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} is in a group without a primary"
+          summary: "{{ $labels.instance }} is in a group without a primary that can commit"
           description: Writes are refused. `simurgh group status` says what the group waits for.
 
       - alert: SimurghGroupHasNoMajority
@@ -206,6 +206,24 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }} is down in the group of {{ $labels.instance }}"
           description: Another failure may stop writes. Start the node, or replace it.
+
+      # A load ends by itself, however long it takes.
+      - alert: SimurghGroupNodeHindered
+        expr: simurgh_group_node_hindered{job="simurgh", hindrance!="loading"}
+          * on (job, instance) group_left () (simurgh_group_is_primary{job="simurgh"} == 1) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "A write would not commit on {{ $labels.node_name }}: {{ $labels.hindrance }}"
+          description: The node is not fit to be the primary. `simurgh group status` and its log say more.
+
+      - alert: SimurghGroupSettingsDiffer
+        expr: simurgh_group_differing_settings{job="simurgh"} * simurgh_group_is_primary{job="simurgh"} > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A failover from {{ $labels.instance }} would change which writes are kept"
+          description: Give all nodes the same values. `simurgh group status` names those that differ.
 
       - alert: SimurghGroupMemberLags
         expr: simurgh_group_node_lag_bytes{job="simurgh"} * simurgh_group_node_up{job="simurgh"}

@@ -102,6 +102,8 @@ knobs! {
     CheckpointKeys = 2..=64,
     /// Bytes that a checkpoint encodes in one hold, and that a load gathers for the engine.
     CheckpointBytes = 64..=4096,
+    /// Milliseconds for which a flush puts off the next checkpoint.
+    FlushGrace = 0..=500,
     /// Rounds after which a migration raises its fence in any case.
     CatchUpRounds = 1..=2,
 }

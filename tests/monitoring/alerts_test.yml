@@ -57,6 +57,11 @@ tests:
       - {series: 'simurgh_group_node_lag_bytes{job="simurgh", instance="a", node_name="b"}', values: 0x20 90000000x30}
       - {series: 'simurgh_group_node_up{job="simurgh", instance="a", node_name="c"}', values: 1x51}
       - {series: 'simurgh_group_node_lag_bytes{job="simurgh", instance="a", node_name="c"}', values: 900x20 90000000x30}
+      - series: 'simurgh_group_node_hindered{job="simurgh", instance="a", node_name="b", hindrance="loading"}'
+        values: 1x51
+      - series: 'simurgh_group_node_hindered{job="simurgh", instance="a", node_name="c", hindrance="log-fails"}'
+        values: _x21 1x30
+      - {series: 'simurgh_group_differing_settings{job="simurgh", instance="a"}', values: 0x14 1x36}
       - {series: 'simurgh_group_is_primary{job="simurgh", instance="c"}', values: 0x51}
       - {series: 'simurgh_group_node_up{job="simurgh", instance="c", node_name="b"}', values: 1x20 0x30}
       - {series: 'simurgh_group_state{job="simurgh", instance="d", state="no-primary"}', values: 0x9 1 0x9 1x30}
@@ -73,6 +78,8 @@ tests:
         exp_samples:
           - {labels: '{alertname="SimurghGroupNodeDown", instance="a", node_name="b"}', value: 1}
           - {labels: '{alertname="SimurghGroupMemberLags", instance="a", node_name="c"}', value: 1}
+          - {labels: '{alertname="SimurghGroupNodeHindered", instance="a", node_name="c"}', value: 1}
+          - {labels: '{alertname="SimurghGroupSettingsDiffer", instance="a"}', value: 1}
           - {labels: '{alertname="SimurghGroupHasNoPrimary", instance="d"}', value: 1}
           - {labels: '{alertname="SimurghGroupHasNoMajority", instance="e"}', value: 1}
           - {labels: '{alertname="SimurghGroupNodeOutside", instance="f"}', value: 1}

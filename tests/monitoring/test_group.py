@@ -25,6 +25,10 @@ def test_every_node_reports_the_same_group(group):
             assert metrics[f"node_up{{node_name={name}}}"] == 1
             assert metrics[f"node_role{{node_name={name},role=primary}}"] == (name == primary)
             assert metrics[f"node_role{{node_name={name},role=member}}"] == (name != primary)
+            assert metrics[f"node_hindered{{hindrance=none,node_name={name}}}"] == 0
+    member = next(node for name, node in group.items() if name != primary)
+    member.client().config_set("maxmemory", "1gb")
+    wait_for(lambda: of_group(group[primary])["differing_settings"] == 1)
 
 
 @pytest.mark.parametrize("group", [{"c": "--group-arbiter yes"}], indirect=True)

@@ -3,6 +3,8 @@
 import os
 import re
 import shutil
+import socket
+import ssl
 import subprocess
 from pathlib import Path
 
@@ -112,3 +114,31 @@ def test_without_tls_replication_each_client_is_told_its_kind_of_port(nodes):
     for kind, listener in listeners.items():
         expected = f"mymaster localhost {getattr(old, kind)} localhost {getattr(new, kind)}"
         assert listener.get_message(timeout=60)["data"] == expected
+
+
+def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
+    peers = " ".join(f"localhost:{node.plain_port}@{node.group_port}" for node in nodes)
+    configuration = re.sub("group-peers .*", f"group-peers {peers}", CONFIGURATION)
+    first, second, plain = nodes
+    for node, choice in (first, "yes"), (second, "yes"), (plain, "no"):
+        node.start(f"{configuration}tls-replication no\nport {node.plain_port}\ntls-cluster {choice}\n")
+    primary_of(nodes)
+    unencrypted = re.findall(r":(\d+) is not encrypted", Path(first.name, "log").read_text())
+    assert set(unencrypted) == {str(plain.group_port)}
+    context = ssl.create_default_context(cafile="ca.crt")
+    address = "localhost", first.group_port
+
+    def greeting():
+        with context.wrap_socket(socket.create_connection(address), server_hostname="localhost") as link:
+            return link.recv(7)
+
+    # A dialer that is slow to begin is greeted in the clear, and tries again.
+    assert wait_for(greeting, "a greeting", passing=(ssl.SSLError,)) == b"SIMURGH"
+
+    # Two nodes that both have the setting do not fall back, even if TLS fails between them.
+    for node in first, second:
+        connect(node.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.3")
+    connect(plain.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.2", "tls-cluster", "yes")
+    eventually(lambda: plain.group()["group_state"] == "no-majority", "the end of the plain connections")
+    connect(plain.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.3")
+    primary_of(nodes)

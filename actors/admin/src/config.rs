@@ -5,7 +5,7 @@
 
 use super::durability::may_wait;
 use super::persistence::begin;
-use simurgh_group::{check_directives, conflict_with_group};
+use simurgh_group::{check_directives, conflict_with_group, move_sentinel_port};
 use simurgh_kernel::process;
 use simurgh_node::Node;
 use simurgh_node::access::tls::LoadedTls;
@@ -138,7 +138,7 @@ impl PreparedChange {
     }
 
     /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
-    fn apply(self, node: &Node) -> Result<(), SetError> {
+    fn apply(self, node: &Arc<Node>) -> Result<(), SetError> {
         if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
             check_password_change(node, &self.change)?;
             let moves = self.addresses.as_ref().map(|(_, key)| *key);
@@ -149,12 +149,19 @@ impl PreparedChange {
             let is_prepared =
                 !first.is_empty() && !second.is_empty() && secrets_of(&self.change.settings) == (second, first);
             let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key) && !is_prepared);
+            let name = Some(ConfigKey::GroupName).filter(|key| self.change.changed.contains(key));
             conflict_with_group(&self.change.settings.config())
                 .or(moves.map(|key| (key, "the addresses of a node of a group change only with a restart")))
                 .or(secret.map(|key| (key, SECRET_IS_FIXED)))
+                .or(name.map(|key| (key, "the name of a group changes only with a restart of all its nodes")))
                 .map_or(Ok(()), |(key, why)| Err(SetError::failed(key, why)))?;
             check_directives(&self.change.settings)
                 .map_err(|error| SetError::failed(self.change.changed[0], error.to_string()))?;
+            let port = ConfigKey::GroupSentinelPort;
+            if self.change.changed.contains(&port) {
+                move_sentinel_port(node, &self.change.settings.config(), self.change.settings.number(port))
+                    .map_err(|error| SetError::failed(port, error.to_string()))?;
+            }
         }
         if let Some((addresses, key)) = &self.addresses {
             node.listening.listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;

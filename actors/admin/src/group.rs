@@ -12,7 +12,9 @@ use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::control::pause::WriteFence;
+use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 const NO_GROUP: CommandError =
     CommandError::Text("ERR this server is in no group. Start it with group-peers, or see GROUP CREATE");
@@ -53,6 +55,22 @@ pub(super) fn order_behind_fence(client: &mut Client, order: Order, fence: Write
         node.store.pause.lift_fence(fence);
         if let Ok(done) = done {
             let _ = answer.send(done);
+        }
+    });
+    client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
+    client.pending.wait = Some(Wait::Order);
+    Ok(())
+}
+
+/// The same for an order that makes a primary close its clients. This client stays, unless an earlier reply may wait for a quorum.
+fn order_across_roles(client: &mut Client, order: Order) -> Result<(), CommandError> {
+    check_may_wait(client)?;
+    client.shared.outlasts_role.store(client.output_waiting() == 0, Relaxed);
+    let node = client.node.clone();
+    let (answer, outcome) = oneshot::channel();
+    core::spawn(async move {
+        if let Ok(done) = node.group.order(order).await {
+            node.store.replication.role_actor.tell(RoleMessage::Answer(answer, done));
         }
     });
     client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
@@ -122,7 +140,7 @@ pub fn recover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let text = view(client)?.describe_recovery().map_err(|why| CommandError::Owned(format!("ERR {why}")))?;
     let order = founding(client, UserChanges::new())?;
     if args.len() == 3 {
-        return give_order(client, order, None);
+        return order_across_roles(client, order);
     }
     client.reply.verbatim("txt", text.as_bytes());
     Ok(())

@@ -6,6 +6,7 @@ use simurgh_cluster::group::sentinel::{self, AskedPort, Question};
 use simurgh_group::SentinelRoute;
 use simurgh_node::client::Client;
 use simurgh_node::client::transaction::Transaction;
+use simurgh_node::client::wait::Close;
 use simurgh_protocol::command::{Command, ServerCommand, TableError};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -26,6 +27,10 @@ pub fn sentinel(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     let question = Question::parse(args.at(1)).filter(|question| args.len() == 2 + usize::from(question.takes_name()));
     let question = question.ok_or_else(|| super::wrong_subcommand(args, "GROUP"))?;
+    if question.is_for_another_node(&view) && !client.rules.is_nested {
+        client.pending.close = Some(Close::AfterReply);
+        return Ok(());
+    }
     let view = SentinelRoute::new(&client.live().config, &client.shared.address.local).adapt(view);
     question
         .answer(&view, args.get(2).unwrap_or_default(), AskedPort::Data, &mut client.reply)

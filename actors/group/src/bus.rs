@@ -1,22 +1,20 @@
 //! The connections between the nodes of a group. Each carries messages one way, from the node that has dialled.
 //! `simurgh_cluster::group::wire` has the bytes.
-//!
-//! A peer must know `group-secret`. Without one, it must be on this machine or have a TLS certificate. In cluster mode it may
-//! instead know the password of the members, because the files of a Redis Cluster have no other secret.
+
+mod admission;
+mod encryption;
+mod handshake;
 
 use bytes::{Bytes, BytesMut};
-use simurgh_cluster::group::wire::{
-    Agreement, CHALLENGE_BYTES, GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side, WireError,
-};
-use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, VersionRange, relay};
+use encryption::Encryption;
+use simurgh_cluster::group::wire::{Agreement, WireError};
+use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, relay};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, Listener, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::{Semaphore, mpsc, oneshot};
-use simurgh_kernel::{core, random, time};
+use simurgh_kernel::{core, time};
 use simurgh_node::Node;
-use simurgh_protocol::config::{ConfigKey, HostPort};
-use simurgh_replication::outgoing::connect_to;
-use simurgh_replication::{password_of, unless};
+use simurgh_replication::unless;
 use simurgh_store::control::group::GroupMessage;
 use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::BTreeMap;
@@ -44,6 +42,8 @@ pub(super) enum BusError {
     Wire(#[from] WireError),
     #[error("{0}")]
     Refused(&'static str),
+    #[error("it closed the connection. Its log says why; group-secret may be missing or differ")]
+    Closed,
     #[error("it does not answer")]
     Silent,
 }
@@ -64,17 +64,8 @@ pub(super) struct Dialled {
     /// The run of the process that has answered.
     run: u64,
     agreement: Agreement,
-}
-
-fn greeting() -> Greeting {
-    let mut challenge = [0; CHALLENGE_BYTES];
-    random::fill(&mut challenge);
-    Greeting::new(VersionRange::OFFERED, challenge)
-}
-
-async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
-    let mut bytes = [0; N];
-    stream.read_exact(&mut bytes).await.map(|_| bytes)
+    /// This node's setting at that time.
+    pub encryption: Encryption,
 }
 
 pub(super) async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> std::io::Result<()> {
@@ -144,11 +135,12 @@ impl Bus {
     }
 
     async fn listen(&self, stream: NetStream, remote: &Address) -> Result<Infallible, BusError> {
-        let (mut stream, agreement) = self.within(self.admit(stream, remote)).await?;
+        let encryption = Encryption::of(&self.node);
+        let (mut stream, agreement, standing) = self.within(self.admit(stream, remote, encryption)).await?;
         let mut input = BytesMut::new();
         loop {
             input.reserve(READ_BYTES.max(input.len() / 2));
-            if self.within(stream.read_buf(&mut input)).await? == 0 {
+            if self.within(stream.read_buf(&mut input)).await? == 0 || self.is_outdated(encryption) {
                 return Err(BusError::Silent);
             }
             self.within(send(&mut stream, &[0])).await?;
@@ -160,6 +152,7 @@ impl Bus {
             while !relay::is_next(&input)
                 && let Some(envelope) = agreement.decode(&mut input)?
             {
+                standing.check(&self.node, &envelope)?;
                 let (answer, verdict) = oneshot::channel();
                 self.node.group.send(GroupMessage::Received(envelope, answer));
                 verdict.await.map_err(|_| BusError::Silent)?.map_err(BusError::Refused)?;
@@ -167,66 +160,9 @@ impl Bus {
         }
     }
 
-    fn secret(&self) -> Vec<u8> {
-        self.node.configuration.current().settings.text(ConfigKey::GroupSecret)
-    }
-
-    /// What stands in for `group-secret` in cluster mode.
-    fn password(&self) -> Option<Vec<u8>> {
-        password_of(&self.node).filter(|_| self.secret().is_empty() && self.node.store.layout.hasher.is_for_cluster())
-    }
-
-    /// A node that lets anyone run any command has nothing that a secret could protect.
-    fn accepted_secrets(&self, is_trusted: bool) -> Vec<Vec<u8>> {
-        let live = self.node.configuration.current();
-        let is_open = live.config.cluster.is_some()
-            && !live.settings.on(ConfigKey::ProtectedMode)
-            && live.settings.users.is_open()
-            && live.settings.users.default_user().is_unrestricted();
-        let own = (!self.secret().is_empty() || is_trusted || is_open).then(|| self.secret());
-        own.into_iter().chain(live.settings.filled(ConfigKey::GroupSecondSecret)).chain(self.password()).collect()
-    }
-
-    /// The acceptor's side of the handshake.
-    async fn admit(&self, stream: NetStream, remote: &Address) -> Result<(NetStream, Agreement), BusError> {
-        let _ = stream.set_nodelay(true);
-        let (mut stream, certificate) = if self.node.configuration.current().settings.on(ConfigKey::TlsReplication) {
-            self.node.tls.current()?.accept(stream, remote).await?
-        } else {
-            (stream, None)
-        };
-        let secrets = self.accepted_secrets(certificate.is_some() || remote.is_local());
-        if secrets.is_empty() {
-            return Err(BusError::Refused("it is not on this machine. Set the same group-secret on all nodes"));
-        }
-        let acceptor = greeting();
-        send(&mut stream, acceptor.bytes()).await?;
-        let dialer = Greeting::parse(read_array::<GREETING_BYTES>(&mut stream).await?)?;
-        let agreement = Agreement::new(acceptor.versions(), dialer.versions())?;
-        let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
-        let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });
-        let handshake = handshakes.find(|it| it.check(Side::Dialer, &proof).is_ok()).ok_or(WireError::Secret)?;
-        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.load(Relaxed).to_le_bytes()].concat())
-            .await?;
-        Ok((stream, agreement))
-    }
-
-    /// The dialer's side.
-    pub async fn introduce(&self, address: &NodeAddress) -> Result<Dialled, BusError> {
-        let peer = HostPort { host: address.host.clone(), port: address.group_port };
-        let mut stream = connect_to(&self.node, &peer, ConfigKey::TlsReplication).await?;
-        let closed =
-            |_| BusError::Refused("it closed the connection. Its log says why; group-secret may be missing or differ");
-        let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(closed)?)?;
-        let is_local = stream.local_address()?.is_local();
-        let secret = self.password().filter(|_| !is_local).unwrap_or_else(|| self.secret());
-        let handshake = Handshake { secret: &secret, dialer: greeting(), acceptor };
-        send(&mut stream, &[handshake.dialer.bytes(), &handshake.proof(Side::Dialer)].concat()).await?;
-        // The peer has this node's greeting by now, so both ends can log the versions.
-        let agreement = Agreement::new(handshake.dialer.versions(), acceptor.versions())?;
-        handshake.check(Side::Acceptor, &read_array(&mut stream).await.map_err(closed)?)?;
-        let run = u64::from_le_bytes(read_array(&mut stream).await?);
-        Ok(Dialled { stream, run, agreement })
+    /// Whether CONFIG SET has switched `tls-cluster` on since a connection began with `encryption`. It is then made again.
+    pub fn is_outdated(&self, encryption: Encryption) -> bool {
+        encryption == Encryption::Never && Encryption::of(&self.node) == Encryption::IfOffered
     }
 
     /// Sends frames to one address until their channel is closed.
@@ -248,7 +184,7 @@ impl Bus {
 
     async fn talk(
         &self,
-        Dialled { stream, run, agreement }: Dialled,
+        Dialled { stream, run, agreement, encryption }: Dialled,
         address: &NodeAddress,
         frames: &mut mpsc::Receiver<Bytes>,
     ) -> std::io::Result<()> {
@@ -260,7 +196,7 @@ impl Bus {
         // TCP alone would take minutes to notice that nothing arrives.
         let unanswered = async { while matches!(self.within(reader.read(&mut [0; 64])).await, Ok(1..)) {} };
         let sending = async {
-            while let Some(frame) = frames.recv().await {
+            while let Some(frame) = frames.recv().await.filter(|_| !self.is_outdated(encryption)) {
                 match agreement.adapt(frame) {
                     Ok(frame) => send(&mut writer, &frame).await?,
                     Err(error) => self.complain(format!("Cannot talk to the node {address}: {error}")),

@@ -88,7 +88,6 @@ impl DataWatch {
     fn hindrance(&mut self, store: &Store, config: &Config) -> Option<Hindrance> {
         let stall_ms = stall_ms(config.group_timeout_ms);
         let scripts = &store.scripting.running;
-        let needs_snapshots = config.stop_writes_on_save_error && store.counts_on_snapshots(config);
         let lacks_checkpoint = store.engine.as_ref().is_some_and(|engine| engine.refusal(config).is_some());
         let hindrances = [
             (!self.is_loaded, Hindrance::Loading),
@@ -96,7 +95,7 @@ impl DataWatch {
             (self.syncs.waited_ms(&store.log, stall_ms / 4) > stall_ms, Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
             (store.shutdown.departure.is_announced(), Hindrance::Stopping),
-            ((needs_snapshots && store.persistence.save_failed()) || lacks_checkpoint, Hindrance::SnapshotFails),
+            (store.is_stopped_by_failed_save(config) || lacks_checkpoint, Hindrance::SnapshotFails),
         ];
         hindrances.into_iter().find_map(|(applies, hindrance)| applies.then_some(hindrance))
     }

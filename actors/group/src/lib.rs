@@ -8,6 +8,7 @@
 //! | `epoch_file` | where earlier epochs have ended |
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
+//! | `readiness` | whether this node is fit for clients |
 //! | `former_primary` | sends clients away that have come for the primary |
 //! | `bus` | connections between nodes |
 //! | `relay` | Pub/Sub messages for other nodes of a cluster |
@@ -24,6 +25,7 @@ mod bus;
 mod data_status;
 mod epoch_file;
 mod former_primary;
+pub mod readiness;
 mod relay;
 mod sentinel_port;
 mod settings;
@@ -32,6 +34,7 @@ mod state_file;
 mod users;
 
 pub use sentinel_port::route::SentinelRoute;
+pub use sentinel_port::sockets::move_sentinel_port;
 pub use settings::{announced_ports, check_directives, conflict_with_group};
 pub use start::GroupError;
 pub use start::{LoadingGroup, PreparedGroup, announce_stop};

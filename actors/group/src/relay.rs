@@ -4,7 +4,7 @@ use super::bus::{Bus, Dialled, send};
 use bytes::Bytes;
 use simurgh_cluster::group::NodeAddress;
 use simurgh_cluster::group::relay::{KEEP_ALIVE, RelayedMessage};
-use simurgh_kernel::net::{NetStream, ReadExt, split};
+use simurgh_kernel::net::{ReadExt, split};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
@@ -96,8 +96,8 @@ fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
         while Arc::strong_count(&frames) > 1 {
             let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
             // As in Redis, messages for a node that cannot be reached are lost.
-            if let Ok(Dialled { stream, .. }) = bus.within(bus.introduce(&address)).await {
-                let _ = carry(&bus, stream, first, &frames).await;
+            if let Ok(dialled) = bus.within(bus.introduce(&address)).await {
+                let _ = carry(&bus, dialled, first, &frames).await;
             }
         }
     });
@@ -106,7 +106,7 @@ fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
 
 async fn carry(
     bus: &Bus,
-    stream: NetStream,
+    Dialled { stream, encryption, .. }: Dialled,
     mut next: Vec<Bytes>,
     frames: &Arc<RelayQueue<Bytes>>,
 ) -> std::io::Result<()> {
@@ -126,6 +126,9 @@ async fn carry(
                 }
             }
             send(&mut writer, &joined).await?;
+            if bus.is_outdated(encryption) {
+                break;
+            }
             let waited = time::timeout(bus.timeout / 4, frames.take()).await;
             next = waited.unwrap_or_else(|_| vec![Bytes::from_static(&KEEP_ALIVE)]);
         }

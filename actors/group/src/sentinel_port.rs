@@ -6,6 +6,7 @@
 mod greeting;
 mod login;
 pub mod route;
+pub mod sockets;
 
 use greeting::Greeting;
 use login::Login;
@@ -37,11 +38,14 @@ const KEEPALIVE_SECONDS: u32 = 300;
 
 type Words = Vec<Vec<u8>>;
 
-/// Serves a socket of the port for as long as the node runs.
-pub(super) async fn accept(node: Arc<Node>, listener: Listener, events: broadcast::Sender<SentinelEvent>) {
+/// Serves a socket of the port until the port moves.
+async fn accept(node: Arc<Node>, listener: Arc<Listener>, events: broadcast::Sender<SentinelEvent>) {
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     for id in 1.. {
         let Ok((socket, address)) = listener.accept().await else {
+            if Arc::strong_count(&listener) == 1 {
+                return;
+            }
             time::sleep(Duration::from_millis(100)).await;
             continue;
         };
@@ -181,6 +185,10 @@ impl SentinelSession {
                 let question =
                     Question::parse(what).filter(|question| usize::from(question.takes_name()) == group.len());
                 let question = question.ok_or("ERR unknown subcommand or wrong number of arguments for 'sentinel'")?;
+                if question.is_for_another_node(&view) {
+                    self.is_leaving = true;
+                    return Ok(());
+                }
                 question.answer(&view, group.first().map_or(&[], |name| name), AskedPort::Sentinel, &mut self.reply)?;
             }
             _ => return Err(format!("ERR unknown command '{name:.64}'. This port answers only as a Sentinel")),

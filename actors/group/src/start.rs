@@ -8,7 +8,7 @@ use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::Actor;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::net::Listener;
-use simurgh_kernel::sync::{Notify, broadcast, oneshot};
+use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
@@ -21,8 +21,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// Events that a slow subscriber of the Sentinel port may be behind.
-const EVENTS_MAX: usize = 256;
 /// For how long a stop lets the last beacon travel.
 const FAREWELL: Duration = Duration::from_millis(20);
 
@@ -47,7 +45,7 @@ pub struct PreparedGroup {
     saved: Option<SavedState>,
     listeners: Vec<Listener>,
     core: Core,
-    sentinel: Option<(Core, Vec<Listener>)>,
+    sentinel: Vec<Listener>,
     file_core: Core,
 }
 
@@ -83,12 +81,10 @@ impl PreparedGroup {
     pub fn new(node: &Node) -> Result<Self, GroupError> {
         let live = node.configuration.current();
         let settings = settings::read(&live.settings)?;
-        let bind =
-            |directive, port| bind_port(&live.config, port).map_err(|error| GroupError::Bind { directive, error });
-        let listeners = bind("group-port", settings::bus_port(&live.settings)?)?;
-        let sentinel_listeners = bind("group-sentinel-port", settings.sentinel_port)?;
+        let listeners = bind_port(&live.config, settings::bus_port(&live.settings)?)
+            .map_err(|error| GroupError::Bind { directive: "group-port", error })?;
+        let sentinel = sentinel_port::sockets::bind(node, &live.config, settings.sentinel_port)?;
         let start = |name| Core::start(name, 0).map_err(GroupError::Thread);
-        let sentinel = if settings.sentinel_port == 0 { None } else { Some((start("sentinel")?, sentinel_listeners)) };
         let core = start("group")?;
         let file_core = start("group-file")?;
         node.group.publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
@@ -116,13 +112,8 @@ impl PreparedGroup {
         file_core.spawn(epoch_file::keep_writing(node.clone(), entered.clone()));
         node.group.keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
-        let (events, _) = broadcast::channel(EVENTS_MAX);
-        if let Some((core, listeners)) = sentinel {
-            for listener in listeners {
-                core.spawn(sentinel_port::accept(node.clone(), listener, events.clone()));
-            }
-            node.group.keep_core(core);
-        }
+        sentinel_port::sockets::serve(node, sentinel);
+        let events = node.group.sentinel.lock().events.clone();
         let arguments =
             GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, events, first };
         let supervisor = node.listening.supervisor().expect("the supervisor runs before any group");

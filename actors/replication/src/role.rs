@@ -75,7 +75,7 @@ pub(super) fn close_clients(node: &Node) {
 }
 
 fn must_stay(client: &ClientShared) -> bool {
-    client.is_primary.load(Relaxed) || client.awaits_shutdown.load(Relaxed)
+    client.is_primary.load(Relaxed) || client.outlasts_role.load(Relaxed)
 }
 
 /// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those

@@ -4,12 +4,13 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::check_aof::{Condition, Repair, check_files};
+use crate::continued_backup::ContinuedBackup;
 use crate::copy_engine::copy_engine;
 use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, inner, names_in};
 use crate::other_server::entries;
 use crate::permissions::{PrivateFolder, narrow_like};
 use crate::usage::AofUsage;
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
 use simurgh_storage::aof::manifest::ManifestFile;
@@ -22,8 +23,10 @@ use std::path::Path;
 const TRIES: usize = 10;
 
 /// Copies `source`, up to a moment if one is given. The copy of a data folder is a data folder.
+/// With a `backup`, the copy has the base of that.
 pub fn copy_log(
     source: &Path,
+    backup: Option<&Path>,
     target: &Path,
     until: Option<Until>,
     allows_outdated: bool,
@@ -34,7 +37,12 @@ pub fn copy_log(
     let path = if inner(source) == source { target.to_owned() } else { target.join(DEFAULT_FOLDER) };
     let to = AofFolder { path, prefix: from.prefix.clone() };
     let folder = PrivateFolder::create(target)?;
-    let (copied, warning) = copy_steadily(&from, &to, until, out)
+    let copied = match backup {
+        Some(backup) => copy_continued((backup, &from), (target, &to), until)
+            .with_context(|| format!("cannot continue {} by {}", backup.display(), source.display())),
+        None => copy_steadily(&from, &to, until, out),
+    };
+    let (copied, warning) = copied
         .and_then(|copied| check_end(&from, &copied, until, allows_outdated).map(|warning| (copied, warning)))
         .inspect_err(|_| drop(std::fs::remove_dir_all(target)))?;
     to.install(&copied.manifest)?;
@@ -87,6 +95,24 @@ fn check_end(
             Ok(Some(format!("the append-only file may lack the latest data: {reason}")))
         }
     }
+}
+
+/// Copies a backup together with the later increments in `from`.
+fn copy_continued(
+    (backup, from): (&Path, &AofFolder),
+    (target, to): (&Path, &AofFolder),
+    until: Option<Until>,
+) -> anyhow::Result<FinishedCopy> {
+    let backup = AofFolder::find(backup)?;
+    let _lock = backup.lock()?;
+    let continued = ContinuedBackup::gather(&backup, from, target)?;
+    copy_steadily(&continued.files, to, until, &mut std::io::sink()).map_err(|error| match error.downcast_ref() {
+        Some(CopyError::Damaged { report, .. }) => anyhow!(
+            "the log has a gap or damage before that moment. A full sync and appendonly no leave a gap. A file that the server \
+             was writing may only look damaged, so try once more\n{report}"
+        ),
+        _ => error,
+    })
 }
 
 /// Copies until a try succeeds, or fails for a reason other than a server that writes.

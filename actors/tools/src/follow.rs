@@ -169,10 +169,10 @@ fn tell_how_to_leave_sentinels(target: &ServerProfile, service: &str, out: &mut 
     writeln!(out, "To replace the Sentinels by a group, keep this order:")?;
     writeln!(out, "  1. Stop the source and the other replicas for good.")?;
     writeln!(out, "  2. Set group-secret on {address}, and send it GROUP CREATE.")?;
-    writeln!(out, "  3. Give the clients the group's nodes as their Sentinels.")?;
     if name != service {
-        writeln!(out, "     They must then ask for its group-name {name:?} instead of {service:?}.")?;
+        writeln!(out, "     First set its group-name to {service:?}, or the clients must ask for {name:?} instead.")?;
     }
+    writeln!(out, "  3. Give the clients the group's nodes as their Sentinels.")?;
     Ok(writeln!(out, "  4. Stop the Sentinels, and then start the other nodes.")?)
 }
 

@@ -47,7 +47,8 @@ fn connect(config: &Config) -> io::Result<TcpStream> {
     Err(first_failure.unwrap_or_else(|| io::Error::other("bind names no address")))
 }
 
-fn ping(mut socket: impl Read + Write, password: &[u8]) -> Result<&'static str> {
+fn ping(socket: impl Read + Write, password: &[u8]) -> Result<&'static str> {
+    let mut socket = BufReader::new(socket);
     let mut reply = ask(&mut socket, &[b"PING"])?;
     if reply.starts_with("-NOAUTH") {
         if password.is_empty() {
@@ -59,15 +60,28 @@ fn ping(mut socket: impl Read + Write, password: &[u8]) -> Result<&'static str> 
         }
     }
     ensure!(reply == "+PONG", "the server is not ready: {}", reply.trim_start_matches('-'));
+    check_group(&mut socket)?;
     Ok("the server is ready")
 }
 
-/// Sends a command whose reply is one line.
-fn ask(socket: &mut (impl Read + Write), words: &[&[u8]]) -> Result<String> {
+/// Passes outside a group, and if INFO is denied or renamed.
+fn check_group(socket: &mut BufReader<impl Read + Write>) -> Result<()> {
+    let header = ask(socket, &[b"INFO", b"group"])?;
+    let Some(length) = header.strip_prefix('$').and_then(|length| length.parse().ok()) else { return Ok(()) };
+    let mut info = String::new();
+    socket.take(REPLY_BYTES_MAX.min(length)).read_to_string(&mut info).context("cannot read the server's reply")?;
+    match info.lines().find_map(|line| line.strip_prefix("group_readiness:")) {
+        None | Some("ok") => Ok(()),
+        Some(cause) => bail!("the server is not ready in its group: {}. See GROUP STATUS", cause.escape_debug()),
+    }
+}
+
+/// Sends a command, and returns the first line of its reply.
+fn ask(socket: &mut BufReader<impl Read + Write>, words: &[&[u8]]) -> Result<String> {
     let (mut request, mut reply) = (Vec::new(), String::new());
     encode_command(&mut request, words.iter().copied());
-    socket.write_all(&request).context("cannot send to the server")?;
-    match BufReader::new(socket.take(REPLY_BYTES_MAX)).read_line(&mut reply) {
+    socket.get_mut().write_all(&request).context("cannot send to the server")?;
+    match socket.take(REPLY_BYTES_MAX).read_line(&mut reply) {
         Ok(0) => bail!("the server closed the connection"),
         Ok(_) => Ok(reply.replace(char::is_control, "")),
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => bail!("no reply within {TIMEOUT:?}"),

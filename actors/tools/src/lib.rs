@@ -6,6 +6,7 @@ pub mod arguments;
 mod check_aof;
 mod check_rdb;
 mod cluster;
+mod continued_backup;
 mod convert;
 pub mod copy_engine;
 mod copy_log;

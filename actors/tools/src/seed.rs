@@ -71,7 +71,7 @@ impl SeedOrder {
         let is_good = if self.backup.is_file() {
             convert(&self.backup, target, false, &mut io::sink())?
         } else {
-            copy_log(&inner(&self.backup), target, None, false, &mut io::sink())?
+            copy_log(&inner(&self.backup), None, target, None, false, &mut io::sink())?
         };
         ensure!(is_good, "{} is damaged", self.backup.display());
         Ok(())

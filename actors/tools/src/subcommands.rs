@@ -71,7 +71,8 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         summary: "Copy the append-only file as it was at an earlier moment",
         arguments: Some(restore_arguments),
         details: &[
-            "MOMENT must lie after the last rewrite. Times need aof-timestamp-enabled yes, which the stock redis.conf turns off.",
+            "MOMENT must lie after the last rewrite or checkpoint. For an earlier one use --from, which needs repl-log-retention.",
+            "Times need aof-timestamp-enabled yes, which the stock redis.conf turns off.",
         ],
         example: "--to \"10 minutes ago\" /var/lib/redis /var/lib/redis-restored",
     },
@@ -163,6 +164,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         details: &[
             "It takes the server's arguments and variables, and sends PING to its unixsocket, or else to its port.",
             "The exit code is 1 after an error reply, as while data loads, or after 5 seconds without a reply.",
+            "In a group it is also 1 while the node does not count there, or has a hindrance.",
             "The password is REDISCLI_AUTH, or else requirepass. Without either, a request for a password counts as healthy.",
         ],
         example: "/etc/simurgh/simurgh.conf",
@@ -217,7 +219,8 @@ fn backup_arguments() -> Vec<Arg> {
 
 fn restore_arguments() -> Vec<Arg> {
     let forms = "A date and time, \"10 minutes ago\", seconds since 1970, or @POSITION in bytes";
-    [vec![option("to", "MOMENT", forms).required(true)], backup_arguments()].concat()
+    let from = path_option("from", "BACKUP", "Begin with this backup of FOLDER, and add the log that was kept since");
+    [vec![option("to", "MOMENT", forms).required(true), from], backup_arguments()].concat()
 }
 
 fn seed_arguments() -> Vec<Arg> {
@@ -395,7 +398,12 @@ impl Subcommand {
 
 /// Makes one word of a moment that was typed without quotes, before or after the folders: `--to today 9:30`.
 fn join_moment(words: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
-    let (mut joined, words): (Vec<_>, Vec<_>) = words.iter().cloned().partition(|word| word == b"--allow-outdated");
+    let mut follows_from = false;
+    let is_other_option = |word: &Vec<u8>| {
+        let is_backup = std::mem::replace(&mut follows_from, word == b"--from");
+        is_backup || word.starts_with(b"--from") || word == b"--allow-outdated"
+    };
+    let (mut joined, words): (Vec<_>, Vec<_>) = words.iter().cloned().partition(is_other_option);
     let (option, source, target) = match words.as_slice() {
         [option @ .., source, target] if words[0].starts_with(b"--to") => (option, source, target),
         [source, target, option @ ..] => (option, source, target),

@@ -44,6 +44,8 @@ pub enum Tool {
     Copy {
         /// The log's folder.
         source: PathBuf,
+        /// An earlier copy, from which to go on.
+        backup: Option<PathBuf>,
         /// The folder that is to be made.
         target: PathBuf,
         /// The moment up to which it is to go, as it was typed.
@@ -74,9 +76,9 @@ impl Tool {
     /// The tool `name` with the arguments that `subcommands.rs` has accepted.
     pub fn from_matches(name: &str, matches: &ArgMatches) -> Option<Self> {
         let path = |name| path(matches, name);
-        let copy = |until| {
+        let copy = |until, backup| {
             let allows_outdated = matches.get_flag("allow-outdated");
-            Some(Self::Copy { source: path("FOLDER")?, target: path("TARGET")?, until, allows_outdated })
+            Some(Self::Copy { source: path("FOLDER")?, backup, target: path("TARGET")?, until, allows_outdated })
         };
         Some(match name {
             "check-aof" => {
@@ -93,8 +95,8 @@ impl Tool {
                 target: path("TARGET")?,
                 is_version_9: matches.contains_id("rdb-version"),
             },
-            "backup" => copy(None)?,
-            "restore" => copy(matches.get_one("to").cloned())?,
+            "backup" => copy(None, None)?,
+            "restore" => copy(matches.get_one("to").cloned(), path("from"))?,
             "seed" => Self::Seed(SeedOrder::from_matches(matches)?),
             "follow" => Self::Follow(FollowOrder::from_matches(matches)?),
             "group" => Self::Group(GroupOrder::from_matches(matches)?),
@@ -115,9 +117,9 @@ impl Tool {
             Self::CheckAof { repair, file } => check_aof(file, *repair, out),
             Self::CheckRdb { file } => check_rdb(file, out),
             Self::Convert { source, target, is_version_9 } => convert(source, target, *is_version_9, out),
-            Self::Copy { source, target, until, allows_outdated } => {
+            Self::Copy { source, backup, target, until, allows_outdated } => {
                 let until = until.as_ref().map(|text| moment::parse(text, &jiff::ZonedDateTime::now())).transpose()?;
-                copy_log(source, target, until, *allows_outdated, out)
+                copy_log(source, backup.as_deref(), target, until, *allows_outdated, out)
             }
             Self::Seed(order) => order.run(out).map(|()| true),
             Self::Follow(order) => order.run(out),
@@ -142,7 +144,9 @@ mod tests {
 
     #[test]
     fn tools_take_what_they_need_and_nothing_else() {
-        let copy = |until| Some(Tool::Copy { source: "a".into(), target: "b".into(), until, allows_outdated: false });
+        let copy = |until| {
+            Some(Tool::Copy { source: "a".into(), backup: None, target: "b".into(), until, allows_outdated: false })
+        };
         assert_eq!(parsed(&["backup", "a", "b"]), copy(None));
         assert_eq!(parsed(&["restore", "--to", "today", "9:30", "a", "b"]), copy(Some("today 9:30".into())));
         assert_eq!(parsed(&["restore", "a", "b", "--to=@77"]), copy(Some("@77".into())));

@@ -2,7 +2,7 @@
 
 use super::condition::{Condition, Hindrance};
 use super::consensus::{AppliedState, RaftMessage};
-use super::map::{MapChange, MapEntry, RequestNumber};
+use super::map::{ClusterMap, MapChange, MapEntry, RequestNumber};
 use super::names::{GroupId, LogEnd, NodeAddress, NodeId, is_valid_name};
 use super::node_entry::NodeEntry;
 use super::versions::ProtocolVersion;
@@ -201,6 +201,12 @@ impl Beacon {
 }
 
 impl Envelope {
+    /// Whether the sender has named the random ids of this map and of one of its nodes.
+    #[must_use]
+    pub fn is_from_node_of(&self, map: &ClusterMap) -> bool {
+        self.cluster == Some(map.id) && map.nodes.contains_key(&self.from)
+    }
+
     /// The version that the message would put in force at its receiver.
     pub(super) fn named_version(&self) -> Option<ProtocolVersion> {
         match &self.message {

@@ -5,7 +5,6 @@ use super::view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView};
 use simurgh_protocol::Reply;
 
 const NO_SUCH_NAME: &str = "ERR No such master with that name";
-/// An error makes clients ask the next Sentinel.
 const NO_MAJORITY: &str = "ERR This node hears no majority of its group, so it does not know the primary";
 
 /// The port on which a question has come. The answer names the other Sentinels by the same kind of port.
@@ -50,6 +49,13 @@ impl Question {
     #[must_use]
     pub fn takes_name(self) -> bool {
         !matches!(self, Self::Masters | Self::MyId)
+    }
+
+    /// Whether it asks for the primary, and this node knows none. The caller then closes the connection, because many libraries ask
+    /// the next Sentinel only after that, and give up at an error.
+    #[must_use]
+    pub fn is_for_another_node(self, view: &GroupView) -> bool {
+        !matches!(self, Self::CheckQuorum | Self::MyId) && known_primary(view, view.service.as_bytes()).is_err()
     }
 
     /// Writes the reply, or returns the error's text.

@@ -9,7 +9,8 @@
 //! ```
 //!
 //! A greeting is `SIMURGH`, the oldest version that the node knows, ` UP TO `, its newest version, and 16 random bytes. 0.3.0
-//! takes all after the first version for the challenge, and sends 24 random bytes there.
+//! takes all after the first version for the challenge, and sends 24 random bytes there. A node that would rather speak TLS puts `TLS!`
+//! in place of the last four.
 //!
 //! A frame's body begins with a zero and its version. A body of version 3 lacks both: it begins with its sender's id, which is
 //! never zero.
@@ -36,6 +37,7 @@ pub const PROOF_BYTES: usize = 32;
 
 const MAGIC: &[u8] = b"SIMURGH";
 const RANGE_MARK: &[u8] = b" UP TO ";
+const TLS_MARK: &[u8] = b"TLS!";
 const VERSION_MARK: u8 = 0;
 pub(super) const HEADER_BYTES: usize = 8;
 
@@ -59,6 +61,8 @@ pub enum WireError {
     UnagreedVersion(ProtocolVersion),
     #[error("its group-secret differs")]
     Secret,
+    #[error("its password differs, or it has a group-secret. Set the same group-secret on all nodes")]
+    Password,
     #[error("it announced a message of {0} bytes, and the limit is {MESSAGE_BYTES_MAX}")]
     TooLong(usize),
     #[error("a message has a wrong checksum")]
@@ -187,6 +191,25 @@ impl Greeting {
         let oldest = self.0[MAGIC.len()];
         let newest = self.0[MAGIC.len() + 1..].strip_prefix(RANGE_MARK).map_or(oldest, |rest| rest[0]);
         VersionRange { oldest: ProtocolVersion(oldest), newest: ProtocolVersion(newest) }
+    }
+
+    /// Whether its sender proves its password to all peers when it has no `group-secret`.
+    #[must_use]
+    pub fn knows_passwords(&self) -> bool {
+        self.versions().newest >= ProtocolVersion::V4
+    }
+
+    /// This greeting with the word that its sender has `tls-cluster yes`. The proofs cover that word.
+    #[must_use]
+    pub fn offering_tls(mut self) -> Self {
+        self.0[GREETING_BYTES - TLS_MARK.len()..].copy_from_slice(TLS_MARK);
+        self
+    }
+
+    /// Whether it has that word.
+    #[must_use]
+    pub fn offers_tls(&self) -> bool {
+        self.0.ends_with(TLS_MARK)
     }
 
     /// What is sent.

@@ -491,9 +491,11 @@ rows! {
     ReplBacklogSize => memory("repl-backlog-size", "1mb", Bounds::new(1, i64::MAX).clamped(16384, i64::MAX)).effect(ConfigEffect::LimitClients);
     /// How many seconds it is kept without replicas.
     ReplBacklogTtl => integer("repl-backlog-ttl", "3600", LONG);
-    /// How much of the append-only file is kept after a rewrite or a checkpoint, while a member or a replica lacks it. No part is kept
-    /// for longer than `repl-backlog-ttl`.
+    /// How much of the append-only file is kept after a rewrite or a checkpoint, for members and replicas that lack it, and for
+    /// `repl-log-retention`.
     ReplLogSize => memory("repl-log-size", "8gb", LONG);
+    /// For how many seconds that part is kept even if nobody lacks it, so that `simurgh restore --from` can continue a backup.
+    ReplLogRetention => integer("repl-log-retention", "0", LONG);
     /// Gather small packets for replicas.
     ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no");
     /// Whether a replica serves, hides or drops its old data while it loads a snapshot.
@@ -543,13 +545,14 @@ rows! {
     GroupPeers => special("group-peers", "", ConfigKind::Words(super::value::PEERS_MAX)).own_start_only();
     /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
     GroupPort => integer("group-port", "0", PORT).own_start_only();
-    /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted.
+    /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted,
+    /// and a new one must know the password.
     /// In a group it can change only by a swap with `group-second-secret`.
     GroupSecret => text("group-secret", "").secret();
     /// A further secret that is accepted from peers, so that `group-secret` can change node by node.
     GroupSecondSecret => text("group-second-secret", "").secret();
-    /// The name by which Sentinel's clients ask for the group.
-    GroupName => text("group-name", "mymaster").own_start_only();
+    /// The name by which Sentinel's clients ask for the group. It cannot change in a group.
+    GroupName => text("group-name", "mymaster");
     /// This node's name in its group; empty takes its address at the first start.
     GroupNodeName => text("group-node-name", "").own_start_only();
     /// Vote in the group, and hold no data.
@@ -560,9 +563,9 @@ rows! {
     /// After how many milliseconds of silence a node of the group counts as lost.
     GroupTimeoutMs => integer("group-timeout-ms", "1000", Bounds::new(200, 600_000)).own_start_only();
     /// A port on which a node of a group answers only Sentinel's commands; 0 for none.
-    GroupSentinelPort => integer("group-sentinel-port", "0", PORT).own_start_only();
+    GroupSentinelPort => integer("group-sentinel-port", "0", PORT);
     /// The password of that port.
-    GroupSentinelPassword => text("group-sentinel-password", "").own_start_only().secret();
+    GroupSentinelPassword => text("group-sentinel-password", "").secret();
 
     // Cluster.
 
@@ -690,7 +693,7 @@ rows! {
     TlsAutoReloadInterval => integer("tls-auto-reload-interval", "5", COUNT);
     /// Use TLS to the master.
     TlsReplication => switch("tls-replication", "no");
-    /// Use TLS for the connections of MIGRATE. This also needs `tls-port` or `tls-replication`.
+    /// Use TLS for MIGRATE, for migrations of slots, and on the group port between nodes that both set it. This also needs `tls-port` or `tls-replication`.
     TlsCluster => switch("tls-cluster", "no");
     /// `TLSv1.2`, `TLSv1.3`, or both if empty.
     TlsProtocols => text("tls-protocols", "");

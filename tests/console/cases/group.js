@@ -41,6 +41,9 @@ browserTest(
     await tab.sees(/^0 B$/, row(other));
     await tab.looksRight("Group");
 
+    await nodes[other].call("CONFIG SET maxmemory 1gb");
+    await tab.sees("Settings of safety differ");
+
     const firstEpoch = +(await epoch());
     await nodes[primary].kill();
     await tab.sees("A node of the group is down");

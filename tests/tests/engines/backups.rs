@@ -115,3 +115,18 @@ fn restore_goes_back_as_far_as_the_last_checkpoint() {
         assert!(!target.exists());
     }
 }
+
+#[test]
+fn restore_undoes_a_flush() {
+    for flush in ["FLUSHALL", "FLUSHDB"] {
+        let (server, mut client) = start_engine(&[]);
+        fill(&mut client, 100, 100);
+        checkpoint(&mut client);
+        let position = format!("@{}", info(&mut client, "aof_position"));
+        ask_ok(&mut client, flush);
+        // The checkpointer gets a few turns.
+        std::thread::sleep(std::time::Duration::from_millis(300));
+        let (_copy, mut copied) = start_on_copy(&server, &["restore", "--to", &position]);
+        assert_filled(&mut copied, 100, 100);
+    }
+}

@@ -3,10 +3,13 @@
 mod cluster_mode;
 mod disks;
 mod fitness;
+mod health;
 mod identity;
 mod log;
 mod membership;
 mod nodes;
+mod orders;
+mod passwords;
 mod peers;
 mod promises;
 mod released;

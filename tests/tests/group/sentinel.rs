@@ -2,7 +2,7 @@
 
 use crate::nodes::{GroupNode, free_port, three};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, assert_has, connect, read, send, wait_for_reply};
+use simurgh_tests::kit::{ask, assert_has, connect, read, send, wait_for_reply, wait_until};
 
 #[test]
 fn every_node_names_the_primary_and_tells_of_a_new_one() {
@@ -110,4 +110,36 @@ fn a_lone_node_names_the_address_that_the_client_came_by_also_during_a_script() 
     send(&mut busy, r#"EVAL "while true do end" 0"#);
     wait_for_reply(&mut client, "GET key", "BUSY");
     assert_eq!(ask(&mut client, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"), format!("127.0.0.9 {port}"));
+}
+
+#[test]
+fn the_sentinel_port_and_its_password_change_without_a_restart() {
+    let node = GroupNode::start("a", "");
+    assert_eq!([node.ask("CONFIG SET group-name shop"), node.ask("GROUP CREATE")], ["OK", "OK"]);
+    assert_has(&node.ask("CONFIG SET group-name other"), "only with a restart");
+    let reach = |port| TestClient::connect(([127, 0, 0, 1], port).into());
+    let port = free_port();
+    assert_eq!(node.ask(&format!("CONFIG SET group-sentinel-port {port} group-sentinel-password watch")), "OK");
+    assert_has(&node.ask(&format!("CONFIG SET group-sentinel-port {}", node.group_port)), "in use");
+    let mut client = reach(port).unwrap();
+    assert_has(&ask(&mut client, "SENTINEL MASTERS"), "NOAUTH");
+    assert_eq!(ask(&mut client, "AUTH watch"), "OK");
+    let other = node.start_beside("b", "--group-name shop");
+    other.wait_for("group_state", "ok");
+    let other_port = free_port();
+    assert_eq!(other.ask(&format!("CONFIG SET group-sentinel-port {other_port}")), "OK");
+    assert_eq!(node.ask("CONFIG SET group-sentinel-port 0"), "OK");
+    assert!(reach(port).is_err());
+    let named = format!("port {other_port}");
+    wait_until(&named, || ask(&mut client, "SENTINEL SENTINELS shop").contains(&named));
+}
+
+#[test]
+fn a_node_that_knows_no_primary_closes_those_who_ask_for_it() {
+    let port = free_port();
+    let node = GroupNode::start("a", "").start_beside("b", &format!("--group-sentinel-port {port}"));
+    for mut client in [connect(&node.server), TestClient::connect(([127, 0, 0, 1], port).into()).unwrap()] {
+        assert_has(&ask(&mut client, "SENTINEL CKQUORUM mymaster"), "NOQUORUM");
+        assert_eq!(ask(&mut client, "SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"), "closed");
+    }
 }

@@ -1,7 +1,7 @@
 //! `backup`, `restore` and `convert` give the data that was asked for, or refuse.
 
 use crate::operator::*;
-use simurgh_tests::kit::{failing_tool, start_program, tool};
+use simurgh_tests::kit::{connect, failing_tool, info, start_program, tool, wait_for_info, wait_until};
 use simurgh_tests::server::Server;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -96,4 +96,49 @@ fn convert_takes_functions_that_were_loaded_since_the_base() {
     let redis = started_on("redis-8.2", &LOG_OFF, &files_in(server.folder()));
     assert_eq!(run(&redis, "FCALL kept 0"), "2");
     assert!(!run(&redis, "FUNCTION LIST").contains("gone"));
+}
+
+fn position(server: &Server) -> String {
+    format!("@{}", info(&mut connect(server), "aof_position"))
+}
+
+#[test]
+fn a_backup_is_continued_by_the_kept_log() {
+    for engine in ["none", "fjall"] {
+        let options = ["--repl-log-retention", "3600", "--storage-engine", engine];
+        let mut server = start_program("ours", &options);
+        let [data, backup, copy] = ["", "backup", "copy"].map(|name| at(&server, name));
+        run(&server, "RPUSH list base");
+        rewrite(&server);
+        run(&server, "RPUSH list copied");
+        tool(&["backup", &data, &backup]);
+        run(&server, "RPUSH list kept");
+        rewrite(&server);
+        restart(&mut server);
+        run(&server, "RPUSH list restarted");
+        let moment = if engine == "none" { position(&server) } else { finish_second() };
+        run(&server, "FLUSHALL");
+        rewrite(&server);
+        tool(&["restore", "--to", &moment, "--from", &backup, &data, &copy]);
+        let restored = started_on("ours", &options, &files_in(copy.as_ref()));
+        assert_eq!(run(&restored, "LRANGE list 0 -1"), "base copied kept restarted");
+        assert!(!server.folder().join("copy.temp-1").exists());
+    }
+}
+
+#[test]
+fn a_backup_is_not_continued_across_a_gap_or_by_another_log() {
+    let server = start_program("ours", &["--repl-log-retention", "3600"]);
+    let [backup, copy] = ["backup", "copy"].map(|name| at(&server, name));
+    let refusal = |source| failing_tool(&["restore", "--from", &backup, "--to", "now", &at(source, ""), &copy]);
+    run(&server, "SET logged 1");
+    tool(&["backup", &at(&server, ""), &backup]);
+    let other = start_program("ours", &[]);
+    assert_says(&refusal(&other), &["of another node"]);
+    run(&server, "CONFIG SET appendonly no\nSET unlogged 1\nCONFIG SET appendonly yes\nSET logged 2");
+    wait_for_info(&mut connect(&server), "aof_rewrite_in_progress", "0");
+    assert_says(&refusal(&server), &["has a gap"]);
+    run(&server, "CONFIG SET repl-log-retention 0");
+    wait_until("the log is deleted", || std::fs::read_dir(at(&server, "appendonlydir/kept")).unwrap().count() == 0);
+    assert_says(&refusal(&server), &["was not kept"]);
 }

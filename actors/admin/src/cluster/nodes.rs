@@ -125,11 +125,12 @@ pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(CommandError::Text("ERR You should send CLUSTER FAILOVER to a replica"));
     }
     let cannot_hand_over = matches!(view.hindrance(), Some(Hindrance::Loading | Hindrance::Unreachable));
+    let election = MapChange::Elect { accepts_loss: args.is(2, "TAKEOVER") };
     match (view.target_in(view.id).filter(|_| !cannot_hand_over), args.len()) {
-        (Some(_), 2) => give_order(client, Order::TakeOver, None),
-        (Some(_), _) if is_member => give_order(client, Order::TakeOver, None),
+        (Some(_), 2) => give_order(client, Order::TakeOver(None), None),
+        (Some(_), _) if is_member => give_order(client, Order::TakeOver(Some(election)), None),
         (None, 2) => Err(CommandError::Text("ERR Master is down or failed, please use CLUSTER FAILOVER FORCE")),
-        _ => give_order(client, Order::Change(vec![MapChange::Elect { accepts_loss: args.is(2, "TAKEOVER") }]), None),
+        _ => give_order(client, Order::Change(vec![election]), None),
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::{InfoSource, Lines};
 use simurgh_cluster::group::{Hindrance, NodeRole, NodeView};
+use simurgh_group::readiness::readiness;
 
 pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let Some(view) = source.node.group.view() else { return };
@@ -30,6 +31,7 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_committed_offset", view.committed_offset);
     lines.field("group_protocol", view.version);
     lines.field("group_hindrance", view.hindrance().map_or("none", Hindrance::name));
+    lines.field("group_readiness", readiness(source.node, &view));
     lines.field("group_differing_settings", view.differences().len());
     for (index, node) in view.nodes.iter().enumerate() {
         let (name, host, port) = (&node.entry.name, &node.entry.address.host, node.entry.address.port);

@@ -16,7 +16,7 @@ const SWITCHOVER: Command = Command::Server(ServerCommand::GroupSwitchover);
 
 /// What a connection has proved.
 pub(super) enum Login {
-    /// The port has no password.
+    /// The port had no password at the login.
     NotNeeded,
     Missing,
     PortPassword,
@@ -42,13 +42,13 @@ impl Login {
         name: &[u8],
         password: &[u8],
     ) -> Result<(), &'static str> {
-        // Clients often send the password of the data to Sentinels that have none.
-        if matches!(self, Self::NotNeeded) {
-            return Ok(());
-        }
         let settings = &node.configuration.current().settings;
-        let own = AclUsers::new(&settings.text(ConfigKey::GroupSentinelPassword));
-        if own.authenticate(DEFAULT_USER, password).is_some() {
+        // Clients often send the password of the data to Sentinels that have none.
+        let Some(own) = settings.filled(ConfigKey::GroupSentinelPassword) else {
+            *self = Self::NotNeeded;
+            return Ok(());
+        };
+        if AclUsers::new(&own).authenticate(DEFAULT_USER, password).is_some() {
             *self = Self::PortPassword;
             return Ok(());
         }

@@ -195,9 +195,7 @@ impl Client {
         if let Some(why) = self.node.store.log.refusal() {
             return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
         }
-        let config = &self.live().config;
-        let counts_on_snapshots = config.stop_writes_on_save_error && self.node.store.counts_on_snapshots(config);
-        if counts_on_snapshots && self.node.store.persistence.save_failed() { Err(SAVE_FAILED) } else { Ok(()) }
+        if self.node.store.is_stopped_by_failed_save(&self.live().config) { Err(SAVE_FAILED) } else { Ok(()) }
     }
 
     /// In RESP2 a subscriber could not tell the replies of most commands from messages.

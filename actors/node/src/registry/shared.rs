@@ -84,8 +84,8 @@ pub struct ClientShared {
     pub follows_moved: AtomicBool,
     /// A reply may wait for a quorum, whatever `group-durability` says.
     pub has_chosen_quorum: AtomicBool,
-    /// Its only open request is SHUTDOWN, for which a closed connection would mean success.
-    pub awaits_shutdown: AtomicBool,
+    /// Its only open request is SHUTDOWN or GROUP RECOVER FORCE. Both end the primary's role, and must still be able to answer.
+    pub outlasts_role: AtomicBool,
     /// Set on the link of a member of this node's group.
     pub member: OnceLock<MemberLogin>,
     /// The client has sent READONLY.
@@ -155,7 +155,7 @@ impl ClientShared {
             may_redirect: AtomicBool::new(false),
             follows_moved: AtomicBool::new(false),
             has_chosen_quorum: AtomicBool::new(false),
-            awaits_shutdown: AtomicBool::new(false),
+            outlasts_role: AtomicBool::new(false),
             member: OnceLock::new(),
             is_read_only: AtomicBool::new(false),
             is_replica: AtomicBool::new(false),

@@ -1,16 +1,20 @@
 //! The way to the group's actor (`actors/group/src/actor.rs`), and the view that it publishes.
 
 use super::relay::{OutgoingMessage, RelayQueue};
+use simurgh_cluster::group::sentinel::SentinelEvent;
 use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, LogPlace, Order};
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::sync::{Notify, oneshot};
+use simurgh_kernel::net::Listener;
+use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::time;
 use std::sync::{Arc, OnceLock};
 
 /// Other nodes may learn of a new primary this much later.
 const NEWS_DELAY_MS: i64 = 1000;
+/// Events that a slow subscriber of the Sentinel port may be behind.
+const EVENTS_MAX: usize = 256;
 
 /// The outcome of an order. The error is a sentence for the operator.
 pub type OrderOutcome = Result<(), String>;
@@ -35,6 +39,21 @@ pub enum GroupMessage {
     Ordered(Order, oneshot::Sender<OrderOutcome>),
 }
 
+/// What `group-sentinel-port` has open.
+#[derive(Debug)]
+pub struct SentinelSockets {
+    pub listeners: Vec<Arc<Listener>>,
+    /// `None` until the node has had such a port.
+    pub core: Option<Core>,
+    pub events: broadcast::Sender<SentinelEvent>,
+}
+
+impl Default for SentinelSockets {
+    fn default() -> Self {
+        Self { listeners: Vec::new(), core: None, events: broadcast::channel(EVENTS_MAX).0 }
+    }
+}
+
 /// Empty on a node without a group.
 #[derive(Debug, Default)]
 pub struct GroupHandle {
@@ -45,7 +64,8 @@ pub struct GroupHandle {
     replaced_ms: Lock<Option<i64>>,
     /// Pub/Sub messages for other nodes.
     pub messages: RelayQueue<OutgoingMessage>,
-    /// The threads of the group and of its Sentinel port.
+    pub sentinel: Lock<SentinelSockets>,
+    /// The threads of the group.
     cores: Lock<Vec<Core>>,
 }
 
@@ -114,6 +134,7 @@ impl GroupHandle {
 
     pub fn stop_cores(&self) {
         let cores = std::mem::take(&mut *self.cores.lock());
-        cores.iter().for_each(Core::stop);
+        let sentinel = std::mem::take(&mut *self.sentinel.lock());
+        cores.iter().chain(&sentinel.core).for_each(Core::stop);
     }
 }

@@ -24,7 +24,7 @@ impl Store {
         if let Some(engine) = &self.engine {
             self.cancel_snapshot(SnapshotJob::Save);
             engine.is_full.store(false, Relaxed);
-            engine.want_checkpoint();
+            engine.note_flush();
             return must_wait;
         }
         let snapshot = must_wait.then(|| keyless_snapshot(self, true));

@@ -1,7 +1,8 @@
-//! Increments that a rewrite or a checkpoint has replaced, and that a member or a replica still lacks.
+//! Increments that a rewrite or a checkpoint has replaced, and that a member, a replica or a restore may need.
 //!
-//! They move to the folder `kept` beside the manifest, which does not name them. No start loads them, so losing one costs only a full
-//! sync. They go once nobody needs them, at `repl-log-size` and `repl-backlog-ttl`, and before the disk runs short.
+//! They move to the folder `kept` beside the manifest, which does not name them. No start loads them, so losing one loses no
+//! data. They stay for `repl-log-retention`, and up to `repl-backlog-ttl` while a peer lacks them. They go earlier at `repl-log-size`,
+//! and before the disk runs short.
 
 use super::{AofLocation, Store};
 use simurgh_kernel::lock::Lock;
@@ -15,7 +16,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-const FOLDER: &str = "kept";
+/// Their folder, within that of the append-only file.
+pub const FOLDER: &str = "kept";
 const REVIEW_PERIOD: Duration = Duration::from_millis(250);
 
 /// Its name has all fields but the length.
@@ -38,6 +40,11 @@ impl KeptFile {
         let mut numbers = name.strip_suffix(".log")?.splitn(3, '-').map(|number| number.parse().ok());
         Some(Self { sequence: numbers.next()??, end_offset: numbers.next()??, replaced_s: numbers.next()??, bytes: 0 })
     }
+}
+
+/// The number that a file of this name had as an increment.
+pub fn sequence_of(name: &str) -> Option<u64> {
+    KeptFile::from_name(name).map(|file| file.sequence)
 }
 
 /// The kept increments of a node.
@@ -136,11 +143,17 @@ fn precedes_manifest(store: &Store, file: KeptFile) -> bool {
 }
 
 fn is_needed(store: &Store, file: KeptFile) -> bool {
+    let retention_s: u64 = store.configuration.current().settings.number(ConfigKey::ReplLogRetention);
+    let is_retained = now_s().saturating_sub(file.replaced_s) < retention_s;
+    precedes_manifest(store, file) && (is_retained || is_lacked(store, file))
+}
+
+fn is_lacked(store: &Store, file: KeptFile) -> bool {
     let seconds = store.configuration.current().config.replication.backlog_seconds;
     let seconds_max = if seconds == 0 { u64::MAX } else { seconds };
     let stream = &store.stream;
     let is_unbroken = stream.verbatim_from().map_or(!stream.is_relay(), |from| from < file.end_offset);
-    let can_serve = stream.has_backlog() && is_unbroken && precedes_manifest(store, file);
+    let can_serve = stream.has_backlog() && is_unbroken;
     let slowest = store.replication.peers().slowest_offset(seconds_max);
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }

@@ -160,6 +160,11 @@ impl Store {
         self.engine.is_none() && !config.save_points.is_empty()
     }
 
+    /// Whether writes are refused because the last snapshot has failed.
+    pub fn is_stopped_by_failed_save(&self, config: &Config) -> bool {
+        config.stop_writes_on_save_error && self.counts_on_snapshots(config) && self.persistence.save_failed()
+    }
+
     /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.
     #[inline]
     pub fn records_changes(&self) -> bool {

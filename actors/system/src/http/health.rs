@@ -2,7 +2,7 @@
 
 use super::HttpServer;
 use super::response::HttpResponse;
-use simurgh_cluster::group::{GroupState, GroupView, NodeHealth, NodeRole};
+use simurgh_group::readiness::{absence, own_hindrance};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -95,13 +95,6 @@ fn is_arbiter(node: &Node) -> bool {
     node.store.commitment.is_in_group() && node.configuration.current().settings.on(ConfigKey::GroupArbiter)
 }
 
-/// Whether the node counts in its group. A rollout then goes on to the next node.
-fn does_its_part(view: &GroupView) -> bool {
-    let is_cut_off = view.state == GroupState::NoMajority;
-    !is_cut_off
-        && view.node(view.own_id).is_some_and(|own| own.health == NodeHealth::Online && own.role != NodeRole::Joining)
-}
-
 /// A failing disk stops only writes. It must not take a node out of service for readers.
 pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<ReadinessCheck> {
     let (store, config) = (&server.node.store, &server.node.configuration.current().config);
@@ -113,17 +106,16 @@ pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<Rea
         ("listener", server.listener_heartbeat.is_stuck(), "the thread that accepts clients is stuck"),
     ];
     if let Some(view) = server.node.group.view() {
-        checks.push(("group", !does_its_part(&view), "this node has not joined its group, or has not caught up"));
+        let is_absent = absence(&server.node, &view).is_some();
+        checks.push(("group", is_absent, "this node has not joined its group, or has not caught up"));
     }
     if traffic == Traffic::ReadsAndWrites {
         let awaits_base = !store.replication.is_replica() && store.awaits_base();
-        let needs_snapshots = config.stop_writes_on_save_error && !config.save_points.is_empty();
-        let has_save_failed = needs_snapshots && store.persistence.save_failed();
+        let has_save_failed = store.is_stopped_by_failed_save(config);
         checks.push(("aof", store.log.refuses() || awaits_base, "the append-only file takes no writes"));
         checks.push(("snapshot", has_save_failed, "the last save failed, so writes are refused"));
         if let Some(view) = server.node.group.view() {
-            let hindrance = view.node(view.own_id).and_then(|own| own.hindrance);
-            let hindrance = hindrance.filter(|hindrance| config.waits_for_quorum || !hindrance.concerns_members());
+            let hindrance = own_hindrance(&server.node, &view);
             checks.push(("commit", hindrance.is_some(), hindrance.map_or("", |hindrance| hindrance.describe())));
         }
     }

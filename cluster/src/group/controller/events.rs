@@ -85,8 +85,8 @@ pub struct DataStatus {
 pub enum Order {
     /// Moves the primary's role to the node of this name, or to the best member. It is answered when the primary has resigned.
     Switchover(Option<String>),
-    /// Moves the primary's role to this node. As CLUSTER FAILOVER in Redis, it is answered when it begins.
-    TakeOver,
+    /// Moves the primary's role to this node. The change, if any, opens an election in case the primary falls silent instead.
+    TakeOver(Option<MapChange>),
     /// Removes the node of this name.
     Remove(String),
     /// Changes users on all nodes, unless one of them has changed meanwhile.

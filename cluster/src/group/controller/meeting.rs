@@ -18,7 +18,7 @@ const MEETING_TIMEOUTS: u64 = 5;
 const LEAVING_TIMEOUTS: u64 = 2;
 const MEETINGS_MAX: usize = 64;
 /// The ticket of a request that no client waits for.
-const NO_TICKET: u64 = u64::MAX;
+pub(super) const NO_TICKET: u64 = u64::MAX;
 
 #[derive(Debug)]
 struct Meeting {

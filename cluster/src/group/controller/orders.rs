@@ -29,7 +29,10 @@ impl GroupController {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
             },
-            Order::TakeOver => self.order_takeover(),
+            Order::TakeOver(election) => match self.order_takeover(ticket, election) {
+                Ok(()) => return,
+                Err(refusal) => Err(refusal),
+            },
             Order::Found { host, users } => self.found_anew(host, users),
             Order::Remove(name) => match self.check_removal(&name) {
                 Ok(node) => return self.queue(ticket, vec![MapChange::Remove { node, is_forced: false }]),

@@ -3,6 +3,7 @@
 //! In a *handover* the primary holds writes back until its successor has them all, and then asks for an election. A primary that
 //! is stuck asks without waiting. The election keeps every committed write either way.
 
+use super::meeting::NO_TICKET;
 use super::orders::REQUESTS_MAX;
 use super::{Duty, GroupController};
 use crate::group::condition::{Hindrance, give_up_ms, stall_ms};
@@ -28,13 +29,15 @@ pub(super) struct Handover {
 }
 
 /// A switchover on the node whose client waits for it.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) struct OrderedSwitchover {
     ticket: u64,
     primary: NodeId,
     successor: NodeId,
     /// The operator has named the successor, so no other node will do.
     is_named: bool,
+    /// What to ask for if the primary falls silent.
+    election: Option<MapChange>,
     began_ms: u64,
 }
 
@@ -154,19 +157,15 @@ impl GroupController {
         }
     }
 
-    pub(super) fn order_takeover(&mut self) -> Result<(), String> {
-        self.reign()?;
-        let successor = self.choose_successor(self.identity.name.as_deref())?;
-        self.ask_for_handover(successor);
-        Ok(())
+    /// Unless this fails, the answer follows later.
+    pub(super) fn order_takeover(&mut self, ticket: u64, election: Option<MapChange>) -> Result<(), String> {
+        let name = self.identity.name.clone();
+        self.await_handover(ticket, name.as_deref(), election)
     }
 
     /// Unless this fails, the answer follows later.
     pub(super) fn order_switchover(&mut self, ticket: u64, name: Option<&str>) -> Result<(), String> {
         let &Reign { epoch, primary, .. } = self.reign()?;
-        if self.switchovers.len() >= REQUESTS_MAX {
-            return Err("too many switchovers are waiting".to_owned());
-        }
         let may_succeed = !self.settings.is_arbiter
             && self.has_majority()
             && name.is_none_or(|name| self.identity.name.as_deref() == Some(name));
@@ -176,10 +175,25 @@ impl GroupController {
             self.queue(ticket, vec![MapChange::RequireEpoch(epoch), MapChange::Elect { accepts_loss: false }]);
             return Ok(());
         }
+        self.await_handover(ticket, name, None)
+    }
+
+    fn await_handover(&mut self, ticket: u64, name: Option<&str>, election: Option<MapChange>) -> Result<(), String> {
+        let primary = self.reign()?.primary;
+        if self.switchovers.len() >= REQUESTS_MAX {
+            return Err("too many switchovers are waiting".to_owned());
+        }
         let successor = self.choose_successor(name)?;
         self.ask_for_handover(successor);
         let is_named = name.is_some();
-        self.switchovers.push(OrderedSwitchover { ticket, primary, successor, is_named, began_ms: self.now_ms });
+        self.switchovers.push(OrderedSwitchover {
+            ticket,
+            primary,
+            successor,
+            is_named,
+            election,
+            began_ms: self.now_ms,
+        });
         Ok(())
     }
 
@@ -202,10 +216,17 @@ impl GroupController {
     }
 
     pub(super) fn advance_switchovers(&mut self, is_tick: bool) {
-        for order in std::mem::take(&mut self.switchovers) {
-            if let Some(outcome) = self.outcome_of_switchover(order) {
+        for mut order in std::mem::take(&mut self.switchovers) {
+            if let Some(outcome) = self.outcome_of_switchover(&order) {
                 self.answer(order.ticket, outcome);
                 continue;
+            }
+            if let Ok(&Reign { epoch, primary, .. }) = self.reign()
+                && self.peers.silent_ms(primary, self.now_ms) > self.settings.timeout_ms
+                && let Some(election) = order.election.take()
+            {
+                self.queue(NO_TICKET, vec![MapChange::RequireEpoch(epoch), election]);
+                order.began_ms = self.now_ms;
             }
             // The message may be lost. A repeat after the end of the handover would begin another.
             if is_tick && self.now_ms - order.began_ms < self.settings.timeout_ms {
@@ -216,7 +237,7 @@ impl GroupController {
     }
 
     /// `None` while it goes on. The primary answers before the election, which closes its clients.
-    fn outcome_of_switchover(&self, order: OrderedSwitchover) -> Option<Result<(), String>> {
+    fn outcome_of_switchover(&self, order: &OrderedSwitchover) -> Option<Result<(), String>> {
         let elected = self.reign().ok().map(|reign| reign.primary).filter(|primary| *primary != order.primary);
         let favoured = self.record().and_then(|group| group.election?.preferred);
         let proposed = self.handover.filter(|it| it.is_ready && self.has_majority()).map(|it| it.successor);

@@ -76,6 +76,7 @@ impl StorageEngine {
         let (begun, ended) = store.pending_snapshot(active, switch, None);
         let mut own = self.state();
         (own.begun, own.is_wanted) = (Some(PendingCheckpoint { begun, spaces, backlog }), false);
+        own.flushed_ns = None;
         self.wake.notify_one();
         self.progress.notify_waiters();
         Some(ended)

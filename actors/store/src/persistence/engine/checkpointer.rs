@@ -120,6 +120,7 @@ impl CheckpointerState {
             if let Ok(bytes) = blocking::run(move || disk.disk_bytes()).await {
                 engine.figures.disk_bytes.store(bytes, Relaxed);
             }
+            engine.review_grace(&self.store).await;
         }
     }
 }

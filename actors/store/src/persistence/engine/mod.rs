@@ -8,6 +8,7 @@
 //! | `checkpoint` | a rewrite that stores only the changed keys |
 //! | `checkpointer` | the task that begins and performs them, and deletes dead spaces |
 //! | `pace` | when a checkpoint is due, and when writes wait for it |
+//! | `grace` | puts a checkpoint off after a flush, so that the flush can be undone |
 //! | `fetch` | reads cold keys with no shard held |
 //! | `spill` | moves keys to the engine while a file is loaded |
 
@@ -15,6 +16,7 @@ mod checkpoint;
 mod checkpointer;
 mod closing;
 mod fetch;
+mod grace;
 mod opening;
 mod pace;
 mod spill;
@@ -78,6 +80,8 @@ struct EngineState {
     begun: Option<PendingCheckpoint>,
     /// Someone waits for the next checkpoint.
     is_wanted: bool,
+    /// When the first flush since the last cut was noticed, in monotonic time.
+    flushed_ns: Option<u64>,
     /// Why the last checkpoint has failed.
     failure: String,
 }

@@ -2,6 +2,7 @@
 //! restart replays.
 
 use super::StorageEngine;
+use super::grace::FlushGrace;
 use crate::persistence::{Store, schedule};
 use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
@@ -164,22 +165,24 @@ impl StorageEngine {
     pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
         let (live, now_ms, backlog) = (store.configuration.current(), time::wall_ms(), self.tier.backlog());
         let is_wanted = self.state().is_wanted;
-        let used = self.tier.used_space_ids();
-        let is_root_outdated = self.root().is_none_or(|root| root.spaces.values().any(|space| !used.contains(space)));
+        let lacks_root = self.root().is_none();
+        let grace = self.flush_grace(store);
         let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
         let cache = if is_memory_short { Cache::Short } else { Cache::Roomy };
         let is_needed = backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed));
         let state = store.persistence.state();
         let pause_ms =
             state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));
-        let is_asked = is_wanted
-            || state.rewrite_scheduled
-            || store.log.stage().lacks_base()
-            || schedule::is_save_point_met(&state, &live.config, store.stats.changes.get(), now_ms);
+        let is_time = match grace {
+            FlushGrace::NoFlush => schedule::is_save_point_met(&state, &live.config, store.stats.changes.get(), now_ms),
+            FlushGrace::Lasts => false,
+            FlushGrace::Over => true,
+        };
+        let is_asked = is_wanted || is_time || state.rewrite_scheduled || store.log.stage().lacks_base();
         state.checkpoint.is_none()
             && now_ms.abs_diff(state.rewrites.tried_ms) >= pause_ms
             && (is_asked
-                || is_root_outdated
+                || lacks_root
                 || is_needed
                 || store.persistence.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
                 || self.is_behind(&live.config)

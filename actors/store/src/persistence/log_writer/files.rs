@@ -13,6 +13,7 @@ use simurgh_kernel::disk::LogFile;
 use simurgh_kernel::time;
 use simurgh_protocol::sometimes;
 use simurgh_storage::aof::manifest::temporary_name;
+use simurgh_storage::aof::seal::Sealer;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -24,6 +25,8 @@ impl AofWriter {
     pub(super) async fn switch(&mut self, cut: LogCut) {
         if cut.starts {
             self.file = None;
+            // The data has changed without records, so the new file must not pass for the successor of an earlier one.
+            self.sealer = Sealer::new(self.sealer.position(), self.sealer.chain().wrapping_add(1));
         }
         let switched = if cut.starts || self.file.is_some() {
             self.begin_file(cut.starts).await

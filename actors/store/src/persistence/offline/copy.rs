@@ -22,7 +22,8 @@ type DiskFolder<'a> = (&'a dyn Disk, &'a str);
 #[expect(missing_docs, reason = "each variant is its text")]
 pub enum CopyError {
     #[error(
-        "the base was written at {}, after {}: a rewrite keeps no earlier data. Choose a later moment or an older backup",
+        "the base was written at {}, after {}: a rewrite keeps no earlier data. Choose a later moment or an older backup, which \
+         --from continues",
         date_of(*base_s), date_of(*wanted_s)
     )]
     BeforeBase { base_s: u64, wanted_s: u64 },

@@ -10,12 +10,17 @@ const ROLES: [&str; 4] = ["primary", "member", "joining", "arbiter"];
 const NODES_MAX: usize = 64;
 
 /// Field of INFO, metric and help.
-const NUMBERS: [(&str, &str, &str); 5] = [
+const NUMBERS: [(&str, &str, &str); 6] = [
     ("group_epoch", "simurgh_group_epoch", "Grows at each change of the primary or the members."),
     ("group_nodes", "simurgh_group_nodes", "Nodes of the group, with arbiters and those that are joining."),
     ("group_members", "simurgh_group_members", "Nodes that count for the quorum of a write."),
     ("group_acks", "simurgh_group_acks", "Copies that a write needs."),
     ("group_committed_offset", "simurgh_group_committed_offset_bytes", "The offset that a quorum has."),
+    (
+        "group_differing_settings",
+        "simurgh_group_differing_settings",
+        "Settings of safety that differ from the primary's.",
+    ),
 ];
 
 pub(super) fn write(info: &InfoFields<'_>, page: &mut Exposition) {
@@ -45,6 +50,11 @@ fn nodes(info: &InfoFields<'_>, page: &mut Exposition) {
     let is_syncing = |line: &str| u8::from(field(line, "state") == Some("syncing"));
     page.gauge("simurgh_group_node_syncing", "1 while a node is up and has not caught up.")
         .by("node_name", nodes.iter().map(|(name, line)| (name, is_syncing(line))));
+    page.gauge("simurgh_group_node_hindered", "1 while a write would not commit on a node, with the cause.");
+    for (name, line) in &nodes {
+        let hindrance = field(line, "hindrance").unwrap_or("none");
+        page.labelled(&[("node_name", name), ("hindrance", hindrance)], u8::from(hindrance != "none"));
+    }
     let lag = |line: &str| field(line, "lag_bytes").and_then(|bytes| bytes.parse::<u64>().ok());
     page.gauge("simurgh_group_node_lag_bytes", "How far a node is behind the primary.")
         .by("node_name", nodes.iter().filter_map(|(name, line)| Some((name, lag(line)?))));

@@ -84,9 +84,9 @@ impl Connection {
             Wait::Shutdown { saves, forced, is_now } => {
                 self.shared.note_paused(true);
                 let has_no_open_reply = self.client.as_ref().is_some_and(|client| client.awaited_of_group().is_none());
-                self.shared.awaits_shutdown.store(has_no_open_reply, Relaxed);
+                self.shared.outlasts_role.store(has_no_open_reply, Relaxed);
                 let stops = self.node.store.prepare_stop(saves, forced, is_now).await;
-                self.shared.awaits_shutdown.store(false, Relaxed);
+                self.shared.outlasts_role.store(false, Relaxed);
                 self.shared.note_paused(false);
                 if !stops {
                     if let Some(client) = &mut self.client {
@@ -112,6 +112,7 @@ impl Connection {
             Ok(Err(_)) => Err("LOADING This node has not taken up its part in the group yet".to_owned()),
             Err(_) => Err("ERR This node waits for its disk. The change may still happen. See GROUP STATUS".to_owned()),
         };
+        self.shared.outlasts_role.store(false, Relaxed);
         match (outcome, wait.reply) {
             (Ok(()), OrderReply::Ok) => client.reply.ok(),
             (Ok(()), OrderReply::Count(count)) => client.reply.count(count),

@@ -11,11 +11,23 @@ import { card, data, empty, facts } from "../ui/widgets.js";
 
 /** @type {Fields} */
 const WARNINGS = {
-  degraded: "A node of the group is down or syncing. Writes work.",
-  "no-primary": "The group has no primary, so writes are refused.",
+  degraded: "A node of the group is down, syncing or hindered. Writes work.",
+  "no-primary": "The group has no primary that can commit writes.",
   "no-majority": "This node cannot reach a majority of the group, so writes are refused.",
   joining: "This node has not joined its group yet.",
   removed: "This node was removed from its group.",
+};
+
+/** Each completes a sentence that begins with a node's name. @type {Fields} */
+const HINDRANCES = {
+  loading: "loads its data",
+  stopping: "is stopping",
+  "log-fails": "cannot write its append-only file",
+  "log-hangs": "waits for its disk",
+  script: "is busy with a script",
+  "snapshot-fails": "has a failed snapshot or checkpoint",
+  unreachable: "cannot be followed by the members",
+  "no-quorum": "has too few members that acknowledge",
 };
 
 const COLUMNS = [
@@ -30,8 +42,17 @@ const COLUMNS = [
 /** @param {Fields | undefined} info */
 export const isInGroup = (info) => info?.group_enabled === "1";
 
-/** What is wrong with the group, if anything. @param {Fields} info @returns {string | undefined} */
-export const groupWarning = (info) => WARNINGS[info.group_state];
+/** What is wrong with the group, if anything. @param {Fields} info */
+export function groupWarning(info) {
+  const hindered = nodeFields(info).filter(({ hindrance }) => hindrance !== "none");
+  return [
+    WARNINGS[info.group_state],
+    ...hindered.map(({ name, hindrance }) => `Node ${name} ${HINDRANCES[hindrance] ?? `reports ${hindrance}`}.`),
+    +info.group_differing_settings > 0 && "Settings of safety differ between the nodes. GROUP STATUS names them.",
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
 
 /** @param {Fields} info */
 function wholeGroup(info) {
@@ -56,11 +77,15 @@ function thisNode(info) {
 }
 
 /** @param {Fields} info */
-function nodeRows(info) {
+function nodeFields(info) {
   const lines = Object.entries(info).filter(([field]) => /^group_node\d+$/.test(field));
-  const nodes = lines.map(([, line]) => parseFields(line, ",", "="));
+  return lines.map(([, line]) => parseFields(line, ",", "="));
+}
+
+/** @param {Fields} info */
+function nodeRows(info) {
   // Nobody knows how far a silent node is.
-  return nodes.map((node) => (node.state === "down" ? { ...node, lag_bytes: undefined } : node));
+  return nodeFields(info).map((node) => (node.state === "down" ? { ...node, lag_bytes: undefined } : node));
 }
 
 /** @param {ViewContext} context */

@@ -1,0 +1,87 @@
+//! Who may talk on the group's port.
+//!
+//! A peer must know `group-secret`. Without one, it must be *near*: on this machine, or with a certificate under `tls-replication`.
+//! To join, it must then also know the password. A node of the map need not, so that passwords can change node by node.
+//!
+//! In cluster mode the password also admits other machines, because the files of a Redis Cluster have no other secret.
+
+use simurgh_cluster::group::Envelope;
+use simurgh_cluster::group::wire::{Greeting, WireError};
+use simurgh_node::Node;
+use simurgh_protocol::acl::DEFAULT_USER;
+use simurgh_protocol::config::ConfigKey;
+use simurgh_replication::password_of;
+
+/// What a peer's proof entitles it to.
+#[derive(Clone, Copy)]
+pub(super) enum Standing {
+    MayJoin,
+    MustBeInMap,
+}
+
+impl Standing {
+    /// 0.3.0 proves no password to near peers. The controller refuses that release once the group has left its version.
+    pub fn of(node: &Node, secret: &[u8], dialer: &Greeting) -> Self {
+        let needs_password = password_of(node).is_some() && !node.configuration.current().settings.users.is_open();
+        if secret.is_empty() && needs_password && dialer.knows_passwords() { Self::MustBeInMap } else { Self::MayJoin }
+    }
+
+    pub fn check(self, node: &Node, envelope: &Envelope) -> Result<(), WireError> {
+        let map = || node.group.view()?.map.clone();
+        match self {
+            Self::MustBeInMap if !map().is_some_and(|map| envelope.is_from_node_of(&map)) => Err(WireError::Password),
+            Self::MustBeInMap | Self::MayJoin => Ok(()),
+        }
+    }
+}
+
+fn group_secret(node: &Node) -> Option<Vec<u8>> {
+    node.configuration.current().settings.filled(ConfigKey::GroupSecret)
+}
+
+fn cluster_password(node: &Node) -> Option<Vec<u8>> {
+    password_of(node).filter(|_| node.store.layout.hasher.is_for_cluster())
+}
+
+/// `masterauth`, `requirepass`, and at last no password.
+fn passwords(node: &Node) -> Vec<Vec<u8>> {
+    let settings = &node.configuration.current().settings;
+    // ACL SETUSER may have withdrawn that password.
+    let is_valid = |password: &Vec<u8>| settings.users.authenticate(DEFAULT_USER, password).is_some();
+    let own = settings.filled(ConfigKey::RequirePass).filter(is_valid);
+    let mut passwords: Vec<_> = password_of(node).into_iter().chain(own).chain([Vec::new()]).collect();
+    passwords.dedup();
+    passwords
+}
+
+/// The secrets of which a peer must prove one.
+pub(super) fn accepted_secrets(node: &Node, is_near: bool) -> Vec<Vec<u8>> {
+    let live = node.configuration.current();
+    let users = &live.settings.users;
+    // A node that lets anyone run any command has nothing that a secret could protect.
+    let is_open = live.config.cluster.is_some()
+        && !live.settings.on(ConfigKey::ProtectedMode)
+        && users.is_open()
+        && users.default_user().is_unrestricted();
+    let mut secrets = match group_secret(node) {
+        Some(secret) => vec![secret],
+        None if is_near || is_open => passwords(node),
+        None => cluster_password(node).into_iter().collect(),
+    };
+    secrets.extend(live.settings.filled(ConfigKey::GroupSecondSecret));
+    secrets
+}
+
+/// Why a peer is refused that has proved none of them.
+pub(super) fn mismatch(node: &Node) -> WireError {
+    if group_secret(node).is_some() { WireError::Secret } else { WireError::Password }
+}
+
+/// The secrets that this node tries at a peer, in order. There is at least one.
+pub(super) fn offered_secrets(node: &Node, acceptor: &Greeting, is_local: bool) -> Vec<Vec<u8>> {
+    match group_secret(node) {
+        Some(secret) => vec![secret],
+        None if acceptor.knows_passwords() => passwords(node),
+        None => vec![cluster_password(node).filter(|_| !is_local).unwrap_or_default()],
+    }
+}

@@ -1,0 +1,86 @@
+//! The start of a connection: both sides greet, and prove a secret.
+
+use super::admission::{Standing, accepted_secrets, mismatch, offered_secrets};
+use super::encryption::Encryption;
+use super::{Bus, BusError, Dialled, send};
+use simurgh_cluster::group::wire::{Agreement, CHALLENGE_BYTES, Greeting, Handshake, PROOF_BYTES, Side};
+use simurgh_cluster::group::{NodeAddress, VersionRange};
+use simurgh_kernel::net::{Address, NetStream, ReadExt};
+use simurgh_kernel::random;
+use simurgh_protocol::config::HostPort;
+use std::sync::atomic::Ordering::Relaxed;
+
+fn greeting(encryption: Encryption) -> Greeting {
+    let mut challenge = [0; CHALLENGE_BYTES];
+    random::fill(&mut challenge);
+    let greeting = Greeting::new(VersionRange::OFFERED, challenge);
+    if encryption == Encryption::IfOffered { greeting.offering_tls() } else { greeting }
+}
+
+async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    stream.read_exact(&mut bytes).await.map(|_| bytes)
+}
+
+impl Bus {
+    /// The acceptor's side.
+    pub(super) async fn admit(
+        &self,
+        stream: NetStream,
+        remote: &Address,
+        encryption: Encryption,
+    ) -> Result<(NetStream, Agreement, Standing), BusError> {
+        let _ = stream.set_nodelay(true);
+        let (mut stream, is_certified) = self.secure_incoming(stream, remote, encryption).await?;
+        let secrets = accepted_secrets(&self.node, is_certified || remote.is_local());
+        if secrets.is_empty() {
+            return Err(BusError::Refused("it is not on this machine. Set the same group-secret on all nodes"));
+        }
+        let acceptor = greeting(encryption);
+        send(&mut stream, acceptor.bytes()).await?;
+        let dialer = Greeting::parse(read_array(&mut stream).await?)?;
+        let agreement = Agreement::new(acceptor.versions(), dialer.versions())?;
+        let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
+        let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });
+        let handshake = handshakes.find(|it| it.check(Side::Dialer, &proof).is_ok()).ok_or(mismatch(&self.node))?;
+        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.load(Relaxed).to_le_bytes()].concat())
+            .await?;
+        Ok((stream, agreement, Standing::of(&self.node, handshake.secret, &dialer)))
+    }
+
+    /// The dialer's side. Each secret that it tries takes a connection.
+    pub async fn introduce(&self, address: &NodeAddress) -> Result<Dialled, BusError> {
+        let peer = HostPort { host: address.host.clone(), port: address.group_port };
+        let encryption = Encryption::of(&self.node);
+        let mut refused = 0;
+        loop {
+            let (stream, acceptor) = self.await_greeting(&peer, encryption).await?;
+            let secrets = offered_secrets(&self.node, &acceptor, stream.local_address()?.is_local());
+            let secret = secrets.get(refused).ok_or(BusError::Closed)?;
+            match prove(stream, Handshake { secret, dialer: greeting(encryption), acceptor }, encryption).await {
+                Err(BusError::Closed) if refused + 1 < secrets.len() => refused += 1,
+                outcome => return outcome,
+            }
+        }
+    }
+
+    async fn await_greeting(&self, peer: &HostPort, encryption: Encryption) -> Result<(NetStream, Greeting), BusError> {
+        let (mut stream, tls_failure) = self.connect(peer, encryption).await?;
+        let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(|_| BusError::Closed)?)?;
+        match tls_failure {
+            Some(failure) if acceptor.offers_tls() => return Err(failure.into()),
+            None if encryption != Encryption::Never => {}
+            Some(_) | None => self.note_plain_connection(peer),
+        }
+        Ok((stream, acceptor))
+    }
+}
+
+async fn prove(mut stream: NetStream, handshake: Handshake<'_>, encryption: Encryption) -> Result<Dialled, BusError> {
+    send(&mut stream, &[handshake.dialer.bytes(), &handshake.proof(Side::Dialer)].concat()).await?;
+    // The peer has this node's greeting by now, so both ends can log the versions.
+    let agreement = Agreement::new(handshake.dialer.versions(), handshake.acceptor.versions())?;
+    handshake.check(Side::Acceptor, &read_array(&mut stream).await.map_err(|_| BusError::Closed)?)?;
+    let run = u64::from_le_bytes(read_array(&mut stream).await?);
+    Ok(Dialled { stream, run, agreement, encryption })
+}

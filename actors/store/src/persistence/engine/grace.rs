@@ -1,0 +1,48 @@
+//! After a flush, the last checkpoint and its log still hold the data, and `simurgh restore` can bring it back. The next checkpoint
+//! ends that. So for a while, neither the flush nor a save point begins one. New writes and operators still do.
+
+use super::StorageEngine;
+use crate::persistence::{AofLocation, Store};
+use crate::stream::log::AofStage;
+use simurgh_kernel::time;
+use simurgh_protocol::knobs::Knob;
+use std::sync::atomic::Ordering::Relaxed;
+
+const GRACE_MS: u64 = 300_000;
+
+/// What flushes since the last cut mean for the next checkpoint.
+pub(super) enum FlushGrace {
+    NoFlush,
+    Lasts,
+    Over,
+}
+
+impl StorageEngine {
+    /// Asks for a checkpoint at the end of the grace. Further flushes do not prolong it.
+    pub fn note_flush(&self) {
+        self.state().flushed_ns.get_or_insert_with(time::monotonic_ns);
+    }
+
+    pub(super) fn flush_grace(&self, store: &Store) -> FlushGrace {
+        // This finds FLUSHDB, and a flush that a start has replayed.
+        let used = self.tier.used_space_ids();
+        if self.root().is_some_and(|root| root.spaces.values().any(|space| !used.contains(space))) {
+            self.note_flush();
+        }
+        let Some(flushed_ns) = self.state().flushed_ns else { return FlushGrace::NoFlush };
+        let is_logged = store.log.stage() == AofStage::On && !store.log.refuses();
+        let is_recent = time::monotonic_ns().saturating_sub(flushed_ns) / 1_000_000 < Knob::FlushGrace.or(GRACE_MS);
+        if is_logged && is_recent && !self.is_failing() { FlushGrace::Lasts } else { FlushGrace::Over }
+    }
+
+    /// Ends the grace if the disk has less room than the engine takes, because the flush may be meant to make room.
+    pub(super) async fn review_grace(&self, store: &Store) {
+        if self.state().flushed_ns.is_none() {
+            return;
+        }
+        let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;
+        if free.unwrap_or(u64::MAX) < self.figures.disk_bytes.load(Relaxed) {
+            self.want_checkpoint();
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! `simurgh restore --from BACKUP`: a backup, continued by the increments that its server has written and kept since.
+//!
+//! The backup's last increment is the front of one of the server's. That one takes its place, and all later ones follow. Each begins
+//! with the checksum of all records before it, so the copy that is made from here refuses a gap or another history.
+#![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
+
+use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, free_path, names_in};
+use crate::permissions::PrivateFolder;
+use anyhow::{Context as _, Result, bail, ensure};
+use simurgh_storage::aof::manifest::{Manifest, ManifestFile};
+use simurgh_storage::aof::seal::{self, Annotation, LINE_BYTES_MAX, Sealer};
+use simurgh_store::persistence::kept;
+use simurgh_store::persistence::offline::ENGINE_FOLDER;
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read};
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+/// A temporary data folder, with links to the backup's files and copies of the server's.
+pub struct ContinuedBackup {
+    pub files: AofFolder,
+    folder: PathBuf,
+}
+
+impl ContinuedBackup {
+    /// Makes that folder beside `target`.
+    pub fn gather(backup: &AofFolder, server: &AofFolder, target: &Path) -> Result<Self> {
+        let folder = free_path(target, "temp");
+        PrivateFolder::create(&folder)?;
+        let files = AofFolder { path: folder.join(DEFAULT_FOLDER), prefix: server.prefix.clone() };
+        let continued = Self { files, folder };
+        fs::create_dir(&continued.files.path)?;
+        let mut manifest = backup.manifest()?;
+        let last = manifest.increments().last().context("the backup has no increment")?.clone();
+        let earlier = manifest.data_files().map(|file| file.name.as_str()).filter(|name| *name != last.name);
+        for name in earlier.chain([ENGINE_FOLDER]) {
+            symlink(backup.path.canonicalize()?.join(name), continued.files.path.join(name))?;
+        }
+        // It is read before any increment, because only one with a successor is complete.
+        let current = server.manifest()?;
+        ensure!(
+            continued.fetch(server, &last)? == start_of(&backup.path.join(&last.name))?,
+            "the backup is of another node, or of data that has been replaced since"
+        );
+        continued.fetch_later(server, &current, &mut manifest)?;
+        continued.files.install(&manifest)?;
+        Ok(continued)
+    }
+
+    fn fetch_later(&self, server: &AofFolder, current: &Manifest, manifest: &mut Manifest) -> Result<()> {
+        manifest.set_end(None);
+        manifest.lineage = current.lineage;
+        loop {
+            let next = manifest.next_increment(&server.prefix, None);
+            if current.increments().last().is_none_or(|newest| next.sequence > newest.sequence) {
+                return Ok(());
+            }
+            let start_offset = Some(self.fetch(server, &next)?.position());
+            manifest.push_increment(ManifestFile { start_offset, ..next })?;
+        }
+    }
+
+    /// Copies one of the server's increments, and returns where it begins.
+    fn fetch(&self, server: &AofFolder, increment: &ManifestFile) -> Result<Sealer> {
+        let file = open_increment(server, increment)?;
+        let copy = self.files.path.join(&increment.name);
+        // A busy server may write faster than this reads.
+        let length = file.metadata()?.len();
+        io::copy(&mut file.take(length), &mut File::create_new(&copy)?).with_context(|| cannot("write", &copy))?;
+        start_of(&copy)
+    }
+}
+
+impl Drop for ContinuedBackup {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.folder);
+    }
+}
+
+/// Looks in the order in which a rewrite moves the file.
+fn open_increment(server: &AofFolder, increment: &ManifestFile) -> Result<File> {
+    let path = server.path.join(&increment.name);
+    match File::open(&path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+        opened => return opened.with_context(|| cannot("read", &path)),
+    }
+    let folder = server.path.join(kept::FOLDER);
+    let names = if folder.exists() { names_in(&folder)? } else { Vec::new() };
+    let name = names.iter().find(|name| kept::sequence_of(name) == Some(increment.sequence)).with_context(|| {
+        format!("{} was not kept. Use a later backup; see repl-log-retention and repl-log-size", increment.name)
+    })?;
+    let path = folder.join(name);
+    File::open(&path).with_context(|| cannot("read", &path))
+}
+
+fn start_of(path: &Path) -> Result<Sealer> {
+    let file = File::open(path).with_context(|| cannot("read", path))?;
+    let mut line = Vec::new();
+    BufReader::new(file.take(LINE_BYTES_MAX as u64)).read_until(b'\n', &mut line)?;
+    let Annotation::Start(start) = seal::parse(&line) else {
+        bail!("{} is damaged, or another server has begun it", path.display())
+    };
+    Ok(start)
+}
