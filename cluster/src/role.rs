@@ -113,15 +113,28 @@ impl Role {
 
     /// Applies an event. One that does not fit the state, such as a late timer, changes nothing.
     pub fn on(&mut self, event: RoleEvent) -> Vec<RoleAction> {
+        let is_unanswered = event == RoleEvent::TakeoverUnanswered;
         let Some((next, actions)) = self.step(event) else { return Vec::new() };
+        self.assert_step(&next, &actions);
+        assert!(!is_unanswered || !next.would_lead_after_refusal(), "a target that may lead is never contradicted");
+        *self = next;
+        actions
+    }
+
+    fn assert_step(&self, next: &Self, actions: &[RoleAction]) {
         let changes_fence = actions.contains(&RoleAction::FenceWrites) || actions.contains(&RoleAction::LiftFence);
         assert_eq!(
             changes_fence,
             self.is_failing_over() != next.is_failing_over(),
             "the fence lasts as a FAILOVER does"
         );
-        *self = next;
-        actions
+        let keeps_writers = |role: &Self| !role.is_replica() || role.is_failing_over();
+        let ends_waits = actions.contains(&RoleAction::EndWaits) || actions.contains(&RoleAction::CloseClients);
+        assert!(ends_waits || keeps_writers(next) || !keeps_writers(self), "no write waits at a former primary");
+    }
+
+    fn would_lead_after_refusal(&self) -> bool {
+        self.step(RoleEvent::TargetRefused(String::new())).is_some_and(|(next, _)| !next.is_replica())
     }
 
     fn step(&self, event: RoleEvent) -> Option<(Self, Vec<RoleAction>)> {

@@ -112,6 +112,8 @@ marks! {
     BatchAbandoned = "a member took back a batch that had failed",
     RaftSnapshot = "a node got the map as a snapshot of Raft",
     EpochsCaughtUp = "a member continued across several epochs",
+    ElectionOfSeveralSets = "an election had to cover several sets of members",
+    PreferredNodeBehind = "the preferred node of an election had a shorter log than the winner",
     FencedFarBehind = "a migration raised its fence although the target was far behind",
     FailedAfterFence = "a migration failed after it had raised its fence",
     FlushAtSource = "a flush was aimed at the source of a migration",

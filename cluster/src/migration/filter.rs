@@ -3,7 +3,7 @@
 //! MULTI and EXEC are dropped: no client sees the keys at the target before all changes are there.
 
 use crate::replication::CommandSplitter;
-use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, each_key, lookup};
+use simurgh_protocol::command::{Categories, Command, CommandFlags, CommandTraits, Lookup, each_key, lookup};
 use simurgh_protocol::{Args, HashSlot, SlotSet, planted};
 
 /// Reads a stream that begins with a SELECT.
@@ -72,6 +72,10 @@ fn concerns(slots: &SlotSet, args: &Args<'_>) -> Result<bool, String> {
     if found.is_err() || (has_ours && has_others) {
         return Err(format!("{} used keys of these slots together with others", name()));
     }
+    debug_assert!(
+        has_ours || has_others || !command.spec().categories.contains(Categories::KEYSPACE),
+        "a change of keys that it does not name ends the migration"
+    );
     Ok(has_ours)
 }
 

@@ -321,6 +321,20 @@ pub fn cut_port(from: IpAddr, to: IpAddr, port: Option<u16>, until_ns: u64) {
     });
 }
 
+/// Resets the connections that `from` has made to `to`. What is on its way never arrives.
+pub fn sever(from: IpAddr, to: SocketAddr) {
+    with(|network| {
+        for wire in network.wires.iter().filter_map(Weak::upgrade) {
+            let mut wire = wire.lock();
+            if wire.ends[0].ip() == from && wire.ends[1] == to {
+                wire.silence();
+                wire.reset(0, network.now_ns());
+                wire.reset(1, network.now_ns());
+            }
+        }
+    });
+}
+
 /// Ends all cuts for new packets.
 pub fn heal() {
     with(|network| network.cuts.clear());

@@ -219,6 +219,10 @@ impl Client {
             }
         }
         if let Some(position) = change {
+            debug_assert!(
+                (held.set() - ShardSet::GATE).iter().all(|index| held.get(index).log_position == position),
+                "a read of any changed shard waits for the change"
+            );
             self.session.durability.logged(position);
             planted!(LatePromise if self.session.transaction.is_none(), self.session.durability.end_next());
         }

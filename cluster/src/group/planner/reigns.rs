@@ -7,7 +7,7 @@ use crate::group::condition::{Hindrance, give_up_ms};
 use crate::group::map::{Election, GroupRecord, MapEntry, Reign, majority_of};
 use crate::group::message::{Beacon, LinkReport};
 use crate::group::names::{LogEnd, Members, NodeId};
-use simurgh_protocol::planted;
+use simurgh_protocol::{planted, sometimes};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -80,11 +80,26 @@ impl ReignPlanner<'_> {
             }
         }
         let primary = *primary;
+        let end = promises[&primary];
+        sometimes!(ElectionOfSeveralSets if sets.len() > 1);
+        sometimes!(PreferredNodeBehind if election.preferred.and_then(|it| promises.get(&it)).is_some_and(|it| *it < end));
+        self.assert_winner(end, &promises);
         let members = match &group.reign {
             Some(_) => self.wanted_members(primary, sets.iter().rfind(|members| members.contains(&primary))?, None),
             None => self.data_nodes(),
         };
         Some(MapEntry::Appoint { epoch: election.epoch, primary, run: self.planner.alive[&primary].run, members })
+    }
+
+    /// The rules of an election, for a winner whose log ends at `end`.
+    fn assert_winner(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) {
+        planted!(NewestMembersOnly | OnePromiseTooFew | LongestLogWins, return);
+        for members in &self.group.member_sets {
+            let covered = promises.iter().filter(|(node, own)| members.contains(node) && **own <= end).count();
+            assert!(covered + majority_of(members.len()) > members.len(), "no majority can have more than the winner");
+        }
+        let mut longer = promises.iter().filter(|(_, own)| **own > end);
+        assert!(longer.all(|(node, _)| self.must_yield(*node)), "the longest log that can be copied wins");
     }
 
     /// Whether the node could not pass its last writes on. A node with another hindrance may win, and hands over.
