@@ -18,6 +18,7 @@ mod faults;
 mod file;
 mod log;
 mod names;
+mod search;
 mod synced;
 mod timing;
 
@@ -26,6 +27,7 @@ pub use damage::DiskDamage;
 pub use faults::DiskFaults;
 use file::{FileSectors, SECTOR};
 use names::{Inode, Namespace, normal, parent};
+pub use search::places_from_end;
 use timing::CallKind;
 
 /// The text of an injected error.
@@ -171,9 +173,7 @@ impl Platter {
 
     /// Whether these bytes were written to any file. The latest writes are searched first.
     pub fn contains(&self, wanted: &[u8]) -> bool {
-        let holds =
-            |bytes: &[u8]| bytes.windows(wanted.len()).rev().any(|found| found[0] == wanted[0] && found == wanted);
-        self.state().files.values().rev().any(|file| holds(file.bytes()))
+        self.state().files.values().rev().any(|file| places_from_end(file.bytes(), wanted).next().is_some())
     }
 
     /// The bytes of all files that have a name.

@@ -44,6 +44,10 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
         }
         let pause_ms_max = if world.is_healed() { 1000 } else { pause_ms_max };
         time::sleep(Duration::from_millis(random.between(1, pause_ms_max))).await;
+        // A round reads all data, and little of it changes while a group's workloads rest.
+        if world.options.has_groups() && world.is_resting() && !random.chance(1000 / pause_ms_max) {
+            continue;
+        }
         // A checkpoint begins a new increment. A write may wait for those syncs, which `group::cost` would count as its own.
         let are_syncs_counted = world.nodes.iter().any(|node| node.platter.has_sync_time());
         if random.chance(2) && !are_syncs_counted {

@@ -1,11 +1,10 @@
 //! Whether a node's disk would keep a place of the stream if its power went now.
 
-use memchr::memmem;
 use simurgh_cluster::group::{EpochStart, LogPlace};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::rdb::front::RdbAuxFields;
 
-use crate::disk::Platter;
+use crate::disk::{Platter, places_from_end};
 
 const FOLDER: &str = "appendonlydir";
 const MARK: &[u8] = b"#OFFSET:";
@@ -34,6 +33,6 @@ pub fn would_keep(platter: &Platter, wanted: LogPlace, seed: u64) -> bool {
     base.and_then(|base| place_of_base(&base)).is_some_and(covers)
         || manifest.increments().iter().any(|file| {
             let bytes = read(&file.name);
-            memmem::rfind_iter(&bytes, MARK).filter_map(|start| place_of_mark(&bytes[start + MARK.len()..])).any(covers)
+            places_from_end(&bytes, MARK).filter_map(|start| place_of_mark(&bytes[start + MARK.len()..])).any(covers)
         })
 }

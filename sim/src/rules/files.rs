@@ -5,7 +5,7 @@ use simurgh_storage::aof::seal::{self, Annotation};
 use simurgh_system::facts::DiskFact;
 
 use super::Verdict;
-use crate::disk::Platter;
+use crate::disk::{Platter, places_from_end};
 
 pub fn judge(platter: &Platter, fact: &DiskFact) -> Verdict {
     if platter.has_lied() {
@@ -40,5 +40,5 @@ fn sealed_end(bytes: &[u8]) -> u64 {
         Annotation::Start(sealer) => Some(sealer.position()),
         _ => None,
     };
-    memchr::memmem::rfind_iter(bytes, b"#S").find_map(position_at).unwrap_or(0)
+    places_from_end(bytes, b"#S").find_map(position_at).unwrap_or(0)
 }

@@ -25,7 +25,7 @@ impl Database {
     pub fn for_each_from(&self, first: WalkPlace, mut limit: usize, mut with: impl FnMut(EntryRef<'_>)) -> WalkPlace {
         let mut batch = Vec::with_capacity(self.len.min(2 * WALK_BATCH));
         let mut next = WalkPlace { slot: self.slots.end, part: 0 };
-        'slots: for (own, _) in self.tables.range(first.slot - self.slots.start..self.slots.len()) {
+        'slots: for own in self.slots_to_walk(first.slot - self.slots.start) {
             let (slot, tables) = (own + self.slots.start, self.tables.of_slot(own));
             let parts = tables.iter().enumerate().skip(if slot == first.slot { first.part } else { 0 });
             for (part, table) in parts.filter(|(_, table)| table.len() > 0) {
@@ -43,6 +43,17 @@ impl Database {
         }
         batch.into_iter().for_each(with);
         next
+    }
+
+    /// The shard's own slots from `first` on, without the groups that have no key.
+    fn slots_to_walk(&self, first: usize) -> impl Iterator<Item = usize> {
+        let end = self.slots.len();
+        (first / GROUP..end.div_ceil(GROUP)).flat_map(move |group| {
+            let slots = first.max(group * GROUP)..end.min((group + 1) * GROUP);
+            let has_keys =
+                self.groups.get(group).is_some_and(|keys| *keys > 0) || self.tables.next_split(slots.clone()).is_some();
+            self.tables.range(if has_keys { slots } else { 0..0 }).map(|(slot, _)| slot)
+        })
     }
 
     /// One step of a scan of `slot`, which the shard owns. Returns the next position in it, 0 at its end.
