@@ -134,7 +134,7 @@ pub enum Enough {
 
 /// The ending of a seed's process.
 pub fn ending_of(output: &Output) -> TimelineResult {
-    TimelineResult::of_code(output.status.code())
+    if subprocess::was_late(output) { TimelineResult::Stuck } else { TimelineResult::of_code(output.status.code()) }
 }
 
 /// The tally that a seed's process printed, if any.

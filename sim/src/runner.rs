@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use anyhow::Context;
 use simurgh_judges::picture::Picture;
 use simurgh_kernel::core::{NodeStopped, PanicAsked};
+use simurgh_kernel::simulation::threads::{self, OutOfTurns};
 use simurgh_kernel::{rehearsal, simulation, time};
 use simurgh_protocol::marks::Mark;
 
@@ -24,6 +25,9 @@ use crate::{recording, timeline};
 
 /// The prefix of the output line with a timeline's tally.
 pub const TALLY: &str = "tally ";
+
+/// Far more turns of tasks than a timeline without a finding takes.
+const TURNS_MAX: u64 = 4_000_000;
 
 /// How a timeline ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,6 +89,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     println!("{options}");
     println!("{:?}", options.chances);
     options.chances.put_in_force(seed);
+    threads::limit_turns(TURNS_MAX);
     if options.has_knobs {
         println!("knobs: {}", rehearsal::knobs::draw(seed));
     }
@@ -112,6 +117,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         println!("{finding:?}: {what}");
     }
     println!("{TALLY}{}", tally_of(lasted_ms));
+    println!("{} turns of tasks", threads::turns());
     println!("hash {:032x} of {} events", trace.hash(), trace.count());
     if let Some(picture) = picture {
         picture.write(findings.iter().map(|(finding, what)| format!("{finding:?}: {what}")).collect())?;
@@ -159,11 +165,18 @@ pub(crate) fn fail_on_panic(picture: Option<PictureFile>) {
         if panic.payload().is::<NodeStopped>() || panic.payload().is::<PanicAsked>() {
             return;
         }
-        usual(panic);
-        if let Some(Err(error)) = picture.as_ref().map(|picture| picture.write(vec![panic.to_string()])) {
+        let (ending, what) = if panic.payload().is::<OutOfTurns>() {
+            let what = format!("Stuck: the timeline has not ended after {TURNS_MAX} turns of its tasks");
+            println!("{what}");
+            (TimelineResult::Stuck, what)
+        } else {
+            usual(panic);
+            (TimelineResult::Crashed, panic.to_string())
+        };
+        if let Some(Err(error)) = picture.as_ref().map(|picture| picture.write(vec![what])) {
             eprintln!("{error:#}");
         }
-        std::process::exit(i32::from(TimelineResult::Crashed.code()));
+        std::process::exit(i32::from(ending.code()));
     }));
 }
 

@@ -5,6 +5,14 @@ use std::process::{Command, Output, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
+/// The end of the error output of a process that has exceeded its limit.
+const LATE: &str = " of real time\n";
+
+/// Whether the process was killed for its time.
+pub fn was_late(output: &Output) -> bool {
+    output.stderr.ends_with(LATE.as_bytes())
+}
+
 /// Runs a command and collects its output. A process that exceeds `limit` is killed, and its error output says so.
 pub fn output_within(mut command: Command, limit: Duration) -> io::Result<Output> {
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
@@ -24,7 +32,7 @@ pub fn output_within(mut command: Command, limit: Duration) -> io::Result<Output
         let stdout = stdout.join().expect("reading a pipe does not panic")?;
         let mut stderr = stderr.join().expect("reading a pipe does not panic")?;
         if is_late {
-            stderr.extend(format!("killed after {limit:?} of real time\n").bytes());
+            stderr.extend(format!("killed after {limit:?}{LATE}").bytes());
         }
         Ok(Output { status, stdout, stderr })
     })
@@ -60,6 +68,7 @@ mod tests {
     fn a_process_that_spins_is_killed() {
         let output = shell("while :; do :; done", Duration::from_millis(50));
         assert_eq!(output.status.code(), None);
+        assert!(was_late(&output));
         assert_eq!(output.stderr, b"killed after 50ms of real time\n");
     }
 }

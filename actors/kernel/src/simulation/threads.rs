@@ -1,7 +1,7 @@
 //! Simulated threads. Each task belongs to the thread of its core, or of the task that has started it. While one task is in a call
 //! that blocks, no task of its thread runs. Afterwards the caller runs first, as if its call had just returned.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker, ready};
@@ -15,6 +15,8 @@ type BoxedTask<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
 thread_local! {
     static CURRENT: RefCell<Option<Thread>> = const { RefCell::new(None) };
+    static TURNS: Cell<u64> = const { Cell::new(0) };
+    static TURNS_MAX: Cell<u64> = const { Cell::new(u64::MAX) };
 }
 
 #[derive(Debug, Default)]
@@ -169,6 +171,7 @@ impl<T> Future for ThreadTask<T> {
             if thread.park(cx.waker()) {
                 return Poll::Pending;
             }
+            count_turn();
             let (progress, owed) = thread.enter(|| stage.take().expect("no poll has panicked").advance(cx.waker()));
             let lasts = match progress {
                 CallProgress::Returned((task, poll)) => {
@@ -186,6 +189,27 @@ impl<T> Future for ThreadTask<T> {
             };
             *call = Some(BlockingCall::begin(thread.clone(), lasts));
         }
+    }
+}
+
+/// The payload of the panic that ends a world whose tasks have used up their turns.
+#[derive(Debug)]
+pub struct OutOfTurns;
+
+/// Bounds how often all tasks together may run. Unlike a limit of real time, it ends each replay at the same event.
+pub fn limit_turns(max: u64) {
+    TURNS_MAX.set(max);
+}
+
+/// How often tasks have run.
+#[must_use]
+pub fn turns() -> u64 {
+    TURNS.get()
+}
+
+fn count_turn() {
+    if TURNS.replace(turns() + 1) == TURNS_MAX.get() {
+        std::panic::panic_any(OutOfTurns);
     }
 }
 
