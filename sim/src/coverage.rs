@@ -58,7 +58,7 @@ impl Coverage {
 
     /// The marks of the scenario that no timeline has reached.
     pub fn missing_marks(&self, scenario: Scenario) -> Vec<&'static str> {
-        marks_of(scenario).iter().copied().filter(|mark| self.point(mark) == 0).collect()
+        marks_of(scenario).into_iter().filter(|mark| self.point(mark) == 0).collect()
     }
 
     /// Whether a mark never came although the campaign was long enough for all.
@@ -144,7 +144,7 @@ mod tests {
         let mut coverage = Coverage::default();
         assert!(!coverage.fails_on_marks(scenario));
         (0..ALL_MARKS_FROM).for_each(|_| coverage.note(None));
-        for &mark in marks_of(scenario) {
+        for mark in marks_of(scenario) {
             assert!(coverage.fails_on_marks(scenario));
             assert_eq!(coverage.missing_marks(scenario)[0], mark);
             coverage.note(Some(&TimelineTally { reached: [(mark.to_owned(), 1)].into(), ..TimelineTally::default() }));

@@ -51,6 +51,8 @@ crate::named_enum! {
         Orders = "orders",
         /// An operator follows a procedure of the manual.
         Procedure = "procedure",
+        /// Faults and requests are aimed at short moments of the protocols.
+        AimedFaults = "aimed-faults",
         /// Shards stay held while other tasks run.
         BusyShards = "busy-shards",
         /// A call of a disk has failed.

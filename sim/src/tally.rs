@@ -105,6 +105,9 @@ pub const ENGINE_POINTS: [&str; 4] = [
     "a read of an engine failed",
 ];
 
+/// The points that only added features reach.
+const MIXED_POINTS: [&str; 2] = ["a group has changed its secret", "a procedure met faults"];
+
 /// Everything counted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TimelineTally {
@@ -195,7 +198,9 @@ pub fn fired_times(class: &'static str, times: u64) {
 /// A point was reached.
 pub fn reach(point: &'static str) {
     debug_assert!(
-        POINTS.iter().chain(&GROUP_POINTS).chain(&CLUSTER_POINTS).chain(&ENGINE_POINTS).any(|known| *known == point),
+        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS]
+            .iter()
+            .any(|list| list.contains(&point)),
         "{point} is a point"
     );
     TALLY.with_borrow_mut(|tally| *tally.reached.entry(point.into()).or_default() += 1);
@@ -244,14 +249,14 @@ pub fn tally() -> TimelineTally {
 }
 
 /// The marks of the server, or the points of the simulator, that a campaign of this scenario must reach.
-pub fn marks_of(scenario: Scenario) -> &'static [&'static str] {
+pub fn marks_of(scenario: Scenario) -> Vec<&'static str> {
     match scenario {
-        Scenario::Mixed => Mark::ALL,
-        Scenario::Node => &POINTS,
-        Scenario::Group(None) => &GROUP_POINTS,
-        Scenario::Cluster(None) => &CLUSTER_POINTS,
-        Scenario::Engine(None) => &ENGINE_POINTS,
-        _ => &[],
+        Scenario::Mixed => [Mark::ALL, &MIXED_POINTS].concat(),
+        Scenario::Node => POINTS.into(),
+        Scenario::Group(None) => GROUP_POINTS.into(),
+        Scenario::Cluster(None) => CLUSTER_POINTS.into(),
+        Scenario::Engine(None) => ENGINE_POINTS.into(),
+        _ => Vec::new(),
     }
 }
 

@@ -4,14 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
-use simurgh_kernel::{core, time};
+use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_protocol::{HashSlot, SlotSet, rarely};
+use simurgh_protocol::{HashSlot, SlotSet};
 
 use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
 use super::{clients, ending, flush};
 use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::director::Steps;
+use crate::features::Feature;
 use crate::group::{self, GroupSteps, lasting, procedures, resources};
 use crate::options::LastingFault;
 use crate::random::SeededRandom;
@@ -63,7 +64,9 @@ impl Steps for ClusterSteps {
         self.faults.work(40).await;
         if self.random.chance(12) {
             self.move_by_keys().await;
-        } else if let Some(planned) = self.plan() {
+        } else if !self.faults.take_aimed_step().await
+            && let Some(planned) = self.plan()
+        {
             self.migrate(&planned).await;
         }
         self.faults.work(80).await;
@@ -137,12 +140,14 @@ impl ClusterSteps {
 
     async fn migrate(&mut self, planned: &Move) {
         let ranges = self.draw_ranges(planned);
-        rarely!(FlushAtSource, core::spawn(flush::strike(self.cluster.clone(), planned.source)));
         if self.random.chance(2) {
             let order = format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {}", planned.target_id);
             self.faults.send(planned.source, order);
         } else {
             self.faults.send(planned.target, format!("CLUSTER MIGRATION IMPORT {ranges}"));
+        }
+        if self.world.options.adds(Feature::AimedFaults) && self.random.chance(4) {
+            return flush::strike(&self.cluster, &self.faults, planned.source, planned.target).await;
         }
         let point = self.reach_any_step().await;
         let leader = self.cluster.nodes.state().nodes.iter().find_map(|node| node.view.as_ref()?.leader);

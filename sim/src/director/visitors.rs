@@ -22,6 +22,10 @@ const VISIT: Duration = Duration::from_millis(300);
 const PAUSE_MS_MAX: u64 = 25;
 /// Without the transaction, a refused SELECT would let the others run in a database with judged keys.
 const ERASING: &str = "MULTI;SELECT 14;SET $key 1;{FLUSHDB|FLUSHDB ASYNC|SWAPDB 14 15};EXEC";
+const ERASING_AT_CUT: &str =
+    "SET visitor:frozen 1;BGREWRITEAOF;{FLUSHDB|FLUSHDB ASYNC|SWAPDB 14 15|DEL visitor:frozen}";
+/// Longer than most steps.
+const STEP_MS: u64 = 3000;
 
 pub struct Visitors {
     world: SimWorld,
@@ -69,9 +73,27 @@ impl Visitors {
             let fillers: Vec<String> = (0..8).map(|key| filler.replace("$key", &key.to_string())).collect();
             self.visit(Feature::MemoryLimit, world.hasty_client_in(DATABASE), &fillers);
         }
+        if world.options.adds(Feature::AimedFaults) {
+            self.aim();
+        }
         if world.options.adds(Feature::BusyShards) {
             Feature::BusyShards.note();
             world.nodes.iter().for_each(|node| busy::hold_for(node, VISIT, self.random.bits()));
+        }
+    }
+
+    /// Leaves a blocked write for a change of role to meet, and erases keys that a checkpoint has just frozen.
+    fn aim(&mut self) {
+        Feature::AimedFaults.note();
+        let mut requests = vec!["BLPOP visitor:never 0".to_owned()];
+        // In a cluster it would end most migrations.
+        if self.world.options.adds(Feature::Engine) && self.world.options.groups == 1 {
+            requests.push(administration::choose(ERASING_AT_CUT, &mut self.random));
+        }
+        for commands in requests {
+            let mut client = self.world.hasty_client_in(DATABASE);
+            let visit = async move { drop(try_ask(&mut client, &commands, STEP_MS).await) };
+            core::spawn(recording::named("visitor", Feature::AimedFaults as u64, visit));
         }
     }
 

@@ -5,6 +5,8 @@
 //! | --- | --- |
 //! | `nodes` | the nodes' settings; each is started again when it ends |
 //! | `steps` | faults and operators' orders, which overlap |
+//! | `aimed` | steps that bring about rare elections |
+//! | `secret` | a change of `group-secret` during the steps |
 //! | `orders`, `procedures` | an operator's commands: those for any moment, and those that rebuild a group |
 //! | `clients`, `journal` | clients that stay with one node whatever its role, and the judge of what they are told |
 //! | `invariants`, `copies` | the judges of what nodes testify after each step |
@@ -14,6 +16,7 @@
 //! | `resources` | memory at its limit; tasks, sockets and files at rest |
 //! | `excess` | planted costs, which test those judges |
 
+mod aimed;
 mod clients;
 mod copies;
 mod cost;
@@ -26,6 +29,7 @@ mod nodes;
 pub(crate) mod orders;
 pub(crate) mod procedures;
 pub(crate) mod resources;
+mod secret;
 mod steps;
 
 use simurgh_kernel::{core, rehearsal};
@@ -69,7 +73,9 @@ impl Steps for GroupSteps {
     async fn take_step(&mut self, number: usize) {
         self.begin_step(number);
         self.work(60).await;
-        self.step().await;
+        if !self.take_aimed_step().await {
+            self.step().await;
+        }
         self.work(40).await;
         self.aftermath().await;
     }

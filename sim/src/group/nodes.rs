@@ -11,7 +11,7 @@ use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::resp::decode::Value;
 
 use super::journal::Journal;
-use super::orders;
+use super::{orders, secret};
 use crate::client::{SimClient, try_ask};
 use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
@@ -67,7 +67,7 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     for (key, value) in [
         (ConfigKey::GroupPeers, peers.join(" ").as_str()),
         (ConfigKey::GroupDurability, if world.options.has_async_group() { "async" } else { "quorum" }),
-        (ConfigKey::GroupSecret, "secret"),
+        (ConfigKey::GroupSecret, secret::FIRST),
         (ConfigKey::GroupNodeName, &name_of(node)),
         (ConfigKey::GroupArbiter, yes_or_no(is_arbiter)),
         (ConfigKey::ReplDisklessSync, random.pick::<&str>(&["yes", "yes", "no"])),

@@ -8,6 +8,7 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
 
 use super::nodes::{SimGroup, name_of};
+use super::secret;
 use crate::client::SimClient;
 use crate::features::Feature;
 use crate::random::SeededRandom;
@@ -57,6 +58,9 @@ pub fn give(group: &Arc<SimGroup>, step: usize) {
         return;
     }
     let mut random = SeededRandom::of(options.seed, &format!("orders of step {step}"));
+    if step == 0 && random.chance(2) {
+        core::spawn(recording::named("operator", 1, secret::change(group.clone())));
+    }
     let templates = if options.has_cluster_mode() { [OF_GROUPS, OF_CLUSTERS].concat() } else { OF_GROUPS.to_vec() };
     for template in templates {
         let named = random.index(options.nodes);

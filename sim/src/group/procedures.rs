@@ -1,7 +1,8 @@
 //! The manual's procedures that take a group or a cluster apart and put it together again.
 //!
-//! Each begins while all copies are equal, so even one that accepts a loss must lose nothing. The judges of the ending then run
-//! again. The judges of testimony rest, because a new group counts its terms and epochs from the start.
+//! Each begins while all copies are equal, so even one that accepts a loss must lose nothing. Half of them meet faults while
+//! they take effect. The judges of the ending then run again.
+//! The judges of testimony rest, because a new group counts its terms and epochs from the start.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +13,14 @@ use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::resp::decode::Value;
 
 use super::nodes::{SimGroup, name_of};
+use super::steps::{GroupSteps, OUTAGE_MS_MAX};
 use crate::features::Feature;
 use crate::options::Crash;
 use crate::random::SeededRandom;
-use crate::settings;
 use crate::swarm::fleet::files_of;
 use crate::world::Finding;
 use crate::world::node::host_and_port;
+use crate::{settings, tally};
 
 /// Longer than a node needs to notice that it has no primary.
 const AWAY_MS: u64 = 3000;
@@ -42,6 +44,7 @@ struct Operator {
     primary: usize,
     /// Another node with the primary's data, or the primary if there is none.
     replica: usize,
+    meets_faults: bool,
 }
 
 /// Follows one procedure, if the timeline has that feature. Returns true if the ending must be judged again.
@@ -57,7 +60,8 @@ pub async fn follow(group: &Arc<SimGroup>) -> bool {
     world.note_event(&world.nodes[primary], &format!("meets the procedure {procedure:?} with node {replica}"), None);
     Feature::Procedure.note();
     group.state().is_rebuilt = true;
-    Operator { group: group.clone(), random, primary, replica }.follow(procedure).await.is_some()
+    let meets_faults = random.chance(2);
+    Operator { group: group.clone(), random, primary, replica, meets_faults }.follow(procedure).await.is_some()
 }
 
 fn fitting(group: &SimGroup, replicas: usize) -> &'static [Procedure] {
@@ -83,9 +87,29 @@ impl Operator {
             Procedure::MoveReplica => self.move_replica().await,
             Procedure::ReassignSlots => self.reassign_slots().await,
         }?;
+        if self.meets_faults {
+            self.strike().await;
+        }
         // The nodes may still show the state before the last command.
         time::sleep(Duration::from_millis(300)).await;
         Some(())
+    }
+
+    /// Faults that lose no synced data: one right after the last command, and one while other nodes join or copy.
+    async fn strike(&mut self) {
+        let mut faults = GroupSteps::new(self.group.clone());
+        for ms_max in [50, AWAY_MS] {
+            faults.pause(ms_max).await;
+            let node = *self.random.pick(&[self.primary, self.replica]);
+            match self.random.below(4) {
+                0 => faults.isolate(node),
+                1 => faults.fail_disk(node),
+                _ => faults.crash(node),
+            }
+        }
+        faults.pause(OUTAGE_MS_MAX).await;
+        faults.heal();
+        tally::reach("a procedure met faults");
     }
 
     async fn insist(&self, node: usize, command: &str) -> Option<()> {

@@ -56,7 +56,7 @@ impl GroupSteps {
         self.pause(ms_max).await;
     }
 
-    async fn pause(&mut self, ms_max: u64) {
+    pub(super) async fn pause(&mut self, ms_max: u64) {
         time::sleep(Duration::from_millis(self.random.below(ms_max))).await;
     }
 
@@ -265,7 +265,9 @@ impl GroupSteps {
             let order = if order == "FAILOVER" { "CLUSTER FAILOVER" } else { order };
             return self.send(node, format!("{questions};EVAL return(1) 1 key;{order}"));
         }
-        self.send(node, format!("GROUP STATUS;SENTINEL MASTERS;SENTINEL REPLICAS mymaster;INFO group;{order}"));
+        // A node that knows no primary closes the connection of these questions.
+        self.send(node, "SENTINEL MASTERS;SENTINEL REPLICAS mymaster".to_owned());
+        self.send(node, format!("GROUP STATUS;INFO group;{order}"));
     }
 
     /// Two nodes change one user. The first hears nothing for a while, so it sends its request again.

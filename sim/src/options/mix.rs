@@ -10,7 +10,7 @@ use crate::swarm::directives;
 use crate::workload;
 
 /// Each feature that can be added, and the courses that take it. Any other course has it anyway, or has the reason here.
-const ADDED: [(Feature, &[Course]); 10] = {
+const ADDED: [(Feature, &[Course]); 11] = {
     use Course::{Cluster, Faults, Group, Operator, Replication, Swarm};
     [
         // The operator starts from other servers' folders, and switches the append-only file off.
@@ -24,6 +24,7 @@ const ADDED: [(Feature, &[Course]); 10] = {
         (Feature::Administration, &[Faults, Replication, Group, Cluster]),
         (Feature::Orders, &[Group, Cluster]),
         (Feature::Procedure, &[Group, Cluster]),
+        (Feature::AimedFaults, &[Faults, Replication, Group, Cluster]),
         (Feature::BusyShards, &[Replication, Group, Cluster]),
         (Feature::FailingDisk, &[Swarm]),
     ]

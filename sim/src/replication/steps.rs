@@ -15,6 +15,7 @@ use super::member::GroupMember;
 use crate::client::text;
 use crate::director::Steps;
 use crate::disk::DiskFaults;
+use crate::features::Feature;
 use crate::options::{Crash, LastingFault};
 use crate::random::SeededRandom;
 use crate::recording;
@@ -104,6 +105,7 @@ impl ReplicationGroup {
             (8, Some(parent)) => self.read_own_write(node, parent).await,
             (9, Some(parent)) => self.read_within_bound(node, parent).await,
             (10, Some(_)) => self.outrun_backlog(node).await,
+            (11 | 12, Some(_)) if self.world.options.adds(Feature::AimedFaults) => self.lose_takeover(node).await,
             _ => self.restart(node).await,
         }
     }
@@ -260,23 +262,50 @@ impl ReplicationGroup {
         if self.random.chance(2) {
             self.promote_as_sentinel(node).await;
         } else {
-            // The primary may not have noticed yet that an older link of this replica is dead.
-            while text(&self.members[former].ask(&format!("FAILOVER TO {}", host_and_port(Some(node)))).await) != "OK" {
-                self.pause(200).await;
-            }
+            self.order_failover(former, node).await;
             self.follow_redirect(former, node).await;
         }
-        while self.observe(former).await.field("master_failover_state") != "no-failover" {
-            self.pause(100).await;
-        }
-        (self.primary, self.members[node].parent, self.members[former].parent) = (node, None, Some(node));
-        self.world.set_primary(node);
+        self.await_failover(former, node).await;
         // The workloads go on at the new primary, so that their judges see both sides of the failover.
         self.pause(200).await;
         let has_taken_over = self.observe(node).await.field("role") == "master";
         self.require(has_taken_over, "FAILOVER was aborted");
         let is_partial = self.settle().await == full_syncs;
         self.require(is_partial, "FAILOVER led to a full sync");
+    }
+
+    async fn order_failover(&mut self, former: usize, node: usize) {
+        // The primary may not have noticed yet that an older link of this replica is dead.
+        while text(&self.members[former].ask(&format!("FAILOVER TO {}", host_and_port(Some(node)))).await) != "OK" {
+            self.pause(200).await;
+        }
+    }
+
+    async fn await_failover(&mut self, former: usize, node: usize) {
+        while self.observe(former).await.field("master_failover_state") != "no-failover" {
+            self.pause(100).await;
+        }
+        (self.primary, self.members[node].parent, self.members[former].parent) = (node, None, Some(node));
+        self.world.set_primary(node);
+    }
+
+    /// The target of a FAILOVER takes over, and its answer is lost. It refuses the next request, which must not abort the FAILOVER.
+    async fn lose_takeover(&mut self, node: usize) {
+        let former = self.primary;
+        self.members[node].follow(Some(former)).await;
+        self.settle().await;
+        self.note(node, "takes over, and its answer is lost");
+        self.world.set_resting(false);
+        // The answer is on its way for longer than a look takes.
+        wires::set_faults(Faults { latency_ns: 3_000_000..5_000_000, ..Faults::default() });
+        self.order_failover(former, node).await;
+        while self.world.nodes[node].server().is_some_and(|server| server.store.replication.is_replica()) {
+            time::sleep(Duration::from_millis(1)).await;
+        }
+        wires::sever(address_of(former).ip(), address_of(node));
+        self.await_failover(former, node).await;
+        let has_yielded = self.observe(former).await.field("role") == "slave";
+        self.require(has_yielded, "R3: a FAILOVER whose answer was lost leaves two primaries");
     }
 
     /// FAILOVER redirects a request to its target, and only once the target is the primary.

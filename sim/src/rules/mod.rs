@@ -1,6 +1,7 @@
 //! Rules that hold in every topology, judged at the moment at which a node relies on them. A breach then shows without the crash
 //! or the failover that would turn it into a loss. `docs/simulation-reach.md` lists them.
 
+mod elections;
 mod files;
 mod roles;
 
@@ -11,6 +12,7 @@ use simurgh_system::facts::Demoted;
 
 use crate::options::{Course, Scenario};
 use crate::world::{Finding, SimNode, SimWorld};
+use elections::Elections;
 
 type Verdict = Result<(), String>;
 
@@ -21,9 +23,10 @@ pub fn watch(world: &SimWorld) {
         return;
     }
     let world = world.clone();
+    let mut elections = Elections::default();
     rehearsal::set_common_judge(move |fact| {
         let Some(node) = world.nodes.iter().find(|node| node.machine.is_current()) else { return };
-        if let Err(what) = judge(node, fact)
+        if let Err(what) = judge(node, fact, &mut elections)
             && world.findings().is_empty()
         {
             world.find(Finding::Broken, format!("node {}: {what}", node.index));
@@ -31,12 +34,14 @@ pub fn watch(world: &SimWorld) {
     });
 }
 
-fn judge(node: &SimNode, fact: &dyn Any) -> Verdict {
+fn judge(node: &SimNode, fact: &dyn Any, elections: &mut Elections) -> Verdict {
     if fact.is::<Demoted>() {
         return node.server().map_or(Ok(()), |server| roles::judge_demotion(&server));
     }
     if let Some(fact) = fact.downcast_ref() {
         return files::judge(&node.platter, fact);
     }
-    fact.downcast_ref().map_or(Ok(()), roles::judge_group)
+    let Some(fact) = fact.downcast_ref() else { return Ok(()) };
+    elections.judge(node, fact)?;
+    roles::judge_group(fact)
 }

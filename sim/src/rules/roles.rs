@@ -1,5 +1,7 @@
 //! Rules for changes of a node's role, and for migrations.
 
+use std::sync::atomic::Ordering::Relaxed;
+
 use simurgh_cluster::group::ClusterMap;
 use simurgh_storage::blocking::WaiterState;
 use simurgh_system::Node;
@@ -15,6 +17,16 @@ pub fn judge_demotion(node: &Node) -> Verdict {
     for client in node.clients.all().iter().filter(|client| !client.waits_to_read()) {
         if client.waiter().is_some_and(|waiter| waiter.state() == WaiterState::Waiting) {
             return Err(format!("R1: client {} still waits to write, although the node is demoted", client.id));
+        }
+    }
+    if node.store.commitment.is_in_group() { judge_closing(node) } else { Ok(()) }
+}
+
+/// A reply that waits for a quorum must never be sent, because a later epoch may drop its write.
+fn judge_closing(node: &Node) -> Verdict {
+    for client in node.clients.all().iter() {
+        if ![&client.close_asap, &client.is_primary, &client.awaits_shutdown].iter().any(|flag| flag.load(Relaxed)) {
+            return Err(format!("R2: client {} stays connected to a group's former primary", client.id));
         }
     }
     Ok(())

@@ -55,7 +55,7 @@ async fn write_one(worker: &mut Worker, latest: &Latest) -> io::Result<()> {
     }
     let number = latest.fetch_add(1, Relaxed) + 1;
     let key = key(number);
-    if world.options.scenario == Scenario::Mixed && number.is_multiple_of(3) {
+    if world.options.scenario == Scenario::Mixed && number.is_multiple_of(2) {
         return client.call(&[b"MSET", &key, b"1", format!("twin:{number}").as_bytes(), b"1"]).await.map(drop);
     }
     if random.chance(2) {
@@ -137,7 +137,10 @@ impl Witness {
 
     async fn read(&mut self, latest: &Latest) -> io::Result<()> {
         while !self.world.is_stopping() {
-            let keys = [key(latest.load(Relaxed)), key(self.random.bits())];
+            let number = latest.load(Relaxed);
+            // A write of several shards must hold back a read of only one.
+            let is_narrow = self.world.options.scenario == Scenario::Mixed && self.random.chance(2);
+            let keys = [key(number), key(if is_narrow { number } else { self.random.bits() })];
             let asked_ns = time::monotonic_ns();
             if let Value::Array(values) = self.client.call(&[b"MGET", &keys[0], &keys[1]]).await?
                 && let [Value::Bulk(_), _] = values.as_slice()

@@ -1,0 +1,57 @@
+//! Judges the winner of each election by the logs that the nodes had when they promised.
+
+use std::collections::BTreeMap;
+
+use simurgh_cluster::group::{EpochStart, GroupId, LogEnd, Members, NodeId, majority_of};
+use simurgh_system::facts::GroupFact;
+
+use super::Verdict;
+use crate::world::SimNode;
+
+#[derive(Default)]
+struct Election {
+    member_sets: Vec<Members>,
+    /// A node that restarts promises again.
+    promises: Vec<(NodeId, LogEnd)>,
+}
+
+/// By group and epoch.
+#[derive(Default)]
+pub struct Elections(BTreeMap<(GroupId, u64), Election>);
+
+impl Elections {
+    pub fn judge(&mut self, witness: &SimNode, fact: &GroupFact) -> Verdict {
+        match fact {
+            GroupFact::Stepped { view, .. } if view.is_electing => {
+                if let Some(record) = view.map.as_ref().and_then(|map| map.groups.get(&view.id)) {
+                    self.0.entry((view.id, record.epoch())).or_default().member_sets.clone_from(&record.member_sets);
+                }
+            }
+            GroupFact::Promised { node, epoch } => self.note_promise(witness, *node, *epoch),
+            GroupFact::EpochBegun { node, start, .. } => return self.judge_winner(*node, *start),
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn note_promise(&mut self, witness: &SimNode, node: NodeId, epoch: u64) {
+        let place = witness.server().and_then(|server| server.store.stream.head().place());
+        for ((group, _), election) in self.0.iter_mut().filter(|((_, own), _)| *own == epoch) {
+            let end = place.filter(|place| place.group == *group).map(|place| place.end);
+            election.promises.push((node, end.unwrap_or_default()));
+        }
+    }
+
+    fn judge_winner(&self, winner: NodeId, start: EpochStart) -> Verdict {
+        let Some(Election { member_sets, promises }) = self.0.get(&(start.group, start.epoch)) else { return Ok(()) };
+        let end = promises.iter().filter(|(node, _)| *node == winner).map(|(_, end)| *end).max();
+        let covered: Members = promises.iter().filter(|(_, own)| Some(*own) <= end).map(|(node, _)| *node).collect();
+        match member_sets.iter().find(|members| members.difference(&covered).count() >= majority_of(members.len())) {
+            Some(members) => Err(format!(
+                "G1: {winner} wins epoch {}, but a majority of {members:?} may have more. Promises: {promises:?}",
+                start.epoch
+            )),
+            None => Ok(()),
+        }
+    }
+}
