@@ -111,6 +111,8 @@ marks! {
     HandshakeBroken = "a link broke between a request of the handshake and its answer",
     BatchAbandoned = "a member took back a batch that had failed",
     RaftSnapshot = "a node got the map as a snapshot of Raft",
+    LogCutBack = "a member dropped the end of its log and went on from its own files",
+    LoadedAgain = "a member needed the data that it had dropped from memory",
     EpochsCaughtUp = "a member continued across several epochs",
     ElectionOfSeveralSets = "an election had to cover several sets of members",
     PreferredNodeBehind = "the preferred node of an election had a shorter log than the winner",

@@ -240,6 +240,9 @@ def saturations(plan: Plan) -> Iterator[Stage]:
     # The build with debug assertions stops when two threads use one shard.
     stress = f"SIMURGH_BINARY=target/debug/simurgh target/debug/stress --seed {plan.seed}"
     yield harness("stress", f"{stress} --seconds {plan.amount(10, 15, 7200)}", width=alone)
+    for engine in "memory", "fjall":
+        large = f"tests/group/large --engine {engine}"
+        yield serving(f"group-large-{engine}", large, since=CAMPAIGN, network=Network.HOST, width=alone)
     rounds = f"PROGRESS_ROUNDS={plan.amount(1, 3, 300)}"
     yield rust("progress", f"{rounds} {nextest(plan, 'binary(progress)', 1)}", width=alone)
 

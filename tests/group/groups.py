@@ -4,6 +4,7 @@ import io
 import signal
 import socket
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -103,7 +104,7 @@ class Group(ABC):
     nodes: list[Node]
     hosts: list[Host]
 
-    def settle(self) -> Node:
+    def settle(self, seconds: float = 60) -> Node:
         """Waits until all nodes are well and follow one primary, and returns it."""
 
         def primary() -> Node | None:
@@ -111,7 +112,7 @@ class Group(ABC):
                 raise RuntimeError(f"node {ended[0].name} has ended:\n{ended[0].server.output()[-2000:]}")
             return self._settled_primary()
 
-        return wait_for(primary, "a settled group", pause=0.1, passing=(AssertionError, OSError))
+        return wait_for(primary, "a settled group", seconds=seconds, pause=0.1, passing=(AssertionError, OSError))
 
     def end(self) -> None:
         """Kills the nodes, and fails if one has panicked."""
@@ -131,7 +132,12 @@ class Group(ABC):
 
 class OurGroup(Group):
     def __init__(
-        self, network: Network, folder: Path, sentinel_password: str | None = None, is_cluster: bool = False
+        self,
+        network: Network,
+        folder: Path,
+        sentinel_password: str | None = None,
+        is_cluster: bool = False,
+        further: Sequence[str] = (),
     ) -> None:
         """Without a password, the sentinel port takes no SENTINEL FAILOVER from another host."""
         self._sentinel_password, self.is_cluster = sentinel_password, is_cluster
@@ -142,7 +148,7 @@ class OurGroup(Group):
         options += ["--group-sentinel-password", sentinel_password] if sentinel_password else []
         options += ["--cluster-enabled", "yes"] if is_cluster else []
         self.nodes = [
-            Node(host, folder / name, "ours", *options, "--group-node-name", name)
+            Node(host, folder / name, "ours", *options, *further, "--group-node-name", name)
             for name, host in zip("abc", self.hosts, strict=True)
         ]
 

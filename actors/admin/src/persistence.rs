@@ -6,7 +6,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::wait::Wait;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome};
+use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome, Store};
 
 const SAVING: CommandError = CommandError::Text("ERR Background save already in progress");
 const REWRITING: CommandError = CommandError::Text(
@@ -29,6 +29,14 @@ pub(super) fn begin(
     ended
 }
 
+/// Refuses a save beside another one, or of data that is not in memory.
+fn check_save(store: &Store) -> Result<(), CommandError> {
+    if store.is_unloaded() {
+        return Err(CommandError::Text("LOADING Redis is loading the dataset in memory"));
+    }
+    if store.persistence.state().is_saving() { Err(SAVING) } else { Ok(()) }
+}
+
 /// BGSAVE \[SCHEDULE | CANCEL\].
 pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (mut schedules, node) = (false, client.node.clone());
@@ -49,9 +57,7 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         }
         _ => return Err(CommandError::Syntax),
     }
-    if node.store.persistence.state().is_saving() {
-        return Err(SAVING);
-    }
+    check_save(&node.store)?;
     // Half of a transaction must not be part of a snapshot.
     if !client.rules.is_nested && begin(client, shards, SnapshotJob::Save).is_some() {
         client.reply.simple("Background saving started");
@@ -67,9 +73,7 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
 /// SAVE: a BGSAVE that answers when the file is on the disk. Other clients are served meanwhile.
 pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.store.persistence.state().is_saving() {
-        return Err(SAVING);
-    }
+    check_save(&node.store)?;
     client.pending.snapshot = Some(begin(client, shards, SnapshotJob::Save).ok_or(REWRITING)?);
     client.pending.wait = Some(Wait::Snapshot);
     Ok(())

@@ -17,6 +17,9 @@ pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     if args.len().is_multiple_of(2) {
         return Err(CommandError::Syntax);
     }
+    if args.len() == 3 && args.is(1, "SIMURGH-EPOCHS") {
+        return tell_epochs(client);
+    }
     for at in (1..args.len()).step_by(2) {
         // These get no reply, except that the array of EXEC must be complete.
         if (args.is(at, "ACK") || args.is(at, "GETACK")) && !client.rules.is_nested {
@@ -25,6 +28,16 @@ pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         client.session.replica.get_or_insert_default().profile.announce(args.at(at), args.at(at + 1))?;
     }
     client.reply.ok();
+    Ok(())
+}
+
+/// The stream's id and its earlier ones, from which a member learns whether its log has parted.
+fn tell_epochs(client: &mut Client) -> Result<(), CommandError> {
+    let store = &client.node.store;
+    let member = client.session.replica.as_ref().and_then(|replica| replica.profile.member);
+    check_group(store, Some(member.ok_or(CommandError::Syntax)?))?;
+    let id = store.stream.head().lineage.id;
+    client.reply.simple(&format!("{id}{}", store.stream.ancestry_of(&id)));
     Ok(())
 }
 

@@ -279,7 +279,7 @@ impl GroupState {
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted });
-        self.node.store.replication.peers().slowest_member = view.slowest_offset();
+        self.node.store.replication.peers().slowest_member = view.shortest_log();
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

@@ -1,5 +1,6 @@
 //! What the controller is told about the node's data.
 
+use super::core_watch::CoreWatch;
 use super::state_file::SaveProgress;
 use simurgh_cluster::group::{DataStatus, Hindrance, LinkReport, LogPlace, NodeLoad, SafetySettings, stall_ms};
 use simurgh_kernel::sync::Notify;
@@ -38,6 +39,7 @@ pub(super) struct DataWatch {
     /// Notified when the synced log has entered another epoch.
     entered: Arc<Notify>,
     syncs: SyncWatch,
+    cores: CoreWatch,
     had_keys: bool,
     /// The last end of the log that a restart is known to find.
     synced: Option<LogPlace>,
@@ -64,6 +66,11 @@ impl DataWatch {
         }
         let (store, config) = (&node.store, &node.configuration.current().config);
         self.had_keys |= store.commitment.copy() != CopyState::Unknown;
+        let is_busy = node
+            .cores
+            .get()
+            .filter(|_| !store.replication.is_replica())
+            .is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
@@ -71,7 +78,7 @@ impl DataWatch {
             committed: store.commitment.committed(),
             hindrance: self.hindrance(store, config),
             has_long_script: node.scripting.running.longest_ms() > config.group_timeout_ms,
-            is_applying: store.replication.is_applying(),
+            is_applying: is_busy || store.replication.is_applying(),
             is_saving: saves.is_saving(),
             save_ms: saves.write_ms(),
             priority: config.replication.priority,
@@ -90,7 +97,7 @@ impl DataWatch {
         let scripts = &store.scripting.running;
         let lacks_checkpoint = store.engine.as_ref().is_some_and(|engine| engine.refusal(config).is_some());
         let hindrances = [
-            (!self.is_loaded, Hindrance::Loading),
+            (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
             (store.log.refuses(), Hindrance::LogFails),
             (self.syncs.waited_ms(&store.log, stall_ms / 4) > stall_ms, Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),

@@ -11,7 +11,7 @@ use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Sync;
 use simurgh_kernel::sync::Notify;
 use simurgh_node::Node;
-use simurgh_storage::aof::seal::Sealer;
+use simurgh_storage::rdb::crc64::crc64;
 use simurgh_store::stream::ancestry::Ancestry;
 use std::sync::Arc;
 
@@ -19,9 +19,7 @@ const PATH: &str = "cluster/epochs";
 const BYTES_MAX: usize = 4096;
 
 fn checksum(text: &str) -> String {
-    let mut sum = Sealer::new(0, 0);
-    sum.absorb(text.as_bytes());
-    format!("{:016x}", sum.chain())
+    format!("{:016x}", crc64(0, text.as_bytes()))
 }
 
 /// Writes the file whenever the log has `entered` another epoch.

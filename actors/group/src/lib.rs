@@ -9,6 +9,7 @@
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `readiness` | whether this node is fit for clients |
+//! | `core_watch` | notices a command that keeps its thread |
 //! | `former_primary` | sends clients away that have come for the primary |
 //! | `bus` | connections between nodes |
 //! | `relay` | Pub/Sub messages for other nodes of a cluster |
@@ -22,6 +23,7 @@
 
 mod actor;
 mod bus;
+mod core_watch;
 mod data_status;
 mod epoch_file;
 mod former_primary;

@@ -3,7 +3,7 @@
 use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
 use super::{epoch_file, sentinel_port, settings, users};
-use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, STATE_FILE, SavedState};
+use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, LogEnd, Order, STATE_FILE, SavedState};
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::Actor;
 use simurgh_kernel::core::{Core, abort_on_panic};
@@ -62,7 +62,7 @@ impl PreparedGroup {
         }
         if let Some(saved) = &saved {
             // Until the others are heard, they may lack anything.
-            node.store.replication.peers().slowest_member = Some(0);
+            node.store.replication.peers().slowest_member = Some(LogEnd::default());
             users::put_in_force(node, saved.users());
             node.store.loading.is_member.store(saved.is_in_group(), Relaxed);
         }
@@ -137,6 +137,7 @@ impl LoadingGroup {
         let has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
             || node.scripting.libraries().all().next().is_some();
         let end = node.store.stream.marked_head(&node.store.log).and_then(|head| head.place());
+        node.store.commitment.set_may_be_cut(end.is_some());
         let _ = self.0.send(LoadedData { has_keys, end });
         let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
         let highest_of = |shard: &Shard| shard.used_databases().map(|(number, _)| number).max();

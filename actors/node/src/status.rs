@@ -2,7 +2,6 @@
 
 use crate::node::Node;
 use simurgh_store::stream::peers::UpstreamStage;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// A node's state of replication.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,7 +43,7 @@ impl Node {
                 .as_ref()
                 .is_some_and(|link| matches!(link.stage, UpstreamStage::Sync { read: 1.., .. })),
             is_failing_over: peers.role().is_failing_over(),
-            is_loading: store.loading.is_loading.load(Relaxed) || store.replication.old_data.is_hidden(),
+            is_loading: store.shows_as_loading(),
             is_stopping: store.shutdown.is_asked(),
         }
     }

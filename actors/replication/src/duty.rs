@@ -1,5 +1,6 @@
 //! Does what the group has assigned to this node: lead an epoch, follow one, or stand still for an election.
 
+use crate::cut_back::load_member;
 use crate::role::change_role;
 use crate::role::redirect_waits;
 use crate::urgent_hold::hold_for_group;
@@ -39,8 +40,20 @@ pub(super) struct DutyKeeper {
 impl DutyKeeper {
     pub async fn take_on(&mut self, node: &Arc<Node>, Assignment { group, node: id, duty }: Assignment) {
         self.count.fetch_add(1, Ordering::AcqRel);
-        #[allow(unused_mut, reason = "only a planted mistake changes the shards")]
         let mut held = hold_for_group(node).await;
+        // A promise needs whole files, and a file that has failed is rewritten from memory.
+        let needs_data = matches!(duty, Duty::Lead { .. } | Duty::Idle) || node.store.log.stage() != AofStage::On;
+        if node.store.is_unloaded() && needs_data {
+            stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
+            drop(held);
+            if let Err(error) = load_member(node, node.store.replication.epoch()).await {
+                if node.store.shutdown.is_asked() {
+                    return;
+                }
+                node.store.fail(&format!("This member cannot load its files again: {error}")).await;
+            }
+            held = hold_for_group(node).await;
+        }
         let _guard = AbortOnUnwind::new();
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, successor }) => {
@@ -132,6 +145,7 @@ impl DutyKeeper {
 
 fn lead(node: &Node, held: AllShards<'_>, group: GroupId, epoch: u64, id: NodeId, members: &Members) {
     let store = &node.store;
+    assert!(!store.is_unloaded(), "a primary has its data");
     store.replication.peers().member = None;
     store.commitment.set_needs_full_sync(false);
     change_role(node, held, RoleEvent::GroupLeads);
@@ -152,6 +166,7 @@ fn stop_writing(node: &Node, held: AllShards<'_>, event: RoleEvent, claim: Optio
         tracing::warn!("This node is no longer the primary of its group{closes}");
     }
     store.commitment.resign();
+    store.commitment.set_may_be_cut(store.stream.has_backlog());
     store.replication.peers().member = claim;
     change_role(node, held, event);
     store.stream.begin_relay();
@@ -169,6 +184,7 @@ pub(super) fn doubt_open_writes(store: &Store) {
 /// Takes back the part of a batch that ran before one of its commands failed. The append-only file has none of it.
 pub(super) async fn restore_copy(store: &Arc<Store>) {
     while !store.shutdown.is_asked()
+        && !store.is_unloaded()
         && let Err(error) = reload(store, Reload::Log).await
     {
         tracing::warn!("This member cannot load its files again, and takes no part in its group until it can: {error}");

@@ -11,7 +11,9 @@
 //! | `version_probe` | which snapshots a Redis replica reads |
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `heartbeat` | PINGs, the lifetime of the backlog |
-//! | `primary_link` | a replica's connection to its primary |
+//! | `following` | the actor that connects a replica to its primary, again and again |
+//! | `primary_link` | one such connection |
+//! | `cut_back` | how a member drops the end of its log |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
 //! | `engine_batch` | where such a batch ends with a storage engine |
@@ -26,9 +28,11 @@
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod apply;
+mod cut_back;
 mod duty;
 mod engine_batch;
 mod file_backlog;
+mod following;
 mod heartbeat;
 mod lag_probe;
 mod member_feed;

@@ -4,8 +4,9 @@
 //! what they saw is committed.
 
 use super::apply::StreamApplier;
+use super::cut_back::CutBack;
 use super::file_backlog::index_increment;
-use super::primary_link::{Applied, PrimaryLink};
+use super::primary_link::{Applied, Detour, PrimaryLink};
 use super::{LinkError, unless};
 use crate::primary_link::check_epoch;
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
@@ -56,7 +57,7 @@ impl PrimaryLink<'_> {
         &mut self,
         step: HandshakeStep,
         claim: MemberClaim,
-    ) -> Result<(), LinkError> {
+    ) -> Result<Option<Detour>, LinkError> {
         let checked = |id: &str| {
             let is_meant = EpochStart::parse(id).is_some_and(|it| (it.group, it.epoch) == (claim.group, claim.epoch));
             ReplicationId::parse(id.as_bytes()).filter(|_| is_meant).ok_or_else(not_the_primary)
@@ -64,14 +65,21 @@ impl PrimaryLink<'_> {
         match step {
             HandshakeStep::FullSync { id, offset } => {
                 tracing::info!("Full resync from the group's primary at offset {offset}");
-                self.receive_snapshot(checked(&id)?, offset).await
+                self.receive_snapshot(checked(&id)?, offset).await.map(|()| None)
             }
             HandshakeStep::Continue(Some(id)) => {
                 let (id, store) = (checked(&id)?, &self.node.store);
+                if let Some(fork) = self.fork {
+                    return Ok(Some(Detour::CutBack(Box::new(CutBack::read(self, fork).await?))));
+                }
+                if store.is_unloaded() {
+                    return Ok(Some(Detour::Load));
+                }
                 let _held = hold_all(&store.shards).await;
                 check_epoch(self.node, self.epoch)?;
                 store.stream.expect_epochs(&store.log, claim.group, self.ancestry.ids().chain([id]));
-                Ok(())
+                store.commitment.set_may_be_cut(false);
+                Ok(None)
             }
             HandshakeStep::Continue(None) | HandshakeStep::LegacySync | HandshakeStep::Next => Err(not_the_primary()),
         }

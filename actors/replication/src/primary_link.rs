@@ -1,8 +1,7 @@
-//! A replica's connection to its primary: connect, handshake, sync, follow the stream, and start again when the link breaks.
+//! A replica's connection to its primary: connect, handshake, sync, and follow the stream.
 
 use super::apply::StreamApplier;
-use super::duty::doubt_open_writes;
-use super::lag_probe::measure_lag;
+use super::cut_back::{CutBack, ask_for_fork};
 use super::outgoing::{password_of, timeout_of, user_of};
 use super::{LinkError, unless};
 use crate::outgoing::connect_to;
@@ -12,7 +11,6 @@ use simurgh_cluster::replication::{
     CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
 };
 use simurgh_cluster::role::{Role, RoleEvent};
-use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
@@ -24,6 +22,7 @@ use simurgh_protocol::{planted, rarely};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::fork::Fork;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use simurgh_store::stream::{StreamHead, fresh_id};
 use std::convert::Infallible;
@@ -32,8 +31,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// The pause before a new attempt doubles from the first to the second, and starts over after progress.
-const RETRY: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(1));
 const READ_BYTES: usize = 128 << 10;
 /// The longest wait for bytes before the link checks its timers.
 const TICK: Duration = Duration::from_millis(100);
@@ -42,8 +39,6 @@ const SHORT_TICK: Duration = Duration::from_millis(5);
 /// The link stops applying after this time, to acknowledge. One read can hold minutes of work, such as commands on large cold values.
 const APPLY_NS_MAX: u64 = 100_000_000;
 
-/// The longest pause of a member, whose primary may merely not have heard of its election yet.
-const MEMBER_RETRY_MAX: Duration = Duration::from_millis(50);
 /// A primary that prepares a snapshot sends a byte each second.
 const MEMBER_PATIENCE_MIN: Duration = Duration::from_secs(3);
 
@@ -60,11 +55,11 @@ pub(super) enum Applied {
 
 /// The link that a role asks for.
 pub(super) struct LinkOrder {
-    node: Arc<Node>,
+    pub node: Arc<Node>,
     dispatch: Dispatch,
     pub epoch: u64,
-    primary: HostPort,
-    member: Option<MemberClaim>,
+    pub primary: HostPort,
+    pub member: Option<MemberClaim>,
 }
 
 impl LinkOrder {
@@ -84,62 +79,11 @@ impl LinkOrder {
     }
 }
 
-/// The link as a child of the role's actor, which kills it when the role changes.
-pub(super) struct PrimaryLinkActor;
-
-impl Actor for PrimaryLinkActor {
-    type Msg = ();
-    type State = LinkOrder;
-    type Arguments = LinkOrder;
-
-    async fn pre_start(&self, _myself: ActorRef<()>, order: LinkOrder) -> Result<LinkOrder, ActorProcessingErr> {
-        Ok(order)
-    }
-
-    /// Its input is the socket, so it takes no messages.
-    async fn post_start(&self, _myself: ActorRef<()>, order: &mut LinkOrder) -> Result<(), ActorProcessingErr> {
-        Box::pin(unless(measure_lag(&order.node, order.epoch, &order.primary), follow(order))).await;
-        Ok(())
-    }
-}
-
-async fn follow(order: &LinkOrder) {
-    let LinkOrder { node, epoch, primary, .. } = order;
-    let (epoch, pause_max) = (*epoch, if order.member.is_some() { MEMBER_RETRY_MAX } else { RETRY.1 });
-    let (mut pause, mut logged) = (RETRY.0, String::new());
-    while !node.store.shutdown.is_asked() {
-        let offset = node.store.stream.head().offset;
-        let Err(error) = PrimaryLink::run(order).await;
-        // Each new attempt would cost the primary another snapshot.
-        let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
-        node.store.replication.update_upstream(epoch, |upstream| {
-            upstream.lose_link();
-            if upstream.attempts.0 == 0 {
-                logged.clear();
-            }
-            upstream.pending = 0;
-        });
-        if order.member.is_some() {
-            doubt_open_writes(&node.store);
-        }
-        let is_early = order.member.is_some()
-            && pause < pause_max
-            && matches!(error, LinkError::Peer(_) | LinkError::Subscription(_));
-        if error.to_string() != logged && !is_early && !node.store.shutdown.is_asked() {
-            logged = error.to_string();
-            tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
-        }
-        pause = if was_in_full_sync
-            || matches!(error, LinkError::Load(_) | LinkError::Refused(_) | LinkError::Peer(PeerError::Malformed(_)))
-        {
-            RETRY.1
-        } else if node.store.stream.head().offset == offset {
-            (pause * 2).min(pause_max)
-        } else {
-            RETRY.0
-        };
-        time::sleep(pause).await;
-    }
+/// What a member must do before it can follow. That takes long, so it gives its connection up.
+pub(super) enum Detour {
+    CutBack(Box<CutBack>),
+    /// Its data is unloaded, and the primary continues it as it was.
+    Load,
 }
 
 pub(super) struct PrimaryLink<'a> {
@@ -152,6 +96,9 @@ pub(super) struct PrimaryLink<'a> {
     pub sent_ns: u64,
     /// The earlier ids that the primary has named.
     pub ancestry: Ancestry,
+    asks_for_fork: bool,
+    /// PSYNC has asked for the stream from this place, and not from the end of the log.
+    pub fork: Option<Fork>,
     /// False for a primary that may not know REPLCONF, whose error would enter the stream.
     pub sends_acks: bool,
     /// A snapshot is replacing a file that holds the data from before the full sync.
@@ -174,7 +121,7 @@ impl Drop for PrimaryLink<'_> {
 }
 
 /// A member's primary sends all the time, so a silent connection is soon given up.
-fn patience_of(node: &Node, member: Option<MemberClaim>) -> Duration {
+pub(super) fn patience_of(node: &Node, member: Option<MemberClaim>) -> Duration {
     let group_timeout = || Duration::from_millis(node.configuration.current().config.group_timeout_ms);
     member.map_or_else(|| timeout_of(node), |_| (group_timeout() * 2).max(MEMBER_PATIENCE_MIN))
 }
@@ -193,7 +140,8 @@ pub(super) fn check_epoch(node: &Node, epoch: u64) -> Result<(), LinkError> {
 }
 
 impl<'a> PrimaryLink<'a> {
-    async fn run(order: &'a LinkOrder) -> Result<Infallible, LinkError> {
+    /// Follows until the link fails. A member that `may_cut` its log back asks whether it has to.
+    pub async fn run(order: &'a LinkOrder, may_cut: bool) -> Result<Detour, LinkError> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
         let held = hold_all(&node.store.shards).await;
@@ -201,17 +149,21 @@ impl<'a> PrimaryLink<'a> {
         let history = node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync());
         drop(held);
         let mut link = Self::connect(order).await?;
+        let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
+        link.asks_for_fork = may_cut && member.zip(own_epoch).is_some_and(|(claim, own)| own < claim.epoch);
         let step = link.negotiate(history).await?;
         let client = link.register()?;
         let killed = poll_fn(|cx| client.poll_killed(cx.waker()));
         let followed = async {
             let applier = || StreamApplier::new(node, client.clone(), dispatch, epoch);
             if let Some(claim) = member {
-                link.synchronize_member(step, claim).await?;
-                return link.follow_as_member(applier()?).await;
+                if let Some(detour) = link.synchronize_member(step, claim).await? {
+                    return Ok(detour);
+                }
+                match link.follow_as_member(applier()?).await? {}
             }
             link.synchronize(step, primary).await?;
-            link.follow_stream(applier()?).await
+            match link.follow_stream(applier()?).await? {}
         };
         unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
     }
@@ -233,6 +185,8 @@ impl<'a> PrimaryLink<'a> {
             input: Vec::new(),
             sent_ns: now_ns,
             ancestry: Ancestry::default(),
+            asks_for_fork: false,
+            fork: None,
             sends_acks: true,
             awaits_save: false,
             heard_ns: now_ns,
@@ -294,6 +248,13 @@ impl<'a> PrimaryLink<'a> {
         });
         loop {
             *has_asked = handshake.is_at_psync();
+            if *has_asked
+                && self.asks_for_fork
+                && let Some(fork) = ask_for_fork(self).await?
+            {
+                handshake.continue_from(fork.shared_id.as_str(), fork.offset);
+                self.fork = Some(fork);
+            }
             self.send(handshake.request()).await?;
             rarely!(HandshakeBroken if *has_asked, return Err(LinkError::Closed));
             let step = handshake.reply(&self.read_line().await?)?;

@@ -1,8 +1,10 @@
 //! A replica's side of a full sync. The snapshot is loaded beside the old data, and replaces it only when it is whole.
 //!
-//! `repl-diskless-load` can hide the old data meanwhile, or drop it first to save memory.
+//! `repl-diskless-load` can hide the old data meanwhile, or drop it first to save memory. A member of a group always drops it
+//! first, and keeps it in its files.
 
 use super::LinkError;
+use super::cut_back::unload_member;
 use super::primary_link::PrimaryLink;
 use crate::primary_link::check_epoch;
 use crate::role::close_clients;
@@ -10,17 +12,21 @@ use crate::role::retry_waits;
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
+use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::{Shard, Touched};
+use simurgh_store::persistence::Store;
 use simurgh_store::persistence::loading::{LoadedData, Loader};
 use simurgh_store::shards::hold_all;
+use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::fresh_id;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::old_data::OldData;
 use simurgh_store::stream::peers::{Replication, UpstreamStage, seconds_since};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -63,48 +69,18 @@ impl PrimaryLink<'_> {
         if mode == DisklessLoad::Flush {
             tracing::info!("Flushing the old data, as repl-diskless-load asks");
             let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
-            self.replace_data(empty, None).await?;
+            replace_data(node, self.epoch, empty, None).await?;
+        }
+        if self.member.is_some() && has_keys(store).await {
+            unload_member(node, self.epoch).await?;
         }
         tracing::info!("Loading the primary's snapshot");
         let loaded = self.load(frame).await?;
         self.awaits_save = store.has_unrenewed_snapshot().await;
-        self.replace_data(loaded, Some((id, offset))).await?;
+        replace_data(node, self.epoch, loaded, Some(DataOrigin { id, offset, ancestry: &self.ancestry })).await?;
+        store.persistence.state().save_scheduled |= self.awaits_save;
         drop(loading);
         tracing::info!("Full resync finished with success");
-        Ok(())
-    }
-
-    /// `history` is the id and offset of the new data. A flush has none, so that no primary continues from it.
-    async fn replace_data(
-        &mut self,
-        loaded: LoadedData,
-        history: Option<(ReplicationId, u64)>,
-    ) -> Result<(), LinkError> {
-        let (node, store) = (self.node, &self.node.store);
-        let (id, offset) = history.unwrap_or_else(|| (fresh_id(), 0));
-        let mut held = hold_all(&store.shards).await;
-        check_epoch(node, self.epoch)?;
-        let _guard = AbortOnUnwind::new();
-        if self.member.is_some() {
-            // Replies that wait have seen writes that the group has not kept.
-            if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
-                close_clients(node);
-            }
-            store.commitment.set_copy(CopyState::Doubtful);
-            store.commitment.set_needs_full_sync(false);
-        }
-        store.replication.is_flushed.store(history.is_none(), Relaxed);
-        store.adopt_snapshot(&mut held, loaded, id, offset);
-        if history.is_some() {
-            store.stream.learn_ancestry(&self.ancestry);
-        }
-        store.persistence.state().save_scheduled |= self.awaits_save;
-        store.replication.note_current(self.epoch, None);
-        store.replication.local_expiries().clear();
-        node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
-            effects.touched.extend(effects.watching.then_some(Touched::All));
-        });
-        retry_waits(node);
         Ok(())
     }
 
@@ -139,4 +115,52 @@ impl PrimaryLink<'_> {
         }
         Ok(loader.finish().await?)
     }
+}
+
+/// Where new data stands in the stream.
+#[derive(Clone, Copy)]
+pub(super) struct DataOrigin<'a> {
+    pub id: ReplicationId,
+    pub offset: u64,
+    pub ancestry: &'a Ancestry,
+}
+
+/// A flush has no `origin`, so that no primary continues from it.
+pub(super) async fn replace_data(
+    node: &Arc<Node>,
+    epoch: u64,
+    loaded: LoadedData,
+    origin: Option<DataOrigin<'_>>,
+) -> Result<(), LinkError> {
+    let store = &node.store;
+    let (id, offset) = origin.map_or_else(|| (fresh_id(), 0), |origin| (origin.id, origin.offset));
+    let mut held = hold_all(&store.shards).await;
+    check_epoch(node, epoch)?;
+    let _guard = AbortOnUnwind::new();
+    if store.commitment.is_in_group() {
+        // Replies that wait have seen writes that the group has not kept.
+        if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
+            close_clients(node);
+        }
+        store.commitment.set_copy(CopyState::Doubtful);
+        store.commitment.set_needs_full_sync(false);
+        store.commitment.set_may_be_cut(false);
+    }
+    store.replication.is_flushed.store(origin.is_none(), Relaxed);
+    store.adopt_snapshot(&mut held, loaded, id, offset);
+    if let Some(origin) = origin {
+        store.stream.learn_ancestry(origin.ancestry);
+    }
+    store.replication.note_current(epoch, None);
+    store.replication.local_expiries().clear();
+    node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
+        effects.touched.extend(effects.watching.then_some(Touched::All));
+    });
+    retry_waits(node);
+    Ok(())
+}
+
+async fn has_keys(store: &Store) -> bool {
+    let mut held = hold_all(&store.shards).await;
+    (0..store.layout.shards).any(|index| held.get(index).keys() > 0)
 }

@@ -4,8 +4,9 @@
 //! It runs on the first connection core, as the link to a primary does.
 
 use super::duty::{DutyKeeper, restore_copy};
+use super::following::PrimaryLinkActor;
 use super::heartbeat::Heartbeat;
-use super::primary_link::{LinkOrder, PrimaryLinkActor};
+use super::primary_link::LinkOrder;
 use super::replica_actor::is_replica_link;
 use super::slots::SlotKeeper;
 use crate::role::change_role;
@@ -73,6 +74,10 @@ impl Actor for RoleActor {
             RoleMessage::RoleChanged => state.renew_link(&myself).await?,
             RoleMessage::BatchAbandoned => restore_copy(&state.node.store).await,
             RoleMessage::DutyAssigned(assignment) => {
+                // The duty may load the data, and the old link must not load a second copy beside it.
+                if let Some((_, old)) = state.link.take_if(|_| state.node.store.is_unloaded()) {
+                    old.kill();
+                }
                 state.duties.take_on(&state.node, assignment).await;
                 state.slots.review(&state.node, myself.get_cell()).await?;
             }

@@ -61,6 +61,8 @@ pub enum GroupFact {
     ReadsConfirmed { epoch: u64 },
     /// The primary of an epoch serves these slots from now on.
     Serves { epoch: u64, group: GroupId, slots: SlotSet },
+    /// A member has dropped what its log had beyond the offset `fork`. It ended at `from`, and now ends at `to`.
+    CutBack { from: Option<LogPlace>, fork: u64, to: Option<LogPlace> },
     /// A member lets its clients see the stream up to this end.
     Shown(LogEnd),
 }

@@ -92,8 +92,8 @@ impl SafetySettings {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Condition {
     pub hindrance: Option<Hindrance>,
-    /// It applies the stream and does not read its link, so the link's silence says nothing about the primary. On a primary: its new
-    /// epoch waits for a long command, so nobody can follow yet.
+    /// It applies the stream and does not read its link, so the link's silence says nothing about the primary. On a primary: a long
+    /// command holds up its links or its new epoch.
     pub is_applying: bool,
     /// Its messages for Raft wait for `cluster/state`.
     pub is_saving: bool,
@@ -101,6 +101,9 @@ pub(super) struct Condition {
     pub has_slow_saves: bool,
     pub safety: Option<SafetySettings>,
 }
+
+/// Writes and a stop wait at most this many timeouts for a successor to catch up.
+pub const HANDOVER_TIMEOUTS: u64 = 2;
 
 /// After this time without progress, a node reports a hindrance.
 #[must_use]

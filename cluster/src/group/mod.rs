@@ -47,7 +47,7 @@ mod versions;
 mod view;
 pub mod wire;
 
-pub use condition::{Hindrance, SafetySettings, stall_ms};
+pub use condition::{HANDOVER_TIMEOUTS, Hindrance, SafetySettings, stall_ms};
 pub use controller::{
     Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order, SlotAssignment,
 };

@@ -266,11 +266,11 @@ impl GroupView {
         })
     }
 
-    /// The lowest offset that another node with data has synced. It is 0 for a node that has not been heard.
+    /// The shortest log that another node with data has synced. It is empty for a node that has not been heard.
     #[must_use]
-    pub fn slowest_offset(&self) -> Option<u64> {
+    pub fn shortest_log(&self) -> Option<LogEnd> {
         let others = self.nodes.iter().filter(|node| node.id != self.own_id && node.role != NodeRole::Arbiter);
-        others.map(|node| node.synced.offset).min()
+        others.map(|node| node.synced).min()
     }
 
     /// The copies that a write needs.

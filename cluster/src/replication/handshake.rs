@@ -92,10 +92,20 @@ impl ReplicaHandshake {
         }
         // Valkey sends hashes with expiring fields only to replicas of this version or later.
         handshake.add("REPLCONF", &[b"version", b"9.0.0"]);
-        let (id, next) = greeting.history.map_or(("?", "-1".into()), |(id, offset)| (id, (offset + 1).to_string()));
-        let words = [id.as_bytes(), next.as_bytes(), b"FAILOVER"];
-        handshake.add("PSYNC", &words[..2 + usize::from(greeting.is_failover)]);
+        handshake.add_psync(greeting.history);
         handshake
+    }
+
+    /// Makes PSYNC ask for the stream behind another place than the greeting's.
+    pub fn continue_from(&mut self, id: &str, offset: u64) {
+        self.requests.pop_back();
+        self.add_psync(Some((id, offset)));
+    }
+
+    fn add_psync(&mut self, history: Option<(&str, u64)>) {
+        let (id, next) = history.map_or(("?", "-1".into()), |(id, offset)| (id, (offset + 1).to_string()));
+        let words = [id.as_bytes(), next.as_bytes(), b"FAILOVER"];
+        self.add("PSYNC", &words[..2 + usize::from(self.is_failover)]);
     }
 
     fn add(&mut self, name: &'static str, words: &[&[u8]]) {

@@ -35,6 +35,14 @@ plantable_mistakes! {
         PromiseKeepsLink => "promise-keeps-link",
         /// A former primary keeps the records that nobody else has.
         PartedLogKept => "parted-log-kept",
+        /// A member that cuts its log back loads the records behind the fork too.
+        CutKeepsEnd => "cut-keeps-end",
+        /// It drops the whole group of records in which the fork lies.
+        CutAtMark => "cut-at-mark",
+        /// It stays in the epoch that it has cut, so that its log ends earlier than it once did.
+        CutStaysInEpoch => "cut-stays-in-epoch",
+        /// A member that has dropped its data from memory goes on without loading it again.
+        StaysUnloaded => "stays-unloaded",
         /// A part of the stream that the files did not yield is skipped.
         GapInStream => "gap-in-stream",
         /// A member behind the oldest kept byte never gets a full sync.

@@ -87,6 +87,7 @@ impl Invariants {
                 })
             }
             GroupFact::Committed(place) => self.judge_commit(*place),
+            GroupFact::CutBack { from, fork, to } => self.judge_cut(from.zip(*to), *fork),
             GroupFact::ReadsConfirmed { epoch } => require(self.committed_in(*epoch).is_some(), || {
                 format!("I12: epoch {epoch} answers a read before it commits")
             }),
@@ -103,6 +104,23 @@ impl Invariants {
 
     fn committed_in(&self, epoch: u64) -> Option<u64> {
         self.epochs.get(&epoch)?.committed
+    }
+
+    fn judge_cut(&self, ends: Option<(LogPlace, LogPlace)>, fork: u64) -> Verdict {
+        let (from, to) = ends.map(|(from, to)| (from.end, to.end)).ok_or("I17: a log without an epoch is cut")?;
+        require(to > from, || format!("I17: a cut takes a log from {from:?} back to {to:?}"))?;
+        let shared = self.epochs.get(&to.epoch).map(|facts| facts.after).filter(|after| after.offset == fork);
+        let shared =
+            shared.ok_or_else(|| format!("I17: a log is cut at {fork}, where epoch {} does not begin", to.epoch))?;
+        for end in std::iter::successors(Some(from), |end| Some(self.epochs.get(&end.epoch)?.after)) {
+            require(self.committed_in(end.epoch) <= Some(fork), || {
+                format!("I17: a cut drops a commit before {end:?}")
+            })?;
+            if end.epoch == shared.epoch && end.offset >= fork {
+                return Ok(());
+            }
+        }
+        Err(format!("I17: a log that ended at {from:?} is cut to {shared:?}, which it never had"))
     }
 
     /// After an election, no earlier epoch may have a majority left that has not promised. It could still commit.

@@ -3,6 +3,7 @@
 use crate::nodes::{primary_of, three};
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
 use std::fs;
+use std::time::Instant;
 
 #[test]
 fn a_primary_that_cannot_save_its_snapshot_hands_over() {
@@ -48,4 +49,28 @@ fn settings_of_safety_that_differ_are_named() {
     assert_eq!(b.ask("CONFIG SET group-durability async maxmemory 1gb"), "OK");
     a.wait_for("group_differing_settings", "2");
     assert_has(&a.ask("GROUP STATUS"), "group-durability is async on b, and quorum on the primary");
+}
+
+#[test]
+fn a_slow_command_on_the_only_thread_causes_no_election() {
+    let [a, b, _c] = three("--threads 1");
+    let epoch = b.field("group_epoch");
+    let mut client = connect(&a.server);
+    assert_eq!(ask(&mut client, &format!("SET text {}", "x".repeat(3000))), "OK");
+    let mut compare = |count: u32| {
+        ask(&mut client, "MULTI");
+        for _ in 0..count {
+            ask(&mut client, "LCS text text LEN");
+        }
+        let began = Instant::now();
+        assert_has(&ask(&mut client, "EXEC"), "3000");
+        began.elapsed().as_secs_f64()
+    };
+    // Links may be silent for three seconds.
+    let mut count = 4;
+    while let seconds @ ..4.0 = compare(count) {
+        count = (f64::from(count) * 5.0 / seconds).ceil() as u32;
+    }
+    assert_eq!(a.ask("SET k 1"), "OK");
+    assert_eq!(b.field("group_epoch"), epoch);
 }

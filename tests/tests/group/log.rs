@@ -76,3 +76,52 @@ fn a_member_beyond_the_limit_of_the_log_makes_a_full_sync() {
     wait_until("c has all data", || c.ask("DEBUG DIGEST") == a.ask("DEBUG DIGEST"));
     assert_eq!(figure(&a, "sync_full"), before + 1);
 }
+
+/// Leaves `a` dead with a write that no other node has, and lets the others go on.
+fn part(a: &mut GroupNode, others: [&mut GroupNode; 2], is_in_base: bool) {
+    write_and_publish(a);
+    let [b, c] = others;
+    b.server.kill();
+    c.server.kill();
+    if is_in_base {
+        assert_eq!(a.ask("CONFIG SET group-durability async"), "OK");
+    }
+    let mut client = connect(&a.server);
+    ask_ok(&mut client, "CLIENT DURABILITY always");
+    ask_ok(&mut client, "RPUSH list uncommitted");
+    if is_in_base {
+        rewrite_and_keep(a);
+    }
+    a.server.kill();
+    b.server.launch().unwrap();
+    c.server.launch().unwrap();
+    assert_eq!(primary_of(&[b, c]).ask("SET later 1"), "OK");
+}
+
+fn former_primary_returns(options: &str, is_in_base: bool) {
+    let [mut a, mut b, mut c] = three(options);
+    part(&mut a, [&mut b, &mut c], is_in_base);
+    for cuts in [u64::from(!is_in_base), 0] {
+        a.server.launch().unwrap();
+        wait_until_whole(&[&a, &b, &c]);
+        wait_until("a has the group's data", || a.ask("DEBUG DIGEST") == b.ask("DEBUG DIGEST"));
+        assert_eq!(a.field("group_log_cuts"), cuts.to_string());
+        assert_eq!(figure(&b, "sync_full") + figure(&c, "sync_full"), u64::from(is_in_base));
+        a.server.kill();
+    }
+}
+
+#[test]
+fn a_former_primary_drops_its_uncommitted_end() {
+    former_primary_returns("", false);
+}
+
+#[test]
+fn a_former_primary_with_an_engine_drops_its_uncommitted_end() {
+    former_primary_returns("--storage-engine fjall --maxmemory 64mb", false);
+}
+
+#[test]
+fn a_former_primary_whose_base_has_an_uncommitted_write_makes_a_full_sync() {
+    former_primary_returns("", true);
+}

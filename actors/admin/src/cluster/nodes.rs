@@ -17,7 +17,9 @@ const UNKNOWN_NODE: &str = "ERR Unknown node ";
 pub(super) fn has_own_keys(client: &Client, view: &GroupView, shards: &mut dyn Shards) -> bool {
     let leftovers = view.map.as_ref().and_then(|map| Some(map.group_of(view.own_id)?.1.leftovers.clone()));
     let is_primary = view.map.is_some() && view.shows_as_primary(view.own_id);
-    is_primary && client.node.store.keys_in(shards, &SlotSet::all().without(&leftovers.unwrap_or_default())) > 0
+    let store = &client.node.store;
+    is_primary
+        && (store.is_unloaded() || store.keys_in(shards, &SlotSet::all().without(&leftovers.unwrap_or_default())) > 0)
 }
 
 /// CLUSTER MEET host port \[bus-port\].

@@ -4,7 +4,7 @@ use super::memory::percent;
 use super::{InfoSource, Lines};
 use simurgh_store::persistence::SnapshotJob;
 use simurgh_store::shards::census::KeyCounts;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The remaining load time at the speed so far; 1 until there is a speed.
 fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
@@ -14,7 +14,7 @@ fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
 
 pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let is_loading = node.store.loading.is_loading.load(Acquire) || node.store.replication.old_data.is_hidden();
+    let is_loading = node.store.shows_as_loading();
     lines.field("loading", u8::from(is_loading));
     lines.field("async_loading", u8::from(!is_loading && node.store.replication.peers().is_receiving_snapshot()));
     let state = node.store.persistence.state();

@@ -25,6 +25,7 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_leader", leader.map_or("", |entry| &entry.name));
     lines.field("group_durability", if waits_for_quorum { "quorum" } else { "async" });
     lines.field("group_weakened_writes", source.node.stats.group_weakened_writes.get());
+    lines.field("group_log_cuts", source.node.stats.group_log_cuts.get());
     lines.field("group_nodes", view.nodes.len());
     lines.field("group_members", view.members);
     lines.field("group_acks", view.acks());

@@ -38,7 +38,7 @@ impl Store {
         let is_finished = loop {
             match self.log.stage() {
                 AofStage::Loading | AofStage::Off | AofStage::On => break true,
-                AofStage::Failed if has_tried => break false,
+                AofStage::Failed if has_tried || self.is_unloaded() => break false,
                 AofStage::Opening | AofStage::Starting => has_tried = true,
                 AofStage::Scheduled | AofStage::Failed => {
                     self.cancel_snapshot(SnapshotJob::Save);

@@ -154,7 +154,9 @@ fn is_lacked(store: &Store, file: KeptFile) -> bool {
     let stream = &store.stream;
     let is_unbroken = stream.verbatim_from().map_or(!stream.is_relay(), |from| from < file.end_offset);
     let can_serve = stream.has_backlog() && is_unbroken;
-    let slowest = store.replication.peers().slowest_offset(seconds_max);
+    let slowest_replica = store.replication.peers().slowest_offset(seconds_max);
+    let slowest_member = store.replication.peers().slowest_member;
+    let slowest = slowest_member.map(|end| stream.shared_with(end)).into_iter().chain(slowest_replica).min();
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }
 

@@ -28,6 +28,7 @@ mod stop;
 mod store;
 mod sync_queue;
 mod transfer;
+pub mod unload;
 
 pub use flush::flush_file_name;
 pub use manifest_file::{AofLocation, write_new};
@@ -113,6 +114,8 @@ pub struct Persistence {
     pub aof_earlier_size: AtomicU64,
     /// The length of all of them at the start or after the last rewrite.
     pub aof_base_size: AtomicU64,
+    /// `aof_size` when a member last unloaded its data.
+    unloaded_size: AtomicU64,
     /// Notified when the log writer has closed its file for good.
     pub log_closed: Notify,
     pub kept: kept::KeptLog,
@@ -178,7 +181,7 @@ impl Store {
         shards: &mut dyn Shards,
         job: SnapshotJob,
     ) -> Option<oneshot::Receiver<SnapshotOutcome>> {
-        if let Some(engine) = self.engine.as_ref().filter(|_| job == SnapshotJob::Rewrite) {
+        if let Some(engine) = self.engine.as_ref().filter(|_| job == SnapshotJob::Rewrite && !self.is_unloaded()) {
             return engine.begin_checkpoint(self, shards);
         }
         let (begun, waits) = self.cut(shards, job, None)?;
@@ -191,7 +194,7 @@ impl Store {
         self.persistence.wake.notify_one();
     }
 
-    /// Fixes the current contents of the shards as the snapshot. Returns `None` if another snapshot is running.
+    /// Fixes the current contents of the shards as the snapshot. Returns `None` if another snapshot is running, or the data is unloaded.
     fn cut(
         &self,
         shards: &mut dyn Shards,
@@ -200,7 +203,7 @@ impl Store {
     ) -> Option<(PendingSnapshot, oneshot::Receiver<SnapshotOutcome>)> {
         let live = self.configuration.current();
         let mut state = self.persistence.state();
-        if state.active.is_some() {
+        if state.active.is_some() || self.is_unloaded() {
             return None;
         }
         let slots = transfer.as_ref().and_then(|transfer| transfer.slots.clone());

@@ -37,20 +37,10 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     if source == Reload::Log {
         store.finish_base().await;
     }
-    // A due save point would begin again after each cancellation, before this loop looks.
-    let no_new_snapshots = store.persistence.stopping.lock().await;
-    let mut held = loop {
-        store.cancel_snapshot(SnapshotJob::Save);
-        store.cancel_snapshot(SnapshotJob::FullSync);
-        store.cancel_snapshot(SnapshotJob::Rewrite);
-        let held = hold_all(&store.shards).await;
-        if store.persistence.state().is_at_rest() {
-            break held;
-        }
-        drop(held);
-        time::sleep(Duration::from_millis(1)).await;
-    };
-    drop(no_new_snapshots);
+    let mut held = hold_at_rest(store).await;
+    if store.is_unloaded() {
+        return Err(RecoveryError::Unloaded);
+    }
     // Dropped before the shards are: after a panic no other client sees a half-changed table.
     let _guard = core::AbortOnUnwind::new();
     let _copy = store.memory.transient.add_copy();
@@ -68,6 +58,23 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
             }
             reload_snapshot(store, &mut held, flushes, merges).await
         }
+    }
+}
+
+/// Cancels all snapshots, and takes all shards once they have ended.
+pub async fn hold_at_rest(store: &Store) -> AllHeld<'_> {
+    // A due save point would begin again after each cancellation, before this loop looks.
+    let _no_new_snapshots = store.persistence.stopping.lock().await;
+    loop {
+        store.cancel_snapshot(SnapshotJob::Save);
+        store.cancel_snapshot(SnapshotJob::FullSync);
+        store.cancel_snapshot(SnapshotJob::Rewrite);
+        let held = hold_all(&store.shards).await;
+        if store.persistence.state().is_at_rest() {
+            return held;
+        }
+        drop(held);
+        time::sleep(Duration::from_millis(1)).await;
     }
 }
 

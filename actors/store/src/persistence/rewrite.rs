@@ -19,12 +19,15 @@ use super::output::failed;
 use super::{PendingSnapshot, SnapshotError, SnapshotOutcome, SnapshotTarget};
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
-use crate::stream::log::{AofEvent, NextIncrement};
+use crate::stream::log::{AofEvent, NextIncrement, Promise};
+use simurgh_cluster::group::stall_ms;
+use simurgh_kernel::time;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 /// Writes the base and installs it. A failure goes to the append-only file's state machine at once, so that the log writer closes
 /// the temporary increment. The caller reports a success, together with the end of the job.
@@ -60,6 +63,23 @@ async fn switched(begun: &mut PendingSnapshot) -> Result<Option<NextIncrement>, 
     }
 }
 
+/// A base that holds uncommitted writes would cost a deposed primary a full sync. So the rewrite waits for their commit, for as long
+/// as a primary that is cut off needs to step down, and is given up if it does.
+async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
+    let live = store.configuration.current();
+    if !live.config.waits_for_quorum || store.log.stage().lacks_base() {
+        return Ok(());
+    }
+    let deadline_ns = time::monotonic_in((2 * stall_ms(live.config.group_timeout_ms)).cast_signed());
+    while store.log.kept(Promise::Quorum) < begun.stream.file_position && time::monotonic_ns() < deadline_ns {
+        if begun.active.plan.is_cancelled() || store.commitment.may_be_cut() {
+            return Err(SnapshotError::Cancelled);
+        }
+        time::sleep(Duration::from_millis(5)).await;
+    }
+    Ok(())
+}
+
 /// The steps from the switch to the new manifest. `created` collects the paths to delete after a failure.
 async fn rebase(
     store: &Arc<Store>,
@@ -68,6 +88,7 @@ async fn rebase(
     mut checkpoint: Option<&mut Checkpoint<'_>>,
     created: &mut Vec<String>,
 ) -> SnapshotOutcome {
+    let is_by_primary = store.commitment.led().is_some();
     let switched = switched(begun).await?;
     let first_increment = switched.as_ref().filter(|it| !it.is_named).map(|it| it.increment.name.clone());
     let temporary = |name: &str| place.path(&temporary_name(name));
@@ -85,6 +106,9 @@ async fn rebase(
         None => super::snapshotter::write(store, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?,
     };
     base.whole = Some(whole);
+    if is_by_primary {
+        await_commit(store, begun).await?;
+    }
     announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
     give_name(store, place, &base.name, created).await?;
     // With `appendonly no` later changes are not stored, so the manifest names no stream.

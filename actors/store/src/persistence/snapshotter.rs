@@ -69,7 +69,7 @@ impl Actor for Snapshotter {
         } else if let Some(job) = due(store) {
             let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
-            if !store.shutdown.is_asked() && !store.replication.is_flushed.load(Ordering::Acquire) {
+            if !store.shutdown.is_asked() && !store.has_data_only_in_files() {
                 store.begin_snapshot(&mut HeldShards(&mut held), job);
             }
         } else {
@@ -84,8 +84,7 @@ fn due(store: &Store) -> Option<SnapshotJob> {
     if store.shutdown.is_asked() || store.loading.is_loading.load(Ordering::Acquire) {
         return None;
     }
-    // The files have the only copy of the flushed data, in case the full sync never ends.
-    if store.replication.is_flushed.load(Ordering::Acquire) {
+    if store.has_data_only_in_files() {
         return None;
     }
     let live = store.configuration.current();
@@ -108,6 +107,7 @@ fn due(store: &Store) -> Option<SnapshotJob> {
         return Some(SnapshotJob::Rewrite);
     }
     schedule::due(&state, &live.config, store.stats.changes.get(), log_bytes, time::wall_ms())
+        .filter(|job| *job != SnapshotJob::Rewrite || state.rewrite_scheduled || !store.commitment.may_be_cut())
 }
 
 /// Writes a snapshot whose cut is made, and reports the outcome.

@@ -5,7 +5,8 @@ use crate::control::pause::WriteFence;
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::AofStage;
-use crate::stream::peers::AttachedReplica;
+use crate::stream::peers::{AttachedReplica, seconds_since};
+use simurgh_cluster::group::HANDOVER_TIMEOUTS;
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
 use simurgh_protocol::config::ConfigKey;
@@ -13,8 +14,8 @@ use simurgh_protocol::planted;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// A stop waits this many times `group-timeout-ms` for a successor.
-const HANDOVER_TIMEOUTS: u64 = 2;
+/// A replica acknowledges each second.
+const SILENT_SECONDS: u64 = 2;
 
 impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
@@ -41,8 +42,10 @@ impl Store {
             self.replication.drain.abort();
         }
         let is_primary_of_group = !is_now && self.commitment.led().is_some();
-        // A handover ends the links of plain replicas, so they come first.
-        let goes_on = !is_primary_of_group || self.drain_to(|replica| !replica.is_member).await;
+        // A handover ends the links of plain replicas, so they come first. The group does not wait for one that is silent.
+        let is_awaited =
+            |replica: &AttachedReplica| !replica.is_member && seconds_since(replica.heard_ns) < SILENT_SECONDS;
+        let goes_on = !is_primary_of_group || self.drain_to(is_awaited).await;
         self.shutdown.departure.announce();
         if is_primary_of_group && goes_on {
             self.hand_over().await;
@@ -112,6 +115,7 @@ impl Store {
         }
         let is_saved = match &self.engine {
             _ if !saves => true,
+            Some(_) if self.commitment.may_be_cut() && self.log.stage() == AofStage::On => true,
             Some(_) => self.checkpoint_before_stop().await,
             None => self.save_before_stop().await,
         };
@@ -170,6 +174,9 @@ impl Store {
             self.cancel_snapshot(SnapshotJob::FullSync);
             self.cancel_snapshot(SnapshotJob::Rewrite);
             let mut held = hold_all(&self.shards).await;
+            if self.is_unloaded() {
+                return true;
+            }
             if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Save) {
                 break ended;
             }

@@ -101,6 +101,7 @@ impl Store {
             self.stream.note_dropped_writes(loaded.left_out);
         }
         self.stats.changes.add(1 + loaded.shards.iter().map(Shard::keys).sum::<usize>() as u64);
+        self.replication.is_unloaded.store(false, Ordering::Release);
         super::reload::replace(self, held, loaded.shards);
         loaded.functions.install();
         self.persistence.state().save_scheduled |= self.counts_on_snapshots(&self.configuration.current().config);

@@ -127,6 +127,8 @@ pub struct Stats {
     pub evicted_clients: Counter,
     /// Writes for which CLIENT DURABILITY has waived the group's quorum.
     pub group_weakened_writes: Counter,
+    /// How often this member has dropped the end of its log.
+    pub group_log_cuts: Counter,
     /// The log has warned of such writes. CONFIG RESETSTAT does not clear this.
     pub has_warned_of_weakened_writes: AtomicBool,
     pub acl_access_denied_auth: Counter,
@@ -221,6 +223,7 @@ impl Stats {
             &self.total_error_replies,
             &self.evicted_clients,
             &self.group_weakened_writes,
+            &self.group_log_cuts,
             &self.acl_access_denied_auth,
             &self.acl_access_denied_cmd,
             &self.acl_access_denied_key,

@@ -41,6 +41,7 @@ pub struct Commitment {
     is_in_group: AtomicBool,
     copy: AtomicU8,
     needs_full_sync: AtomicBool,
+    may_be_cut: AtomicBool,
     leadership: Lock<Option<Leadership>>,
     /// The highest round of confirmation that a read waits for.
     asked_round: AtomicU64,
@@ -82,12 +83,23 @@ impl Commitment {
         self.needs_full_sync.store(is_needed, Release);
     }
 
+    /// Whether no primary has confirmed the end of this node's log yet. No rewrite begins by itself then, because only what is
+    /// still in the increments can be dropped.
+    pub fn may_be_cut(&self) -> bool {
+        self.may_be_cut.load(Acquire)
+    }
+
+    pub fn set_may_be_cut(&self, may: bool) {
+        self.may_be_cut.store(may, Release);
+    }
+
     /// Begins to count the acknowledgements of an epoch. All shards are held.
     pub fn lead(&self, start: EpochStart, quorum: Quorum) {
         // A single member has confirmed rounds without sending them.
         self.sent_round.fetch_max(self.asked_round.load(SeqCst), SeqCst);
         *self.leadership() = Some(Leadership { start, quorum, wakers: Vec::new() });
         self.set_copy(CopyState::Doubtful);
+        self.set_may_be_cut(false);
     }
 
     /// Stops counting. No reply that still waits is released by this epoch.

@@ -26,6 +26,7 @@ mod drain;
 mod dropped_writes;
 pub mod embargo;
 mod epochs;
+pub mod fork;
 pub mod idle_sockets;
 pub mod log;
 pub mod mirror;

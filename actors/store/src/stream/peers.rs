@@ -4,6 +4,7 @@ use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
 use super::old_data::SharedOldData;
 use super::role_messages::RoleHandle;
+use simurgh_cluster::group::LogEnd;
 use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
 use simurgh_kernel::lock::{Lock, LockGuard};
@@ -153,8 +154,8 @@ pub struct ReplicationPeers {
     pub replicas: BTreeMap<u64, AttachedReplica>,
     /// Replicas that may return, oldest first.
     absent: Vec<AttachedReplica>,
-    /// In a group: the lowest offset that another node has synced.
-    pub slowest_member: Option<u64>,
+    /// In a group: the shortest log that another node has synced.
+    pub slowest_member: Option<LogEnd>,
     /// When a replica last left, or this node was promoted.
     pub alone_since_ns: u64,
 }
@@ -177,11 +178,11 @@ impl ReplicationPeers {
         }
     }
 
-    /// The lowest offset from which a member or a replica may want to continue. A replica is awaited for `seconds_max`.
+    /// The lowest offset from which a replica may want to continue. An absent one is awaited for `seconds_max`.
     pub fn slowest_offset(&self, seconds_max: u64) -> Option<u64> {
         let awaited = self.absent.iter().filter(|replica| seconds_since(replica.heard_ns) < seconds_max);
         let attached = self.replicas.values().filter(|it| it.acknowledges || it.stage != ReplicaStage::Online);
-        awaited.chain(attached).map(|replica| replica.applied).chain(self.slowest_member).min()
+        awaited.chain(attached).map(|replica| replica.applied).min()
     }
 
     pub fn online(&self) -> impl Iterator<Item = &AttachedReplica> {
@@ -229,6 +230,8 @@ pub struct Replication {
     pub awaits_base: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
     pub is_flushed: AtomicBool,
+    /// A member has dropped its data from memory. Its files and its stream are as before.
+    pub(crate) is_unloaded: AtomicBool,
     /// What clients get while a snapshot loads.
     pub old_data: SharedOldData,
     pub drain: Drain,

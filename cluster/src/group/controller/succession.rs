@@ -6,15 +6,13 @@
 use super::meeting::NO_TICKET;
 use super::orders::REQUESTS_MAX;
 use super::{Duty, GroupController};
-use crate::group::condition::{Hindrance, give_up_ms, stall_ms};
+use crate::group::condition::{HANDOVER_TIMEOUTS, Hindrance, give_up_ms, stall_ms};
 use crate::group::map::{MapChange, Reign, majority_of};
 use crate::group::message::Message;
 use crate::group::names::{Members, NodeId};
 use crate::group::versions::ProtocolVersion;
 use crate::group::view::{NodeHealth, NodeRole, NodeView};
 
-/// Writes wait at most this many timeouts for a successor to catch up.
-const HANDOVER_TIMEOUTS: u64 = 2;
 /// An order for a switchover gets an error after this many timeouts.
 const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
 

@@ -61,7 +61,7 @@ impl ReignPlanner<'_> {
                 missing < majority_of(members.len())
             })
         };
-        // A node that is ahead of the winner needs a full sync, so it is worth a short wait.
+        // A node that is ahead of the winner must load its data again, so it is worth a short wait.
         let is_near = |node: &NodeId| self.beacon(*node).is_some() && !self.planner.lost.contains(node);
         let is_one_missing = candidates.iter().any(|node| is_near(node) && !promises.contains_key(node));
         let is_awaited = |wait_ms: u64| is_one_missing && self.epoch_age_ms < wait_ms;
@@ -105,7 +105,9 @@ impl ReignPlanner<'_> {
     /// Whether the node could not pass its last writes on. A node with another hindrance may win, and hands over.
     fn must_yield(&self, node: NodeId) -> bool {
         let hindrance = self.beacon(node).and_then(Beacon::hindrance);
-        hindrance.is_some_and(|hindrance| hindrance.is_stuck() || hindrance == Hindrance::Unreachable)
+        hindrance.is_some_and(|hindrance| {
+            hindrance.is_stuck() || matches!(hindrance, Hindrance::Unreachable | Hindrance::Loading)
+        })
     }
 
     /// The log decides. The rest only breaks ties.

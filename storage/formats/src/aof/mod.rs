@@ -18,6 +18,7 @@ pub mod replay;
 mod role;
 pub mod room;
 pub mod seal;
+pub mod seek;
 mod tail;
 pub mod until;
 mod verdict;

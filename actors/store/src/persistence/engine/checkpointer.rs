@@ -78,7 +78,7 @@ impl Actor for Checkpointer {
 fn may_begin(store: &Store) -> bool {
     !store.shutdown.is_asked()
         && !store.loading.is_loading.load(Acquire)
-        && !store.replication.is_flushed.load(Acquire)
+        && !store.has_data_only_in_files()
         && !store.commitment.needs_full_sync()
         && store.persistence.stopping.try_lock().is_ok()
 }
@@ -142,8 +142,7 @@ impl Store {
             if !is_allowed(self) {
                 return false;
             }
-            // The files have the only copy of the flushed data, in case the full sync never ends.
-            if self.replication.is_flushed.load(Acquire) {
+            if self.has_data_only_in_files() {
                 return true;
             }
             // The log writer may have closed its file.

@@ -178,15 +178,16 @@ impl StorageEngine {
             FlushGrace::Lasts => false,
             FlushGrace::Over => true,
         };
-        let is_asked = is_wanted || is_time || state.rewrite_scheduled || store.log.stage().lacks_base();
+        let is_asked = is_wanted || state.rewrite_scheduled || store.log.stage().lacks_base();
+        let is_useful = lacks_root
+            || is_needed
+            || is_time
+            || store.persistence.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
+            || self.is_behind(&live.config)
+            || reaches(backlog, &live.config, cache, 1);
         state.checkpoint.is_none()
             && now_ms.abs_diff(state.rewrites.tried_ms) >= pause_ms
-            && (is_asked
-                || lacks_root
-                || is_needed
-                || store.persistence.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
-                || self.is_behind(&live.config)
-                || reaches(backlog, &live.config, cache, 1))
+            && (is_asked || (is_useful && !store.commitment.may_be_cut()))
     }
 }
 

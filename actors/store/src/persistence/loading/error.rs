@@ -60,6 +60,8 @@ pub enum RecoveryError {
     ColdKey { path: String, offset: u64, error: simurgh_storage::cold::LoadError },
     #[error("NOFLUSH does not work with a storage engine")]
     NoFlushWithEngine,
+    #[error("this member is loading its data anew")]
+    Unloaded,
     #[error("{path}: {error}")]
     Log { path: String, error: ReplayError },
     #[error("{path} is incomplete at byte {offset}: {reason}. Later files build on it: restore it from a backup")]

@@ -64,6 +64,10 @@ pub struct Loader<'a> {
     told_ns: u64,
     /// Keys that expired before this time are left out. Not set for a base, because later records may use them.
     pub expired_before_ms: Option<i64>,
+    /// Records that begin at this byte of a file or later are checked and left out.
+    pub records_end: u64,
+    /// Nothing of a file is read from this byte on, because the log writer may add a seal there.
+    pub file_end: u64,
     /// The file that the next one must continue.
     before: PrecedingFile,
     /// Length and checksum of the current file so far.
@@ -95,6 +99,8 @@ impl<'a> Loader<'a> {
             done_bytes: 0,
             told_ns: time::monotonic_ns(),
             expired_before_ms: None,
+            records_end: u64::MAX,
+            file_end: u64::MAX,
             before: PrecedingFile::Unknown,
             read: FileChecksum::default(),
             end: None,
@@ -155,7 +161,7 @@ impl<'a> Loader<'a> {
     pub async fn load(&mut self, path: String, file: &ManifestFile, is_last: bool) -> Result<(), RecoveryError> {
         let disk = self.store.disk.clone();
         let length = match disk.length(&path).await {
-            Ok(length) => length,
+            Ok(length) => length.min(self.file_end),
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(RecoveryError::Missing { path }),
             Err(error) => return Err(disk_error(&path)(error)),
         };
@@ -332,8 +338,8 @@ impl<'a> Loader<'a> {
         };
         let (mut read, mut replayed) = (offset, 0);
         while read < length {
-            let piece =
-                self.store.disk.read_range(path, read, Knob::FilePiece.or(PIECE)).await.map_err(disk_error(path))?;
+            let wanted = (length - read).min(Knob::FilePiece.or(PIECE) as u64) as usize;
+            let piece = self.store.disk.read_range(path, read, wanted).await.map_err(disk_error(path))?;
             if piece.is_empty() {
                 break;
             }
@@ -386,7 +392,7 @@ impl<'a> Loader<'a> {
     pub async fn run(&mut self, record: &AofRecord<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
         let (args, offset) = (&record.arguments, record.offset);
         // Replicas of Redis write REPLCONF.
-        if args.is(0, "REPLCONF") {
+        if args.is(0, "REPLCONF") || offset >= self.records_end {
             return Ok(());
         }
         if let Some(key) = MissingKey::of_command(args) {

@@ -1,0 +1,141 @@
+//! A member whose log has parted from its primary's drops its end, and goes on from its own files.
+//!
+//! No file is truncated. The member loads its files up to the fork, and takes the result as it would take a snapshot: the old
+//! files count until a new base replaces them. It takes the first record of the primary's next epoch in the same step. So by the
+//! order of elections its log never gets shorter, and no peer takes it for a node that has lost data.
+
+use super::LinkError;
+use super::primary_link::{PrimaryLink, check_epoch};
+use super::receive_snapshot::{DataOrigin, replace_data};
+use simurgh_cluster::group::LinkReader;
+use simurgh_cluster::replication::{CommandSplitter, PeerError};
+use simurgh_kernel::{rehearsal, time};
+use simurgh_node::Node;
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::resp::encode_command;
+use simurgh_protocol::{planted, sometimes};
+use simurgh_storage::lineage::ReplicationId;
+use simurgh_store::facts::GroupFact;
+use simurgh_store::persistence::reload::hold_at_rest;
+use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload};
+use simurgh_store::shards::hold_all;
+use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::fork::Fork;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The core of the link.
+const CORE: usize = 0;
+/// The longest wait for bytes before the link checks its timers.
+const TICK: Duration = Duration::from_millis(100);
+
+/// Asks the primary for its epochs, and compares them with this node's. A primary of 0.3.0 does not tell them.
+pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fork>, LinkError> {
+    let mut request = Vec::new();
+    encode_command(&mut request, [&b"REPLCONF"[..], b"simurgh-epochs", b"*"].into_iter());
+    link.send(&request).await?;
+    let line = link.read_line().await?;
+    if line.starts_with(b"-ERR") {
+        return Ok(None);
+    }
+    let text = String::from_utf8_lossy(&line);
+    let id = text.strip_prefix('+').and_then(|words| ReplicationId::parse(words.split(' ').next()?.as_bytes()));
+    let id = id.ok_or_else(|| PeerError::refused("REPLCONF", &line))?;
+    Ok(link.node.store.stream.fork_from(id, &Ancestry::parse(&text)))
+}
+
+/// All that a member needs from its primary to cut its log back.
+pub(super) struct CutBack {
+    fork: Fork,
+    ancestry: Ancestry,
+    /// An epoch begins with a SELECT, which has this length and this database.
+    select_bytes: u64,
+    database: u32,
+}
+
+impl CutBack {
+    /// Reads the first record on a link that continues from the fork.
+    pub async fn read(link: &mut PrimaryLink<'_>, fork: Fork) -> Result<Self, LinkError> {
+        let mut reader = LinkReader::default();
+        let mut splitter = CommandSplitter::default();
+        let mut stripped = 0;
+        loop {
+            reader.strip(&mut link.input, stripped);
+            if let Some((args, bytes)) = splitter.split(&link.input)?.and_then(|commands| commands.iter().next()) {
+                let number = args.get(1).filter(|_| args.is(0, "SELECT")).and_then(parse_i64);
+                let database = number.and_then(|number| u32::try_from(number).ok());
+                return Ok(Self {
+                    fork,
+                    ancestry: link.ancestry.clone().up_to(fork.offset),
+                    select_bytes: bytes.len() as u64,
+                    database: database.ok_or(PeerError::Malformed("an epoch that begins without SELECT"))?,
+                });
+            }
+            stripped = link.input.len();
+            link.receive(TICK).await?;
+        }
+    }
+
+    /// Returns false if the files cannot supply the data at the fork, so that a full sync is needed.
+    pub async fn perform(self, node: &Arc<Node>, epoch: u64) -> Result<bool, LinkError> {
+        let store = &node.store;
+        let Fork { offset, next_id, .. } = self.fork;
+        let before = store.stream.head();
+        if !unload_member(node, epoch).await? {
+            return Err(LinkError::Refused("this node's append-only file does not hold its data yet".to_owned()));
+        }
+        tracing::warn!(
+            "The group has not kept the last {} bytes of this node's log. It loads its files again without them",
+            before.offset - offset
+        );
+        let loaded = match find_offset(store, offset).await {
+            Ok(Some(end)) => load_files(store, Some(end)).await.map_err(|error| error.to_string()),
+            Ok(None) => Err(format!("its increments do not have offset {offset}")),
+            Err(error) => Err(error.to_string()),
+        };
+        check_epoch(node, epoch)?;
+        let Ok(mut loaded) = loaded.inspect_err(|why| tracing::warn!("This node needs a full sync: {why}")) else {
+            return Ok(false);
+        };
+        loaded.origin.database = self.database;
+        let origin = DataOrigin { id: next_id, offset: offset + self.select_bytes, ancestry: &self.ancestry };
+        planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
+        forget_silence(node, epoch);
+        replace_data(node, epoch, loaded, Some(origin)).await?;
+        sometimes!(LogCutBack);
+        store.stats.group_log_cuts.add(1);
+        rehearsal::testify(|| GroupFact::CutBack {
+            from: before.place(),
+            fork: offset,
+            to: store.stream.head().place(),
+        });
+        Ok(true)
+    }
+}
+
+/// Drops a member's data from memory. Returns false if it stays, because the files do not hold it.
+pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkError> {
+    let store = &node.store;
+    if !store.is_unloaded() && settle_files(store, CORE).await {
+        let held = hold_at_rest(store).await;
+        check_epoch(node, epoch)?;
+        unload(store, held).await;
+    }
+    Ok(store.is_unloaded())
+}
+
+/// Loads the data of an unloaded member as it was, because nothing has replaced it.
+pub(super) async fn load_member(node: &Node, epoch: u64) -> Result<(), LinkError> {
+    tracing::info!("This member loads its own files again");
+    let loaded = load_files(&node.store, None).await?;
+    let mut held = hold_all(&node.store.shards).await;
+    check_epoch(node, epoch)?;
+    forget_silence(node, epoch);
+    put_back(&node.store, &mut held, loaded);
+    Ok(())
+}
+
+/// The time of a load must not count against the primary.
+fn forget_silence(node: &Node, epoch: u64) {
+    node.store.replication.update_upstream(epoch, |upstream| upstream.fed_ns = time::monotonic_ns());
+}

@@ -1,0 +1,99 @@
+//! Keeps a replica connected to its primary: starts a new link whenever one has ended.
+
+use super::cut_back::load_member;
+use super::duty::doubt_open_writes;
+use super::lag_probe::measure_lag;
+use super::primary_link::{Detour, LinkOrder, PrimaryLink, patience_of};
+use super::{LinkError, unless};
+use simurgh_cluster::replication::PeerError;
+use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::time;
+use simurgh_store::stream::peers::seconds_since;
+use std::time::Duration;
+
+/// The pause before a new attempt doubles from the first to the second, and starts over after progress.
+const RETRY: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(1));
+/// The longest pause of a member, whose primary may merely not have heard of its election yet.
+const MEMBER_RETRY_MAX: Duration = Duration::from_millis(50);
+
+/// The link as a child of the role's actor, which kills it when the role changes.
+pub(super) struct PrimaryLinkActor;
+
+impl Actor for PrimaryLinkActor {
+    type Msg = ();
+    type State = LinkOrder;
+    type Arguments = LinkOrder;
+
+    async fn pre_start(&self, _myself: ActorRef<()>, order: LinkOrder) -> Result<LinkOrder, ActorProcessingErr> {
+        Ok(order)
+    }
+
+    /// Its input is the socket, so it takes no messages.
+    async fn post_start(&self, _myself: ActorRef<()>, order: &mut LinkOrder) -> Result<(), ActorProcessingErr> {
+        Box::pin(unless(measure_lag(&order.node, order.epoch, &order.primary), follow(order))).await;
+        Ok(())
+    }
+}
+
+async fn follow(order: &LinkOrder) {
+    let LinkOrder { node, epoch, primary, .. } = order;
+    let (epoch, pause_max) = (*epoch, if order.member.is_some() { MEMBER_RETRY_MAX } else { RETRY.1 });
+    let (mut pause, mut logged) = (RETRY.0, String::new());
+    let mut may_cut = true;
+    while !node.store.shutdown.is_asked() {
+        let offset = node.store.stream.head().offset;
+        let Err(error) = attempt(order, &mut may_cut).await else { continue };
+        // Each new attempt would cost the primary another snapshot.
+        let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
+        node.store.replication.update_upstream(epoch, |upstream| {
+            upstream.lose_link();
+            if upstream.attempts.0 == 0 {
+                logged.clear();
+            }
+            upstream.pending = 0;
+        });
+        if order.member.is_some() {
+            doubt_open_writes(&node.store);
+        }
+        let is_early = order.member.is_some()
+            && pause < pause_max
+            && matches!(error, LinkError::Peer(_) | LinkError::Subscription(_));
+        if error.to_string() != logged && !is_early && !node.store.shutdown.is_asked() {
+            logged = error.to_string();
+            tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
+        }
+        pause = if was_in_full_sync
+            || matches!(error, LinkError::Load(_) | LinkError::Refused(_) | LinkError::Peer(PeerError::Malformed(_)))
+        {
+            RETRY.1
+        } else if node.store.stream.head().offset == offset {
+            (pause * 2).min(pause_max)
+        } else {
+            RETRY.0
+        };
+        time::sleep(pause).await;
+    }
+}
+
+/// One link, and the detour that it ends with. `may_cut` becomes false once the files have proved unfit for a cut.
+async fn attempt(order: &LinkOrder, may_cut: &mut bool) -> Result<(), LinkError> {
+    let detour = match PrimaryLink::run(order, *may_cut).await {
+        // It may have to replace a primary that it no longer hears.
+        Err(_) if order.node.store.is_unloaded() && is_silent(order) => Detour::Load,
+        ended => ended?,
+    };
+    match detour {
+        Detour::CutBack(cut) => *may_cut = cut.perform(&order.node, order.epoch).await?,
+        Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
+            if matches!(error, LinkError::Load(_)) {
+                order.node.store.commitment.set_needs_full_sync(true);
+            }
+        })?,
+    }
+    Ok(())
+}
+
+fn is_silent(order: &LinkOrder) -> bool {
+    let fed_ns = order.node.store.replication.peers().upstream.as_ref().map(|upstream| upstream.fed_ns);
+    fed_ns.is_some_and(|fed_ns| seconds_since(fed_ns) >= patience_of(&order.node, order.member).as_secs())
+}

@@ -1,0 +1,140 @@
+//! A member that replaces its data first drops it from memory, so that it never holds two copies.
+//!
+//! Its files and the end of its stream stay as they are, so it still takes part in elections. No snapshot begins meanwhile.
+
+use super::loading::{LoadedData, Loader, PIECE, RecoveryError, disk_error};
+use super::reload::replace;
+use super::{AofLocation, Store, current_manifest};
+use crate::shards::ShardHold;
+use crate::stream::commitment::CopyState;
+use crate::stream::log::AofStage;
+use simurgh_cluster::replication::IncrementPlace;
+use simurgh_kernel::{blocking, core, time};
+use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{planted, sometimes};
+use simurgh_storage::Shard;
+use simurgh_storage::aof::manifest::FileKind;
+use simurgh_storage::aof::replay::GROUP_BYTES_MAX;
+use simurgh_storage::aof::seek::{OffsetSearch, Sought};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
+use std::time::Duration;
+
+/// How often a wait for the disk or for free memory looks again.
+const LOOK: Duration = Duration::from_millis(5);
+
+impl Store {
+    /// Whether this member's data is only in its files.
+    pub fn is_unloaded(&self) -> bool {
+        self.replication.is_unloaded.load(Acquire)
+    }
+
+    /// Whether INFO and the probes show the node as loading.
+    pub fn shows_as_loading(&self) -> bool {
+        self.loading.is_loading.load(Acquire) || self.replication.old_data.is_hidden() || self.is_unloaded()
+    }
+
+    /// Whether a snapshot would replace the only copy of the data with nothing.
+    pub(super) fn has_data_only_in_files(&self) -> bool {
+        self.is_unloaded() || self.replication.is_flushed.load(Acquire)
+    }
+}
+
+/// Waits on `core` until the files hold the whole stream, which stands still. Returns false if they cannot do so now.
+pub async fn settle_files(store: &Store, core: usize) -> bool {
+    let position = store.stream.marked_head(&store.log).map_or_else(|| store.log.end(), |head| head.file_position);
+    store.log.sync_soon(core, position);
+    loop {
+        // The position is read first: it also moves while there is no file.
+        let is_synced = store.log.synced() >= position;
+        if store.log.stage() != AofStage::On || store.log.refuses() {
+            return false;
+        }
+        if is_synced {
+            return true;
+        }
+        time::sleep(LOOK).await;
+    }
+}
+
+/// Drops all keys, and waits until their memory is free. The files were settled, and no snapshot runs.
+pub async fn unload(store: &Arc<Store>, mut held: ShardHold<'_>) {
+    // The length is read first: it becomes 0 once the file is given up.
+    store.persistence.unloaded_size.store(store.persistence.aof_size.load(Acquire), Relaxed);
+    if store.log.stage() != AofStage::On {
+        return;
+    }
+    let guard = core::AbortOnUnwind::new();
+    store.commitment.set_copy(CopyState::Unknown);
+    store.replication.is_unloaded.store(true, Release);
+    replace(store, &mut held, Shard::all(&store.layout));
+    drop((guard, held));
+    while store.stats.lazyfree_pending.load(Relaxed) > 0 {
+        time::sleep(LOOK).await;
+    }
+    // The threads that load would not reuse the pages of other threads.
+    let store = store.clone();
+    blocking::run(move || store.memory.purge_beyond(0)).await;
+}
+
+/// Takes back what [`load_files`] has read to the end.
+pub fn put_back(store: &Arc<Store>, held: &mut ShardHold<'_>, loaded: LoadedData) {
+    let _guard = core::AbortOnUnwind::new();
+    if store.replication.is_unloaded.swap(false, AcqRel) {
+        sometimes!(LoadedAgain);
+        planted!(StaysUnloaded, return);
+        replace(store, held, loaded.shards);
+        loaded.functions.install();
+    }
+}
+
+/// Where the increments of an unloaded member pass `offset` of its stream, if they show that.
+pub async fn find_offset(store: &Store, offset: u64) -> Result<Option<IncrementPlace>, RecoveryError> {
+    let location = AofLocation::of(store);
+    let mut search = OffsetSearch::new(offset);
+    for file in current_manifest(store, &location).await?.increments() {
+        let path = location.path(&file.name);
+        let mut window = Knob::FilePiece.or(PIECE);
+        let mut from = 0;
+        loop {
+            let piece = store.disk.read_range(&path, from, window).await.map_err(disk_error(&path))?;
+            match search.read(&piece) {
+                Sought::Found { byte, next } => {
+                    let is_own = next.id().is_some_and(|id| store.stream.has_token(&id, next.offset));
+                    return Ok(is_own.then_some(IncrementPlace { sequence: file.sequence, byte: from + byte as u64 }));
+                }
+                Sought::Later(_) if piece.len() < window => break,
+                Sought::Later(0) if window < GROUP_BYTES_MAX => window *= 2,
+                Sought::Later(0) | Sought::Missing => return Ok(None),
+                Sought::Later(bytes) => from += bytes as u64,
+            }
+            core::yield_now().await;
+        }
+    }
+    Ok(None)
+}
+
+/// Loads the files of an unloaded member, without the records from `end` on.
+pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Result<LoadedData, RecoveryError> {
+    planted!(CutKeepsEnd, let end = None::<IncrementPlace>);
+    let location = AofLocation::of(store);
+    let manifest = current_manifest(store, &location).await?;
+    let bytes = store.persistence.aof_earlier_size.load(Relaxed) + store.persistence.aof_size.load(Relaxed);
+    store.loading.total_bytes.store(bytes, Relaxed);
+    store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Relaxed);
+    store.loading.keys_loaded.store(0, Relaxed);
+    let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
+    for file in manifest.data_files() {
+        let end = end.filter(|end| file.kind == FileKind::Increment && file.sequence == end.sequence);
+        loader.records_end = end.map_or(u64::MAX, |end| end.byte);
+        if manifest.increments().last() == Some(file) {
+            loader.file_end = store.persistence.unloaded_size.load(Relaxed);
+        }
+        // The files are settled, so an end that looks torn is damage.
+        loader.load(location.path(&file.name), file, false).await?;
+        if end.is_some() {
+            break;
+        }
+    }
+    loader.finish().await
+}

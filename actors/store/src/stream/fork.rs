@@ -1,0 +1,49 @@
+//! Where the log of a member parts from that of its primary.
+
+use super::ancestry::Ancestry;
+use super::change_stream::ChangeStream;
+use simurgh_cluster::group::{EpochStart, LogEnd, LogPlace};
+use simurgh_protocol::planted;
+use simurgh_storage::lineage::ReplicationId;
+
+/// The last place that two logs share.
+#[derive(Clone, Copy, Debug)]
+pub struct Fork {
+    /// The epoch that it lies in.
+    pub shared_id: ReplicationId,
+    pub offset: u64,
+    /// The epoch that begins there in the primary's log. It is later than any that the member has.
+    pub next_id: ReplicationId,
+}
+
+/// Among `ids`, the first epoch of the same group after that of `place`.
+fn first_epoch_after(place: LogPlace, ids: impl Iterator<Item = ReplicationId>) -> Option<(ReplicationId, EpochStart)> {
+    ids.filter_map(|id| Some((id, EpochStart::parse(id.as_str())?)))
+        .filter(|(_, start)| start.group == place.group && start.epoch > place.end.epoch)
+        .min_by_key(|(_, start)| start.epoch)
+}
+
+impl ChangeStream {
+    /// Compares this stream with that of a primary, which has `id` after `ancestry`. `None` if nothing needs to be dropped, or if
+    /// this node lacks a part of what precedes the primary's next epoch.
+    pub fn fork_from(&self, id: ReplicationId, ancestry: &Ancestry) -> Option<Fork> {
+        planted!(PartedLogKept, return None);
+        let own = self.head().place()?;
+        let (next_id, next) = first_epoch_after(own, ancestry.ids().chain([id]))?;
+        let is_shared = |id: &ReplicationId| {
+            EpochStart::parse(id.as_str()).is_some_and(|start| start.group == own.group && start.epoch < next.epoch)
+                && ancestry.contains(id, next.offset)
+                && self.has_token(id, next.offset)
+        };
+        let shared_id = ancestry.ids().find(is_shared)?;
+        (own.end.offset > next.offset).then_some(Fork { shared_id, offset: next.offset, next_id })
+    }
+
+    /// The offset from which a member whose log has this `end` would continue this stream.
+    pub fn shared_with(&self, end: LogEnd) -> u64 {
+        let state = self.state();
+        let ids = state.ancestry.ids().chain([state.head.lineage.id]);
+        let next = state.head.place().and_then(|own| first_epoch_after(LogPlace { end, ..own }, ids));
+        next.map_or(end.offset, |(_, start)| start.offset.min(end.offset))
+    }
+}
