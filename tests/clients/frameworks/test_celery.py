@@ -132,15 +132,17 @@ def test_expired_tasks_do_not_run():
 
 
 def test_priorities_go_first():
-    held = fresh()
-    blockers = [hold.delay(held) for _ in range(2)]
-    until(lambda: store.get(held) == "2")
+    held = [fresh(), fresh()]
+    blockers = [hold.delay(name) for name in held]
+    until(lambda: store.exists(*held) == 2)
     key = fresh()
     for priority in [9, 9, 9, 0, 0, 0]:
         note.apply_async((key, priority), priority=priority)
-    store.delete(held)
-    [blocker.get(timeout=90) for blocker in blockers]
+    # Only one process goes on: two could finish the tasks in another order than they got them.
+    store.delete(held[0])
     until(lambda: store.llen(key) == 6)
+    store.delete(held[1])
+    [blocker.get(timeout=90) for blocker in blockers]
     # One may have been fetched ahead of the others for each of the two processes.
     assert sum(map(int, store.lrange(key, 0, 2))) <= 18
     assert store.lrange(key, -1, -1) == ["9"]
