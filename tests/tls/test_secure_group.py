@@ -135,10 +135,9 @@ def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
     # A dialer that is slow to begin is greeted in the clear, and tries again.
     assert wait_for(greeting, "a greeting", passing=(ssl.SSLError,)) == b"SIMURGH"
 
-    # Two nodes that both have the setting do not fall back, even if TLS fails between them.
+    # A configuration of 0.3.0 may have the setting although TLS fails between its nodes.
     for node in first, second:
         connect(node.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.3")
     connect(plain.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.2", "tls-cluster", "yes")
-    eventually(lambda: plain.group()["group_state"] == "no-majority", "the end of the plain connections")
-    connect(plain.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.3")
+    eventually(lambda: "because TLS has failed" in Path(plain.name, "log").read_text(), "the warning")
     primary_of(nodes)

@@ -201,10 +201,10 @@ impl Beacon {
 }
 
 impl Envelope {
-    /// Whether the sender has named the random ids of this map and of one of its nodes.
+    /// Whether the sender has named the random ids of this map and of one of its nodes. A removed node must still be told so.
     #[must_use]
     pub fn is_from_node_of(&self, map: &ClusterMap) -> bool {
-        self.cluster == Some(map.id) && map.nodes.contains_key(&self.from)
+        self.cluster == Some(map.id) && (map.nodes.contains_key(&self.from) || map.removed.contains(&self.from))
     }
 
     /// The version that the message would put in force at its receiver.

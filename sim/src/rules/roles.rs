@@ -25,7 +25,7 @@ pub fn judge_demotion(node: &Node) -> Verdict {
 /// A reply that waits for a quorum must never be sent, because a later epoch may drop its write.
 fn judge_closing(node: &Node) -> Verdict {
     for client in node.clients.all().iter() {
-        if ![&client.close_asap, &client.is_primary, &client.awaits_shutdown].iter().any(|flag| flag.load(Relaxed)) {
+        if ![&client.close_asap, &client.is_primary, &client.outlasts_role].iter().any(|flag| flag.load(Relaxed)) {
             return Err(format!("R2: client {} stays connected to a group's former primary", client.id));
         }
     }

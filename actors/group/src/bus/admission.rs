@@ -5,6 +5,7 @@
 //!
 //! In cluster mode the password also admits other machines, because the files of a Redis Cluster have no other secret.
 
+use super::encryption::Encryption;
 use simurgh_cluster::group::Envelope;
 use simurgh_cluster::group::wire::{Greeting, WireError};
 use simurgh_node::Node;
@@ -81,7 +82,12 @@ pub(super) fn mismatch(node: &Node) -> WireError {
 pub(super) fn offered_secrets(node: &Node, acceptor: &Greeting, is_local: bool) -> Vec<Vec<u8>> {
     match group_secret(node) {
         Some(secret) => vec![secret],
-        None if acceptor.knows_passwords() => passwords(node),
+        None if acceptor.knows_passwords() => {
+            // An open server may have taken a peer's address.
+            let is_near = is_local || Encryption::of(node) == Encryption::Always;
+            let needs_password = !is_near && cluster_password(node).is_some();
+            passwords(node).into_iter().filter(|password| !(needs_password && password.is_empty())).collect()
+        }
         None => vec![cluster_password(node).filter(|_| !is_local).unwrap_or_default()],
     }
 }

@@ -1,9 +1,11 @@
 //! TLS on the group's port.
 //!
 //! With `tls-cluster yes` alone, a node still talks in the clear with a peer that lacks the setting or runs 0.3.0, so that a group can
-//! change node by node. Its greeting offers TLS, and two nodes that both have the setting never fall back.
+//! change node by node. It also does if TLS keeps failing, because 0.3.0 took that setting with any certificates.
 
+use super::handshake::read_array;
 use super::{Bus, BusError};
+use simurgh_cluster::group::wire::Greeting;
 use simurgh_kernel::net::{Address, NetStream};
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -15,6 +17,8 @@ use std::time::Duration;
 
 /// With TLS the dialer speaks first. One that is silent for this long waits for a plain greeting.
 const HELLO_PATIENCE: Duration = Duration::from_millis(100);
+/// A dialer that was only slow must not stay in the clear with a peer that offers TLS.
+const TLS_ATTEMPTS: u32 = 3;
 
 /// When a node uses TLS.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -60,24 +64,46 @@ impl Bus {
         Ok((stream, certificate.is_some() && encryption == Encryption::Always))
     }
 
-    /// The dialer's side. If the connection has fallen back to plain text, also returns why TLS has failed.
-    pub(super) async fn connect(
+    /// The dialer's side: connects, and reads the acceptor's greeting.
+    pub(super) async fn await_greeting(
         &self,
         peer: &HostPort,
         encryption: Encryption,
-    ) -> Result<(NetStream, Option<io::Error>), BusError> {
+    ) -> Result<(NetStream, Greeting), BusError> {
         let connect = || connect_to(&self.node, peer, ConfigKey::TlsReplication);
-        let stream = connect().await?;
-        if encryption != Encryption::IfOffered {
-            return Ok((stream, None));
+        match encryption {
+            Encryption::Always => return read_greeting(connect().await?).await,
+            Encryption::Never => {
+                return read_greeting(connect().await?).await.inspect(|_| self.note_plain_connection(peer));
+            }
+            Encryption::IfOffered => {}
         }
-        match self.node.tls.secure_link(stream, &peer.host).await {
-            Ok(stream) => Ok((stream, None)),
-            Err(failure) => Ok((connect().await?, Some(failure))),
+        let mut failures = 0;
+        loop {
+            let stream = connect().await?;
+            // With TLS 1.3, only the first read shows that the peer has refused this node's certificate.
+            let secured = async { read_greeting(self.node.tls.secure_link(stream, &peer.host).await?).await };
+            let failure = match secured.await {
+                Ok(greeted) => return Ok(greeted),
+                Err(failure) => failure,
+            };
+            let (stream, acceptor) = read_greeting(connect().await?).await?;
+            failures += 1;
+            if !acceptor.offers_tls() {
+                self.note_plain_connection(peer);
+                return Ok((stream, acceptor));
+            }
+            if failures == TLS_ATTEMPTS {
+                self.complain(format!(
+                    "The connection to the group port {peer} is not encrypted, because TLS has failed: {failure}. \
+                     The nodes must trust each other's certificates"
+                ));
+                return Ok((stream, acceptor));
+            }
         }
     }
 
-    pub(super) fn note_plain_connection(&self, peer: &HostPort) {
+    fn note_plain_connection(&self, peer: &HostPort) {
         if self.node.configuration.current().settings.on(ConfigKey::TlsCluster) {
             self.complain(format!(
                 "The connection to the group port {peer} is not encrypted. Both nodes need 0.4.0 or later, tls-cluster yes, \
@@ -85,4 +111,9 @@ impl Bus {
             ));
         }
     }
+}
+
+async fn read_greeting(mut stream: NetStream) -> Result<(NetStream, Greeting), BusError> {
+    let greeting = Greeting::parse(read_array(&mut stream).await.map_err(|_| BusError::Closed)?)?;
+    Ok((stream, greeting))
 }

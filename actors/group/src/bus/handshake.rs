@@ -17,7 +17,7 @@ fn greeting(encryption: Encryption) -> Greeting {
     if encryption == Encryption::IfOffered { greeting.offering_tls() } else { greeting }
 }
 
-async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
+pub(super) async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
     let mut bytes = [0; N];
     stream.read_exact(&mut bytes).await.map(|_| bytes)
 }
@@ -62,17 +62,6 @@ impl Bus {
                 outcome => return outcome,
             }
         }
-    }
-
-    async fn await_greeting(&self, peer: &HostPort, encryption: Encryption) -> Result<(NetStream, Greeting), BusError> {
-        let (mut stream, tls_failure) = self.connect(peer, encryption).await?;
-        let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(|_| BusError::Closed)?)?;
-        match tls_failure {
-            Some(failure) if acceptor.offers_tls() => return Err(failure.into()),
-            None if encryption != Encryption::Never => {}
-            Some(_) | None => self.note_plain_connection(peer),
-        }
-        Ok((stream, acceptor))
     }
 }
 
