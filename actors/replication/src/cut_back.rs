@@ -98,7 +98,8 @@ impl CutBack {
             return Ok(false);
         };
         loaded.origin.database = self.database;
-        let origin = DataOrigin { id: next_id, offset: offset + self.select_bytes, ancestry: &self.ancestry };
+        let origin =
+            DataOrigin { id: next_id, offset: offset + self.select_bytes, ancestry: &self.ancestry, is_own: true };
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         forget_silence(node, epoch);
         replace_data(node, epoch, loaded, Some(origin)).await?;

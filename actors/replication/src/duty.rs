@@ -17,7 +17,6 @@ use simurgh_store::persistence::Store;
 use simurgh_store::persistence::reload::{Reload, reload};
 use simurgh_store::shards::AllShards;
 use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::{AofStage, Promise};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -93,7 +92,7 @@ impl DutyKeeper {
                 stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
                 redirect_waits(node);
                 // It may have been removed, and then its copy would grow older for ever.
-                node.store.commitment.set_copy(node.store.commitment.copy().min(CopyState::Doubtful));
+                node.store.commitment.doubt_copy();
             }
         }
     }
@@ -177,7 +176,7 @@ fn stop_writing(node: &Node, held: AllShards<'_>, event: RoleEvent, claim: Optio
 /// Refuses reads if the copy has uncommitted writes, because they would wait until there is a primary again.
 pub(super) fn doubt_open_writes(store: &Store) {
     if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
-        store.commitment.set_copy(store.commitment.copy().min(CopyState::Doubtful));
+        store.commitment.doubt_copy();
     }
 }
 

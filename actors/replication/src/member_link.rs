@@ -34,6 +34,8 @@ const TICK: Duration = Duration::from_millis(100);
 const SHORT_TICK: Duration = Duration::from_millis(5);
 /// A member notes a place in its file after so many bytes, because it may have to serve the others from there.
 const INDEX_BYTES: u64 = 1 << 20;
+/// A new link counts as up once the member lacks no more than this. A rollout then goes on, and commits need this member.
+const CAUGHT_UP_BYTES: u64 = 1 << 20;
 
 /// What a member has applied, synced and told.
 #[derive(Default)]
@@ -49,6 +51,7 @@ struct MemberProgress {
     readable_from: Option<u64>,
     told: Option<(u64, u64)>,
     indexed_offset: u64,
+    has_caught_up: bool,
 }
 
 impl PrimaryLink<'_> {
@@ -97,6 +100,8 @@ impl PrimaryLink<'_> {
             check_epoch(self.node, self.epoch)?;
             let has_file = self.note_head(&mut progress, &head);
             self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
+            progress.has_caught_up |=
+                reader.has_begun && reader.newest.committed_offset.saturating_sub(head.offset) <= CAUGHT_UP_BYTES;
             self.note_health(&progress, has_file && applied != Applied::UntilStall);
             self.acknowledge(&mut progress, head.offset, reader.newest.round).await?;
             if applied == Applied::UntilStall {
@@ -181,8 +186,9 @@ impl PrimaryLink<'_> {
             rehearsal::testify(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
             store.log.wake_waiting(Some(CORE));
         }
-        let is_readable = offset > 0 && progress.readable_from.is_some_and(|from| from <= offset);
-        store.commitment.set_copy(if is_readable { CopyState::Current } else { store.commitment.copy() });
+        if offset > 0 && progress.readable_from.is_some_and(|from| from <= offset) {
+            store.commitment.set_copy(CopyState::Current);
+        }
     }
 
     /// Tells the group whether this member can acknowledge.
@@ -195,7 +201,8 @@ impl PrimaryLink<'_> {
                 return;
             }
             upstream.in_step_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
-            if std::mem::replace(&mut upstream.stage, UpstreamStage::Connected) != UpstreamStage::Connected {
+            if progress.has_caught_up && upstream.stage != UpstreamStage::Connected {
+                upstream.stage = UpstreamStage::Connected;
                 store.commitment.changed.notify_one();
             }
         });

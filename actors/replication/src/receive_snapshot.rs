@@ -77,7 +77,13 @@ impl PrimaryLink<'_> {
         tracing::info!("Loading the primary's snapshot");
         let loaded = self.load(frame).await?;
         self.awaits_save = store.has_unrenewed_snapshot().await;
-        replace_data(node, self.epoch, loaded, Some(DataOrigin { id, offset, ancestry: &self.ancestry })).await?;
+        replace_data(
+            node,
+            self.epoch,
+            loaded,
+            Some(DataOrigin { id, offset, ancestry: &self.ancestry, is_own: false }),
+        )
+        .await?;
         store.persistence.state().save_scheduled |= self.awaits_save;
         drop(loading);
         tracing::info!("Full resync finished with success");
@@ -123,6 +129,8 @@ pub(super) struct DataOrigin<'a> {
     pub id: ReplicationId,
     pub offset: u64,
     pub ancestry: &'a Ancestry,
+    /// The data comes from this node's files.
+    pub is_own: bool,
 }
 
 /// A flush has no `origin`, so that no primary continues from it.
@@ -147,6 +155,9 @@ pub(super) async fn replace_data(
         store.commitment.set_may_be_cut(false);
     }
     store.replication.is_flushed.store(origin.is_none(), Relaxed);
+    if origin.is_none_or(|origin| !origin.is_own) {
+        store.outdate_snapshot(&loaded);
+    }
     store.adopt_snapshot(&mut held, loaded, id, offset);
     if let Some(origin) = origin {
         store.stream.learn_ancestry(origin.ancestry);

@@ -190,8 +190,15 @@ impl ReplicaLink<'_> {
         else {
             return Ok(None);
         };
-        let read = self.keep_alive(files.read()).await?;
-        Ok(read.ok().map(|bytes| (self.files.insert(files).id, bytes)))
+        match self.keep_alive(files.read()).await? {
+            Ok(bytes) => Ok(Some((self.files.insert(files).id, bytes))),
+            // The role has changed meanwhile, and the next attempt may well continue.
+            Err(error @ LinkError::Subscription(_)) => Err(error),
+            Err(error) => {
+                tracing::info!("A replica cannot continue after offset {offset}: {error}");
+                Ok(None)
+            }
+        }
     }
 
     /// Sends from the append-only file until the backlog in memory has the rest.

@@ -38,6 +38,8 @@ impl LinkFrame {
 pub struct LinkReader {
     /// The highest values of all headers so far.
     pub newest: LinkFrame,
+    /// Whether a header has arrived.
+    pub has_begun: bool,
     header: Vec<u8>,
     /// Bytes of the current frame that have not arrived.
     missing: usize,
@@ -70,6 +72,7 @@ impl LinkReader {
         self.missing = header.get_u32_le() as usize;
         self.newest.committed_offset = self.newest.committed_offset.max(header.get_u64_le());
         self.newest.round = self.newest.round.max(header.get_u64_le());
+        self.has_begun = true;
         self.header.clear();
     }
 }

@@ -1,7 +1,9 @@
-//! A node stays alive and cannot do its part. The simulator has the faults of disks and links.
+//! A node stays alive and cannot do its part. The simulator has more faults of disks and links.
 
-use crate::nodes::{primary_of, three};
+use crate::nodes::{GroupNode, free_port, primary_of, three, wait_until_whole};
+use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
+use simurgh_tests::server::{Program, Server};
 use std::fs;
 use std::time::Instant;
 
@@ -73,4 +75,23 @@ fn a_slow_command_on_the_only_thread_causes_no_election() {
     }
     assert_eq!(a.ask("SET k 1"), "OK");
     assert_eq!(b.field("group_epoch"), epoch);
+}
+
+#[test]
+fn a_primary_whose_disk_hangs_sends_its_clients_away() {
+    let group_port = free_port();
+    let options = ["--threads", "1", "--appendonly", "yes", "--group-port", &group_port.to_string()];
+    let server = Server::start_on_failing_disk(&Program::Ours, &options, &shim().unwrap()).unwrap();
+    let a = GroupNode { server, name: "a".to_owned(), group_port };
+    assert_eq!(a.ask("GROUP CREATE"), "OK");
+    let [b, c] = ["b", "c"].map(|name| a.start_beside(name, ""));
+    wait_until_whole(&[&a, &b, &c]);
+    let mut writer = connect(&a.server);
+    for _ in 0..200 {
+        assert_eq!(ask(&mut writer, "SET k 1"), "OK");
+    }
+    a.server.fail("sync -1").unwrap();
+    wait_until("the writer is closed", || ask(&mut writer, "SET k 2") == "closed");
+    assert_eq!(primary_of(&[&b, &c]).ask("SET k 3"), "OK");
+    assert_eq!(a.field("group_readiness"), "log-hangs");
 }

@@ -71,9 +71,12 @@ async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome
         return Ok(());
     }
     let deadline_ns = time::monotonic_in((2 * stall_ms(live.config.group_timeout_ms)).cast_signed());
-    while store.log.kept(Promise::Quorum) < begun.stream.file_position && time::monotonic_ns() < deadline_ns {
+    while store.log.kept(Promise::Quorum) < begun.stream.file_position {
         if begun.active.plan.is_cancelled() || store.commitment.may_be_cut() {
             return Err(SnapshotError::Cancelled);
+        }
+        if time::monotonic_ns() >= deadline_ns {
+            break;
         }
         time::sleep(Duration::from_millis(5)).await;
     }

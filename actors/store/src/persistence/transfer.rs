@@ -100,13 +100,18 @@ impl Store {
         if loaded.left_out > 0 {
             self.stream.note_dropped_writes(loaded.left_out);
         }
-        self.stats.changes.add(1 + loaded.shards.iter().map(Shard::keys).sum::<usize>() as u64);
+        self.stats.changes.add(1);
         self.replication.is_unloaded.store(false, Ordering::Release);
         super::reload::replace(self, held, loaded.shards);
         loaded.functions.install();
-        self.persistence.state().save_scheduled |= self.counts_on_snapshots(&self.configuration.current().config);
         self.want_checkpoint();
         self.persistence.wake.notify_one();
+    }
+
+    /// Makes a save due, because `loaded` will replace all data. The caller holds all shards until it has.
+    pub fn outdate_snapshot(&self, loaded: &LoadedData) {
+        self.stats.changes.add(loaded.shards.iter().map(Shard::keys).sum::<usize>() as u64);
+        self.persistence.state().save_scheduled |= self.counts_on_snapshots(&self.configuration.current().config);
     }
 
     /// Whether a restart would load a snapshot that no save point is going to replace.

@@ -70,6 +70,11 @@ impl Commitment {
         [CopyState::Unknown, CopyState::Doubtful, CopyState::Current][usize::from(self.copy.load(Acquire))]
     }
 
+    /// A copy that is unknown stays so.
+    pub fn doubt_copy(&self) {
+        self.copy.fetch_min(CopyState::Doubtful as u8, Release);
+    }
+
     pub fn set_copy(&self, copy: CopyState) {
         self.copy.store(copy as u8, Release);
     }

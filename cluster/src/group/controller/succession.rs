@@ -15,6 +15,8 @@ use crate::group::view::{NodeHealth, NodeRole, NodeView};
 
 /// An order for a switchover gets an error after this many timeouts.
 const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
+/// Writes would wait noticeably for a successor that lacks more than this.
+const FAR_BEHIND_BYTES: u64 = 4 << 20;
 
 /// A switchover on the primary.
 #[derive(Clone, Copy, Debug)]
@@ -251,5 +253,5 @@ impl GroupController {
 
 /// The lowest is the best successor. If Raft's leader became the primary, it would have to pass that role on.
 fn preference(node: &NodeView, leader: Option<NodeId>) -> impl Ord + use<> {
-    (node.priority == 0, node.priority, Some(node.id) == leader, node.lag_bytes)
+    (node.priority == 0, node.priority, node.lag_bytes > FAR_BEHIND_BYTES, Some(node.id) == leader, node.lag_bytes)
 }

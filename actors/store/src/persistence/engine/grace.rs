@@ -37,7 +37,7 @@ impl StorageEngine {
 
     /// Ends the grace if the disk has less room than the engine takes, because the flush may be meant to make room.
     pub(super) async fn review_grace(&self, store: &Store) {
-        if self.state().flushed_ns.is_none() {
+        if self.state().flushed_ns.is_none() || store.commitment.may_be_cut() {
             return;
         }
         let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;
