@@ -12,6 +12,7 @@ use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
 use super::{clients, ending, flush};
 use crate::client::{SimClient, redirected_to, text, try_ask};
 use crate::director::Steps;
+use crate::disk::DiskFaults;
 use crate::features::Feature;
 use crate::group::{self, GroupSteps, lasting, procedures, resources};
 use crate::options::LastingFault;
@@ -22,6 +23,8 @@ use crate::world::{Finding, SimWorld};
 
 /// How long the director waits for a step of a migration.
 const STEP_PATIENCE: Duration = Duration::from_millis(1500);
+/// Longer than a node keeps its duty while it cannot save `cluster/state`.
+const STAND_ASIDE_MS: u64 = 3500;
 const DEAF_MS: u64 = 16_000;
 const ATTEMPTS: usize = 5;
 const DATABASES: u64 = 16;
@@ -150,6 +153,9 @@ impl ClusterSteps {
             return flush::strike(&self.cluster, &self.faults, planned.source, planned.target).await;
         }
         let point = self.reach_any_step().await;
+        if self.world.options.adds(Feature::AimedFaults) && self.random.chance(4) {
+            return self.interrupt_export(planned).await;
+        }
         let leader = self.cluster.nodes.state().nodes.iter().find_map(|node| node.view.as_ref()?.leader);
         let leader = leader.and_then(|leader| self.cluster.index_of(leader)).unwrap_or(planned.source);
         let victim = *self.random.pick(&[planned.source, planned.source, planned.target, planned.target, leader]);
@@ -167,6 +173,18 @@ impl ClusterSteps {
             _ => self.faults.step().await,
         }
         point.into_iter().for_each(tally::reach);
+    }
+
+    /// The source cannot save a change of the map, so it stands aside. It may lead again while its migration still runs.
+    async fn interrupt_export(&mut self, planned: &Move) {
+        let source = &self.world.nodes[planned.source];
+        self.world.note_event(source, "has a full disk during its export", None);
+        self.world.set_resting(true);
+        self.faults.cut(planned.target, planned.source, 200);
+        source.platter.set_faults(DiskFaults { write_fails_one_in: 1, ..DiskFaults::default() });
+        self.faults.send(planned.source, format!("ACL SETUSER exporter{}", self.random.below(1000)));
+        time::sleep(Duration::from_millis(STAND_ASIDE_MS)).await;
+        source.platter.set_faults(DiskFaults::default());
     }
 
     /// Waits for a random step of a migration that has just been ordered. Returns its name if it was reached.

@@ -1,14 +1,16 @@
-//! Steps that bring about the elections which random faults seldom cause.
+//! Steps that bring about the elections and reloads which random faults seldom cause.
 
 use std::time::Duration;
 
 use simurgh_cluster::group::NodeHealth;
 use simurgh_kernel::time;
+use simurgh_protocol::sometimes;
 
 use super::nodes::name_of;
 use super::steps::{GroupSteps, OUTAGE_MS_MAX};
 use crate::features::Feature;
 use crate::options::Crash;
+use crate::world::SimNode;
 
 /// Long enough for a group to notice that a node has failed.
 const AWAY_MS: u64 = 1500;
@@ -23,6 +25,7 @@ impl GroupSteps {
         match members[..] {
             [] => return false,
             [member] => self.strike_between_member_sets(primary, member).await,
+            _ if self.random.chance(2) => self.strike_unloaded_member(primary).await,
             _ => {
                 let member = *self.random.pick(&members);
                 self.prefer_lagging_member(primary, member).await;
@@ -39,6 +42,25 @@ impl GroupSteps {
         for _ in 0..OUTAGE_MS_MAX {
             if self.is_adding_member(primary) {
                 return self.group.crash(primary, Crash::Kill, OUTAGE_MS_MAX);
+            }
+            time::sleep(Duration::from_millis(1)).await;
+        }
+    }
+
+    /// A member drops its data for a cut or a full sync. Then it fails, or its primary does.
+    async fn strike_unloaded_member(&mut self, primary: usize) {
+        self.strand(primary).await;
+        self.group.world.set_resting(true);
+        let is_unloaded = |node: &SimNode| node.server().is_some_and(|server| server.store.is_unloaded());
+        for _ in 0..2 * OUTAGE_MS_MAX {
+            if let Some(member) = self.group.world.nodes.iter().position(is_unloaded) {
+                sometimes!(StruckWhileUnloaded);
+                self.pause(10).await;
+                return match self.random.below(4) {
+                    0 => self.crash(self.primary()),
+                    1 => self.fail_disk(member),
+                    _ => self.crash(member),
+                };
             }
             time::sleep(Duration::from_millis(1)).await;
         }

@@ -136,7 +136,6 @@ impl Operator {
         let survivor = *self.random.pick(&[self.primary, self.replica]);
         self.wipe_all_but(survivor, AWAY_MS);
         self.insist(survivor, "GROUP RECOVER").await?;
-        // A node that is still the primary closes its clients, so the reply may be lost.
         self.group.order(survivor, "GROUP RECOVER FORCE").await;
         Some(())
     }

@@ -80,7 +80,7 @@ impl GroupSteps {
         }
     }
 
-    fn primary(&self) -> usize {
+    pub fn primary(&self) -> usize {
         self.world.primary().index
     }
 

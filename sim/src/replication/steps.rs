@@ -7,6 +7,7 @@ use simurgh_kernel::net::faults::Faults;
 use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
+use simurgh_protocol::sometimes;
 
 use super::clients::{client_of, observe, run_observer, run_writer};
 use super::history::{GroupHistory, Observation};
@@ -106,6 +107,7 @@ impl ReplicationGroup {
             (9, Some(parent)) => self.read_within_bound(node, parent).await,
             (10, Some(_)) => self.outrun_backlog(node).await,
             (11 | 12, Some(_)) if self.world.options.adds(Feature::AimedFaults) => self.lose_takeover(node).await,
+            (13, Some(_)) if self.world.options.adds(Feature::AimedFaults) => self.abort_failover(node).await,
             _ => self.restart(node).await,
         }
     }
@@ -281,10 +283,14 @@ impl ReplicationGroup {
         }
     }
 
-    async fn await_failover(&mut self, former: usize, node: usize) {
-        while self.observe(former).await.field("master_failover_state") != "no-failover" {
+    async fn until_failover_ends(&mut self, node: usize) {
+        while self.observe(node).await.field("master_failover_state") != "no-failover" {
             self.pause(100).await;
         }
+    }
+
+    async fn await_failover(&mut self, former: usize, node: usize) {
+        self.until_failover_ends(former).await;
         (self.primary, self.members[node].parent, self.members[former].parent) = (node, None, Some(node));
         self.world.set_primary(node);
     }
@@ -306,6 +312,31 @@ impl ReplicationGroup {
         self.await_failover(former, node).await;
         let has_yielded = self.observe(former).await.field("role") == "slave";
         self.require(has_yielded, "R3: a FAILOVER whose answer was lost leaves two primaries");
+    }
+
+    /// A FAILOVER whose target does not catch up ends by an order or by its time-out. The roles stay, and writes go on.
+    async fn abort_failover(&mut self, node: usize) {
+        let primary = self.primary;
+        self.members[node].follow(Some(primary)).await;
+        self.settle().await;
+        self.note(node, "does not catch up for a FAILOVER");
+        self.world.set_resting(false);
+        wires::cut(address_of(primary).ip(), address_of(node).ip(), time::monotonic_in(10_000));
+        let is_ordered = self.random.chance(2);
+        let timeout = if is_ordered { "" } else { " TIMEOUT 200" };
+        let order = format!("FAILOVER TO {}{timeout}", host_and_port(Some(node)));
+        if self.write_probe().await.is_some() && text(&self.members[primary].ask(&order).await) == "OK" {
+            self.pause(200).await;
+            if is_ordered {
+                self.members[primary].ask("FAILOVER ABORT").await;
+            }
+            self.until_failover_ends(primary).await;
+            sometimes!(FailoverAborted);
+        }
+        self.settle().await;
+        let has_stayed =
+            self.observe(primary).await.field("role") == "master" && self.observe(node).await.field("role") == "slave";
+        self.require(has_stayed, "a FAILOVER that was given up has changed a role");
     }
 
     /// FAILOVER redirects a request to its target, and only once the target is the primary.

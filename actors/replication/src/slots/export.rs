@@ -12,7 +12,7 @@ use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::{planted, rarely};
+use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::control::slots::ExportProgress;
 use simurgh_store::persistence::{SnapshotTarget, SyncTransfer};
@@ -84,6 +84,7 @@ impl Export<'_> {
         let settings = &self.node.configuration.current().settings;
         let mut machine = if is_interrupted {
             tracing::warn!("Migration {} is given up: {INTERRUPTED}", self.number);
+            sometimes!(ExportInterrupted);
             ExportMachine::after_interruption()
         } else {
             tracing::info!("Migration {} begins to send {} slots", self.number, self.migration.slots.len());

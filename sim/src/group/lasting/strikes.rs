@@ -29,7 +29,7 @@ const FAILOVER: Allowance =
     Allowance { outage_ms: Some(FAILOVER_MS_MAX), elections: Some(1), full_syncs: Some(0), may_lose: true };
 /// The primary is half alive. It may win once more, and return with writes that nobody else has.
 const SLOW_FAILOVER: Allowance =
-    Allowance { outage_ms: Some(SLOW_FAILOVER_MS_MAX), elections: Some(2), full_syncs: Some(1), may_lose: true };
+    Allowance { outage_ms: Some(SLOW_FAILOVER_MS_MAX), elections: Some(2), full_syncs: Some(0), may_lose: true };
 
 pub struct Striker {
     group: Arc<SimGroup>,
@@ -109,16 +109,14 @@ impl Striker {
 
     async fn make_fault(&mut self) -> Allowance {
         let impair = |this: &Self, node| this.impair(node, this.fault);
-        // Such a node begins one full sync after another.
-        let unsteady = |allowance| Allowance { full_syncs: None, ..allowance };
         match self.fault {
             LastingFault::Dead => self.strike_minority(FAILOVER, Self::kill),
             LastingFault::Frozen => self.strike_minority(FAILOVER, impair),
             LastingFault::Restarting => {
-                unsteady(self.strike_minority(Allowance { elections: None, ..SLOW_FAILOVER }, Self::keep_killing))
+                self.strike_minority(Allowance { elections: None, ..SLOW_FAILOVER }, Self::keep_killing)
             }
-            LastingFault::FullDisk => unsteady(self.strike_minority(SLOW_FAILOVER, impair)),
-            LastingFault::SlowDisk
+            LastingFault::FullDisk
+            | LastingFault::SlowDisk
             | LastingFault::HangingDisk
             | LastingFault::Deaf
             | LastingFault::Mute
@@ -129,13 +127,13 @@ impl Striker {
             LastingFault::SlowStop => self.stop_slowly().await,
             LastingFault::ReadingScript => {
                 self.run_endless_script(self.members[0], "EVAL_RO", "GET").await;
-                self.kill_primary(Allowance { full_syncs: Some(0), ..SLOW_FAILOVER })
+                self.kill_primary(SLOW_FAILOVER)
             }
             LastingFault::SlowSurvivors => {
                 self.members.iter().for_each(|node| self.impair(*node, LastingFault::SlowDisk));
                 self.kill_primary(Allowance { outage_ms: Some(SLOW_DISKS_MS_MAX), ..FAILOVER })
             }
-            LastingFault::UnfinishedCopy => self.kill_primary(SLOW_FAILOVER),
+            LastingFault::UnfinishedCopy => self.kill_primary(Allowance { full_syncs: Some(1), ..SLOW_FAILOVER }),
             LastingFault::LaggingMember => self.kill_primary(FAILOVER),
             LastingFault::FullMajority => {
                 self.victims = self.members.clone();
@@ -218,7 +216,7 @@ impl Striker {
         self.give_primary_a_save_point().await;
         ask(self.primary, SLOW_SNAPSHOTS).await;
         self.terminate(self.primary);
-        Allowance { full_syncs: Some(1), ..FAILOVER }
+        FAILOVER
     }
 
     /// The last write is still on its way to the members.
@@ -229,7 +227,7 @@ impl Striker {
         let is_cluster = self.group.world.options.groups > 1;
         let is_in_group = |node: &usize| !is_cluster || *node == self.primary || self.members.contains(node);
         (0..self.group.world.nodes.len()).filter(is_in_group).for_each(|node| self.terminate(node));
-        Allowance { full_syncs: Some(0), ..SLOW_FAILOVER }
+        SLOW_FAILOVER
     }
 
     async fn run_endless_script(&mut self, node: usize, eval: &str, command: &str) {
