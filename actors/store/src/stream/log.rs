@@ -269,11 +269,9 @@ impl AofLog {
         self.fill.appends.load(Ordering::Relaxed)
     }
 
-    /// Whether the disk is taken to be quick enough for a core to wait for it. With a quorum no core does: if the disk hung, that
-    /// core could not send its clients to the next primary.
+    /// Whether the disk is taken to be quick enough for a core to wait for it.
     pub(crate) fn is_disk_quick(&self) -> bool {
         self.is_disk_quick.load(Ordering::Relaxed)
-            && self.promise_bits.load(Ordering::Relaxed) & promise::QUORUM_BIT == 0
     }
 
     /// Notes how long a group took, on a core (`is_here`) or on the writer's thread. The writer's time includes waiting for a

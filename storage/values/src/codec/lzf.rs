@@ -20,6 +20,9 @@ const COPY_BYTES_LEAST: usize = 3;
 const SAVED_BYTES_LEAST: usize = 4;
 /// Entries of the table of places at which three bytes were seen last.
 const TABLE_MAX: usize = 1 << 12;
+/// After so many bytes without a repeat, the search takes growing strides. Images and encrypted values then cost little.
+const PATIENCE_BYTES: usize = 256;
+const STRIDE_MAX: usize = 31;
 
 /// Packs `bytes`, if that makes them shorter.
 #[must_use]
@@ -35,7 +38,7 @@ pub fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
         let before = std::mem::replace(&mut table[hash as usize], u32::try_from(at + 1).ok()?) as usize;
         let from = before.wrapping_sub(1);
         if before == 0 || at - from > BACK_MAX || bytes[from..from + COPY_BYTES_LEAST] != [one, two, three] {
-            at += 1;
+            at += (1 + (at - plain_from).saturating_sub(PATIENCE_BYTES) / 16).min(STRIDE_MAX);
             continue;
         }
         write_plain(&mut out, &bytes[plain_from..at]);
@@ -47,6 +50,9 @@ pub fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
         if out.len() > length_max {
             return None;
         }
+    }
+    if out.len() + bytes.len() - plain_from > length_max {
+        return None;
     }
     write_plain(&mut out, &bytes[plain_from..]);
     (out.len() <= length_max).then_some(out)
@@ -148,6 +154,14 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn text_behind_noise_is_still_packed(noise in prop::collection::vec(any::<u8>(), 0..3000)) {
+            let bytes = [noise.clone(), b"some words, ".repeat(300)].concat();
+            let packed = compress(&bytes).expect("it repeats");
+            prop_assert!(packed.len() < noise.len() + 1000);
+            prop_assert_eq!(decompress(&packed, bytes.len()), Ok(bytes));
+        }
+
         #[test]
         fn compression_round_trips(words in prop::collection::vec(0u8..4, 0..3000), wide in 1u8..60) {
             let bytes: Vec<u8> = words.iter().map(|word| word.wrapping_mul(wide)).collect();
