@@ -28,9 +28,10 @@ const MARK_DELAY: Duration = Duration::from_millis(100);
 /// Notes where the append-only file ends now.
 pub(super) fn index_increment(store: &Store) {
     let place = {
-        // A rewrite changes the last increment and its length at different times.
         let state = store.persistence.state();
-        let sequence = state.manifest_at_rest().and_then(|manifest| Some(manifest.increments().last()?.sequence));
+        // Before that stage, the manifest does not name the open file.
+        let manifest = state.manifest.as_ref().filter(|_| store.log.stage() == AofStage::On);
+        let sequence = manifest.and_then(|manifest| Some(manifest.increments().last()?.sequence));
         sequence.map(|sequence| IncrementPlace { sequence, byte: store.persistence.aof_size.load(Relaxed) })
     };
     if let Some(place) = place.filter(|_| store.log.stage() == AofStage::On) {

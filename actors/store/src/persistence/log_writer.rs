@@ -89,7 +89,9 @@ pub type SharedAofWriter = Arc<Mutex<AofWriter>>;
 pub async fn write_for(writing: SharedAofWriter, store: Arc<Store>, core: usize) {
     loop {
         store.log.appended(core).await;
-        if store.log.mode() != FsyncMode::Off && store.log.is_disk_quick() && !store.log.refuses() {
+        // If the disk hung, this core could not send its clients to the next primary.
+        let leads_quorum = store.log.waits_for_quorum() && !store.replication.is_replica();
+        if store.log.mode() != FsyncMode::Off && store.log.is_disk_quick() && !store.log.refuses() && !leads_quorum {
             // Without a sync to share, looking for more requests costs more than the writes that it saves.
             if store.log.mode() == FsyncMode::Always {
                 while_more_comes(&store.log).await;

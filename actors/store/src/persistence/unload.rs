@@ -90,12 +90,26 @@ pub fn put_back(store: &Arc<Store>, held: &mut ShardHold<'_>, loaded: LoadedData
 
 /// Where the increments of an unloaded member pass `offset` of its stream, if they show that.
 pub async fn find_offset(store: &Store, offset: u64) -> Result<Option<IncrementPlace>, RecoveryError> {
+    let near = store.replication.increment_index().before(offset.saturating_sub(1));
+    match search_from(store, offset, near).await? {
+        // The search may need the mark in front of that place.
+        None if near != IncrementPlace::default() => search_from(store, offset, IncrementPlace::default()).await,
+        found => Ok(found),
+    }
+}
+
+async fn search_from(
+    store: &Store,
+    offset: u64,
+    start: IncrementPlace,
+) -> Result<Option<IncrementPlace>, RecoveryError> {
     let location = AofLocation::of(store);
     let mut search = OffsetSearch::new(offset);
-    for file in current_manifest(store, &location).await?.increments() {
+    let manifest = current_manifest(store, &location).await?;
+    for file in manifest.increments().iter().filter(|file| file.sequence >= start.sequence) {
         let path = location.path(&file.name);
         let mut window = Knob::FilePiece.or(PIECE);
-        let mut from = 0;
+        let mut from = if file.sequence == start.sequence { start.byte } else { 0 };
         loop {
             let piece = store.disk.read_range(&path, from, window).await.map_err(disk_error(&path))?;
             match search.read(&piece) {

@@ -76,6 +76,8 @@ pub struct SealedMark {
     pub mark: StreamMark,
     /// The position of the append-only file after its line.
     pub position: u64,
+    /// The file offset after its seal.
+    pub seal_end: u64,
     /// The stream's last bytes before it, as far as the file has them verbatim.
     pub backlog: Vec<u8>,
 }
@@ -111,9 +113,9 @@ impl MarkTracker {
         self.unsealed = Some((mark, end));
     }
 
-    /// A valid seal for `position` begins at file offset `line`.
-    pub fn seal(&mut self, position: u64, line: u64) {
-        let Some((mark, _)) = self.unsealed.take().filter(|(_, end)| *end == line) else { return };
+    /// A valid seal for `position` takes the bytes `line` of the file.
+    pub fn seal(&mut self, position: u64, line: std::ops::Range<u64>) {
+        let Some((mark, _)) = self.unsealed.take().filter(|(_, end)| *end == line.start) else { return };
         let SealedMark { mark: previous, mut backlog, .. } = self.sealed.take().unwrap_or_default();
         match &self.records {
             Some(records) if previous.id() == mark.id() && previous.offset + records.len() as u64 == mark.offset => {
@@ -125,7 +127,11 @@ impl MarkTracker {
             Some(_) | None => backlog.clear(),
         }
         self.records = mark.replicated.map(|_| Vec::new());
-        self.sealed = Some(SealedMark { mark, position, backlog });
+        self.sealed = Some(SealedMark { mark, position, seal_end: line.end, backlog });
+    }
+
+    pub fn last(&self) -> Option<&SealedMark> {
+        self.sealed.as_ref()
     }
 
     pub fn finish(self) -> Option<SealedMark> {

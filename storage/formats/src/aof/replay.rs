@@ -31,9 +31,10 @@
 //! appended to our file are a tail without seals (rule 2); once such a tail is longer than any group of ours it is
 //! handed out as it is read.
 
+pub use self::options::ReplayOptions;
 pub use super::before::PrecedingFile;
 use super::mark::{MarkTracker, SealedMark};
-use super::record::{self, Parsed, RecordLimits};
+use super::record::{self, Parsed};
 use super::role::RecordRole;
 use super::room::RoomLine;
 use super::seal::{self, Annotation, AnnotationLine, Seal, Sealer};
@@ -42,43 +43,11 @@ pub use super::verdict::{AofEnd, DamageReason, ReplayError, TruncatedTail};
 use simurgh_protocol::resp::{Args, Range};
 
 mod judge;
+mod options;
 mod room;
 
 /// A writer should seal at least this often. Larger groups are read too, but handed out before they are verified.
 pub const GROUP_BYTES_MAX: usize = 64 * 1024 * 1024;
-
-/// How a file is to be read.
-#[derive(Debug, Clone)]
-pub struct ReplayOptions {
-    /// The limits on a record's sizes.
-    pub limits: RecordLimits,
-    /// `aof-load-truncated`: whether a torn tail is cut, or refused.
-    pub load_truncated: bool,
-    /// Offset in the file of the first byte that is fed: 0, or what an RDB preamble takes.
-    pub offset: u64,
-    /// The file's predecessor, which a leading start line must continue.
-    pub before: PrecedingFile,
-    /// Largest group that is held back until its seal is there.
-    pub group_bytes_max: usize,
-    /// How many of the change stream's last bytes to recover.
-    pub backlog_bytes: usize,
-    /// Records without a seal are cut, so that what is kept ends at a known place of the change stream.
-    pub needs_seal: bool,
-}
-
-impl Default for ReplayOptions {
-    fn default() -> Self {
-        Self {
-            limits: RecordLimits::default(),
-            load_truncated: true,
-            offset: 0,
-            before: PrecedingFile::Unknown,
-            group_bytes_max: GROUP_BYTES_MAX,
-            backlog_bytes: 0,
-            needs_seal: false,
-        }
-    }
-}
 
 /// A command to replay. SELECT, MULTI and EXEC are not handed out; they are in these fields.
 #[derive(Debug, Clone, Copy)]
@@ -252,6 +221,11 @@ impl Replay {
     }
 
     /// Where the change stream stood at the last seal that says so.
+    pub fn last_mark(&self) -> Option<&SealedMark> {
+        self.stream.last()
+    }
+
+    /// The same, once the file has been read.
     pub fn into_mark(self) -> Option<SealedMark> {
         self.stream.finish()
     }
@@ -418,7 +392,7 @@ impl Replay {
         }
         self.scan = end;
         self.seal_count += 1;
-        self.stream.seal(seal.position, self.offset_of(line));
+        self.stream.seal(seal.position, self.offset_of(line)..self.offset_of(end));
         // A seal does not vouch for itself, nor for one that only announced: of those at a position, the first counts.
         let covered = self.marks.partition_point(|(position, _)| *position <= seal.synced);
         if let Some(last) = covered.checked_sub(1) {

@@ -36,7 +36,7 @@ impl OffsetSearch {
         Self { wanted: offset, reached: None }
     }
 
-    /// `piece` begins at the front of an increment, or where the last call has asked for.
+    /// `piece` begins at the front of an increment, behind a seal, or where the last call has asked for.
     pub fn read(&mut self, piece: &[u8]) -> Sought {
         let mut ranges = Vec::new();
         // The start and the length of each record since the last mark, which ends at `passed`.

@@ -10,6 +10,7 @@ use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes};
 use crate::scripting::replay::replay_function;
 use crate::shards::transient::CopyGuard;
+use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::knobs::Knob;
@@ -178,7 +179,7 @@ impl<'a> Loader<'a> {
             offset = self.load_rdb(&path, length).await?;
         }
         if offset < length || file.kind == FileKind::Increment {
-            self.load_records(&path, file.kind, offset..length, is_last).await?;
+            self.load_records(&path, file, offset..length, is_last).await?;
         }
         self.pool.flush().await?;
         self.done_bytes += length;
@@ -313,7 +314,7 @@ impl<'a> Loader<'a> {
     async fn load_records(
         &mut self,
         path: &str,
-        kind: FileKind,
+        file: &ManifestFile,
         bytes: std::ops::Range<u64>,
         is_last: bool,
     ) -> Result<(), RecoveryError> {
@@ -352,6 +353,7 @@ impl<'a> Loader<'a> {
                 self.run(&record, &shared).await?;
                 replayed += 1;
             }
+            self.index_increment(file, &replay);
             self.progress(read).await?;
         }
         let end = replay.finish().map_err(failed)?;
@@ -361,11 +363,22 @@ impl<'a> Loader<'a> {
         }
         assert_eq!(replayed, end.records, "every record that is kept in {path} has been replayed");
         self.origin.note_file(replay.into_mark(), end.records);
-        if kind == FileKind::Increment {
+        if file.kind == FileKind::Increment {
             self.before = self.before.then(&end);
         }
         self.end = Some(end);
         self.progress(read).await
+    }
+
+    /// A member that has just started may have to serve another from its files, or cut them, and must find the place quickly.
+    fn index_increment(&self, file: &ManifestFile, replay: &Replay) {
+        let loading = &self.store.loading;
+        let is_starting_member =
+            loading.is_member.load(Ordering::Relaxed) && loading.is_loading.load(Ordering::Relaxed);
+        if let Some(sealed) = replay.last_mark().filter(|_| is_starting_member && file.kind == FileKind::Increment) {
+            let place = IncrementPlace { sequence: file.sequence, byte: sealed.seal_end };
+            self.store.replication.increment_index().note(sealed.mark.offset, place);
+        }
     }
 
     /// Waits until the workers have applied everything so far. Returns the warnings so far.

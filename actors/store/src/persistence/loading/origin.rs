@@ -61,10 +61,13 @@ impl StreamOrigin {
             return self.after_snapshot();
         };
         let at_base = self.snapshot_mark().zip(first.start_offset);
-        let known =
-            self.sealed.take().or(at_base.map(|(mark, position)| SealedMark { mark, position, backlog: Vec::new() }));
+        let known = self.sealed.take().or(at_base.map(|(mark, position)| SealedMark {
+            mark,
+            position,
+            ..SealedMark::default()
+        }));
         // Without a stored offset, the offset is the position.
-        let SealedMark { mark, position: marked, backlog } =
+        let SealedMark { mark, position: marked, backlog, .. } =
             known.filter(|known| is_ours && known.position <= position).unwrap_or_default();
         if let Some(id) = mark.id().filter(|_| marked == position && !self.has_unmarked_records) {
             planted!(ReusedId, return StreamStart { lineage: Lineage::after(id, id, mark.offset), mark, backlog });

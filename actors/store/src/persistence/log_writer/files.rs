@@ -55,7 +55,12 @@ impl AofWriter {
             manifest.lineage = Some(store.stream.head().lineage);
             manifest.push_increment(increment.clone()).map_err(|fault| format!("{path}: {fault}"))?;
             match install_manifest(store.disk.as_ref(), &place, &manifest).await {
-                ManifestInstalled::Yes => store.persistence.state().manifest = Some(manifest),
+                ManifestInstalled::Yes => {
+                    // Whoever holds the lock must see the last increment with its own length.
+                    let mut state = store.persistence.state();
+                    state.manifest = Some(manifest);
+                    store.persistence.aof_size.store(file.length(), Ordering::Relaxed);
+                }
                 ManifestInstalled::No(error) => {
                     let _ = store.disk.unlink(&path).await;
                     return Err(error.to_string());

@@ -31,10 +31,14 @@ impl AofLog {
         self.has_promised_quorum.load(Acquire)
     }
 
+    /// Whether a quorum is this node's default.
+    pub(crate) fn waits_for_quorum(&self) -> bool {
+        self.promise_bits.load(Acquire) & QUORUM_BIT != 0
+    }
+
     /// Where a quorum is the default, every write is synced. The path of `always` does that with the fewest wake-ups.
     pub(super) fn mode_in_group(&self, mode: FsyncMode) -> FsyncMode {
-        let waits_for_quorum = self.promise_bits.load(Acquire) & QUORUM_BIT != 0;
-        if waits_for_quorum && mode != FsyncMode::Off { FsyncMode::Always } else { mode }
+        if self.waits_for_quorum() && mode != FsyncMode::Off { FsyncMode::Always } else { mode }
     }
 
     /// Returns whether either figure has moved. [`AofLog::wake_waiting`] must then follow.
