@@ -9,7 +9,7 @@ use crate::copy_engine::copy_engine;
 use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, inner, names_in};
 use crate::other_server::entries;
 use crate::permissions::{PrivateFolder, narrow_like};
-use crate::usage::AofUsage;
+use crate::usage::{AofUsage, is_out_of_step, is_served};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
@@ -34,6 +34,12 @@ pub fn copy_log(
 ) -> anyhow::Result<bool> {
     ensure!(!target.exists(), "{} is there already. Name a folder that does not exist yet", target.display());
     let from = AofFolder::find(source)?;
+    if until.is_none() && is_out_of_step(&from) {
+        let doubt =
+            "the node is an arbiter or is not in step with its group, so its files may not hold the group's data";
+        ensure!(allows_outdated || !is_served(&from), "{doubt}. Back up another node, or add --allow-outdated");
+        writeln!(out, "warning: {doubt}")?;
+    }
     let path = if inner(source) == source { target.to_owned() } else { target.join(DEFAULT_FOLDER) };
     let to = AofFolder { path, prefix: from.prefix.clone() };
     let folder = PrivateFolder::create(target)?;
@@ -108,8 +114,8 @@ fn copy_continued(
     let continued = ContinuedBackup::gather(&backup, from, target)?;
     copy_steadily(&continued.files, to, until, &mut std::io::sink()).map_err(|error| match error.downcast_ref() {
         Some(CopyError::Damaged { report, .. }) => anyhow!(
-            "the log has a gap or damage before that moment. A full sync and appendonly no leave a gap. A file that the server \
-             was writing may only look damaged, so try once more\n{report}"
+            "the log has a gap or damage before that moment. A full sync, appendonly no, and a former primary that drops \
+             its uncommitted writes leave a gap. A file that the server was writing may only look damaged, so try once more\n{report}"
         ),
         _ => error,
     })

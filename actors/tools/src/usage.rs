@@ -2,12 +2,16 @@
 
 use super::folder::{AofFolder, name_of, names_in};
 use crate::other_server::{entries, is_same, is_server_name};
+use simurgh_cluster::group::{STATE_FILE, SavedState};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
+
+/// A node notes a new epoch in `cluster/state` up to one time-out late.
+const STATE_LOOKS: usize = 30;
 
 /// What is known about newer data than the append-only file holds.
 #[derive(Debug, PartialEq, Eq)]
@@ -44,6 +48,23 @@ impl AofUsage {
             Some(name) => Self::Doubtful(format!("{name} was saved after its last write")),
         }
     }
+}
+
+/// Whether the files belong to a node of a group that does not hold the group's data, by that node's own knowledge.
+#[expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
+pub fn is_out_of_step(folder: &AofFolder) -> bool {
+    let path = folder.data_folder().join(STATE_FILE);
+    (0..STATE_LOOKS).all(|look| {
+        if look > 0 {
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        std::fs::read(&path).is_ok_and(|bytes| SavedState::decode(&bytes).is_ok_and(|state| state.lacks_epoch()))
+    })
+}
+
+/// Whether a server works in the data folder.
+pub fn is_served(folder: &AofFolder) -> bool {
+    !servers_in(&folder.data_folder()).is_empty()
 }
 
 /// The folders under /proc of the servers that work in `folder`. Other users' processes are visible only to root.

@@ -128,6 +128,14 @@ impl SavedState {
         self.log.is_some()
     }
 
+    /// Whether the node's log has yet to reach its group's epoch. It may then be empty, or end with writes that the group has
+    /// dropped. An arbiter's never does.
+    #[must_use]
+    pub fn lacks_epoch(&self) -> bool {
+        let reign = self.map().and_then(|map| map.group_of(self.identity.id)?.1.reign.as_ref());
+        reign.is_some_and(|reign| reign.primary != self.identity.id && self.identity.synced.epoch < reign.epoch)
+    }
+
     /// The users that replace those of the configuration.
     #[must_use]
     pub fn users(&self) -> &UserChanges {
