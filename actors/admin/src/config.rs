@@ -146,8 +146,7 @@ impl PreparedChange {
                 (settings.text(ConfigKey::GroupSecret), settings.text(ConfigKey::GroupSecondSecret))
             };
             let (first, second) = secrets_of(&node.configuration.current().settings);
-            let is_prepared =
-                !first.is_empty() && !second.is_empty() && secrets_of(&self.change.settings) == (second, first);
+            let is_prepared = !second.is_empty() && secrets_of(&self.change.settings) == (second, first);
             let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key) && !is_prepared);
             let name = Some(ConfigKey::GroupName).filter(|key| self.change.changed.contains(key));
             conflict_with_group(&self.change.settings.config())

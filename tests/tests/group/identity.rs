@@ -44,10 +44,19 @@ fn a_member_returns_to_a_primary_with_another_password_and_no_room_for_clients()
 
 #[test]
 fn the_secret_changes_node_by_node() {
-    let [a, b, c] = three("--group-secret old");
+    change_secret("--group-secret old", "old");
+}
+
+#[test]
+fn a_group_gets_its_first_secret_node_by_node() {
+    change_secret("", "");
+}
+
+fn change_secret(options: &str, old: &str) {
+    let [a, b, c] = three(options);
     let steps = [
         &["group-second-secret", "new"][..],
-        &["group-secret", "new", "group-second-secret", "old"],
+        &["group-secret", "new", "group-second-secret", old],
         &["group-second-secret", ""],
     ];
     for step in steps {

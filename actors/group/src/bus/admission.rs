@@ -86,7 +86,9 @@ pub(super) fn offered_secrets(node: &Node, acceptor: &Greeting, is_local: bool) 
             // An open server may have taken a peer's address.
             let is_near = is_local || Encryption::of(node) == Encryption::Always;
             let needs_password = !is_near && cluster_password(node).is_some();
-            passwords(node).into_iter().filter(|password| !(needs_password && password.is_empty())).collect()
+            let offered = passwords(node).into_iter().filter(|password| !(needs_password && password.is_empty()));
+            // The peer may already have the group's first secret.
+            offered.chain(node.configuration.current().settings.filled(ConfigKey::GroupSecondSecret)).collect()
         }
         None => vec![cluster_password(node).filter(|_| !is_local).unwrap_or_default()],
     }
