@@ -98,7 +98,7 @@ impl DataWatch {
         let lacks_checkpoint = store.engine.as_ref().is_some_and(|engine| engine.refusal(config).is_some());
         let hindrances = [
             (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
-            (store.log.refuses(), Hindrance::LogFails),
+            (store.log.refuses() || store.fails_to_write_base(), Hindrance::LogFails),
             (self.syncs.waited_ms(&store.log, stall_ms / 4) > stall_ms, Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
             (store.shutdown.departure.is_announced(), Hindrance::Stopping),

@@ -9,7 +9,6 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::aof::groups::{SealedGroups, read_groups, sealer_after, stream_in};
 use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
-use simurgh_storage::aof::replay::GROUP_BYTES_MAX;
 use simurgh_storage::aof::seal::LINE_BYTES_MAX;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::{AofLocation, Store};
@@ -161,7 +160,7 @@ impl<'a> FileBacklog<'a> {
             if self.is_verbatim {
                 groups.changes = stream_in(&rest[..groups.length]);
             }
-            if groups.length > 0 || bytes.len() < window || window >= GROUP_BYTES_MAX {
+            if groups.length > 0 || bytes.len() < window || !groups.is_cut_short {
                 return Ok(groups);
             }
             window *= 2;

@@ -82,6 +82,10 @@ bitflags! {
         const RUNS_ON_WORKER = 1 << 12;
         /// Sets the access field of its key itself.
         const SETS_ACCESS = 1 << 13;
+        /// Only counts and measures, so in a group its reply waits for no quorum.
+        const REPORTS_FIGURES = 1 << 14;
+        /// Shows the libraries of functions, which a member must have in step like its keys.
+        const REVEALS_FUNCTIONS = 1 << 15;
         /// A command with any of these traits runs in a fiber.
         const SUSPENDING = Self::RUNS_SCRIPT.bits() | Self::AWAITS_PEER.bits();
     }

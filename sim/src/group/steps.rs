@@ -309,6 +309,10 @@ impl GroupSteps {
         let member = (primary + 1 + self.random.index(data_nodes - 1)) % data_nodes;
         self.group.crash(member, Crash::Kill, 400);
         let rewrite = *self.random.pick(&["BGREWRITEAOF", "PING"]);
+        // Without kept increments, the rewrite costs the member a full sync. The judges of lasting faults allow none.
+        if self.world.options.lasting.is_none() && self.random.chance(2) {
+            self.send(primary, "CONFIG SET repl-log-size 0".to_owned());
+        }
         self.send(primary, format!("{}DEL burst;{rewrite}", format!("SET burst {};", "x".repeat(8000)).repeat(5)));
         self.strike_full_sync(member, 800).await;
     }

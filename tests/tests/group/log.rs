@@ -125,3 +125,21 @@ fn a_former_primary_with_an_engine_drops_its_uncommitted_end() {
 fn a_former_primary_whose_base_has_an_uncommitted_write_makes_a_full_sync() {
     former_primary_returns("", true);
 }
+
+#[test]
+fn a_record_of_any_size_is_served_from_the_files_and_is_no_obstacle_to_a_cut() {
+    let [mut a, mut b, mut c] = three("--auto-aof-rewrite-percentage 0 --group-timeout-ms 3000");
+    c.server.kill();
+    let before = figure(&a, "sync_full");
+    let mut client = connect(&a.server);
+    let value = "x".repeat(70 << 20);
+    assert_eq!(ask(&mut client, &["SET", "large", &value]), "OK");
+    ask_ok(&mut client, "DEL large");
+    write_and_publish(&a);
+    c.server.launch().unwrap();
+    wait_until_whole(&[&a, &b, &c]);
+    assert_eq!(figure(&a, "sync_full"), before);
+    part(&mut a, [&mut b, &mut c], false);
+    a.server.launch().unwrap();
+    a.wait_for("group_log_cuts", "1");
+}

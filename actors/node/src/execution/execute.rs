@@ -216,7 +216,9 @@ impl Client {
             error.reply(&mut self.reply);
         }
         // Operators need these most when the group has no quorum, and a member needs the refusal of its PSYNC to try again.
-        if self.node.store.commitment.is_in_group() && command.spec().flags.contains(CommandFlags::ADMIN) {
+        if self.node.store.commitment.is_in_group()
+            && (command.spec().flags.contains(CommandFlags::ADMIN) || command.has(CommandTraits::REPORTS_FIGURES))
+        {
             self.note_keyless(mark);
         }
         result.is_ok()

@@ -98,7 +98,9 @@ impl Client {
         }
         if self.rules.checks_requests
             && !self.may_see_copy()
-            && self.commands_run_by(command).any(|command| self.uses_data(command))
+            && self
+                .commands_run_by(command)
+                .any(|command| self.uses_data(command) || command.has(CommandTraits::REVEALS_FUNCTIONS))
         {
             return Err(self.redirect().unwrap_or(NOT_IN_STEP));
         }

@@ -115,11 +115,17 @@ impl Store {
         }
         let is_saved = match &self.engine {
             _ if !saves => true,
-            Some(_) if self.commitment.may_be_cut() && self.log.stage() == AofStage::On => true,
+            Some(_) if self.may_have_open_end() && self.log.stage() == AofStage::On => true,
             Some(_) => self.checkpoint_before_stop().await,
             None => self.save_before_stop().await,
         };
         is_saved || forced
+    }
+
+    /// Whether the group may not keep the end of this node's log. A checkpoint of that end would cost a full sync.
+    fn may_have_open_end(&self) -> bool {
+        let is_committed = self.commitment.committed().is_some_and(|end| end.offset >= self.stream.head().offset);
+        self.commitment.may_be_cut() || (self.commitment.led().is_some() && self.stream.has_backlog() && !is_committed)
     }
 
     /// With a storage engine: holds back writes and makes a checkpoint. If that fails and nothing else keeps the writes, they go on
@@ -146,7 +152,8 @@ impl Store {
         let _alone = self.persistence.stopping.lock().await;
         let folder = AofLocation::of(self).folder;
         tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
-        let is_finished = self.finish_base().await;
+        // A member has acknowledged nothing beyond its old files.
+        let is_finished = self.finish_base().await || (self.commitment.is_in_group() && self.awaits_base());
         if !is_finished {
             tracing::error!(
                 "Not exiting: the append-only file in {folder} has no base, so the data would be lost. Fix the error above, \

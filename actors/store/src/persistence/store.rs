@@ -160,6 +160,11 @@ impl Store {
         self.engine.is_none() && !config.save_points.is_empty()
     }
 
+    /// Whether the append-only file waits for a base, and the last try to write one has failed.
+    pub fn fails_to_write_base(&self) -> bool {
+        self.log.stage().lacks_base() && self.persistence.state().rewrites.failures > 0
+    }
+
     /// Whether writes are refused because the last snapshot has failed.
     pub fn is_stopped_by_failed_save(&self, config: &Config) -> bool {
         config.stop_writes_on_save_error && self.counts_on_snapshots(config) && self.persistence.save_failed()

@@ -14,7 +14,6 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::FileKind;
-use simurgh_storage::aof::replay::GROUP_BYTES_MAX;
 use simurgh_storage::aof::seek::{OffsetSearch, Sought};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
@@ -118,8 +117,9 @@ async fn search_from(
                     return Ok(is_own.then_some(IncrementPlace { sequence: file.sequence, byte: from + byte as u64 }));
                 }
                 Sought::Later(_) if piece.len() < window => break,
-                Sought::Later(0) if window < GROUP_BYTES_MAX => window *= 2,
-                Sought::Later(0) | Sought::Missing => return Ok(None),
+                // One record may be of any size. The end of the file bounds the window.
+                Sought::Later(0) => window *= 2,
+                Sought::Missing => return Ok(None),
                 Sought::Later(bytes) => from += bytes as u64,
             }
             core::yield_now().await;

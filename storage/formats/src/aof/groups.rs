@@ -14,6 +14,8 @@ pub struct SealedGroups {
     pub mark: Option<StreamMark>,
     /// Their length in the file.
     pub length: usize,
+    /// Reading has stopped for want of bytes, and not at damage or at the room behind the last group.
+    pub is_cut_short: bool,
 }
 
 /// The checksum's state after `bytes`, if those end with a seal or a start line.
@@ -35,14 +37,18 @@ pub fn read_groups(bytes: &[u8], mut sealer: Option<Sealer>) -> SealedGroups {
         let rest = &bytes[at..];
         if !rest.starts_with(b"#") {
             ranges.clear();
-            let Parsed::Complete { length } = record::parse(rest, &RecordLimits::default(), &mut ranges) else { break };
+            let parsed = record::parse(rest, &RecordLimits::default(), &mut ranges);
+            groups.is_cut_short = matches!(parsed, Parsed::Incomplete { .. });
+            let Parsed::Complete { length } = parsed else { break };
             if !Args::new(rest, &ranges).is(0, "SELECT") {
                 groups.changes.extend_from_slice(&rest[..length]);
             }
             at += length;
             continue;
         }
-        let AnnotationLine::Whole(line) = first_line(rest, true) else { break };
+        let line = first_line(rest, true);
+        groups.is_cut_short = matches!(line, AnnotationLine::Unfinished);
+        let AnnotationLine::Whole(line) = line else { break };
         match (seal::parse(line), &mut sealer) {
             (Annotation::Start(start), _) if at == groups.length => {
                 (sealer, groups.length) = (Some(start), at + line.len())
