@@ -3,17 +3,21 @@
 use std::time::Duration;
 
 use simurgh_cluster::group::NodeHealth;
+use simurgh_kernel::net::wires;
 use simurgh_kernel::time;
 use simurgh_protocol::sometimes;
 
 use super::nodes::name_of;
 use super::steps::{GroupSteps, OUTAGE_MS_MAX};
+use crate::client::{SimClient, try_ask};
 use crate::features::Feature;
 use crate::options::Crash;
 use crate::world::SimNode;
+use crate::world::node::address_of;
 
 /// Long enough for a group to notice that a node has failed.
 const AWAY_MS: u64 = 1500;
+const SLOW_FULL_SYNCS: &str = "CONFIG SET repl-diskless-sync yes repl-diskless-sync-delay 0 rdb-key-save-delay 1000000";
 
 impl GroupSteps {
     /// Returns false if the step is left to the other faults.
@@ -47,23 +51,45 @@ impl GroupSteps {
         }
     }
 
-    /// A member drops its data for a cut or a full sync. Then it fails, or its primary does.
+    /// A former primary drops its data for a cut. Then it fails, or its successor does.
     async fn strike_unloaded_member(&mut self, primary: usize) {
         self.strand(primary).await;
         self.group.world.set_resting(true);
+        let Some(member) = self.await_unloaded_member(2 * OUTAGE_MS_MAX).await else { return };
+        self.pause(10).await;
+        match self.random.below(4) {
+            0 => self.crash(self.primary()),
+            1 => self.fail_disk(member),
+            _ => self.crash(member),
+        }
+    }
+
+    /// The members drop their data for a full sync, and the primary dies before it ends. One of them must lead from its files.
+    pub async fn interrupt_full_syncs(&mut self) {
+        if !self.calm().await {
+            return;
+        }
+        let primary = self.primary();
+        try_ask(&mut SimClient::of(primary), SLOW_FULL_SYNCS, 300).await;
+        self.spoil_stream();
+        if let Some(first) = self.await_unloaded_member(AWAY_MS).await {
+            // One snapshot runs at a time, so the other members get theirs only after this one.
+            wires::sever(address_of(first).ip(), address_of(primary));
+            time::sleep(Duration::from_millis(500)).await;
+        }
+        self.group.crash(primary, Crash::Kill, OUTAGE_MS_MAX);
+    }
+
+    async fn await_unloaded_member(&self, patience_ms: u64) -> Option<usize> {
         let is_unloaded = |node: &SimNode| node.server().is_some_and(|server| server.store.is_unloaded());
-        for _ in 0..2 * OUTAGE_MS_MAX {
+        for _ in 0..patience_ms {
             if let Some(member) = self.group.world.nodes.iter().position(is_unloaded) {
                 sometimes!(StruckWhileUnloaded);
-                self.pause(10).await;
-                return match self.random.below(4) {
-                    0 => self.crash(self.primary()),
-                    1 => self.fail_disk(member),
-                    _ => self.crash(member),
-                };
+                return Some(member);
             }
             time::sleep(Duration::from_millis(1)).await;
         }
+        None
     }
 
     fn is_adding_member(&self, node: usize) -> bool {

@@ -118,6 +118,7 @@ impl GroupSteps {
             19 => self.lose_disk(node).await,
             20 => self.restore_old_copy(node).await,
             21 => self.remove_and_add().await,
+            22 if self.random.chance(2) => self.interrupt_full_syncs().await,
             22 => self.spoil_stream(),
             23 => self.damage_files(node).await,
             24 => self.crash_at_start(node).await,
@@ -332,7 +333,7 @@ impl GroupSteps {
     }
 
     /// The primary sends a command that fails on every member, in the middle of a batch.
-    fn spoil_stream(&self) {
+    pub fn spoil_stream(&self) {
         self.send(self.primary(), format!("INCR spoiled;DEBUG REPLICATE {SPOILED_COMMAND};INCR spoiled"));
     }
 
