@@ -273,6 +273,17 @@ fn a_dead_primary_is_replaced_soon_after_the_timeout() {
 }
 
 #[test]
+fn the_leader_of_raft_passes_that_role_on_when_it_stops() {
+    let mut group = TestGroup::formed(3);
+    let leads = |group: &TestGroup, node| group.view(node).leader == Some(group.view(node).own_id);
+    let former = (0..3).find(|node| leads(&group, *node)).unwrap();
+    group.deliver(former, GroupEvent::Stopping);
+    group.kill(former);
+    group.run(100);
+    assert!((0..3).any(|node| node != former && leads(&group, node)));
+}
+
+#[test]
 fn a_node_that_returns_empty_or_old_joins_under_a_new_id() {
     for is_empty in [true, false] {
         let mut group = TestGroup::formed(3);

@@ -228,7 +228,7 @@ impl GroupController {
             GroupEvent::SuccessorCaughtUp { epoch } => self.note_successor_ready(epoch),
             GroupEvent::Ordered { ticket, order } => self.take_order(ticket, order),
             GroupEvent::Loaded => self.note_loaded(),
-            GroupEvent::Stopping => self.is_stopping = true,
+            GroupEvent::Stopping => self.take_leave(),
         }
         if !self.has_news {
             return self.finish(false);

@@ -49,6 +49,20 @@ impl GroupController {
         self.fitness.hindrance == Some(Hindrance::Stopping) && !(is_under_way && self.has_majority())
     }
 
+    /// Raft's leader passes that role on. Otherwise the next stop of a rollout would wait for Raft's timeout.
+    pub(super) fn take_leave(&mut self) {
+        self.is_stopping = true;
+        let Some(voters) = self.raft.as_ref().map(|raft| &raft.log().applied.voters) else { return };
+        let is_sound = |node: &NodeId| {
+            !self.is_down(*node) && self.peers.heard.get(node).is_some_and(|peer| peer.beacon.can_copy())
+        };
+        let is_primary = |node: &NodeId| self.reign().is_ok_and(|reign| reign.primary == *node);
+        let heir = voters.iter().copied().filter(is_sound).min_by_key(is_primary);
+        if let Some((raft, heir)) = self.raft.as_mut().zip(heir) {
+            raft.transfer(heir);
+        }
+    }
+
     pub(super) fn review_leading(&mut self) {
         let Duty::Lead { epoch, members, .. } = self.duty() else {
             self.handover = None;
