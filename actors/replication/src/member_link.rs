@@ -204,6 +204,9 @@ impl PrimaryLink<'_> {
             if progress.has_caught_up && upstream.stage != UpstreamStage::Connected {
                 upstream.stage = UpstreamStage::Connected;
                 store.commitment.changed.notify_one();
+            } else if matches!(upstream.stage, UpstreamStage::Sync { .. }) {
+                // A full sync has a longer time-out, which must not outlast it.
+                upstream.stage = UpstreamStage::Handshake;
             }
         });
     }

@@ -10,7 +10,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// A node notes a new epoch in `cluster/state` up to one time-out late.
+/// A node notes a new epoch in `cluster/state` about a second late.
 const STATE_LOOKS: usize = 30;
 
 /// What is known about newer data than the append-only file holds.

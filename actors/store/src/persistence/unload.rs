@@ -117,6 +117,8 @@ async fn search_from(
                     return Ok(is_own.then_some(IncrementPlace { sequence: file.sequence, byte: from + byte as u64 }));
                 }
                 Sought::Later(_) if piece.len() < window => break,
+                // The replay finds damage, so the search need not tell it from the end of a file.
+                Sought::Unreadable => break,
                 // One record may be of any size. The end of the file bounds the window.
                 Sought::Later(0) => window *= 2,
                 Sought::Missing => return Ok(None),

@@ -21,6 +21,9 @@ pub(super) struct OnDisk {
     pub map_index: u64,
 }
 
+/// `simurgh backup` reads the epoch from the file, and waits only a few seconds for it.
+const NEW_EPOCH_DELAY_MS: u64 = 1000;
+
 impl GroupController {
     /// Runs before an event changes anything.
     pub(super) fn note_saved(&mut self) {
@@ -80,7 +83,9 @@ impl GroupController {
     /// Keeps the saved ends of the logs about one timeout old, so that a log that was cut is noticed even after all nodes have
     /// restarted.
     pub(super) fn refresh(&mut self) {
-        let is_due = self.now_ms - self.saved_ends.0 >= self.settings.timeout_ms;
+        let age_ms = self.now_ms - self.saved_ends.0;
+        let has_new_epoch = self.synced_end().epoch > self.identity.synced.epoch;
+        let is_due = age_ms >= self.settings.timeout_ms || (has_new_epoch && age_ms >= NEW_EPOCH_DELAY_MS);
         if is_due && self.known_ends() != self.saved_ends.1 {
             planted!(EndsNeverRefreshed, return);
             let bytes = self.encode_state();

@@ -19,6 +19,8 @@ pub enum Sought {
     },
     /// The files begin beyond the offset, or hold other bytes than the stream around it.
     Missing,
+    /// No record follows, however long the piece is. That is damage, unless the file is about to end.
+    Unreadable,
 }
 
 /// A search through consecutive increments.
@@ -47,14 +49,20 @@ impl OffsetSearch {
             let rest = &piece[at..];
             if !rest.starts_with(b"#") {
                 ranges.clear();
-                let Parsed::Complete { length } = record::parse(rest, &RecordLimits::default(), &mut ranges) else {
-                    return Sought::Later(passed);
+                let length = match record::parse(rest, &RecordLimits::default(), &mut ranges) {
+                    Parsed::Complete { length } => length,
+                    Parsed::Incomplete { .. } => return Sought::Later(passed),
+                    Parsed::Malformed { .. } => return Sought::Unreadable,
                 };
                 records.push((at, length));
                 at += length;
                 continue;
             }
-            let AnnotationLine::Whole(line) = first_line(rest, false) else { return Sought::Later(passed) };
+            let line = match first_line(rest, false) {
+                AnnotationLine::Whole(line) => line,
+                AnnotationLine::Unfinished => return Sought::Later(passed),
+                AnnotationLine::Endless { .. } => return Sought::Unreadable,
+            };
             at += line.len();
             let Annotation::Mark(mark, is_same) = seal::parse(line) else { continue };
             if mark.offset > self.wanted {
@@ -99,7 +107,7 @@ mod tests {
                 Sought::Found { byte, .. } => {
                     return Some(memchr::memmem::find_iter(&file[..at + byte], RECORD).count());
                 }
-                Sought::Missing => return None,
+                Sought::Missing | Sought::Unreadable => return None,
                 Sought::Later(0) => window *= 2,
                 Sought::Later(bytes) => at += bytes,
             }
