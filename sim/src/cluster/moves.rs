@@ -182,7 +182,7 @@ impl ClusterSteps {
         self.world.set_resting(true);
         self.faults.cut(planned.target, planned.source, 200);
         source.platter.set_faults(DiskFaults { write_fails_one_in: 1, ..DiskFaults::default() });
-        self.faults.send(planned.source, format!("ACL SETUSER exporter{}", self.random.below(1000)));
+        self.faults.send_user_change(planned.source);
         time::sleep(Duration::from_millis(STAND_ASIDE_MS)).await;
         source.platter.set_faults(DiskFaults::default());
     }

@@ -298,7 +298,7 @@ impl GroupSteps {
         wires::set_faults(self.world.options.network.clone());
     }
 
-    fn send_user_change(&mut self, node: usize) {
+    pub fn send_user_change(&mut self, node: usize) {
         self.user_changes += 1;
         self.send(node, format!("ACL SETUSER app reset on ~{}", self.user_changes));
     }
