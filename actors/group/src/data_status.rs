@@ -14,10 +14,10 @@ use simurgh_store::stream::log::{AofLog, AofStage};
 use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::Arc;
 
-/// Measures for how long a sync of the log has been due.
+/// Measures for how long a sync of the log has been due, and none has ended.
 #[derive(Default)]
 struct SyncWatch {
-    position: u64,
+    progress: u64,
     looked_ns: u64,
     waited_ns: u64,
 }
@@ -25,10 +25,10 @@ struct SyncWatch {
 impl SyncWatch {
     /// A gap between two looks counts only up to `gap_ms_max`, because the whole process may have stood still.
     fn waited_ms(&mut self, log: &AofLog, gap_ms_max: u64) -> u64 {
-        let (position, now_ns) = (log.synced(), time::monotonic_ns());
-        let is_waiting = position == self.position && position < log.wanted() && log.stage() == AofStage::On;
+        let (progress, now_ns) = (log.sync_progress(), time::monotonic_ns());
+        let is_waiting = progress == self.progress && log.synced() < log.wanted() && log.stage() == AofStage::On;
         let gap_ns = now_ns.saturating_sub(self.looked_ns).min(gap_ms_max * 1_000_000);
-        *self = Self { position, looked_ns: now_ns, waited_ns: if is_waiting { self.waited_ns + gap_ns } else { 0 } };
+        *self = Self { progress, looked_ns: now_ns, waited_ns: if is_waiting { self.waited_ns + gap_ns } else { 0 } };
         self.waited_ns / 1_000_000
     }
 }

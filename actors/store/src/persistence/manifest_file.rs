@@ -72,21 +72,34 @@ pub(crate) enum ManifestInstalled {
 
 /// Writes and syncs a temporary manifest, renames it over the old one, and syncs the directory.
 pub(crate) async fn install_manifest(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> ManifestInstalled {
+    install_manifest_in_steps(disk, place, manifest, &|| ()).await
+}
+
+/// As [`install_manifest`], and calls `after_sync` after each of its syncs.
+pub(crate) async fn install_manifest_in_steps(
+    disk: &dyn Disk,
+    place: &AofLocation,
+    manifest: &Manifest,
+    after_sync: &(dyn Fn() + std::marker::Sync),
+) -> ManifestInstalled {
     let path = place.path(&manifest_name(&place.prefix));
     let temporary = place.path(&temporary_name(&manifest_name(&place.prefix)));
     let failed = |error| RecoveryError::Disk { path: path.clone(), error };
     if let Err(error) = write_new(disk, &temporary, manifest.format()).await {
         return ManifestInstalled::No(error);
     }
+    after_sync();
     // The files that the manifest names must be there before the manifest is.
     if let Err(error) = disk.sync_directory(&place.folder).await {
         return ManifestInstalled::No(failed(error));
     }
+    after_sync();
     if let Err(error) = disk.rename(&temporary, &path).await {
         return ManifestInstalled::No(failed(error));
     }
     match disk.sync_directory(&place.folder).await {
         Ok(()) => {
+            after_sync();
             testify(|| DiskFact::Replaced(path.clone()));
             testify(|| DiskFact::ManifestInstalled { folder: place.folder.clone(), manifest: manifest.clone().into() });
             ManifestInstalled::Yes

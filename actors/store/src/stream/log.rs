@@ -96,6 +96,8 @@ pub struct AofLog {
     synced: AtomicU64,
     /// The highest position for which a sync was requested.
     wanted: AtomicU64,
+    /// The syncs with which the writer has begun new increments. They move no position.
+    switch_syncs: AtomicU64,
     /// `aof-timestamp-enabled`.
     has_timestamps: AtomicBool,
     fill: BufferFill,
@@ -137,6 +139,7 @@ impl AofLog {
             safe: AtomicU64::new(0),
             synced: AtomicU64::new(0),
             wanted: AtomicU64::new(0),
+            switch_syncs: AtomicU64::new(0),
             has_timestamps: AtomicBool::new(false),
             fill: BufferFill::default(),
             is_congested: AtomicBool::new(false),
@@ -323,6 +326,17 @@ impl AofLog {
     #[must_use]
     pub fn synced(&self) -> u64 {
         self.synced.load(Ordering::Acquire)
+    }
+
+    /// A number that grows whenever a sync of the log writer ends. It tells a slow disk from one that hangs.
+    #[must_use]
+    pub fn sync_progress(&self) -> u64 {
+        self.synced() + self.switch_syncs.load(Ordering::Relaxed)
+    }
+
+    /// Notes one of the syncs that a new increment needs.
+    pub(crate) fn note_switch_sync(&self) {
+        self.switch_syncs.fetch_add(1, Ordering::Relaxed);
     }
 
     /// How far a promise is kept. It never goes back.

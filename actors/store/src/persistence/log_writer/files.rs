@@ -4,6 +4,7 @@
 //! increment after `appendonly yes` has a temporary name instead, until the rewrite installs it together with its base.
 
 use super::AofWriter;
+use crate::persistence::manifest_file::install_manifest_in_steps;
 use crate::persistence::recovery::ClosedAof;
 use crate::persistence::{
     AofLocation, ManifestInstalled, SnapshotJob, current_manifest, install_manifest, manifest_unsynced, write_new,
@@ -51,10 +52,12 @@ impl AofWriter {
         let mut start = Vec::new();
         self.sealer.write_start(&mut start);
         let file = write_new(store.disk.as_ref(), &path, start).await.map_err(|error| error.to_string())?;
+        let after_sync = || store.log.note_switch_sync();
+        after_sync();
         if !starts {
             manifest.lineage = Some(store.stream.head().lineage);
             manifest.push_increment(increment.clone()).map_err(|fault| format!("{path}: {fault}"))?;
-            match install_manifest(store.disk.as_ref(), &place, &manifest).await {
+            match install_manifest_in_steps(store.disk.as_ref(), &place, &manifest, &after_sync).await {
                 ManifestInstalled::Yes => {
                     // Whoever holds the lock must see the last increment with its own length.
                     let mut state = store.persistence.state();
