@@ -16,11 +16,13 @@ use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
+use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::reload::hold_at_rest;
 use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload};
 use simurgh_store::shards::hold_all;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::Fork;
+use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,6 +30,8 @@ use std::time::Duration;
 const CORE: usize = 0;
 /// The longest wait for bytes before the link checks its timers.
 const TICK: Duration = Duration::from_millis(100);
+/// A rewrite that another snapshot holds up must not keep the member from its link for longer than this.
+const INCREMENT_PATIENCE: Duration = Duration::from_millis(500);
 
 /// Asks the primary for its epochs, and compares them with this node's. A primary of 0.3.0 does not tell them.
 pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fork>, LinkError> {
@@ -89,18 +93,23 @@ impl CutBack {
             before.offset - offset
         );
         let loaded = match find_offset(store, offset).await {
-            Ok(Some(end)) => load_files(store, Some(end)).await.map_err(|error| error.to_string()),
+            Ok(Some(end)) => {
+                load_files(store, Some(end)).await.map(|loaded| (loaded, end)).map_err(|error| error.to_string())
+            }
             Ok(None) => Err(format!("its increments do not have offset {offset}")),
             Err(error) => Err(error.to_string()),
         };
         check_epoch(node, epoch)?;
-        let Ok(mut loaded) = loaded.inspect_err(|why| tracing::warn!("This node needs a full sync: {why}")) else {
+        let Ok((mut loaded, end)) = loaded.inspect_err(|why| tracing::warn!("This node needs a full sync: {why}"))
+        else {
             return Ok(false);
         };
         loaded.origin.database = self.database;
         let origin =
             DataOrigin { id: next_id, offset: offset + self.select_bytes, ancestry: &self.ancestry, is_own: true };
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
+        let note = CutNote { end, id: origin.id, offset: origin.offset };
+        let is_noted = store.persistence.kept.note_cut(store, note).await;
         forget_silence(node, epoch);
         replace_data(node, epoch, loaded, Some(origin)).await?;
         sometimes!(LogCutBack);
@@ -110,8 +119,21 @@ impl CutBack {
             fork: offset,
             to: store.stream.head().place(),
         });
+        if is_noted {
+            until_increment_begins(node).await;
+        }
         Ok(true)
     }
+}
+
+/// What a member applies before its next increment begins is only in the base, so a restore from the increments would lack it.
+async fn until_increment_begins(node: &Node) {
+    let begun = async {
+        while node.store.log.stage() == AofStage::Scheduled {
+            time::sleep(Duration::from_millis(1)).await;
+        }
+    };
+    let _ = time::timeout(INCREMENT_PATIENCE, begun).await;
 }
 
 /// Drops a member's data from memory. Returns false if it stays, because the files do not hold it.

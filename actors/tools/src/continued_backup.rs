@@ -1,14 +1,17 @@
 //! `simurgh restore --from BACKUP`: a backup, continued by the increments that its server has written and kept since.
 //!
 //! The backup's last increment is the front of one of the server's. That one takes its place, and all later ones follow. Each begins
-//! with the checksum of all records before it, so the copy that is made from here refuses a gap or another history.
+//! with the checksum of all records before it, so the copy that is made from here refuses a gap or another history. Only the
+//! gap that a former primary leaves is closed, by `splice`.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, free_path, names_in};
 use crate::permissions::PrivateFolder;
+use crate::splice::{CopiedIncrement, Splices};
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_storage::aof::manifest::{Manifest, ManifestFile};
 use simurgh_storage::aof::seal::{self, Annotation, LINE_BYTES_MAX, Sealer};
+use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::kept;
 use simurgh_store::persistence::offline::ENGINE_FOLDER;
 use std::fs::{self, File};
@@ -19,6 +22,7 @@ use std::path::{Path, PathBuf};
 /// A temporary data folder, with links to the backup's files and copies of the server's.
 pub struct ContinuedBackup {
     pub files: AofFolder,
+    pub splices: Splices,
     folder: PathBuf,
 }
 
@@ -28,7 +32,7 @@ impl ContinuedBackup {
         let folder = free_path(target, "temp");
         PrivateFolder::create(&folder)?;
         let files = AofFolder { path: folder.join(DEFAULT_FOLDER), prefix: server.prefix.clone() };
-        let continued = Self { files, folder };
+        let mut continued = Self { files, splices: Splices::default(), folder };
         fs::create_dir(&continued.files.path)?;
         let mut manifest = backup.manifest()?;
         let last = manifest.increments().last().context("the backup has no increment")?.clone();
@@ -38,36 +42,49 @@ impl ContinuedBackup {
         }
         // It is read before any increment, because only one with a successor is complete.
         let current = server.manifest()?;
+        let mut increments = vec![continued.fetch(server, &last)?];
         ensure!(
-            continued.fetch(server, &last)? == start_of(&backup.path.join(&last.name))?,
+            increments[0].start == start_of(&backup.path.join(&last.name))?,
             "the backup is of another node, or of data that has been replaced since"
         );
-        continued.fetch_later(server, &current, &mut manifest)?;
+        manifest.set_end(None);
+        manifest.lineage = current.lineage;
+        increments.extend(continued.fetch_later(server, &current, manifest.clone())?);
+        let notes: Vec<_> = kept_names(server)?.iter().filter_map(|name| CutNote::from_name(name)).collect();
+        continued.splices = Splices::make(&mut increments, &notes)?;
+        for increment in &increments[1..] {
+            manifest.push_increment(manifest.next_increment(&server.prefix, Some(increment.start.position())))?;
+        }
         continued.files.install(&manifest)?;
         Ok(continued)
     }
 
-    fn fetch_later(&self, server: &AofFolder, current: &Manifest, manifest: &mut Manifest) -> Result<()> {
-        manifest.set_end(None);
-        manifest.lineage = current.lineage;
+    /// Copies the server's increments after those in `fetched`.
+    fn fetch_later(
+        &self,
+        server: &AofFolder,
+        current: &Manifest,
+        mut fetched: Manifest,
+    ) -> Result<Vec<CopiedIncrement>> {
+        let mut increments = Vec::new();
         loop {
-            let next = manifest.next_increment(&server.prefix, None);
+            let next = fetched.next_increment(&server.prefix, None);
             if current.increments().last().is_none_or(|newest| next.sequence > newest.sequence) {
-                return Ok(());
+                return Ok(increments);
             }
-            let start_offset = Some(self.fetch(server, &next)?.position());
-            manifest.push_increment(ManifestFile { start_offset, ..next })?;
+            increments.push(self.fetch(server, &next)?);
+            fetched.push_increment(next)?;
         }
     }
 
-    /// Copies one of the server's increments, and returns where it begins.
-    fn fetch(&self, server: &AofFolder, increment: &ManifestFile) -> Result<Sealer> {
+    /// Copies one of the server's increments.
+    fn fetch(&self, server: &AofFolder, increment: &ManifestFile) -> Result<CopiedIncrement> {
         let file = open_increment(server, increment)?;
         let copy = self.files.path.join(&increment.name);
         // A busy server may write faster than this reads.
         let length = file.metadata()?.len();
         io::copy(&mut file.take(length), &mut File::create_new(&copy)?).with_context(|| cannot("write", &copy))?;
-        start_of(&copy)
+        Ok(CopiedIncrement { sequence: increment.sequence, start: start_of(&copy)?, path: copy })
     }
 }
 
@@ -84,13 +101,17 @@ fn open_increment(server: &AofFolder, increment: &ManifestFile) -> Result<File> 
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         opened => return opened.with_context(|| cannot("read", &path)),
     }
-    let folder = server.path.join(kept::FOLDER);
-    let names = if folder.exists() { names_in(&folder)? } else { Vec::new() };
+    let names = kept_names(server)?;
     let name = names.iter().find(|name| kept::sequence_of(name) == Some(increment.sequence)).with_context(|| {
         format!("{} was not kept. Use a later backup; see repl-log-retention and repl-log-size", increment.name)
     })?;
-    let path = folder.join(name);
+    let path = server.path.join(kept::FOLDER).join(name);
     File::open(&path).with_context(|| cannot("read", &path))
+}
+
+fn kept_names(server: &AofFolder) -> Result<Vec<String>> {
+    let folder = server.path.join(kept::FOLDER);
+    if folder.exists() { names_in(&folder) } else { Ok(Vec::new()) }
 }
 
 fn start_of(path: &Path) -> Result<Sealer> {

@@ -28,7 +28,7 @@ pub fn copy_log(
     source: &Path,
     backup: Option<&Path>,
     target: &Path,
-    until: Option<Until>,
+    mut until: Option<Until>,
     allows_outdated: bool,
     out: &mut impl Write,
 ) -> anyhow::Result<bool> {
@@ -44,7 +44,7 @@ pub fn copy_log(
     let to = AofFolder { path, prefix: from.prefix.clone() };
     let folder = PrivateFolder::create(target)?;
     let copied = match backup {
-        Some(backup) => copy_continued((backup, &from), (target, &to), until)
+        Some(backup) => copy_continued((backup, &from), (target, &to), &mut until)
             .with_context(|| format!("cannot continue {} by {}", backup.display(), source.display())),
         None => copy_steadily(&from, &to, until, out),
     };
@@ -103,19 +103,22 @@ fn check_end(
     }
 }
 
-/// Copies a backup together with the later increments in `from`.
+/// Copies a backup together with the later increments in `from`. A position in `until` becomes that of the copy.
 fn copy_continued(
     (backup, from): (&Path, &AofFolder),
     (target, to): (&Path, &AofFolder),
-    until: Option<Until>,
+    until: &mut Option<Until>,
 ) -> anyhow::Result<FinishedCopy> {
     let backup = AofFolder::find(backup)?;
     let _lock = backup.lock()?;
     let continued = ContinuedBackup::gather(&backup, from, target)?;
-    copy_steadily(&continued.files, to, until, &mut std::io::sink()).map_err(|error| match error.downcast_ref() {
+    if let Some(Until::Position(position)) = until {
+        *position = continued.splices.joined_position(*position);
+    }
+    copy_steadily(&continued.files, to, *until, &mut std::io::sink()).map_err(|error| match error.downcast_ref() {
         Some(CopyError::Damaged { report, .. }) => anyhow!(
-            "the log has a gap or damage before that moment. A full sync, appendonly no, and a former primary that drops \
-             its uncommitted writes leave a gap. A file that the server was writing may only look damaged, so try once more\n{report}"
+            "the log has a gap or damage before that moment. A full sync and appendonly no leave a gap. A file that the \
+             server was writing may only look damaged, so try once more\n{report}"
         ),
         _ => error,
     })

@@ -28,6 +28,7 @@ mod rebuild_manifest;
 mod remote;
 mod seed;
 pub mod sources;
+mod splice;
 mod subcommands;
 mod tls_options;
 mod tool;

@@ -1,7 +1,7 @@
 //! A member that has been away continues from the files of whichever node is the primary.
 
 use crate::nodes::{GroupNode, primary_of, three, wait_until_whole};
-use simurgh_tests::kit::{ask, ask_ok, connect, info_number, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, connect, info_number, run_background_job, start_program, tool, wait_until};
 
 /// Far more than the backlog in memory holds, with all that the stream has besides changes.
 fn write_and_publish(primary: &GroupNode) {
@@ -124,6 +124,39 @@ fn a_former_primary_with_an_engine_drops_its_uncommitted_end() {
 #[test]
 fn a_former_primary_whose_base_has_an_uncommitted_write_makes_a_full_sync() {
     former_primary_returns("", true);
+}
+
+fn a_backup_is_continued_across_a_cut(engine: &str) {
+    let [mut a, mut b, mut c] = three(&format!("--repl-log-retention 3600 --storage-engine {engine}"));
+    let [data, backup, copy] = ["", "backup", "copy"].map(|name| a.server.folder().join(name).display().to_string());
+    wait_until("the backup is made", || simurgh_tests::server::our_tool(&["backup", &data, &backup]).0);
+    part(&mut a, [&mut b, &mut c], false);
+    a.server.launch().unwrap();
+    wait_until_whole(&[&a, &b, &c]);
+    assert_eq!(a.field("group_log_cuts"), "1");
+    let primary = primary_of(&[&b, &c]);
+    assert_eq!(primary.ask("RPUSH list committed"), "5");
+    let digest = primary.ask("DEBUG DIGEST");
+    wait_until("a has the write", || a.ask("DEBUG DIGEST") == digest);
+    let moment = format!("@{}", figure(&a, "aof_position"));
+    assert_eq!(primary.ask("FLUSHALL"), "OK");
+    wait_until("a has the flush", || a.ask("DBSIZE") == "0");
+    run_background_job(&mut connect(&a.server), "BGREWRITEAOF");
+
+    tool(&["restore", "--to", &moment, "--from", &backup, &data, &copy]);
+    let options = ["--dir", &copy, "--appendonly", "yes", "--storage-engine", engine, "--enable-debug-command", "yes"];
+    let restored = start_program("ours", &options);
+    assert_eq!(ask(&mut connect(&restored), "DEBUG DIGEST"), digest);
+}
+
+#[test]
+fn a_backup_is_continued_across_a_cut_in_memory() {
+    a_backup_is_continued_across_a_cut("none");
+}
+
+#[test]
+fn a_backup_is_continued_across_a_cut_with_an_engine() {
+    a_backup_is_continued_across_a_cut("fjall");
 }
 
 #[test]

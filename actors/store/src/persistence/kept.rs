@@ -4,6 +4,7 @@
 //! data. They stay for `repl-log-retention`, and up to `repl-backlog-ttl` while a peer lacks them. They go earlier at `repl-log-size`,
 //! and before the disk runs short.
 
+use super::cut_note::CutNote;
 use super::{AofLocation, Store};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify};
@@ -51,6 +52,8 @@ pub fn sequence_of(name: &str) -> Option<u64> {
 #[derive(Default)]
 pub struct KeptLog {
     files: Lock<BTreeSet<KeptFile>>,
+    /// Each stays for as long as the increment that it cuts.
+    cuts: Lock<Vec<CutNote>>,
     /// Held while a file is on its way into the folder.
     moving: Mutex<()>,
     added: Notify,
@@ -58,6 +61,14 @@ pub struct KeptLog {
 
 fn now_s() -> u64 {
     u64::try_from(time::wall_ms() / 1000).unwrap_or(0)
+}
+
+fn retention_s(store: &Store) -> u64 {
+    store.configuration.current().settings.number(ConfigKey::ReplLogRetention)
+}
+
+fn path_of_note(note: CutNote, place: &AofLocation) -> String {
+    place.path(&format!("{FOLDER}/{}", note.file_name()))
 }
 
 impl KeptLog {
@@ -98,10 +109,28 @@ impl KeptLog {
         Ok(())
     }
 
+    /// Stores the note, if increments are kept for restores. Returns whether it has.
+    pub async fn note_cut(&self, store: &Store, note: CutNote) -> bool {
+        let place = AofLocation::of(store);
+        let is_stored = retention_s(store) > 0
+            && store.disk.create_directory(&place.path(FOLDER)).await.is_ok()
+            && store.disk.create(&path_of_note(note, &place)).await.is_ok();
+        self.cuts.lock().extend(is_stored.then_some(note));
+        is_stored
+    }
+
+    async fn forget_cuts(&self, store: &Store, last_sequence: u64) {
+        let notes: Vec<_> = self.cuts.lock().extract_if(.., |note| note.end.sequence <= last_sequence).collect();
+        for note in notes {
+            let _ = store.disk.unlink(&path_of_note(note, &AofLocation::of(store))).await;
+        }
+    }
+
     /// Finds the files of an earlier run.
     async fn open(&self, store: &Store) {
         let place = AofLocation::of(store);
         let names = store.disk.list(&place.path(FOLDER)).await.unwrap_or_default();
+        self.cuts.lock().extend(names.iter().filter_map(|name| CutNote::from_name(name)));
         for file in names.iter().filter_map(|name| KeptFile::from_name(name)) {
             let path = file.path(&place);
             match store.disk.length(&path).await {
@@ -125,6 +154,7 @@ impl KeptLog {
                 continue;
             }
             kept.files.lock().remove(&oldest);
+            kept.forget_cuts(&store, oldest.sequence).await;
             let path = oldest.path(&AofLocation::of(&store));
             if let Err(error) = store.disk.unlink(&path).await
                 && error.kind() != io::ErrorKind::NotFound
@@ -143,8 +173,7 @@ fn precedes_manifest(store: &Store, file: KeptFile) -> bool {
 }
 
 fn is_needed(store: &Store, file: KeptFile) -> bool {
-    let retention_s: u64 = store.configuration.current().settings.number(ConfigKey::ReplLogRetention);
-    let is_retained = now_s().saturating_sub(file.replaced_s) < retention_s;
+    let is_retained = now_s().saturating_sub(file.replaced_s) < retention_s(store);
     precedes_manifest(store, file) && (is_retained || is_lacked(store, file))
 }
 

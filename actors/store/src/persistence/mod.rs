@@ -9,6 +9,7 @@
 //! [`engine`], a rewrite is a checkpoint, and may run beside a snapshot.
 
 mod append_only;
+pub mod cut_note;
 pub mod engine;
 mod flush;
 mod group_commit;

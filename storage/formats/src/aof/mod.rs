@@ -15,6 +15,7 @@ pub mod manifest;
 pub mod mark;
 pub mod record;
 pub mod replay;
+pub mod reseal;
 mod role;
 pub mod room;
 pub mod seal;
