@@ -101,6 +101,12 @@ impl Bus {
         outcome.map_err(|_| BusError::Silent)?.map_err(Into::into)
     }
 
+    /// `cluster-node-timeout` as it is in force.
+    pub fn node_timeout(&self) -> Duration {
+        let failover_ms = self.node.configuration.current().config.cluster.as_ref().map_or(0, |it| it.failover_ms);
+        Duration::from_millis(failover_ms).max(self.timeout).max(PATIENCE_MIN)
+    }
+
     pub fn complain(&self, line: String) {
         let (mut complaints, now_ms) = (self.complaints.lock(), monotonic_ms());
         complaints.retain(|_, logged_ms| now_ms - *logged_ms < COMPLAINT_MS);

@@ -111,7 +111,9 @@ async fn carry(
     frames: &Arc<RelayQueue<Bytes>>,
 ) -> std::io::Result<()> {
     let (mut reader, mut writer) = split(stream);
-    let unanswered = async { while matches!(bus.within(reader.read(&mut [0; 4096])).await, Ok(1..)) {} };
+    // A node that only pauses must find the messages in its socket, so it has as long as before a failover.
+    let unanswered =
+        async { while matches!(time::timeout(bus.node_timeout(), reader.read(&mut [0; 4096])).await, Ok(Ok(1..))) {} };
     let sending = async {
         while Arc::strong_count(frames) > 1 {
             let mut joined = Vec::new();

@@ -92,6 +92,7 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         is_arbiter: values.on(ConfigKey::GroupArbiter),
         timeout_ms: config.group_timeout_ms,
         is_cluster: cluster.is_some(),
+        is_sharded: cluster.is_some_and(|cluster| cluster.is_sharded),
         groups_wanted,
         failover_ms: cluster.map_or(config.group_timeout_ms, |cluster| cluster.failover_ms),
         bound_host: bound_host.unwrap_or("127.0.0.1").to_owned(),

@@ -57,6 +57,11 @@ impl Hindrance {
         !self.concerns_members() && self != Self::SnapshotFails
     }
 
+    /// Whether the disk has refused a write. The next attempt may succeed.
+    pub(super) fn is_refusal_of_disk(self) -> bool {
+        matches!(self, Self::LogFails | Self::SnapshotFails)
+    }
+
     /// Whether the node cannot even send its last writes to a successor.
     pub(super) fn is_stuck(self) -> bool {
         matches!(self, Self::LogHangs | Self::Script)

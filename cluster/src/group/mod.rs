@@ -50,6 +50,7 @@ pub mod wire;
 pub use condition::{HANDOVER_TIMEOUTS, Hindrance, SafetySettings, stall_ms};
 pub use controller::{
     Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order, SlotAssignment,
+    order_patience_ms,
 };
 pub use link::{LinkFrame, LinkReader};
 pub use map::{

@@ -97,7 +97,7 @@ impl GroupView {
             GroupState::NoPrimary => {
                 "If this lasts, the nodes' logs say why. If disks were lost, see GROUP RECOVER.".into()
             }
-            GroupState::Removed => "To add it again, start it with an empty folder.".into(),
+            GroupState::Removed => format!("{}.", self.obstacle.as_ref()?),
             GroupState::Ok | GroupState::Degraded | GroupState::NoMajority | GroupState::Joining => return None,
         })
     }

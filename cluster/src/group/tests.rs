@@ -2,6 +2,7 @@
 
 mod cluster;
 mod frames;
+mod mishaps;
 mod mixed;
 mod recorded;
 mod samples;
@@ -38,6 +39,9 @@ struct TestGroup {
     now_ms: u64,
     /// The nodes are in cluster mode, and have no `group-peers`.
     is_cluster: bool,
+    /// `cluster-replica-no-failover` and `cluster-node-timeout` of all nodes.
+    refuses_failover: bool,
+    node_timeout_ms: u64,
     frames_sent: usize,
     bytes_sent: usize,
     versions_sent: BTreeSet<ProtocolVersion>,
@@ -80,9 +84,11 @@ impl TestGroup {
             sentinel_port: 0,
             is_arbiter: node.is_arbiter,
             timeout_ms: 1000,
-            failover_ms: 1000,
+            failover_ms: self.node_timeout_ms.max(1000),
             groups_wanted: 1,
             is_cluster: self.is_cluster,
+            is_sharded: self.is_cluster,
+            refuses_failover: self.refuses_failover,
             may_lead_alone: self.is_cluster,
             announced: Announced { follows_last_slot: true, ..Announced::default() },
             versions: node.versions,
@@ -281,6 +287,24 @@ fn the_leader_of_raft_passes_that_role_on_when_it_stops() {
     group.kill(former);
     group.run(100);
     assert!((0..3).any(|node| node != former && leads(&group, node)));
+}
+
+#[test]
+fn disks_that_all_fail_now_and_then_do_not_pass_the_role_round() {
+    for hindrance in [Hindrance::SnapshotFails, Hindrance::LogFails] {
+        let mut group = TestGroup::formed(3);
+        // Returns whether the role has moved.
+        let mut fail_primary = |lasts_ms| {
+            let primary = group.primary().unwrap();
+            group.nodes[primary].data.hindrance = Some(hindrance);
+            group.run(lasts_ms);
+            group.nodes[primary].data.hindrance = None;
+            group.run(1000);
+            group.primary().unwrap() != primary
+        };
+        let moves = [300, 300, 300, 300, 2500].map(&mut fail_primary);
+        assert_eq!(moves, [true, true, false, false, true], "{hindrance:?}");
+    }
 }
 
 #[test]

@@ -157,7 +157,9 @@ pub struct GroupView {
     pub data_end: LogEnd,
     /// The verdict.
     pub state: GroupState,
-    /// Why the node is in no group yet, or takes no part in it.
+    /// The node is part of no map, and knows of no other node that has its keys.
+    pub may_have_last_copy: bool,
+    /// Why the node is in no group yet, or takes no part in it. On a removed node, how to add it again.
     pub obstacle: Option<String>,
     /// The node has no `group-peers`, so only its folder ties it to the group.
     pub lacks_peers: bool,
@@ -205,6 +207,7 @@ impl GroupView {
             own_end: LogEnd::default(),
             data_end: LogEnd::default(),
             state: GroupState::Joining,
+            may_have_last_copy: true,
             obstacle: None,
             lacks_peers: false,
             timeout_ms: 0,

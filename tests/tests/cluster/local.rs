@@ -170,6 +170,23 @@ impl LocalCluster {
     }
 }
 
+/// A process that stands still until this is dropped.
+pub struct Stopped(String);
+
+impl Stopped {
+    pub fn new(cluster: &LocalCluster, node: u16) -> Self {
+        let process = info(&mut cluster.client(node), "process_id");
+        signal("STOP", &process);
+        Self(process)
+    }
+}
+
+impl Drop for Stopped {
+    fn drop(&mut self) {
+        signal("CONT", &self.0);
+    }
+}
+
 /// A client that follows `-MOVED`.
 pub struct Router {
     first_port: u16,

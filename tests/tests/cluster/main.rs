@@ -2,6 +2,7 @@
 
 mod backup;
 mod local;
+mod mishaps;
 mod rebalance;
 mod redirects;
 mod serving;

@@ -1,24 +1,7 @@
 //! Commands that rest on what a node knew when they began. They must lose nothing if the cluster has changed since.
 
-use crate::local::{LocalCluster, signal};
-use simurgh_tests::kit::{ask, assert_has, info, is_silent, read, send, wait_for_reply, wait_until};
-
-/// A process that stands still until this is dropped.
-struct Stopped(String);
-
-impl Stopped {
-    fn new(cluster: &LocalCluster, node: u16) -> Self {
-        let process = info(&mut cluster.client(node), "process_id");
-        signal("STOP", &process);
-        Self(process)
-    }
-}
-
-impl Drop for Stopped {
-    fn drop(&mut self) {
-        signal("CONT", &self.0);
-    }
-}
+use crate::local::{LocalCluster, Stopped};
+use simurgh_tests::kit::{ask, assert_has, is_silent, read, send, wait_for_reply, wait_until};
 
 /// The primary that serves the key `b`, which is in slot 3300, and the other nodes.
 fn owner_and_others(cluster: &LocalCluster, nodes: u16) -> (u16, Vec<u16>) {

@@ -65,6 +65,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     client.session.import = Some(Box::new(ImportSession { cluster, number, slots, flushes: flushes(client, shards) }));
     client.shared.has_chosen_quorum.store(true, Relaxed);
     client.shared.no_evict.store(true, Relaxed);
+    client.shared.is_migration.store(true, Relaxed);
     // CLIENT LIST shows this as the flag I.
     client.shared.is_import_source.store(true, Relaxed);
     client.rules = Rules::IMPORT;

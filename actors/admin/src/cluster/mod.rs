@@ -63,7 +63,7 @@ fn change_map(client: &mut Client, changes: Vec<MapChange>) -> Result<(), Comman
         .changed_by(view.map_index + 1, view.own_id, &changes)
         .map_err(|why| CommandError::Owned(format!("ERR {why}")))?;
     let is_in_force = client.node.slots.routes().is_some_and(|routes| *routes.assignment.map == after);
-    if after == *before && (is_in_force || gathered.is_some()) {
+    if changes.is_empty() || (after == *before && (is_in_force || gathered.is_some())) {
         client.reply.ok();
         return Ok(());
     }

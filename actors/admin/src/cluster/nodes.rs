@@ -13,10 +13,10 @@ use simurgh_store::control::pause::WriteFence;
 
 const UNKNOWN_NODE: &str = "ERR Unknown node ";
 
-/// Whether this node is a primary with keys, other than those that it is about to delete.
+/// Whether this node has keys as a primary, or as a node that may have been one. Those that it is about to delete do not count.
 pub(super) fn has_own_keys(client: &Client, view: &GroupView, shards: &mut dyn Shards) -> bool {
     let leftovers = view.map.as_ref().and_then(|map| Some(map.group_of(view.own_id)?.1.leftovers.clone()));
-    let is_primary = view.map.is_some() && view.shows_as_primary(view.own_id);
+    let is_primary = view.may_have_last_copy || (view.map.is_some() && view.shows_as_primary(view.own_id));
     let store = &client.node.store;
     is_primary
         && (store.is_unloaded() || store.keys_in(shards, &SlotSet::all().without(&leftovers.unwrap_or_default())) > 0)

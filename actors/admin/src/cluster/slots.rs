@@ -2,8 +2,8 @@
 
 use super::nodes::has_own_keys;
 use super::{change_map, find_node, map_of, parse_slot, view};
-use simurgh_cluster::group::{MapChange, NodeId};
-use simurgh_cluster::{HashSlot, SlotSet};
+use simurgh_cluster::group::{GroupRecord, GroupView, MapChange, NodeId};
+use simurgh_cluster::{HashSlot, OpenSlot, SlotSet};
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -104,7 +104,6 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         let node = find_node(&view, args.at(4), unknown)?;
         view.shows_as_primary(node).then_some(node).ok_or(CommandError::Text("ERR Target node is not a master"))
     };
-    let owner = map_of(&view)?.group_of(view.own_id).map(|(_, group)| group).filter(|group| group.slots.contains(slot));
     let change = match () {
         () if args.is(3, "STABLE") => MapChange::MarkStable(slot),
         () if args.is(3, "MIGRATING") => {
@@ -113,20 +112,43 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         () if args.is(3, "IMPORTING") => {
             MapChange::MarkImporting { slot, from: primary("ERR I don't know about node ")? }
         }
-        () if args.is(3, "NODE") => {
-            let to = primary("ERR Unknown node ")?;
-            let giver = owner.filter(|_| to != view.own_id);
-            if giver.is_some() && client.node.store.keys_in(shards, &slot.into()) > 0 {
-                return Err(CommandError::Owned(format!(
-                    "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
-                )));
-            }
-            if to == view.own_id {
-                client.node.slots.expect(&slot.into());
-            }
-            MapChange::AssignSlot { slot, to, empty_in_epoch: giver.map(|group| group.epoch()) }
-        }
+        () if args.is(3, "NODE") => return assign(client, &view, slot, primary("ERR Unknown node ")?, shards),
         () => return Err(BAD_ACTION),
     };
     change_map(client, vec![change])
+}
+
+/// SETSLOT NODE. A former owner deletes the slot's keys, so only the two ends of a move may ask for that.
+fn assign(
+    client: &mut Client,
+    view: &GroupView,
+    slot: HashSlot,
+    to: NodeId,
+    shards: &mut dyn Shards,
+) -> Result<(), CommandError> {
+    let map = client.pending.map_changes.as_deref().map_or_else(|| map_of(view), |(_, map)| Ok(map))?;
+    let own = map.group_of(view.own_id).map(|(_, group)| group);
+    let owned_in_epoch = own.filter(|group| group.slots.contains(slot)).map(GroupRecord::epoch);
+    let is_importing = own.is_some_and(|group| matches!(group.open.get(&slot), Some(OpenSlot::Importing(_))));
+    let has_other_owner = owned_in_epoch.is_none() && map.owner_of(slot).is_some();
+    let is_target = to == view.own_id;
+
+    let empty_in_epoch = owned_in_epoch.filter(|_| !is_target);
+    if empty_in_epoch.is_some() && client.node.store.keys_in(shards, &slot.into()) > 0 {
+        return Err(CommandError::Owned(format!(
+            "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
+        )));
+    }
+    if is_target {
+        client.node.slots.expect(&slot.into());
+    }
+    let assignment = MapChange::AssignSlot { slot, to, empty_in_epoch };
+    let changes = match (has_other_owner, is_target) {
+        // Tools tell every primary of a new owner. In Redis, too, only the owner and the target decide.
+        (true, false) => Vec::new(),
+        // Nothing says that the keys have moved, so they stay at the former owner, as after DELSLOTS.
+        (true, true) if !is_importing => vec![MapChange::DeleteSlots(slot.into()), assignment],
+        (true, true) | (false, _) => vec![assignment],
+    };
+    change_map(client, changes)
 }

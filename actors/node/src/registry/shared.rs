@@ -78,6 +78,8 @@ pub struct ClientShared {
     pub no_touch: AtomicBool,
     /// CLIENT IMPORT-SOURCE is on.
     pub is_import_source: AtomicBool,
+    /// The source of a migration sends slots on this connection.
+    pub is_migration: AtomicBool,
     /// The client follows redirects (CLIENT CAPA REDIRECT).
     pub may_redirect: AtomicBool,
     /// It has sent READONLY or READWRITE in cluster mode.
@@ -152,6 +154,7 @@ impl ClientShared {
             no_evict: AtomicBool::new(false),
             no_touch: AtomicBool::new(false),
             is_import_source: AtomicBool::new(false),
+            is_migration: AtomicBool::new(false),
             may_redirect: AtomicBool::new(false),
             follows_moved: AtomicBool::new(false),
             has_chosen_quorum: AtomicBool::new(false),

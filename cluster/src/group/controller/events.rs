@@ -33,6 +33,8 @@ pub struct GroupSettings {
     pub timeout_ms: u64,
     /// `cluster-enabled`.
     pub is_cluster: bool,
+    /// The node is meant for a cluster of several groups.
+    pub is_sharded: bool,
     /// `cluster-groups`.
     pub groups_wanted: usize,
     /// `cluster-node-timeout` if it is set, and never less than `timeout_ms`.

@@ -5,16 +5,29 @@ use crate::group::condition::{Hindrance, stall_ms};
 use crate::group::map::majority_of;
 use crate::group::message::Beacon;
 use crate::group::names::{Members, NodeId};
+use std::collections::BTreeMap;
 
-#[derive(Clone, Copy, Debug, Default)]
+/// A node counts as unsteady for so many timeouts after its disk has refused a write.
+const UNSTEADY_TIMEOUTS: u64 = 60;
+
+#[derive(Debug, Default)]
 pub(super) struct Fitness {
     pub hindrance: Option<Hindrance>,
     /// When the hindrance was first seen.
     pub since_ms: u64,
+    /// The other nodes of the group whose disks have lately refused a write, and when they last said so.
+    unsteady: BTreeMap<NodeId, u64>,
+}
+
+impl Fitness {
+    pub fn is_unsteady(&self, node: NodeId) -> bool {
+        self.unsteady.contains_key(&node)
+    }
 }
 
 impl GroupController {
     pub(super) fn judge_fitness(&mut self) {
+        self.note_unsteady();
         let hindrance = self.data.hindrance.or_else(|| match self.duty() {
             Duty::Lead { epoch, members, .. } => self.judge_links(epoch, &members),
             // Until a link works again, an election of this node would end as the last one did.
@@ -24,8 +37,20 @@ impl GroupController {
             }
         });
         if hindrance != self.fitness.hindrance {
-            self.fitness = Fitness { hindrance, since_ms: self.now_ms };
+            self.fitness.hindrance = hindrance;
+            self.fitness.since_ms = self.now_ms;
         }
+    }
+
+    fn note_unsteady(&mut self) {
+        let refusal_of = |node: &NodeId| {
+            let peer = self.peers.heard.get(node)?;
+            peer.beacon.hindrance()?.is_refusal_of_disk().then_some((*node, peer.heard_ms))
+        };
+        let refusals: Vec<_> = self.record().iter().flat_map(|group| &group.nodes).filter_map(refusal_of).collect();
+        self.fitness.unsteady.extend(refusals);
+        let earliest_ms = self.now_ms.saturating_sub(UNSTEADY_TIMEOUTS * self.settings.timeout_ms);
+        self.fitness.unsteady.retain(|_, heard_ms| *heard_ms >= earliest_ms);
     }
 
     fn judge_links(&self, epoch: u64, members: &Members) -> Option<Hindrance> {

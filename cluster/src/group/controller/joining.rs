@@ -174,13 +174,9 @@ impl GroupController {
 
     /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group.
     pub(super) fn found_anew(&mut self, host: String, users: UserChanges) -> Result<(), String> {
-        let own = self
-            .record()
-            .filter(|_| self.settings.is_cluster)
-            .map(|group| (group.slots.clone(), group.leftovers.clone()));
-        let is_sharded =
-            self.settings.is_cluster && (self.settings.groups_wanted > 1 || self.settings.peers.is_empty());
-        let unknown = if is_sharded { SlotSet::default() } else { SlotSet::all() };
+        let known = self.record().or(self.former_record.as_ref()).filter(|_| self.settings.is_cluster);
+        let own = known.map(|group| (group.slots.clone(), group.leftovers.clone()));
+        let unknown = if self.settings.is_sharded { SlotSet::default() } else { SlotSet::all() };
         let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));
         self.found_alone(host, users, slots, leftovers)
     }
@@ -245,6 +241,7 @@ impl GroupController {
         self.raft = consensus::start(self.identity.id, ControlLog::at(applied));
         self.is_vetted = true;
         self.obstacle = None;
+        self.former_record = None;
         self.must_save = true;
         (self.promise, self.resigned, self.handover) = (None, None, None);
     }
@@ -263,11 +260,21 @@ impl GroupController {
             Expulsion::Outdated => self.take_new_id("the group knows that it once had more, or has replaced it"),
             Expulsion::Removed => {
                 self.identity.is_removed = true;
-                let remedy =
-                    if self.settings.is_cluster { "send it CLUSTER RESET" } else { "start it with an empty folder" };
                 self.must_save = true;
-                self.warn(format!("This node has been removed from its group. To add it again, {remedy}"));
+                self.warn(format!("This node has been removed from its group. {}", self.way_back()));
             }
+        }
+    }
+
+    /// What an operator does to add a removed node again.
+    pub(super) fn way_back(&self) -> &'static str {
+        match self.settings.is_cluster {
+            false => "To add it again, start it with an empty folder",
+            true if self.may_have_last_copy() => {
+                "It may have the only copy of its keys. To add it again with them, send it GROUP RECOVER FORCE and then \
+                 CLUSTER MEET. To add it without them, start it with an empty folder"
+            }
+            true => "To add it again, send it CLUSTER RESET and then CLUSTER MEET",
         }
     }
 
@@ -282,6 +289,7 @@ impl GroupController {
 
     fn forget_group(&mut self) {
         let former_cluster = self.cluster().or(self.identity.former_cluster);
+        self.former_record = self.record().cloned().or(self.former_record.take());
         // Without `group-peers`, these are the only addresses that the node has.
         let known = self.map().into_iter().flat_map(|map| map.nodes.values()).map(|entry| entry.address.clone());
         let known: Vec<_> = known.take(KNOWN_ADDRESSES_MAX).collect();

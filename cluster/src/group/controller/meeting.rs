@@ -63,7 +63,7 @@ impl GroupController {
 
     pub(super) fn begin_meeting(&mut self, ticket: u64, address: NodeAddress) -> Result<(), String> {
         if self.identity.is_removed {
-            return Err("this node has been removed from its cluster. Send it CLUSTER RESET".to_owned());
+            return Err(format!("this node has been removed from its cluster. {}", self.way_back()));
         }
         if self.meetings.ordered.len() >= MEETINGS_MAX {
             return Err("too many meetings are under way".to_owned());

@@ -29,6 +29,7 @@ mod succession;
 mod survey;
 
 pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order, SlotAssignment};
+pub use orders::order_patience_ms;
 
 use super::condition::Hindrance;
 use super::consensus::{Consensus, ELECTION_TICKS};
@@ -99,6 +100,8 @@ pub struct GroupController {
     last_beacon: Option<Beacon>,
     /// Why the node is not in a group yet.
     obstacle: Option<String>,
+    /// Its group when it gave up its id in this run. A recovery takes the slots from there.
+    former_record: Option<GroupRecord>,
     must_save: bool,
     on_disk: Option<OnDisk>,
     /// When the state file was last written, and the ends of all logs that it has.
@@ -152,6 +155,7 @@ impl GroupController {
             users,
             last_beacon: None,
             obstacle: None,
+            former_record: None,
             must_save: true,
             on_disk: None,
             saved_ends: (now_ms, Vec::new()),

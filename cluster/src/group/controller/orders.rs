@@ -12,6 +12,16 @@ const REQUEST_TIMEOUTS: u64 = 5;
 const CLUSTER_PATIENCE_MS_MIN: u64 = 15_000;
 pub(super) const REQUESTS_MAX: usize = 1024;
 
+/// After this time, an order has its answer unless the node waits for its disk.
+#[must_use]
+pub fn order_patience_ms(timeout_ms: u64, is_cluster: bool) -> u64 {
+    wait_ms(REQUEST_TIMEOUTS * timeout_ms, is_cluster) + 3 * timeout_ms
+}
+
+fn wait_ms(usual_ms: u64, is_cluster: bool) -> u64 {
+    if is_cluster { usual_ms.max(CLUSTER_PATIENCE_MS_MIN) } else { usual_ms }
+}
+
 /// A request that waits for its entry. One is sent at a time, because the map remembers only a node's last number.
 #[derive(Debug)]
 pub(super) struct PendingRequest {
@@ -136,7 +146,7 @@ impl GroupController {
 
     /// How long a client's order waits for the other nodes.
     pub(super) fn order_wait_ms(&self, timeouts: u64) -> u64 {
-        (timeouts * self.settings.timeout_ms).max(if self.settings.is_cluster { CLUSTER_PATIENCE_MS_MIN } else { 0 })
+        wait_ms(timeouts * self.settings.timeout_ms, self.settings.is_cluster)
     }
 
     /// Whether the request has taken a node out of the map, and Raft may still need that node's vote to let it go.

@@ -110,6 +110,10 @@ impl GroupController {
     /// The successor of an unfit primary. A primary that is stuck may have lost its links to sound members.
     fn choose_heir(&self, hindrance: Hindrance) -> Option<NodeId> {
         let view = self.view();
+        // Where all disks fail now and then, the role would go round at each failure. So this node's own retries come first.
+        let awaits_retry =
+            hindrance.is_refusal_of_disk() && self.now_ms - self.fitness.since_ms < stall_ms(self.settings.timeout_ms);
+        let is_unsteady = |node: &NodeView| self.fitness.is_unsteady(node.id);
         let is_fit = |node: &&NodeView| {
             let is_near = match node.health {
                 NodeHealth::Online => true,
@@ -117,9 +121,10 @@ impl GroupController {
                 NodeHealth::Down => false,
             };
             let can_take_over = self.peers.heard.get(&node.id).is_some_and(|peer| peer.beacon.can_take_over());
-            node.role == NodeRole::Member && is_near && can_take_over
+            node.role == NodeRole::Member && is_near && can_take_over && !(awaits_retry && is_unsteady(node))
         };
-        view.nodes.iter().filter(is_fit).min_by_key(|node| preference(node, view.leader)).map(|node| node.id)
+        let rank = |node: &&NodeView| (is_unsteady(node), preference(node, view.leader));
+        view.nodes.iter().filter(is_fit).min_by_key(rank).map(|node| node.id)
     }
 
     pub(super) fn begin_handover(&mut self, epoch: u64, successor: NodeId) {

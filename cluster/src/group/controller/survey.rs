@@ -21,7 +21,8 @@ impl GroupController {
             own_end: self.synced_end(),
             data_end: former.map_or(self.synced_end(), |place| place.end),
             state: if self.identity.is_removed { GroupState::Removed } else { GroupState::Joining },
-            obstacle: self.obstacle.clone(),
+            may_have_last_copy: self.may_have_last_copy(),
+            obstacle: if self.identity.is_removed { Some(self.way_back().to_owned()) } else { self.obstacle.clone() },
             lacks_peers: self.settings.peers.is_empty() && !self.settings.is_cluster,
             own_entry: self.own_entry(),
             timeout_ms: self.settings.timeout_ms,
@@ -69,6 +70,15 @@ impl GroupController {
             Some(_) => GroupState::Degraded,
         };
         view
+    }
+
+    /// A removed node goes by its last map: its keys are elsewhere only if that has another primary for its group.
+    pub(super) fn may_have_last_copy(&self) -> bool {
+        let Some(map) = self.map() else { return true };
+        let is_part = map.nodes.contains_key(&self.identity.id) && !self.identity.is_removed;
+        let group = self.group().and_then(|group| map.groups.get(&group));
+        let primary = group.and_then(|group| group.reign.as_ref()).map(|reign| reign.primary);
+        !is_part && primary.is_none_or(|primary| primary == self.identity.id)
     }
 
     /// Whether this node hears a majority of the voters.

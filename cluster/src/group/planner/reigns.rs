@@ -119,7 +119,7 @@ impl ReignPlanner<'_> {
             end,
             self.beacon(node).is_some_and(|beacon| beacon.hindrance().is_none()),
             election.preferred == Some(node),
-            priority != 0 && !self.refuses_failover(node),
+            priority != 0 && (is_former || !self.refuses_failover(node)),
             !is_former,
             Reverse(priority),
             node != self.planner.leader,
@@ -129,15 +129,14 @@ impl ReignPlanner<'_> {
     fn review(&self, reign: &Reign) -> Option<MapEntry> {
         let elect = |preferred| Some(MapEntry::Elect { after: reign.epoch, preferred });
         let is_loading = self.beacon(reign.primary).and_then(Beacon::hindrance) == Some(Hindrance::Loading);
+        // Nobody else could win if the primary is the only member.
+        let is_replaceable = reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node));
         let Some(primary) = self.beacon(reign.primary).filter(|_| !is_loading) else {
             let is_gone = is_loading
                 || self.planner.failed.contains(&reign.primary)
                 || !self.group.nodes.contains(&reign.primary);
             // A primary that has restarted may be back soon, with writes that only it has.
             let patience_ms = if is_loading { self.planner.failover_ms } else { self.planner.timeout_ms };
-            // Nobody else could win if the primary is the only member.
-            let is_replaceable =
-                reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node));
             return if is_gone && is_replaceable && !self.is_followed(reign, patience_ms, false) {
                 elect(None)
             } else {
@@ -150,7 +149,8 @@ impl ReignPlanner<'_> {
             return elect(None);
         }
         if let Some((_, successor)) = primary.resignation.filter(|(epoch, _)| *epoch == reign.epoch) {
-            return elect(successor);
+            let awaits_restart = primary.is_stopping && successor.is_none() && !is_replaceable;
+            return if awaits_restart { None } else { elect(successor) };
         }
         let committed = primary.committed.filter(|committed| committed.epoch == reign.epoch);
         if committed.is_some() && !reign.is_active {
@@ -219,9 +219,12 @@ impl ReignPlanner<'_> {
         };
         // In a larger group, silent links replace the primary.
         let silent_ms = |link: LinkReport| if data_nodes.len() == 2 { link.silent_ms } else { 0 };
+        // Writes of an asynchronous cluster wait for no member, and one that is dropped cannot take over.
+        let is_async = self.beacon(primary).is_some_and(|beacon| beacon.may_lead_alone);
+        let silent = if is_async { &self.planner.failed } else { &self.planner.lost };
         let is_useless = |node: &NodeId| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
-            self.planner.lost.contains(node)
+            silent.contains(node)
                 || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy())
                 || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > self.link_patience_ms())
         };

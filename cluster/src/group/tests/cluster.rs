@@ -9,13 +9,20 @@ const BATCH: usize = 50;
 
 impl TestGroup {
     /// Node `2 * n` is the primary of the group with the `n`-th share of the slots, and the next node is its replica.
-    fn cluster(groups: usize) -> Self {
+    pub(super) fn cluster(groups: usize) -> Self {
         Self::cluster_of(groups, VersionRange::OFFERED)
     }
 
     pub(super) fn cluster_of(groups: usize, versions: VersionRange) -> Self {
-        let mut cluster = Self { is_cluster: true, ..Self::new(2 * groups) };
+        let mut cluster = Self::new(2 * groups);
         cluster.nodes.iter_mut().for_each(|node| node.versions = versions);
+        cluster.into_cluster()
+    }
+
+    /// Forms a cluster of these nodes, which have not started.
+    pub(super) fn into_cluster(self) -> Self {
+        let groups = self.nodes.len() / 2;
+        let mut cluster = Self { is_cluster: true, ..self };
         (0..2 * groups).for_each(|node| cluster.start(node));
         cluster.run(300);
         let share = |group| Order::Change(vec![MapChange::AddSlots(SlotSet::share(group, groups))]);
@@ -39,7 +46,7 @@ impl TestGroup {
     }
 
     /// Returns how many milliseconds it took.
-    fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) -> u64 {
+    pub(super) fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) -> u64 {
         let began_ms = self.now_ms;
         while !holds(self) {
             assert!(self.now_ms - began_ms < 60_000, "after a minute, not yet: {what}");
@@ -57,12 +64,12 @@ impl TestGroup {
         (0..self.nodes.len()).filter(|node| self.nodes[*node].controller.is_some())
     }
 
-    fn map(&self, node: usize) -> Arc<ClusterMap> {
+    pub(super) fn map(&self, node: usize) -> Arc<ClusterMap> {
         self.view(node).map.expect("a node in cluster mode always has a map")
     }
 
     /// The index of the node that `asked` takes for the primary of a slot.
-    fn primary_of(&self, slot: HashSlot, asked: usize) -> Option<usize> {
+    pub(super) fn primary_of(&self, slot: HashSlot, asked: usize) -> Option<usize> {
         let map = self.map(asked);
         let primary = map.groups[&map.owner_of(slot)?].current_reign()?.primary;
         Some(map.nodes[&primary].address.port.into())
@@ -77,7 +84,7 @@ impl TestGroup {
     }
 }
 
-fn first_slot(group: usize, groups: usize) -> HashSlot {
+pub(super) fn first_slot(group: usize, groups: usize) -> HashSlot {
     SlotSet::share(group, groups).first().unwrap()
 }
 

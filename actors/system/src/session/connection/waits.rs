@@ -5,6 +5,7 @@ use simurgh_admin::cluster::migrations::newest_name;
 use simurgh_admin::durability::wait_for_aof;
 use simurgh_admin::token;
 use simurgh_admin::token::reply_token;
+use simurgh_cluster::group::order_patience_ms;
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::BlockingCall;
@@ -105,8 +106,8 @@ impl Connection {
     async fn wait_for_group(&mut self) {
         let Some(client) = &mut self.client else { return };
         let Some(wait) = client.pending.order.take() else { return };
-        // The group answers within five of its timeouts, unless its actor waits for the disk.
-        let patience = Duration::from_millis(8 * client.live().config.group_timeout_ms);
+        let config = &client.live().config;
+        let patience = Duration::from_millis(order_patience_ms(config.group_timeout_ms, config.cluster.is_some()));
         let outcome = match time::timeout(patience, wait.outcome).await {
             Ok(Ok(outcome)) => outcome.map_err(|refusal| format!("ERR {refusal}")),
             Ok(Err(_)) => Err("LOADING This node has not taken up its part in the group yet".to_owned()),
