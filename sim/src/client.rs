@@ -27,6 +27,8 @@ const RETRY: Duration = Duration::from_millis(20);
 
 /// The errors of a node that cannot serve a key now.
 const REFUSALS: [&str; 6] = ["MASTERDOWN", "BUSY", "LOADING", "OOM", "ASK", "TRYAGAIN"];
+/// What precedes such an error if it is the reply to EXEC.
+pub const REFUSED_EXEC: &str = "EXECABORT Transaction discarded because of: ";
 
 /// A connection to the server, or none at the moment.
 #[derive(Debug)]
@@ -231,8 +233,10 @@ impl SimClient {
         {
             self.target.store(node, Ordering::Relaxed);
         }
-        let is_refusal =
-            |text: &[u8]| REFUSALS.iter().any(|code| text.starts_with(code.as_bytes())) || is_redirect(text);
+        let is_refusal = |text: &[u8]| {
+            let cause = text.strip_prefix(REFUSED_EXEC.as_bytes()).unwrap_or(text);
+            REFUSALS.iter().any(|code| cause.starts_with(code.as_bytes())) || is_redirect(text)
+        };
         if self.needs_primary && matches!(&received, Ok(Value::Error(text)) if is_refusal(text)) {
             return self.unless_broken(Err(ErrorKind::ConnectionReset.into()));
         }

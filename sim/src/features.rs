@@ -79,16 +79,26 @@ impl Feature {
         }
     }
 
-    /// Whether no timeline can have both. `later` is declared after `self`.
+    /// Whether the two never act at the same time. `later` is declared after `self`.
     fn excludes(self, later: Self) -> bool {
+        use Feature::{Administration, AimedFaults, BusyShards, FailingEngine, MemoryLimit};
         use Feature::{Async, Cluster, Group, Lasting, Node, Orders, Procedure, Quorum, Replicas};
-        matches!(
+        // The bounds of a lasting fault allow for no second cause of refusals or elections.
+        let is_second_fault = matches!((self, later), (FailingEngine | MemoryLimit | Orders | AimedFaults, Lasting));
+        // A procedure begins after healing, while all copies are equal.
+        let precedes_procedure = matches!(
+            (self, later),
+            (FailingEngine | MemoryLimit | Administration | Orders, Procedure)
+                | (Procedure, AimedFaults | BusyShards | Lasting)
+        );
+        let is_impossible = matches!(
             (self, later),
             (_, Replicas | Group | Cluster)
                 | (Quorum, Async)
                 | (Node | Replicas, Quorum | Async | Orders | Procedure)
                 | (Node, Lasting)
-        )
+        );
+        is_impossible || is_second_fault || precedes_procedure
     }
 }
 

@@ -151,6 +151,7 @@ impl TimelineOptions {
         options = options.fit_course();
         focus::narrow_swarm(&mut options);
         options.mix();
+        options.fit_slow_engine();
         options
     }
 
@@ -281,7 +282,8 @@ impl TimelineOptions {
             return Ok(());
         }
         if let Some(count) = numbered("nodes-beyond-").filter(|count| *count > 0) {
-            anyhow::ensure!(self.lasting.is_none() || count >= 3, "a lasting fault needs three nodes");
+            let needs_three = self.lasting.is_some() || self.has_groups();
+            anyhow::ensure!(!needs_three || count >= 3, "a group and a lasting fault need three nodes");
             self.nodes = self.nodes.min(usize::try_from(count).unwrap_or(usize::MAX));
             return Ok(());
         }
@@ -294,7 +296,7 @@ impl TimelineOptions {
             return Ok(());
         }
         match part {
-            "focus" if self.lasting.is_some() => {}
+            "focus" if self.lasting.is_some() || self.has_groups() => {}
             "focus" => {
                 let is_planted = self.is_planted;
                 *self = Self { is_planted, ..Self::draw_ordinary(self.seed, self.scenario).fit_course() };
@@ -369,7 +371,9 @@ impl TimelineOptions {
         let operations = [100, 300, 1000, 3000].map(|count| format!("operations-beyond-{count}"));
         let steps = (0..self.steps).map(|count| format!("steps-beyond-{count}"));
         let may_lose_nodes = self.groups == 1 && self.lasting.is_none();
-        let nodes = (1..self.nodes).filter(|_| may_lose_nodes).map(|count| format!("nodes-beyond-{count}"));
+        // The steps of a group count on a majority that outlives one node.
+        let nodes_min = if self.has_groups() { 3 } else { 1 };
+        let nodes = (nodes_min..self.nodes).filter(|_| may_lose_nodes).map(|count| format!("nodes-beyond-{count}"));
         let swarm = if self.course == Course::Swarm { self.swarm.parts() } else { Vec::new() };
         let added = self.added.iter().map(|feature| format!("added:{feature}"));
         let parts = added.chain(workloads).chain(steps).chain(nodes).chain(swarm).chain(faults.map(str::to_owned));

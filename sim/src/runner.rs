@@ -184,9 +184,15 @@ pub(crate) fn fail_on_panic(picture: Option<PictureFile>) {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Errors(Arc<Mutex<Vec<String>>>);
 
-/// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one.
-const EXPLAINED: [&str; 5] =
-    ["injected", "no storage space", "stopp", "Fix the error above", "the checkpoint before it"];
+/// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one,
+/// and the last line of a stop by its exit code.
+const EXPLAINED: [&str; 5] = [
+    "injected",
+    "no storage space",
+    "stopped: the latest writes are missing",
+    "Fix the error above",
+    "the checkpoint before it",
+];
 
 impl Errors {
     /// Listens to the server; `print` shows all its words, between the events.

@@ -92,7 +92,8 @@ impl SlotInvariants {
         self.cluster.state().map = Some(map.clone());
         let all = map.groups.values().fold(SlotSet::default(), |all, group| all.union(&group.slots));
         let owners: usize = map.groups.values().map(|group| group.slots.len()).sum();
-        if all != SlotSet::all() || owners != all.len() {
+        let lacks_owner = all != SlotSet::all() && !self.cluster.nodes.state().may_lack_owner;
+        if lacks_owner || owners != all.len() {
             return Err(format!("I13: in the map at index {index}, some slot has no owner or two"));
         }
         for (number, migration) in &map.migrations {

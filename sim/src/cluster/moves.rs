@@ -242,7 +242,8 @@ impl ClusterSteps {
 
     /// Moves one slot as redis-cli does. That way promises nothing under faults, so it meets only the clients.
     async fn move_by_keys(&mut self) {
-        if self.world.options.has_async_group() || !self.faults.calm().await {
+        let options = &self.world.options;
+        if options.has_async_group() || options.adds(Feature::FailingEngine) || !self.faults.calm().await {
             return;
         }
         let Some(planned) = self.plan() else { return };

@@ -90,7 +90,10 @@ impl CustomClient {
         while self.world.findings().is_empty() {
             let began_ns = time::monotonic_ns();
             match self.coroutine.resume(outcome.take())? {
-                Yielded::Done => break,
+                Yielded::Done => {
+                    self.count_turn(true);
+                    break;
+                }
                 Yielded::Sleep(span) => time::sleep(span).await,
                 Yielded::Call(kind, requests) => outcome = Some(self.call(kind, &requests).await),
             }
@@ -103,12 +106,21 @@ impl CustomClient {
                     return Err(self.stuck(&format!("is not served, although there are no faults: {reason}")));
                 }
                 if self.role.kind == RoleKind::Always {
+                    self.count_turn(false);
                     break;
                 }
             }
             self.check_patience()?;
         }
         Ok(())
+    }
+
+    /// A check whose turns are all dropped has checked nothing under the faults, so the run fails.
+    fn count_turn(&self, is_complete: bool) {
+        if self.role.kind == RoleKind::Always && self.phase == Phase::Faults {
+            let label = format!("{}a turn of {} ends ({})", report::SOMETIMES, self.role.name, self.role.place);
+            report::count(label, (is_complete && !self.world.is_stopping()).into());
+        }
     }
 
     async fn call(&mut self, kind: CallKind, requests: &[Request]) -> Outcome {

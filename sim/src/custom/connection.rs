@@ -82,7 +82,7 @@ impl CallError {
 
     fn of(reply: &Value) -> Option<Self> {
         let error = matches!(reply, Value::Error(_)).then(|| text(reply))?;
-        let cause = error.trim_start_matches("EXECABORT Transaction discarded because of: ");
+        let cause = error.trim_start_matches(crate::client::REFUSED_EXEC);
         let ends_in_port = cause.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
         let names_other_node = is_redirect(cause.as_bytes()) && ends_in_port;
         let is_refusal = names_other_node || REFUSALS.iter().any(|start| cause.starts_with(start));

@@ -9,6 +9,11 @@
 pub mod settings;
 mod visitors;
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+
+use simurgh_kernel::core;
+
 use crate::features::Feature;
 use crate::options::{Course, LastingFault};
 use crate::world::SimWorld;
@@ -51,7 +56,10 @@ pub(crate) async fn direct(world: SimWorld, mut steps: impl Steps) {
     visitors.leave().await;
     if let Some(fault) = world.options.lasting.filter(|_| !world.is_stopping()) {
         Feature::Lasting.note();
+        let is_over = Arc::new(AtomicBool::new(false));
+        core::spawn(visitors.stay_quietly(is_over.clone()));
         steps.endure(fault).await;
+        is_over.store(true, Relaxed);
     }
     if world.findings().is_empty() {
         steps.finish().await;

@@ -1,5 +1,7 @@
 //! The added features that act at the beginning of each step. Acting all the time would cost much and meet no more faults.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 use simurgh_kernel::{core, time};
@@ -26,6 +28,10 @@ const ERASING_AT_CUT: &str =
     "SET visitor:frozen 1;BGREWRITEAOF;{FLUSHDB|FLUSHDB ASYNC|SWAPDB 14 15|DEL visitor:frozen}";
 /// Longer than most steps.
 const STEP_MS: u64 = 3000;
+/// The families of administrative requests that hold no other client up.
+const QUIET_FAMILIES: &[&str] = &["walks", "directives", "connection", "tracking"];
+/// Under a lasting fault, visitors come this often.
+const QUIET_PERIOD: Duration = Duration::from_secs(4);
 
 pub struct Visitors {
     world: SimWorld,
@@ -36,7 +42,7 @@ pub struct Visitors {
 fn families_of(course: Course) -> &'static [&'static str] {
     match course {
         // Its judges bound how long a client waits.
-        Course::Faults => &["walks", "directives", "connection", "tracking"],
+        Course::Faults => QUIET_FAMILIES,
         // Its steps count full syncs, make their own pauses, and wait until no key has an expiry.
         Course::Replication => &["walks", "directives", "connection", "tracking", "snapshots", "slow-scripts"],
         _ => &[
@@ -62,12 +68,7 @@ impl Visitors {
     /// Starts the visitors of one step.
     pub fn arrive(&mut self) {
         let world = self.world.clone();
-        if world.options.adds(Feature::Administration) {
-            for node in [world.primary().index, self.random.index(world.nodes.len())] {
-                let templates = self.draw_templates();
-                self.visit(Feature::Administration, SimClient::of(node).in_database(DATABASE), &templates);
-            }
-        }
+        self.administer(families_of(world.options.course));
         if world.options.adds(Feature::MemoryLimit) {
             let filler = format!("MULTI;SETRANGE visitor:$key {} x;PEXPIRE visitor:$key 300;EXEC", MEMORY_BYTES / 3);
             let fillers: Vec<String> = (0..8).map(|key| filler.replace("$key", &key.to_string())).collect();
@@ -76,9 +77,31 @@ impl Visitors {
         if world.options.adds(Feature::AimedFaults) {
             self.aim();
         }
-        if world.options.adds(Feature::BusyShards) {
+        self.hold_shards();
+    }
+
+    /// Sends the visitors that cost no write, again and again, until a lasting fault `is_over`.
+    pub async fn stay_quietly(mut self, is_over: Arc<AtomicBool>) {
+        while !is_over.load(Relaxed) {
+            self.administer(QUIET_FAMILIES);
+            self.hold_shards();
+            time::sleep(QUIET_PERIOD).await;
+        }
+    }
+
+    fn administer(&mut self, families: &[&str]) {
+        if self.world.options.adds(Feature::Administration) {
+            for node in [self.world.primary().index, self.random.index(self.world.nodes.len())] {
+                let templates = self.draw_templates(families);
+                self.visit(Feature::Administration, SimClient::of(node).in_database(DATABASE), &templates);
+            }
+        }
+    }
+
+    fn hold_shards(&mut self) {
+        if self.world.options.adds(Feature::BusyShards) {
             Feature::BusyShards.note();
-            world.nodes.iter().for_each(|node| busy::hold_for(node, VISIT, self.random.bits()));
+            self.world.nodes.iter().for_each(|node| busy::hold_for(node, VISIT, self.random.bits()));
         }
     }
 
@@ -97,8 +120,8 @@ impl Visitors {
         }
     }
 
-    fn draw_templates(&mut self) -> Vec<String> {
-        let names = families_of(self.world.options.course).iter().filter(|_| self.random.chance(2));
+    fn draw_templates(&mut self, families: &[&str]) -> Vec<String> {
+        let names = families.iter().filter(|_| self.random.chance(2));
         let families = names.map(|name| administration::family(name).expect("the name of a family"));
         families.flat_map(|family| family.templates).chain([&ERASING]).map(|text| (*text).to_owned()).collect()
     }

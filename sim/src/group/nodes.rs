@@ -1,5 +1,6 @@
 //! The nodes of a group, and the state that the director and the judges share.
 
+use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -13,15 +14,18 @@ use simurgh_protocol::resp::decode::Value;
 use super::journal::Journal;
 use super::{orders, secret};
 use crate::client::{SimClient, try_ask};
-use crate::options::{Crash, LastingFault};
+use crate::lives::is_excusable;
+use crate::options::{Crash, LastingFault, Scenario};
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings, yes_or_no};
+use crate::world::process::EXIT_CODE_1;
 use crate::world::{Finding, SimWorld};
 use crate::{request, tally};
 
 #[derive(Default)]
 pub struct NodeState {
     is_alive: bool,
+    is_asked_to_stop: bool,
     /// What it starts with.
     pub settings: ConfigValues,
     /// For how long it stays down after its next end.
@@ -42,8 +46,10 @@ pub struct SharedState {
     pub elections: Vec<(u64, usize)>,
     /// How many full syncs have begun.
     pub full_syncs: usize,
-    /// An operator has begun a procedure, so terms and epochs may count from the start.
+    /// An operator has begun a procedure after which terms and epochs count from the start, or commits may be given up.
     pub is_rebuilt: bool,
+    /// An operator has taken a slot from its owner.
+    pub may_lack_owner: bool,
 }
 
 pub struct SimGroup {
@@ -187,12 +193,36 @@ impl SimGroup {
         }
     }
 
+    /// Sends SIGTERM. The node starts again `down_ms` after its end.
+    pub fn terminate(&self, node: usize, down_ms: u64) {
+        let place = &self.world.nodes[node];
+        self.world.note_event(place, "gets SIGTERM", None);
+        let own = &mut self.state().nodes[node];
+        (own.down_ms, own.is_asked_to_stop) = (down_ms, true);
+        if place.is_serving() {
+            place.machine.terminate();
+        }
+    }
+
+    /// Whether a life may end in this way without a crash.
+    fn may_end(&self, node: usize, outcome: &Option<io::Result<()>>, has_disk_failed: bool) -> bool {
+        match outcome {
+            // A user's workload may send SHUTDOWN.
+            Some(Ok(())) => {
+                self.state().nodes[node].is_asked_to_stop || self.world.options.scenario == Scenario::Custom
+            }
+            Some(Err(error)) if error.to_string() == EXIT_CODE_1 => has_disk_failed,
+            Some(Err(_)) | None => has_disk_failed && is_excusable(outcome),
+        }
+    }
+
     /// Keeps a node running. Only a failing disk or a request may end it.
     pub async fn keep_running(self: Arc<Self>, node: usize) {
         let place = &self.world.nodes[node];
         while self.world.findings().is_empty() {
             let injected = place.platter.injected();
             self.state().nodes[node].is_alive = true;
+            self.state().nodes[node].is_asked_to_stop = false;
             let settings = self.state().nodes[node].settings.clone();
             let outcome = self.world.start(place, settings).output().await;
             let (is_alive, is_damaged, down_ms) = {
@@ -205,7 +235,7 @@ impl SimGroup {
                 self.crash(node, Crash::Wipe, 0);
                 continue;
             }
-            if is_alive && !matches!(outcome, Some(Ok(()))) && place.platter.injected() == injected {
+            if is_alive && !self.may_end(node, &outcome, place.platter.injected() > injected) {
                 return self.find(format!("node {node} ended by itself: {outcome:?}"));
             }
             self.crash(node, Crash::Kill, 0);

@@ -1,8 +1,7 @@
 //! The manual's procedures that take a group or a cluster apart and put it together again.
 //!
-//! Each begins while all copies are equal, so even one that accepts a loss must lose nothing. Half of them meet faults while
-//! they take effect. The judges of the ending then run again.
-//! The judges of testimony rest, because a new group counts its terms and epochs from the start.
+//! Each begins while all copies are equal and on their disks, so even one that accepts a loss must lose nothing. Half of them
+//! meet faults while they take effect. The judges of the ending then run again.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,8 +17,8 @@ use crate::features::Feature;
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::swarm::fleet::files_of;
-use crate::world::Finding;
 use crate::world::node::host_and_port;
+use crate::world::{Finding, SimNode};
 use crate::{settings, tally};
 
 /// Longer than a node needs to notice that it has no primary.
@@ -38,6 +37,14 @@ enum Procedure {
     ReassignSlots,
 }
 
+impl Procedure {
+    /// Whether the judges of testimony must rest. A new group counts its terms and epochs from the start, and a takeover may
+    /// give up a committed PING.
+    fn rebuilds(self) -> bool {
+        matches!(self, Self::Recover | Self::Recreate | Self::Rejoin | Self::TakeOver)
+    }
+}
+
 struct Operator {
     group: Arc<SimGroup>,
     random: SeededRandom,
@@ -53,15 +60,28 @@ pub async fn follow(group: &Arc<SimGroup>) -> bool {
     if !world.options.adds(Feature::Procedure) || world.is_stopping() {
         return false;
     }
+    until_synced(group).await;
     let Some((primary, members)) = group.owners_of(b"a") else { return false };
     let mut random = SeededRandom::of(world.options.seed, "procedure");
     let replica = if members.is_empty() { primary } else { *random.pick(&members) };
     let procedure = *random.pick(fitting(group, members.len()));
     world.note_event(&world.nodes[primary], &format!("meets the procedure {procedure:?} with node {replica}"), None);
     Feature::Procedure.note();
-    group.state().is_rebuilt = true;
+    group.state().is_rebuilt = procedure.rebuilds();
     let meets_faults = random.chance(2);
     Operator { group: group.clone(), random, primary, replica, meets_faults }.follow(procedure).await.is_some()
+}
+
+/// A quorum needs only a majority of the disks, so even the primary's may lag.
+async fn until_synced(group: &SimGroup) {
+    for server in group.world.nodes.iter().filter_map(SimNode::server) {
+        let log = &server.store.log;
+        let end = log.end();
+        log.sync_soon(0, end);
+        while log.synced() < end && !group.world.is_stopping() {
+            time::sleep(Duration::from_millis(20)).await;
+        }
+    }
 }
 
 fn fitting(group: &SimGroup, replicas: usize) -> &'static [Procedure] {
@@ -154,11 +174,16 @@ impl Operator {
 
     /// A dead node is removed, and an empty one is added.
     async fn replace(&self) -> Option<()> {
-        self.group.crash(self.replica, Crash::Wipe, AWAY_MS);
+        self.wipe_replica(AWAY_MS);
         self.insist(self.primary, &format!("GROUP REMOVE {}", name_of(self.replica))).await?;
         // An order that came late has removed the new node.
-        self.group.crash(self.replica, Crash::Wipe, 0);
+        self.wipe_replica(0);
         Some(())
+    }
+
+    fn wipe_replica(&self, down_ms: u64) {
+        self.group.state().nodes[self.replica].may_change_id = true;
+        self.group.crash(self.replica, Crash::Wipe, down_ms);
     }
 
     /// The order races with the group's own election, so it may be refused.
@@ -196,6 +221,7 @@ impl Operator {
     /// A slot keeps its keys while it has no owner.
     async fn reassign_slots(&mut self) -> Option<()> {
         let slot = simurgh_protocol::HashSlot::of_key(b"a");
+        self.group.state().may_lack_owner = true;
         for verb in ["DEL", "ADD"] {
             let rest =
                 if self.random.chance(2) { format!("SLOTS {slot}") } else { format!("SLOTSRANGE {slot} {slot}") };

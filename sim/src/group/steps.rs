@@ -161,11 +161,7 @@ impl GroupSteps {
     }
 
     pub fn stop(&mut self, node: usize) {
-        self.note(node, "gets SIGTERM");
-        self.group.state().nodes[node].down_ms = self.random.below(OUTAGE_MS_MAX);
-        if self.world.nodes[node].is_serving() {
-            self.world.nodes[node].machine.terminate();
-        }
+        self.group.terminate(node, self.random.below(OUTAGE_MS_MAX));
     }
 
     fn trouble(&mut self, node: usize, kind: TroubleKind) {

@@ -1,6 +1,7 @@
 //! The faults that stay while the nodes must serve, and which timelines get one.
 
 use super::{Course, Scenario, TimelineOptions};
+use crate::features::Feature;
 use crate::focus;
 use crate::random::SeededRandom;
 
@@ -154,6 +155,13 @@ impl TimelineOptions {
         // A connection that has fallen silent before would be a second fault, between two sound nodes.
         self.network.silence_one_in = 0;
         self.network.hang_one_in = 0;
+    }
+
+    /// With knobs, writes wait for a checkpoint after a few keys. Its syncs alone would exceed the bounds of a slow disk.
+    pub(super) fn fit_slow_engine(&mut self) {
+        let has_engine = self.adds(Feature::Engine) || matches!(self.scenario, Scenario::Engine(_));
+        let is_slow = matches!(self.lasting, Some(LastingFault::SlowDisk | LastingFault::SlowSurvivors));
+        self.has_knobs &= !(has_engine && is_slow);
     }
 }
 

@@ -1,16 +1,24 @@
 //! One member of a replication group: a node of the world with its settings.
 
+use std::io;
+use std::time::Duration;
+
+use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::resp::decode::Value;
 
 use super::clients::client_of;
 use crate::client::SimClient;
+use crate::features::Feature;
 use crate::options::{Crash, DurabilityMode};
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings};
 use crate::world::node::host_and_port;
 use crate::world::process::Process;
 use crate::world::{Finding, SimNode, SimWorld};
+
+/// Longer than `shutdown-timeout` and a checkpoint.
+const STOP_PATIENCE: Duration = Duration::from_secs(2);
 
 pub struct GroupMember {
     /// The node that it follows.
@@ -66,11 +74,24 @@ impl GroupMember {
     pub async fn stop(&mut self, crash: Crash) -> bool {
         let mut is_kept = self.persistence.mode == DurabilityMode::Always && crash != Crash::Wipe;
         if let Some(mut process) = self.process.take().filter(|_| crash == Crash::Shutdown) {
-            self.node.machine.terminate();
-            is_kept |= matches!(process.output().await, Some(Ok(())));
+            is_kept |= matches!(self.terminate(&mut process).await, Some(Ok(())));
         }
         self.world.crash(&self.node, crash);
         is_kept && self.persistence.append_only
+    }
+
+    /// Without an append-only file, a node goes on if its last checkpoint fails. The signal is then sent again.
+    async fn terminate(&self, process: &mut Process) -> Option<io::Result<()>> {
+        let may_refuse = self.world.options.adds(Feature::FailingEngine) && !self.persistence.append_only;
+        loop {
+            self.node.machine.terminate();
+            if !may_refuse {
+                return process.output().await;
+            }
+            if let Ok(outcome) = time::timeout(STOP_PATIENCE, process.output()).await {
+                return outcome;
+            }
+        }
     }
 
     /// Repeats commands until their connection survives them.

@@ -169,9 +169,7 @@ impl Striker {
     }
 
     fn terminate(&self, node: usize) {
-        self.group.world.note_event(self.node(node), "gets SIGTERM", None);
-        self.group.state().nodes[node].down_ms = 300;
-        self.node(node).machine.terminate();
+        self.group.terminate(node, 300);
     }
 
     fn kill_primary(&mut self, allowance: Allowance) -> Allowance {

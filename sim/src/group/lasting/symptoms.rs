@@ -9,6 +9,8 @@ pub const FAILOVER_MS_MAX: u64 = 5000;
 pub const SLOW_FAILOVER_MS_MAX: u64 = FAILOVER_MS_MAX + 3000;
 /// An election is about ten saves of `cluster/state` in a row, with two slow syncs each. This allows twice that.
 pub const SLOW_DISKS_MS_MAX: u64 = 24_000;
+/// A shorter time without a write is no outage.
+const OPEN_OUTAGE_MS_MIN: u64 = 1000;
 /// A deposed primary of an asynchronous group answers for up to three time-outs.
 const DEPOSED_MS_MAX: u64 = 3000;
 
@@ -27,6 +29,8 @@ pub struct Allowance {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Symptom {
     Outage,
+    OpenOutage,
+    OtherGroupOutage,
     FalseHealth,
     FalseAlarm,
     Elections,
@@ -39,6 +43,8 @@ impl Symptom {
     pub fn describe(self, seen: &Observation) -> String {
         match self {
             Self::Outage => format!("no write commits for {} ms", seen.outage_ms),
+            Self::OpenOutage => format!("no write has committed in the last {} ms", seen.open_outage_ms),
+            Self::OtherGroupOutage => format!("no write commits in the other group for {} ms", seen.other_outage_ms),
             Self::FalseHealth => {
                 format!("a node says for {} ms that writes work, and none commits", seen.false_health_ms)
             }
@@ -52,14 +58,20 @@ impl Symptom {
 
     pub fn finding(self) -> Finding {
         match self {
-            Self::Outage | Self::FalseAlarm | Self::Elections | Self::FullSyncs => Finding::Stuck,
+            Self::Outage | Self::OpenOutage | Self::OtherGroupOutage => Finding::Stuck,
+            Self::FalseAlarm | Self::Elections | Self::FullSyncs => Finding::Stuck,
             Self::FalseHealth | Self::LostWrite | Self::DeposedAnswers => Finding::Broken,
         }
     }
 }
 
 pub fn judge(seen: &Observation, allowed: Allowance) -> impl Iterator<Item = Symptom> {
+    // An outage that begins late cannot exceed its bound before the watch ends.
+    let open_ms_max = allowed.outage_ms.map(|most| (most / 2).max(OPEN_OUTAGE_MS_MIN));
     let verdicts = [
+        (Symptom::OpenOutage, open_ms_max.is_some_and(|most| seen.open_outage_ms > most)),
+        // With `cluster-require-full-coverage`, the other group stops while the struck one has no primary.
+        (Symptom::OtherGroupOutage, allowed.outage_ms.is_some_and(|most| seen.other_outage_ms > most)),
         (Symptom::Outage, allowed.outage_ms.is_some_and(|most| seen.outage_ms > most)),
         (Symptom::FalseHealth, seen.false_health_ms > SLOW_FAILOVER_MS_MAX),
         (Symptom::FalseAlarm, seen.false_alarm_ms > FAILOVER_MS_MAX),

@@ -19,6 +19,8 @@ use crate::{recording, tally};
 const PERIOD_MS: u64 = 100;
 /// Longer than a write takes on slow disks.
 const PROBE_PATIENCE_MS: u64 = 4000;
+/// The other group of a cluster has at least a third of the slots, so one of so many keys is its own.
+const OTHER_KEYS_TRIED: usize = 20;
 /// All workloads run in one period of so many. The probes and the clients of the journal never rest.
 const LOAD_ONE_IN: u64 = 40;
 
@@ -40,6 +42,10 @@ pub struct Observation {
     pub full_syncs: usize,
     /// The longest time without a committed write.
     pub outage_ms: u64,
+    /// That time in the end.
+    pub open_outage_ms: u64,
+    /// In a cluster, the longest such time in the group that is not struck.
+    pub other_outage_ms: u64,
     /// The longest such time in which one sound node said `ok` or `degraded` throughout.
     pub false_health_ms: u64,
     /// The longest time for which a sound node said otherwise while writes committed. Its clients find no primary.
@@ -56,6 +62,8 @@ pub struct Observation {
 struct Probes {
     is_over: bool,
     committed_ms: u64,
+    /// `None` without another group.
+    other_committed_ms: Option<u64>,
     refusal: String,
     counts: BTreeSet<i64>,
     has_lost_write: bool,
@@ -66,6 +74,8 @@ struct Probes {
 #[derive(Default)]
 struct Gaps {
     outage_ms: u64,
+    open_outage_ms: u64,
+    other_outage_ms: u64,
     false_health_ms: u64,
     false_alarm_ms: u64,
 }
@@ -94,6 +104,7 @@ impl Watch {
                 core::spawn(recording::named("hasty probe", node as u64, watch.clone().probe_without_quorum(node)));
             }
         }
+        watch.probe_other_group();
         world.set_resting(false);
         time::sleep(Duration::from_millis(PERIOD_MS)).await;
         group.state().elections.clear();
@@ -112,6 +123,29 @@ impl Watch {
                 _ => {}
             }
             time::sleep(Duration::from_millis(2 * PERIOD_MS)).await;
+        }
+    }
+
+    fn probe_other_group(self: &Arc<Self>) {
+        let other_owners = |key: String| {
+            let (primary, members) = self.group.owners_of(key.as_bytes())?;
+            (primary != self.primary).then_some((key, primary, members))
+        };
+        let mut keys = (0..OTHER_KEYS_TRIED).map(|number| format!("other-probe-{number}"));
+        let Some((key, primary, members)) = keys.find_map(other_owners) else { return };
+        self.probes.lock().other_committed_ms = Some(0);
+        for node in members.into_iter().chain([primary]) {
+            core::spawn(recording::named("probe", node as u64, self.clone().probe_other_node(node, key.clone())));
+        }
+    }
+
+    async fn probe_other_node(self: Arc<Self>, node: usize, key: String) {
+        let mut client = self.group.world.with_quorum(SimClient::of(node).in_database(DATABASE));
+        while !self.probes.lock().is_over {
+            if let Some(Value::Integer(_)) = try_ask(&mut client, &format!("INCR {key}"), PROBE_PATIENCE_MS).await {
+                self.probes.lock().other_committed_ms = Some(now_ms());
+            }
+            time::sleep(Duration::from_millis(4 * PERIOD_MS)).await;
         }
     }
 
@@ -158,7 +192,11 @@ impl Watch {
             self.group.world.set_resting(!period.is_multiple_of(LOAD_ONE_IN));
             time::sleep(Duration::from_millis(PERIOD_MS)).await;
             let committed_ms = self.probes.lock().committed_ms.max(began_ms);
-            gaps.outage_ms = gaps.outage_ms.max(now_ms() - committed_ms);
+            gaps.open_outage_ms = now_ms() - committed_ms;
+            gaps.outage_ms = gaps.outage_ms.max(gaps.open_outage_ms);
+            if let Some(other_ms) = self.probes.lock().other_committed_ms {
+                gaps.other_outage_ms = gaps.other_outage_ms.max(now_ms() - other_ms.max(began_ms));
+            }
             for (node, (claim, since_ms)) in sound.iter().zip(&mut claims) {
                 let state = self.view_of(*node).map(|view| view.state);
                 let works = matches!(state, Some(GroupState::Ok | GroupState::Degraded));
@@ -181,7 +219,8 @@ impl Watch {
         let arbiters = self.group.data_nodes..self.group.world.nodes.len();
         let sound: Vec<usize> =
             self.copies.iter().copied().chain(arbiters).filter(|node| !victims.contains(node)).collect();
-        let Gaps { outage_ms, false_health_ms, false_alarm_ms } = self.measure_gaps(&sound, lasts_ms(fault)).await;
+        let Gaps { outage_ms, open_outage_ms, other_outage_ms, false_health_ms, false_alarm_ms } =
+            self.measure_gaps(&sound, lasts_ms(fault)).await;
         let views: Vec<_> = sound.iter().filter_map(|node| self.view_of(*node)).collect();
         let state = self.group.state();
         let mut probes = self.probes.lock();
@@ -197,6 +236,8 @@ impl Watch {
             has_joining: views.iter().flat_map(|view| &view.nodes).any(|node| node.role == NodeRole::Joining),
             full_syncs: state.full_syncs,
             outage_ms,
+            open_outage_ms,
+            other_outage_ms,
             false_health_ms,
             false_alarm_ms,
             refusal: probes.refusal.clone(),
