@@ -36,7 +36,9 @@ impl GroupView {
     }
 
     fn describe_node(&self, node: &NodeView, width: usize) -> String {
-        let mut facts = vec![node.role.name().to_owned(), node.health.name().to_owned()];
+        let may_be_replaced = node.role == NodeRole::Primary && self.state == GroupState::NoMajority;
+        let role = if may_be_replaced { "last known primary" } else { node.role.name() };
+        let mut facts = vec![role.to_owned(), node.health.name().to_owned()];
         facts.extend((node.lag_bytes > 0).then(|| format!("{} bytes behind", node.lag_bytes)));
         facts.extend(node.hindrance.map(|hindrance| hindrance.describe().to_owned()));
         let newer = node.newest_version.filter(|newest| *newest > self.version);

@@ -52,3 +52,13 @@ fn members_with_a_password_follow_a_primary_that_needs_none() {
     wait_until_whole(&[&a, &b]);
     assert_eq!(a.ask("SET k committed"), "OK");
 }
+
+#[test]
+fn members_with_a_secret_need_no_default_user() {
+    let [a, b, c] = three("--group-secret 0123456789abcdef0123456789abcdef");
+    wait_until("the change is taken", || a.ask("ACL SETUSER default -psync -replconf") == "OK");
+    assert_eq!(b.ask("GROUP SWITCHOVER b"), "OK");
+    b.wait_for("group_role", "primary");
+    wait_until_whole(&[&a, &b, &c]);
+    assert_eq!(b.ask("SET k committed"), "OK");
+}
