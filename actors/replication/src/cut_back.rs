@@ -52,8 +52,8 @@ pub(super) async fn ask_for_fork(link: &mut PrimaryLink<'_>) -> Result<Option<Fo
 pub(super) struct CutBack {
     fork: Fork,
     ancestry: Ancestry,
-    /// An epoch begins with a SELECT, which has this length and this database.
-    select_bytes: u64,
+    /// An epoch begins with a SELECT, which has these bytes and this database.
+    select: Vec<u8>,
     database: u32,
 }
 
@@ -71,7 +71,7 @@ impl CutBack {
                 return Ok(Self {
                     fork,
                     ancestry: link.ancestry.clone().up_to(fork.offset),
-                    select_bytes: bytes.len() as u64,
+                    select: bytes.to_vec(),
                     database: database.ok_or(PeerError::Malformed("an epoch that begins without SELECT"))?,
                 });
             }
@@ -105,13 +105,19 @@ impl CutBack {
             return Ok(false);
         };
         loaded.origin.database = self.database;
-        let origin =
-            DataOrigin { id: next_id, offset: offset + self.select_bytes, ancestry: &self.ancestry, is_own: true };
+        let origin = DataOrigin {
+            id: next_id,
+            offset: offset + self.select.len() as u64,
+            ancestry: &self.ancestry,
+            is_own: true,
+        };
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
         let is_noted = store.persistence.kept.note_cut(store, note).await;
         forget_silence(node, epoch);
+        let before_cut = [store.stream.bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
+        store.stream.keep_before_cut(before_cut);
         sometimes!(LogCutBack);
         store.stats.group_log_cuts.add(1);
         rehearsal::testify(|| GroupFact::CutBack {

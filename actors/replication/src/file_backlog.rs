@@ -12,6 +12,7 @@ use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
 use simurgh_storage::aof::seal::LINE_BYTES_MAX;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::{AofLocation, Store};
+use simurgh_store::shards::transient::CopyGuard;
 use simurgh_store::stream::SubscriptionEnd;
 use simurgh_store::stream::log::AofStage;
 use std::collections::BTreeMap;
@@ -20,7 +21,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// The usual read. It grows until a whole group fits.
-const WINDOW_BYTES: usize = 128 << 10;
+pub(super) const WINDOW_BYTES: usize = 128 << 10;
 /// How long to wait for a mark that follows only insertions, which the log writer stores at its next tick.
 const MARK_DELAY: Duration = Duration::from_millis(100);
 
@@ -50,6 +51,8 @@ pub(super) struct FileBacklog<'a> {
     /// `place` is exactly at `offset`, not somewhere before it.
     is_aligned: bool,
     is_verbatim: bool,
+    /// Set while the last read is larger than usual, so that its buffers evict no keys.
+    large_read: Option<CopyGuard>,
 }
 
 fn out_of_reach() -> LinkError {
@@ -59,8 +62,14 @@ fn out_of_reach() -> LinkError {
 
 impl<'a> FileBacklog<'a> {
     /// A reader of history `id` after `offset`. Only its first read shows whether the files still reach that far back.
-    /// A member may be several ids behind, because it learns where each ends.
-    pub fn open(store: &'a Store, core: usize, id: &ReplicationId, offset: u64, is_member: bool) -> Option<Self> {
+    /// `follows_ancestry` is as in `ChangeStream::subscribe`.
+    pub fn open(
+        store: &'a Store,
+        core: usize,
+        id: &ReplicationId,
+        offset: u64,
+        follows_ancestry: bool,
+    ) -> Option<Self> {
         let head = store.stream.head();
         let verbatim_from = store.stream.verbatim_from();
         let has_insertions = || store.stream.insertions(&head.lineage.id, offset..offset).is_some();
@@ -70,14 +79,16 @@ impl<'a> FileBacklog<'a> {
         let is_verbatim = verbatim_from.is_some();
         let first_needed = IncrementPlace { sequence: store.persistence.kept.first_after(offset), byte: 0 };
         let place = store.replication.increment_index().before(offset).max(first_needed);
-        let is_shared = head.has_reached(id, offset) || (is_member && store.stream.has_token(id, offset));
-        let reader = Self { store, core, id: head.lineage.id, offset, place, is_aligned: false, is_verbatim };
+        let is_shared = head.has_reached(id, offset) || (follows_ancestry && store.stream.has_token(id, offset));
+        let reader =
+            Self { store, core, id: head.lineage.id, offset, place, is_aligned: false, is_verbatim, large_read: None };
         (is_shared && store.log.stage() == AofStage::On).then_some(reader)
     }
 
     /// The next bytes of the stream.
     pub async fn read(&mut self) -> Result<Vec<u8>, LinkError> {
         loop {
+            self.large_read = None;
             core::yield_now().await;
             let groups = self.next_groups().await?;
             let stream = &self.store.stream;
@@ -151,7 +162,7 @@ impl<'a> FileBacklog<'a> {
         Some((path, files.next().map(|(successor, _)| successor)))
     }
 
-    async fn read_window(&self, path: &str) -> Result<SealedGroups, LinkError> {
+    async fn read_window(&mut self, path: &str) -> Result<SealedGroups, LinkError> {
         let (seal_bytes, mut window) = (self.place.byte.min(LINE_BYTES_MAX as u64), Knob::FileWindow.or(WINDOW_BYTES));
         loop {
             let bytes = self.store.disk.read_range(path, self.place.byte - seal_bytes, window).await?;
@@ -162,6 +173,9 @@ impl<'a> FileBacklog<'a> {
             }
             if groups.length > 0 || bytes.len() < window || !groups.is_cut_short {
                 return Ok(groups);
+            }
+            if window >= WINDOW_BYTES {
+                self.large_read.get_or_insert_with(|| self.store.memory.transient.add_copy()).grow(window);
             }
             window *= 2;
             core::yield_now().await;

@@ -3,7 +3,7 @@
 //! Bytes leave only when the append-only file keeps the same promise for them as for a reply, so a replica never shows a write
 //! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
 
-use super::file_backlog::FileBacklog;
+use super::file_backlog::{FileBacklog, WINDOW_BYTES};
 use super::member_feed::MemberFeed;
 use super::{LinkError, unless};
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
@@ -17,6 +17,7 @@ use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use simurgh_store::persistence::SnapshotError;
 use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::fork::BytesBeforeCut;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
 use simurgh_store::stream::{StreamSubscription, SubscriptionEnd};
@@ -182,16 +183,22 @@ impl ReplicaLink<'_> {
         id: &ReplicationId,
         offset: u64,
     ) -> Result<Option<(ReplicationId, Vec<u8>)>, LinkError> {
-        if let Some(subscription) = self.node.store.stream.subscribe(id, offset, self.profile.member.is_some()) {
-            return Ok(Some((self.subscription.insert(subscription).head.lineage.id, Vec::new())));
+        let store = &self.node.store;
+        // Every election gives a group a new id, so its replicas are often more than one behind.
+        let follows_ancestry = store.commitment.is_in_group();
+        let BytesBeforeCut { id, end: offset, bytes: before_cut } =
+            store.stream.before_cut(id, offset).unwrap_or(BytesBeforeCut { id: *id, end: offset, bytes: Vec::new() });
+        if let Some(subscription) = store.stream.subscribe(&id, offset, follows_ancestry) {
+            return Ok(Some((self.subscription.insert(subscription).head.lineage.id, before_cut)));
         }
-        let Some(mut files) =
-            FileBacklog::open(&self.node.store, self.client.core(), id, offset, self.profile.member.is_some())
-        else {
+        let Some(mut files) = FileBacklog::open(store, self.client.core(), &id, offset, follows_ancestry) else {
             return Ok(None);
         };
         match self.keep_alive(files.read()).await? {
-            Ok(bytes) => Ok(Some((self.files.insert(files).id, bytes))),
+            Ok(mut bytes) => {
+                bytes.splice(..0, before_cut);
+                Ok(Some((self.files.insert(files).id, bytes)))
+            }
             // The role has changed meanwhile, and the next attempt may well continue.
             Err(error @ LinkError::Subscription(_)) => Err(error),
             Err(error) => {
@@ -227,7 +234,11 @@ impl ReplicaLink<'_> {
         let store = &self.node.store;
         self.wait(store.log.until_promised(self.client.core(), self.promise(), store.stream.head().file_position))
             .await?;
-        self.write_stream(bytes).await
+        // A member's link keeps the buffer of its largest frame.
+        for piece in bytes.chunks(WINDOW_BYTES) {
+            self.write_stream(piece).await?;
+        }
+        Ok(())
     }
 
     /// What bytes wait for before they leave. Only a member of the group gets what is not committed.

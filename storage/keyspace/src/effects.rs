@@ -13,6 +13,9 @@ use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::shared_bytes::{RequestBuffer, SharedBytes};
 use std::collections::VecDeque;
 
+/// A larger buffer is not reused, or one large value would cost a connection that much memory for good.
+const KEPT_BYTES: usize = 4 << 20;
+
 /// A run of records that belong to one database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordRun {
@@ -420,6 +423,9 @@ impl Effects {
     pub fn clear(&mut self) {
         self.large_record = None;
         self.bytes.clear();
+        if self.bytes.capacity() > KEPT_BYTES {
+            self.bytes = Vec::new();
+        }
         self.runs.clear();
         self.records = 0;
     }

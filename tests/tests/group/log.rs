@@ -172,7 +172,47 @@ fn a_record_of_any_size_is_served_from_the_files_and_is_no_obstacle_to_a_cut() {
     c.server.launch().unwrap();
     wait_until_whole(&[&a, &b, &c]);
     assert_eq!(figure(&a, "sync_full"), before);
+    drop(client);
+    for node in [&a, &b, &c] {
+        wait_until("no buffer of that size is kept", || figure(node, "used_memory") < 60 << 20);
+    }
     part(&mut a, [&mut b, &mut c], false);
     a.server.launch().unwrap();
     a.wait_for("group_log_cuts", "1");
+}
+
+/// A replica of `node` that is in no group.
+fn plain_replica_of(node: &GroupNode) -> GroupNode {
+    assert_eq!(node.ask("CONFIG SET repl-diskless-sync-delay 0"), "OK");
+    let replica = GroupNode::start("r", &format!("--replicaof 127.0.0.1 {}", node.server.address.port()));
+    assert_eq!(node.ask("SET first 1"), "OK");
+    wait_until("the replica has the write", || replica.ask("GET first") == "1");
+    replica
+}
+
+#[test]
+fn a_plain_replica_continues_after_two_elections() {
+    let [a, b, _c] = three("");
+    let replica = plain_replica_of(&a);
+    let before = figure(&a, "sync_full");
+    replica.signal("STOP");
+    for next in [&b, &a] {
+        wait_until("the role has moved", || next.ask(&format!("GROUP SWITCHOVER {}", next.name)) == "OK");
+        next.wait_for("group_role", "primary");
+        assert_eq!(next.ask(&format!("SET {} 1", next.name)), "OK");
+    }
+    replica.signal("CONT");
+    wait_until("the replica has all data", || replica.ask("DEBUG DIGEST") == a.ask("DEBUG DIGEST"));
+    assert_eq!(figure(&a, "sync_full"), before);
+}
+
+#[test]
+fn a_plain_replica_continues_after_its_primary_has_cut_its_log() {
+    let [mut a, mut b, mut c] = three("");
+    let replica = plain_replica_of(&a);
+    part(&mut a, [&mut b, &mut c], false);
+    a.server.launch().unwrap();
+    a.wait_for("group_log_cuts", "1");
+    wait_until("the replica has the group's data", || replica.ask("DEBUG DIGEST") == b.ask("DEBUG DIGEST"));
+    assert_eq!(figure(&a, "sync_full"), 0);
 }

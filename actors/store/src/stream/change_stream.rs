@@ -7,6 +7,7 @@
 //! `appendonly no`, changes are not even encoded.
 
 use super::ancestry::Ancestry;
+use super::fork::BytesBeforeCut;
 use super::log::{AofLog, FsyncMode, StreamBefore};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
@@ -92,6 +93,7 @@ pub(super) struct StreamState {
     pub is_id_unused: bool,
     /// On a member of a group: the epochs that the primary's stream has beyond this one's end.
     pub later_epochs: VecDeque<EpochStart>,
+    pub before_cut: Option<BytesBeforeCut>,
 }
 
 impl StreamState {
@@ -243,6 +245,7 @@ impl ChangeStream {
             is_relay: false,
             is_id_unused: false,
             later_epochs: VecDeque::new(),
+            before_cut: None,
         };
         Self {
             state: Lock::new(state).into(),
@@ -351,13 +354,13 @@ impl ChangeStream {
         state.write_transient(log, before);
     }
 
-    /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them. A member of a group may
-    /// be several ids behind, because it learns where each ends.
-    pub fn subscribe(&self, id: &ReplicationId, offset: u64, is_member: bool) -> Option<StreamSubscription<'_>> {
+    /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them. With `follows_ancestry`,
+    /// `id` may be any earlier id, and not only the last one.
+    pub fn subscribe(&self, id: &ReplicationId, offset: u64, follows_ancestry: bool) -> Option<StreamSubscription<'_>> {
         let mut state = self.state();
         let is_in_lineage = state.head.lineage.contains(id, offset);
         planted!(EndlessSecondId | PartedLogKept, let is_in_lineage = state.head.lineage.contains(id, 0));
-        let is_shared = is_in_lineage || (is_member && state.ancestry.contains(id, offset));
+        let is_shared = is_in_lineage || (follows_ancestry && state.ancestry.contains(id, offset));
         let cursor = is_shared.then(|| state.subscribers.add(offset))??;
         state.is_id_unused = false;
         Some(StreamSubscription::new(self, cursor, state.head))
@@ -395,7 +398,7 @@ impl ChangeStream {
         let mut state = self.state();
         state.head = StreamHead::at(Lineage::new(id), offset, database);
         state.note_gap();
-        (state.ancestry, state.dropped_writes) = (Ancestry::default(), 0);
+        (state.ancestry, state.dropped_writes, state.before_cut) = (Ancestry::default(), 0, None);
         if let Some(naming) = &mut state.naming {
             naming.original_up_to = 0;
         }
@@ -407,6 +410,7 @@ impl ChangeStream {
         let mut state = self.state();
         (state.head.lineage, state.ancestry) = (Lineage::new(fresh_id()), Ancestry::default());
         state.later_epochs.clear();
+        state.before_cut = None;
     }
 
     /// Takes the id that a first base stores in its manifest, unless replicas share the current one. All shards are held.
@@ -447,6 +451,7 @@ impl ChangeStream {
         let Some(state) = self.wants_records().then(|| self.state()) else { return 0 };
         state.subscribers.memory()
             + state.insertions.memory()
+            + state.before_cut.as_ref().map_or(0, |before| before.bytes.capacity())
             + state.mirror.as_ref().map_or(0, |mirror| mirror.memory())
     }
 }

@@ -6,6 +6,9 @@ use simurgh_cluster::group::{EpochStart, LogEnd, LogPlace};
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 
+/// The most bytes before a cut that stay in memory.
+const BEFORE_CUT_BYTES: u64 = 1 << 20;
+
 /// The last place that two logs share.
 #[derive(Clone, Copy, Debug)]
 pub struct Fork {
@@ -14,6 +17,16 @@ pub struct Fork {
     pub offset: u64,
     /// The epoch that begins there in the primary's log. It is later than any that the member has.
     pub next_id: ReplicationId,
+}
+
+/// The part of the stream that ends where a cut log goes on. The node's own replicas lack it, and after the cut neither the
+/// backlog nor the files serve it.
+#[derive(Debug)]
+pub struct BytesBeforeCut {
+    /// The stream's id at `end`.
+    pub id: ReplicationId,
+    pub end: u64,
+    pub bytes: Vec<u8>,
 }
 
 /// Among `ids`, the first epoch of the same group after that of `place`.
@@ -37,6 +50,27 @@ impl ChangeStream {
         };
         let shared_id = ancestry.ids().find(is_shared)?;
         (own.end.offset > next.offset).then_some(Fork { shared_id, offset: next.offset, next_id })
+    }
+
+    /// What the backlog has just before `fork`.
+    pub fn bytes_before(&self, fork: Fork) -> Vec<u8> {
+        self.state().subscribers.bytes_before(fork.offset, BEFORE_CUT_BYTES)
+    }
+
+    /// Keeps `bytes`, which end at the head of a stream that has just been cut.
+    pub fn keep_before_cut(&self, mut bytes: Vec<u8>) {
+        bytes.shrink_to_fit();
+        let mut state = self.state();
+        state.before_cut = Some(BytesBeforeCut { id: state.head.lineage.id, end: state.head.offset, bytes });
+    }
+
+    /// The kept bytes after `offset`, if history `id` is this stream's up to there and they reach that far back.
+    pub fn before_cut(&self, id: &ReplicationId, offset: u64) -> Option<BytesBeforeCut> {
+        let state = self.state();
+        let is_shared = state.head.lineage.id == *id || state.ancestry.contains(id, offset);
+        let kept = state.before_cut.as_ref().filter(|kept| is_shared && offset < kept.end)?;
+        let start = kept.bytes.len().checked_sub(usize::try_from(kept.end - offset).ok()?)?;
+        Some(BytesBeforeCut { id: kept.id, end: kept.end, bytes: kept.bytes[start..].to_vec() })
     }
 
     /// The offset from which a member whose log has this `end` would continue this stream.

@@ -76,9 +76,19 @@ impl Subscribers {
 
     /// The end of the backlog, at most `count` bytes.
     pub fn last_bytes(&self, count: u64) -> Vec<u8> {
-        let Some(backlog) = &self.backlog else { return Vec::new() };
-        let (start, end) = backlog.offsets().into_inner();
-        backlog.read(start.max(end.saturating_sub(count))).collect::<Vec<_>>().concat()
+        self.offsets().map_or_else(Vec::new, |offsets| self.bytes_before(*offsets.end(), count))
+    }
+
+    /// The part of the backlog that ends at offset `end`, at most `count` bytes.
+    pub fn bytes_before(&self, end: u64, count: u64) -> Vec<u8> {
+        let Some(backlog) = self.backlog.as_ref().filter(|it| it.offsets().contains(&end)) else { return Vec::new() };
+        let start = end.saturating_sub(count).max(*backlog.offsets().start());
+        let length = (end - start) as usize;
+        let mut bytes = Vec::with_capacity(length);
+        for block in backlog.read(start) {
+            bytes.extend_from_slice(&block[..block.len().min(length - bytes.len())]);
+        }
+        bytes
     }
 
     pub fn memory(&self) -> usize {
