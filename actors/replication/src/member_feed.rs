@@ -9,6 +9,7 @@ use simurgh_cluster::group::{LinkFrame, MemberTicket};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
 use simurgh_store::stream::StreamHead;
+use simurgh_store::stream::log::Pacer;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
@@ -16,6 +17,8 @@ use std::time::Duration;
 const NOTICE_DELAY: Duration = Duration::from_millis(2);
 /// An idle link carries this many frames in `group-timeout-ms`.
 const HEARTBEATS: u32 = 10;
+/// The frame after one of this size does not wait to gather more.
+const FULL_FRAME_BYTES: usize = 32 << 10;
 
 /// What a member has been sent, and has answered.
 #[derive(Debug, Default)]
@@ -56,7 +59,7 @@ impl ReplicaLink<'_> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
         let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
         let mut head = node.store.stream.marked_head(&node.store.log);
-        let (mut sent_offset, mut patience) = (0, heartbeat);
+        let (mut sent_offset, mut patience, mut pacer) = (0, heartbeat, Pacer::default());
         loop {
             if let Some(head) = head {
                 node.store.commitment.note_sent(claim.epoch, head.offset, head.file_position);
@@ -65,6 +68,9 @@ impl ReplicaLink<'_> {
             self.write_stream(&bytes).await?;
             if let Some(head) = head {
                 node.store.log.sync_soon(core, head.file_position);
+                if bytes.len() < FULL_FRAME_BYTES && node.store.log.is_paced() {
+                    self.wait(pacer.after(&node.store.log, core, head.file_position)).await?;
+                }
             }
             // Lets this core's clients run, so that one frame carries all their changes.
             core::yield_now().await;

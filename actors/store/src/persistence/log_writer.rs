@@ -26,7 +26,7 @@ use self::syncer::Syncer;
 use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::persistence::group_commit::{GroupCommit, while_more_comes};
-use crate::stream::log::{AofStage, FsyncMode, LogCut, RecordGroup};
+use crate::stream::log::{AofStage, FsyncMode, LogCut, Pacer, RecordGroup};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
@@ -87,6 +87,7 @@ pub type SharedAofWriter = Arc<Mutex<AofWriter>>;
 
 /// Runs on each core: writes its clients' records, or wakes the writer.
 pub async fn write_for(writing: SharedAofWriter, store: Arc<Store>, core: usize) {
+    let (mut pacer, mut last_batch_end) = (Pacer::default(), 0);
     loop {
         store.log.appended(core).await;
         // If the disk hung, this core could not send its clients to the next primary.
@@ -99,6 +100,9 @@ pub async fn write_for(writing: SharedAofWriter, store: Arc<Store>, core: usize)
             if writing.lock().await.write_here(core).await {
                 continue;
             }
+        } else if leads_quorum && store.log.is_paced() {
+            pacer.after(&store.log, core, last_batch_end).await;
+            last_batch_end = store.stream.head().file_position;
         }
         store.log.writer.notify_one();
     }
@@ -143,7 +147,9 @@ impl Actor for LogWriter {
         drop(writing);
         let tick = if store.log.mode() == FsyncMode::Off { TICK_OFF } else { TICK };
         // Going on at once would take the cores' groups from them in small pieces.
-        let leaves_to_cores = !is_last && store.log.mode() != FsyncMode::Always && store.log.is_disk_quick();
+        let is_paced = store.log.is_paced() && !store.replication.is_replica();
+        let leaves_to_cores =
+            !is_last && (store.log.mode() != FsyncMode::Always || is_paced) && store.log.is_disk_quick();
         if (!wrote || leaves_to_cores) && time::timeout(tick, store.log.writer.notified()).await.is_err() {
             let mut writing = shared.lock().await;
             if writing.is_idle() {

@@ -10,6 +10,7 @@
 
 mod append;
 mod buffer;
+mod pacer;
 mod promise;
 mod quorum;
 mod stage;
@@ -17,6 +18,7 @@ mod stage;
 mod tests;
 
 pub(crate) use buffer::{LogCut, NextIncrement, RecordGroup, StreamBefore};
+pub use pacer::Pacer;
 pub use promise::mode_of;
 pub use promise::{DurabilityLevel, FsyncMode, Promise};
 pub(crate) use stage::AofEvent;
@@ -109,6 +111,8 @@ pub struct AofLog {
     left_to_writer: Lock<Backoff<LEFT_MAX>>,
     /// Whether that number is zero.
     is_disk_quick: AtomicBool,
+    /// The cores wait for processors.
+    is_crowded: AtomicBool,
     /// Memory of the buffer that is being written.
     capacity_taken: AtomicU64,
     waiting: Vec<CoreWaiters>,
@@ -146,6 +150,7 @@ impl AofLog {
             writer: Notify::new(),
             left_to_writer: Lock::default(),
             is_disk_quick: AtomicBool::new(true),
+            is_crowded: AtomicBool::new(false),
             capacity_taken: AtomicU64::new(0),
             waiting: (0..cores).map(|_| CoreWaiters::default()).collect(),
             refusal: Lock::new(None),
@@ -396,7 +401,8 @@ impl AofLog {
 
     fn wake_relays(&self) {
         // Waking a thread is expensive. A connection that starts to wait after this check reads the position itself.
-        for core in self.waiting.iter().filter(|core| !core.wakers().is_empty()) {
+        let is_kept = |(position, promise, _): &(u64, Promise, Waker)| *position <= self.kept(*promise);
+        for core in self.waiting.iter().filter(|core| core.wakers().iter().any(is_kept)) {
             core.relay.notify_one();
         }
     }

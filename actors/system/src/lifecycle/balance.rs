@@ -82,11 +82,14 @@ impl Balancer {
         let round_ns = time::monotonic_ns() - self.at_ns;
         let mut loads = self.measure(cores);
         if rehearsal::is_on() {
-            return move_any(node, cores.len());
+            let drawn = random::entropy_u64();
+            node.store.log.set_crowded(drawn >> 62 == 0);
+            return move_any(node, cores.len(), drawn as usize);
         }
+        let in_use = self.gathering.cores_in_use(cores, round_ns);
+        node.store.log.set_crowded(self.gathering.is_crowded);
         // An operator who has chosen a number of threads gets all of them.
         if node.configuration.current().config.threads == 0 {
-            let in_use = self.gathering.cores_in_use(cores, round_ns);
             if loads.iter().skip(in_use).any(|load| *load >= STRAY_LOAD) {
                 gather(node, in_use, cores.len());
             }
@@ -133,8 +136,8 @@ fn gather(node: &Node, in_use: usize, cores: usize) {
 }
 
 /// Simulated cores have no load, so there any connection may be asked to move in any state.
-fn move_any(node: &Node, cores: usize) {
-    let (clients, drawn) = (node.clients.all(), random::entropy_u64() as usize);
+fn move_any(node: &Node, cores: usize, drawn: usize) {
+    let clients = node.clients.all();
     if let Some(client) = clients.get(drawn % clients.len().max(1)).filter(|client| !client.is_link()) {
         client.inbox.send(ConnectionMessage::Move((client.core() + 1) % cores));
     }

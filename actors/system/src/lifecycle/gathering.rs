@@ -31,8 +31,16 @@ struct Usage {
     idle: f64,
 }
 
+impl Usage {
+    fn is_crowded(self) -> bool {
+        self.running >= LOAD_MIN && self.idle < IDLE_MIN && self.waiting >= self.running * COMPETING
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Gathering {
+    /// Whether the cores competed for processors in the last round.
+    pub is_crowded: bool,
     /// The number of cores in use, if that is not all.
     gathered_on: Option<usize>,
     /// Rounds until the next decision.
@@ -46,6 +54,7 @@ impl Gathering {
     /// Ends a round of `round_ns`, and returns how many of the cores should serve the active connections.
     pub fn cores_in_use(&mut self, cores: &[Core], round_ns: u64) -> usize {
         let usage = self.measure(cores, round_ns).unwrap_or_default();
+        self.is_crowded = usage.is_crowded();
         self.decide(cores.len(), usage)
     }
 
@@ -82,7 +91,7 @@ impl Gathering {
             self.rounds_to_wait -= 1;
         } else if self.gathered_on.is_none() {
             let needed = (usage.running - SAVING).ceil() as usize;
-            if needed < cores && usage.idle < IDLE_MIN && usage.waiting >= usage.running * COMPETING {
+            if needed < cores && usage.is_crowded() {
                 self.gathered_on = Some(needed);
                 self.rounds_to_wait = SETTLING_ROUNDS;
             }
