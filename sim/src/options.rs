@@ -145,8 +145,13 @@ impl TimelineOptions {
 
     /// As [`TimelineOptions::draw`], with any choice of lasting faults.
     pub fn draw_with(seed: u64, scenario: Scenario, lasting: LastingChoice) -> Self {
-        let is_story = scenario == Scenario::Node && focus::regressions().any(|story| story == (seed, "mixed"));
-        let mut options = Self::draw_ordinary(seed, if is_story { Scenario::Mixed } else { scenario });
+        let has_story = |parts| scenario == Scenario::Node && focus::regressions().any(|story| story == (seed, parts));
+        let (scenario, lasting) = match (has_story("mixed"), has_story("mixed lasting")) {
+            (true, _) => (Scenario::Mixed, lasting),
+            (_, true) => (Scenario::Mixed, LastingChoice::All),
+            (false, false) => (scenario, lasting),
+        };
+        let mut options = Self::draw_ordinary(seed, scenario);
         options.aim(lasting);
         options = options.fit_course();
         focus::narrow_swarm(&mut options);

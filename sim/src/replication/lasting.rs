@@ -16,6 +16,8 @@ const LASTS_MS: i64 = 6000;
 const PERIOD: Duration = Duration::from_millis(200);
 /// The longest time for a write, and for its way to a replica.
 const DELAY_MS_MAX: u64 = 1000;
+/// The longest pause before a node retries a write or checkpoint that its disk has refused, and a little more.
+const RETRY_MS_MAX: i64 = 14_000;
 
 /// The nodes that get the stream without `victim`, the primary first.
 fn sound_nodes(members: &[GroupMember], victim: usize) -> Vec<usize> {
@@ -37,7 +39,8 @@ pub async fn endure(world: &SimWorld, members: &mut [GroupMember], victim: usize
     }
     for period in (0_u64..).take_while(|_| time::monotonic_ns() < end_ns) {
         world.set_resting(!period.is_multiple_of(8));
-        if let Err(what) = probe(&sound).await {
+        let probed = if period == 0 { first_probe(&sound).await } else { probe(&sound).await };
+        if let Err(what) = probed {
             return world.find(Finding::Stuck, format!("{what} while node {victim} has the lasting fault {fault}"));
         }
         if fault == LastingFault::Restarting && period.is_multiple_of(3) {
@@ -51,6 +54,17 @@ pub async fn endure(world: &SimWorld, members: &mut [GroupMember], victim: usize
     if matches!(fault, LastingFault::Dead | LastingFault::HangingDisk) {
         member.stop(Crash::Kill).await;
         member.start().await;
+    }
+}
+
+/// The primary's disk may have failed just before the faults ended.
+async fn first_probe(sound: &[usize]) -> Result<(), String> {
+    let retried_ns = time::monotonic_in(RETRY_MS_MAX);
+    loop {
+        match probe(sound).await {
+            Err(what) if what.contains("injected") && time::monotonic_ns() < retried_ns => time::sleep(PERIOD).await,
+            probed => return probed,
+        }
     }
 }
 

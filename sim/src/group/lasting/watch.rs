@@ -7,6 +7,7 @@ use std::time::Duration;
 use simurgh_cluster::group::{GroupState, GroupView, NodeRole};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{core, time};
+use simurgh_protocol::marks::Mark;
 use simurgh_protocol::resp::decode::Value;
 
 use super::{key_beside_probe, lasts_ms};
@@ -86,6 +87,13 @@ pub struct Watch {
     /// The nodes that have the data of the watched group.
     copies: Vec<usize>,
     probes: Lock<Probes>,
+    broken_handshakes_before: usize,
+}
+
+/// The links that the timeline has broken on purpose, each just after it had asked for a sync.
+fn broken_handshakes() -> usize {
+    let description = Mark::ALL[Mark::HandshakeBroken as usize];
+    Mark::counts().find(|(mark, _)| *mark == description).map_or(0, |(_, count)| count as usize)
 }
 
 fn now_ms() -> u64 {
@@ -97,7 +105,13 @@ impl Watch {
     pub async fn begin(group: &Arc<SimGroup>, primary: usize, members: &[usize]) -> Arc<Self> {
         let world = &group.world;
         let copies = (0..group.data_nodes).filter(|node| *node == primary || members.contains(node)).collect();
-        let watch = Arc::new(Self { group: group.clone(), primary, copies, probes: Lock::default() });
+        let watch = Arc::new(Self {
+            group: group.clone(),
+            primary,
+            copies,
+            probes: Lock::default(),
+            broken_handshakes_before: broken_handshakes(),
+        });
         for &node in &watch.copies {
             core::spawn(recording::named("probe", node as u64, watch.clone().probe_commits(node)));
             if world.options.has_async_group() {
@@ -225,6 +239,8 @@ impl Watch {
         let state = self.group.state();
         let mut probes = self.probes.lock();
         probes.is_over = true;
+        // A node that needs a full sync asks again after a broken link.
+        let repeated = (broken_handshakes() - self.broken_handshakes_before).min(state.full_syncs.saturating_sub(1));
         Observation {
             fault,
             victims,
@@ -234,7 +250,7 @@ impl Watch {
             winners: state.elections.iter().map(|(_, winner)| *winner).collect(),
             is_electing: views.iter().any(|view| view.is_electing),
             has_joining: views.iter().flat_map(|view| &view.nodes).any(|node| node.role == NodeRole::Joining),
-            full_syncs: state.full_syncs,
+            full_syncs: state.full_syncs - repeated,
             outage_ms,
             open_outage_ms,
             other_outage_ms,
