@@ -30,6 +30,8 @@ const QUEUED_FRAMES: usize = 128;
 const DIALERS_MAX: usize = 2 * NODES_MAX;
 const READ_BYTES: usize = 4096;
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
+/// How long a silent connection is read once more before it is closed.
+const LAST_LOOK: Duration = Duration::from_millis(100);
 /// A line about a connection is logged once in this time.
 const COMPLAINT_MS: i64 = 60_000;
 const COMPLAINTS_MAX: usize = 64;
@@ -146,7 +148,14 @@ impl Bus {
         let mut input = BytesMut::new();
         loop {
             input.reserve(READ_BYTES.max(input.len() / 2));
-            if self.within(stream.read_buf(&mut input)).await? == 0 || self.is_outdated(encryption) {
+            let read = match self.within(stream.read_buf(&mut input)).await {
+                // After a pause of this process, its timers fire before it has looked at its sockets.
+                Err(BusError::Silent) => {
+                    time::timeout(LAST_LOOK, stream.read_buf(&mut input)).await.unwrap_or(Ok(0))?
+                }
+                read => read?,
+            };
+            if read == 0 || self.is_outdated(encryption) {
                 return Err(BusError::Silent);
             }
             self.within(send(&mut stream, &[0])).await?;
