@@ -13,6 +13,7 @@ use simurgh_kernel::sync::Notify;
 use simurgh_node::Node;
 use simurgh_storage::rdb::crc64::crc64;
 use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 
 const PATH: &str = "cluster/epochs";
@@ -26,12 +27,24 @@ fn checksum(text: &str) -> String {
 pub(super) async fn keep_writing(node: Arc<Node>, entered: Arc<Notify>) {
     loop {
         entered.notified().await;
-        let id = node.store.stream.head().lineage.id;
-        let Some(start) = EpochStart::parse(id.as_str()) else { continue };
-        let text = format!("{id}{}", node.store.stream.ancestry_of(&id).up_to(start.offset));
-        if let Ok(mut file) = node.store.disk.create(PATH).await {
-            let _ = file.append(format!("{} {text}", checksum(&text)).into_bytes(), Sync::No).await;
-        }
+        write(&node).await;
+    }
+}
+
+/// Writes the file if the log has entered an epoch just before a stop. The log is closed, and the group's threads have ended.
+pub async fn save_epochs(node: &Node) {
+    let has_log = node.store.commitment.is_in_group() && node.store.log.stage() == AofStage::On;
+    if has_log && read(node).await.is_none() {
+        write(node).await;
+    }
+}
+
+async fn write(node: &Node) {
+    let id = node.store.stream.head().lineage.id;
+    let Some(start) = EpochStart::parse(id.as_str()) else { return };
+    let text = format!("{id}{}", node.store.stream.ancestry_of(&id).up_to(start.offset));
+    if let Ok(mut file) = node.store.disk.create(PATH).await {
+        let _ = file.append(format!("{} {text}", checksum(&text)).into_bytes(), Sync::No).await;
     }
 }
 

@@ -35,6 +35,7 @@ mod start;
 mod state_file;
 mod users;
 
+pub use epoch_file::save_epochs;
 pub use sentinel_port::route::SentinelRoute;
 pub use sentinel_port::sockets::move_sentinel_port;
 pub use settings::{announced_ports, check_directives, conflict_with_group};

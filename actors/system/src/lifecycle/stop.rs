@@ -67,6 +67,7 @@ impl Running {
             trail.close().await;
         }
         self.node.group.stop_cores();
+        simurgh_group::save_epochs(&self.node).await;
         self.http_core.iter().for_each(Core::stop);
         self.listeners.stop();
         for core in self.cores.iter() {
