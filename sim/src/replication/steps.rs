@@ -146,7 +146,12 @@ impl ReplicationGroup {
     /// Without writes and faults, all nodes must reach one offset and have every promised write. Returns the full syncs so far.
     async fn settle(&mut self) -> u64 {
         self.calm();
-        for _ in 0..SETTLE_ROUNDS {
+        // While an engine fails, every full sync may fail too. The nodes then get the same time again without that.
+        let may_fail = self.world.options.adds(Feature::FailingEngine) && !self.world.are_steps_over();
+        for round in 0..SETTLE_ROUNDS * (1 + usize::from(may_fail)) {
+            if round == SETTLE_ROUNDS {
+                self.world.end_steps();
+            }
             time::sleep(Duration::from_millis(100)).await;
             let (promised, mut all) = (self.world.promises().all(), Vec::new());
             for node in 0..self.members.len() {

@@ -112,6 +112,8 @@ impl Watch {
             probes: Lock::default(),
             broken_handshakes_before: broken_handshakes(),
         });
+        // The primary may have got its role without an election, so no earlier winner has deposed it.
+        group.state().elections.clear();
         for &node in &watch.copies {
             core::spawn(recording::named("probe", node as u64, watch.clone().probe_commits(node)));
             if world.options.has_async_group() {
