@@ -83,13 +83,12 @@ fn part(a: &mut GroupNode, others: [&mut GroupNode; 2], is_in_base: bool) {
     let [b, c] = others;
     b.server.kill();
     c.server.kill();
-    if is_in_base {
-        assert_eq!(a.ask("CONFIG SET group-durability async"), "OK");
-    }
     let mut client = connect(&a.server);
     ask_ok(&mut client, "CLIENT DURABILITY always");
     ask_ok(&mut client, "RPUSH list uncommitted");
     if is_in_base {
+        // A primary's rewrite would wait for the commit.
+        wait_until("a has stepped down", || a.field("group_role") != "primary" || a.ask("ROLE").contains("slave"));
         rewrite_and_keep(a);
     }
     a.server.kill();

@@ -64,18 +64,22 @@ async fn switched(begun: &mut PendingSnapshot) -> Result<Option<NextIncrement>, 
 }
 
 /// A base that holds uncommitted writes would cost a deposed primary a full sync. So the rewrite waits for their commit, for as long
-/// as a primary that is cut off needs to step down, and is given up if it does.
+/// as a primary that is cut off needs to step down, and is given up if it does. Asynchronous writes never wait for a member, so the
+/// wait ends once they need the checkpoint.
 async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
     let live = store.configuration.current();
-    if !live.config.waits_for_quorum || store.log.stage().lacks_base() {
+    if store.log.stage().lacks_base() {
         return Ok(());
     }
+    let holds_up_writes = || {
+        !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config))
+    };
     let deadline_ns = time::monotonic_in((2 * stall_ms(live.config.group_timeout_ms)).cast_signed());
     while store.log.kept(Promise::Quorum) < begun.stream.file_position {
         if begun.active.plan.is_cancelled() || store.commitment.may_be_cut() {
             return Err(SnapshotError::Cancelled);
         }
-        if time::monotonic_ns() >= deadline_ns {
+        if time::monotonic_ns() >= deadline_ns || holds_up_writes() {
             break;
         }
         time::sleep(Duration::from_millis(5)).await;

@@ -109,6 +109,11 @@ impl StorageEngine {
         awaits_eviction || self.is_behind(config)
     }
 
+    /// Whether writes wait for the end of a checkpoint, or are refused until then.
+    pub(in crate::persistence) fn is_awaited(&self, config: &Config) -> bool {
+        self.hinders_writes(config) || self.is_starved.load(Relaxed)
+    }
+
     /// Whether the data exceeds `engine-max-size`.
     pub fn is_too_large(&self, config: &Config) -> bool {
         self.excess_bytes(config) > 0
