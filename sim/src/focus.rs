@@ -35,7 +35,7 @@ pub fn apply(options: &mut TimelineOptions) {
             return options.course = Course::Swarm;
         }
         Scenario::Group(_) => return options.course = Course::Group,
-        Scenario::Cluster(_) => return options.course = Course::Cluster,
+        Scenario::Cluster(_) | Scenario::Mishaps => return options.course = Course::Cluster,
         Scenario::Engine(_) => return options.course = crate::engine::draw_course(options.seed),
         Scenario::Swarm => return options.course = Course::Swarm,
         Scenario::Replication(mistake) => {

@@ -33,6 +33,8 @@ pub enum Scenario {
     Excessive(Excess),
     /// Groups that move slots, with or without a planted mistake.
     Cluster(Option<MigrationMistake>),
+    /// A cluster whose operator sends any command to any node.
+    Mishaps,
     /// Nodes with a storage engine, with or without a planted mistake.
     Engine(Option<EngineMistake>),
     /// Whole nodes under the workload that `--workload` names.
@@ -166,7 +168,7 @@ impl FromStr for Scenario {
             .chain(Self::with_replication_mistakes())
             .chain(Self::with_group_mistakes())
             .chain(Self::with_migration_mistakes())
-            .chain([Self::Mixed, Self::Toy, Self::Custom])
+            .chain([Self::Mixed, Self::Mishaps, Self::Toy, Self::Custom])
             .chain(Self::with_engine_mistakes())
             .chain(Self::with_mistakes())
             .chain(Self::leaking());
@@ -196,6 +198,7 @@ impl fmt::Display for Scenario {
             Self::Flawed(flaw) => write!(f, "flawed-{flaw}"),
             Self::Excessive(excess) => write!(f, "excess-{excess}"),
             Self::Mixed => f.write_str("mixed"),
+            Self::Mishaps => f.write_str("mishaps"),
             Self::Leaking(leak) => {
                 let named = rehearsal::Leak::ALL.iter().find(|(known, _)| known == leak);
                 write!(f, "leak-{}", named.map_or("", |(_, name)| name))

@@ -198,7 +198,7 @@ pub fn fired_times(class: &'static str, times: u64) {
 /// A point was reached.
 pub fn reach(point: &'static str) {
     debug_assert!(
-        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS]
+        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS, &crate::cluster::MISHAP_POINTS]
             .iter()
             .any(|list| list.contains(&point)),
         "{point} is a point"
@@ -255,6 +255,7 @@ pub fn marks_of(scenario: Scenario) -> Vec<&'static str> {
         Scenario::Node => POINTS.into(),
         Scenario::Group(None) => GROUP_POINTS.into(),
         Scenario::Cluster(None) => CLUSTER_POINTS.into(),
+        Scenario::Mishaps => crate::cluster::MISHAP_POINTS.into(),
         Scenario::Engine(None) => ENGINE_POINTS.into(),
         _ => Vec::new(),
     }

@@ -45,11 +45,14 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
         }
         Course::Replication => _ = machine.spawn(replication::run(world.clone())).output().await,
         Course::Group => _ = machine.spawn(group::run(world.clone())).output().await,
+        Course::Cluster if world.options.has_mishaps() => {
+            _ = machine.spawn(cluster::run_mishaps(world.clone())).output().await
+        }
         Course::Cluster => _ = machine.spawn(cluster::run(world.clone())).output().await,
         Course::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,
         Course::Swarm => _ = machine.spawn(swarm::run(world.clone())).output().await,
     }
-    if !matches!(world.options.course, Course::Operator | Course::Swarm) {
+    if !matches!(world.options.course, Course::Operator | Course::Swarm) && !world.options.has_mishaps() {
         clients.finish_and_judge(&world).await;
     }
     director::note_features(&world);

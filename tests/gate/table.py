@@ -122,7 +122,8 @@ def simulations(plan: Plan) -> Iterator[Stage]:
         "mixed": f"{seeds(3, 16, 20_000)} {plan.in_campaign('--reach-all')}",
         "replication": seeds(3, 25, 10_000),
         "group": seeds(3, 88, 40_000),
-        "cluster": seeds(3, 42, 25_000),
+        "cluster": seeds(3, 36, 25_000),
+        "mishaps": seeds(3, 12, 5000),
         "engine": seeds(5, 90, 20_000),
     }.items():
         yield simulate(f"simulator-{scenario}", f"run --scenario {scenario} --seeds {arguments}")

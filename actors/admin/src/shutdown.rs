@@ -5,14 +5,14 @@ use simurgh_node::client::wait::Wait;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
-/// SHUTDOWN \[NOSAVE | SAVE\] \[NOW\] \[FORCE\] \[ABORT\], with Valkey's \[SAFE\].
+/// SHUTDOWN \[NOSAVE | SAVE\] \[NOW\] \[FORCE\] \[ABORT\], with Valkey's \[SAFE\] and \[FAILOVER\].
 ///
 /// The log is always written and synced. A snapshot is made by SAVE, or without NOSAVE where save points are configured; if it
 /// fails, the server goes on unless FORCE says otherwise. NOW skips the wait for replicas, and ABORT ends it. With SAFE and
-/// without FORCE, a primary that serves slots of a cluster goes on.
+/// without FORCE, a primary that serves slots of a cluster goes on. FAILOVER asks for the handover that only NOW skips.
 pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (mut save, mut nosave, mut abort, mut now, mut force) = (false, false, false, false, false);
-    let mut safe = false;
+    let (mut safe, mut failover) = (false, false);
     for index in 1..args.len() {
         match () {
             () if args.is(index, "NOSAVE") => nosave = true,
@@ -21,11 +21,15 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
             () if args.is(index, "NOW") => now = true,
             () if args.is(index, "FORCE") => force = true,
             () if args.is(index, "SAFE") => safe = true,
+            () if args.is(index, "FAILOVER") => failover = true,
             () => return Err(CommandError::Syntax),
         }
     }
-    if (abort && (save || nosave || now || force || safe)) || (save && nosave) {
+    if (abort && (save || nosave || now || force || safe || failover)) || (save && nosave) {
         return Err(CommandError::Syntax);
+    }
+    if failover && client.live().config.cluster.is_none() {
+        return Err(CommandError::Text("ERR SHUTDOWN FAILOVER is only supported in cluster mode."));
     }
     if abort {
         if !client.node.store.replication.drain.abort() {
@@ -38,13 +42,11 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     if client.session.transaction.is_some() {
         return Err(CommandError::Text("ERR SHUTDOWN is not allowed between MULTI and EXEC"));
     }
-    let has_slots =
-        client.node.slots.routes().is_some_and(|it| it.group().is_some_and(|group| !group.slots.is_empty()));
-    if safe && !force && has_slots && !client.node.store.replication.is_replica() {
+    if safe && !force && client.node.is_primary_with_slots() {
         tracing::warn!("SHUTDOWN SAFE is refused, because this node is a primary with slots. Make a failover first");
         return Err(CommandError::Text("ERR Errors trying to SHUTDOWN. Check logs."));
     }
     let saves = save || (!nosave && !client.live().config.save_points.is_empty());
-    client.pending.wait = Some(Wait::Shutdown { saves, forced: force, is_now: now });
+    client.pending.wait = Some(Wait::Shutdown { saves, forced: force, is_now: now && !failover });
     Ok(())
 }

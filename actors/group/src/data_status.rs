@@ -43,6 +43,8 @@ pub(super) struct DataWatch {
     had_keys: bool,
     /// The last end of the log that a restart is known to find.
     synced: Option<LogPlace>,
+    /// The offset of the last change. `None` while the stream is busy with a change.
+    last_write: Option<u64>,
     /// A later end, with the position of the file that it waits for.
     awaited: Option<(LogPlace, u64)>,
     /// The last figures, with the time and the count of commands at which they were taken.
@@ -74,6 +76,8 @@ impl DataWatch {
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
+            is_cache: !config.append_only,
+            is_idle: self.last_write.is_some_and(|offset| store.commitment.is_idle(&store.log, offset)),
             link: link_of(node),
             committed: store.commitment.committed(),
             hindrance: self.hindrance(store, config),
@@ -122,10 +126,11 @@ impl DataWatch {
 
     fn follow_syncs(&mut self, node: &Node) {
         let store = &node.store;
-        let head =
-            store.stream.marked_head_unless_busy(&store.log).and_then(|head| Some((head.place()?, head.file_position)));
+        let head = store.stream.marked_head_unless_busy(&store.log);
+        self.last_write = head.map(|head| head.last_write);
+        let head = head.and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let (position, has_file) = (store.log.synced(), store.log.stage() == AofStage::On);
+        let (position, has_file) = (store.log.synced(), store.log.stage().is_as_promised());
         let is_synced = |(_, awaited): &(LogPlace, u64)| has_file && *awaited <= position;
         if let Some((place, _)) = head.filter(is_synced).or(self.awaited.filter(is_synced)) {
             if self.synced.map(|known| known.end.epoch) != Some(place.end.epoch) {

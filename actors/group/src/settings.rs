@@ -8,8 +8,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 /// The first setting with which a node could lose or change data behind its group's back, and the reason.
 pub fn conflict_with_group(config: &Config) -> Option<(ConfigKey, &'static str)> {
     let replication = &config.replication;
+    let may_be_cache = config.cluster.as_ref().is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum;
     let conflicts = [
-        (!config.append_only, ConfigKey::AppendOnly, "a node of a group or a cluster needs appendonly yes"),
+        (
+            !config.append_only && !may_be_cache,
+            ConfigKey::AppendOnly,
+            "a node of a group needs appendonly yes, and so does a node of a cluster with group-durability quorum",
+        ),
         (
             !config.aof_use_rdb_preamble,
             ConfigKey::AofUseRdbPreamble,
@@ -101,6 +106,7 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         refuses_failover: cluster.is_some() && values.on(ConfigKey::ClusterReplicaNoFailover),
         may_lead_alone: cluster.is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum,
         versions: VersionRange::OFFERED,
+        nodes_file: None,
     })
 }
 

@@ -3,7 +3,9 @@
 use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
 use super::{epoch_file, sentinel_port, settings, users};
-use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, LogEnd, Order, STATE_FILE, SavedState};
+use simurgh_cluster::group::{
+    GroupEvent, GroupSettings, GroupView, LogEnd, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
+};
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::Actor;
 use simurgh_kernel::core::{Core, abort_on_panic};
@@ -12,6 +14,7 @@ use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
+use simurgh_protocol::config::ConfigKey;
 use simurgh_replication::role::change_role;
 use simurgh_storage::Shard;
 use simurgh_store::control::group::{LoadedData, OrderOutcome};
@@ -33,6 +36,8 @@ pub enum GroupError {
     Unreadable(io::Error),
     #[error("{STATE_FILE} in the data folder {0}. Delete it and set group-peers, and the node joins its group again")]
     State(&'static str),
+    #[error("{name} {fault}. Mend it, or move it away, and the node starts alone and without slots")]
+    NodesFile { name: String, fault: String },
     #[error("{directive}: {error}")]
     Bind { directive: &'static str, error: BindError },
     #[error("cannot start the group's thread: {0}")]
@@ -66,7 +71,11 @@ impl PreparedGroup {
             users::put_in_force(node, saved.users());
             node.store.loading.is_member.store(saved.is_in_group(), Relaxed);
         }
-        let prepared = Self { saved, ..Self::new(node)? };
+        let is_new = !saved.as_ref().is_some_and(SavedState::has_been_in_group);
+        let mut prepared = Self { saved, ..Self::new(node)? };
+        if is_new && prepared.settings.is_sharded {
+            prepared.settings.nodes_file = read_nodes_file(node).await?;
+        }
         let held = hold_all(&node.store.shards).await;
         change_role(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits);
         let live = node.configuration.current();
@@ -123,6 +132,22 @@ impl PreparedGroup {
         node.group.keep_core(core);
         LoadingGroup(loading)
     }
+}
+
+/// What Redis or Valkey has left in `cluster-config-file`.
+async fn read_nodes_file(node: &Node) -> Result<Option<NodesFile>, GroupError> {
+    let name =
+        String::from_utf8_lossy(&node.configuration.current().settings.text(ConfigKey::ClusterConfigFile)).into_owned();
+    let parsed = match node.store.disk.read_range(&name, 0, NODES_FILE_BYTES_MAX + 1).await {
+        Ok(bytes) => NodesFile::parse(&bytes),
+        Err(error) if error.kind() == io::ErrorKind::NotFound || name.is_empty() => Ok(None),
+        Err(error) => Err(format!("cannot be read: {error}")),
+    };
+    let file = parsed.map_err(|fault| GroupError::NodesFile { name: name.clone(), fault })?;
+    if let Some(file) = &file {
+        tracing::info!("By {name}, this node is {}. It forms that cluster with the others", file.describe());
+    }
+    Ok(file)
 }
 
 /// A group whose actor waits for the node's data.

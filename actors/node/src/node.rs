@@ -121,6 +121,12 @@ impl Node {
         self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);
     }
 
+    /// Whether this node serves slots of a cluster.
+    pub fn is_primary_with_slots(&self) -> bool {
+        let has_slots = self.slots.routes().is_some_and(|it| it.group().is_some_and(|group| !group.slots.is_empty()));
+        has_slots && !self.store.replication.is_replica()
+    }
+
     /// Removes a client from the registry and from all that it observes.
     pub fn forget_client(&self, shared: &ClientShared) {
         self.clients.remove(shared.id);

@@ -120,7 +120,7 @@ impl DutyKeeper {
         let position = head.map_or(0, |head| head.file_position);
         node.store.log.sync_soon(CORE, position);
         let is_synced = move |node: &Node| {
-            let is_synced = node.store.log.synced() >= position && node.store.log.stage() == AofStage::On;
+            let is_synced = node.store.log.synced() >= position && node.store.log.stage().is_as_promised();
             if is_synced {
                 rehearsal::testify(|| GroupFact::Promised { node: id, epoch });
             }

@@ -18,7 +18,7 @@ use simurgh_store::facts::GroupFact;
 use simurgh_store::shards::hold_all;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
-use simurgh_store::stream::log::{AofStage, Promise};
+use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -157,7 +157,7 @@ impl PrimaryLink<'_> {
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let synced = log.synced();
         planted!(AckReceived, let synced = head.file_position);
-        let has_file = log.stage() == AofStage::On;
+        let has_file = log.stage().is_as_promised();
         let may_acknowledge = has_file;
         planted!(AckBeforeBase, let may_acknowledge = true);
         if may_acknowledge {

@@ -150,6 +150,8 @@ impl<'a> PrimaryLink<'a> {
         drop(held);
         let mut link = Self::connect(order).await?;
         let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
+        // Only files can supply the data at a fork.
+        let may_cut = may_cut && node.configuration.current().config.append_only;
         link.asks_for_fork = may_cut && member.zip(own_epoch).is_some_and(|(claim, own)| own < claim.epoch);
         let step = link.negotiate(history).await?;
         let client = link.register()?;

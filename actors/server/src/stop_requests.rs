@@ -59,7 +59,9 @@ impl StopRequests {
             supervision::notify(config, supervision::STOPPING);
             tracing::warn!("Received {name} scheduling shutdown...");
             let mut interrupt = pin!(async { while self.next().await != Signal::Interrupt {} });
-            let stops = async { node.store.shutdown.is_asked() || node.store.stop_on_signal(signal).await };
+            let stops = async {
+                node.store.shutdown.is_asked() || node.store.stop_on_signal(signal, node.is_primary_with_slots()).await
+            };
             match unless(interrupt.as_mut(), stops).await {
                 None => return,
                 Some(true) => return interrupt.await,

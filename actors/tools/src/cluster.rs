@@ -1,15 +1,20 @@
 //! `simurgh cluster`: shows and changes a sharded cluster through one of its nodes.
 
+pub mod audit;
 mod backup;
 mod chart;
 mod figures;
+mod inventory;
 mod manifest;
 mod migrations;
 mod mover;
 mod plan;
 mod progress;
 mod rebalance;
+mod receiver;
+mod recover;
 mod replies;
+mod resilience;
 mod restart;
 mod restore;
 mod snapshot_file;
@@ -26,7 +31,10 @@ use crate::subcommands::path;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::ArgMatches;
 use rebalance::Rebalance;
+use restore::Selection;
 use simurgh_kernel::core;
+use simurgh_protocol::config::HostPort;
+use std::ffi::OsString;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -40,6 +48,11 @@ pub struct ClusterOrder {
     action: String,
     /// The address and the folder. `restore` takes them in the reverse order.
     places: (PathBuf, Option<PathBuf>),
+    /// The addresses after the first, for `recover`.
+    further: Vec<String>,
+    accepts_loss: bool,
+    slots: Option<String>,
+    group: Option<String>,
     measure: Option<String>,
     drained: Vec<String>,
     watch: Option<Duration>,
@@ -52,9 +65,14 @@ pub struct ClusterOrder {
 impl ClusterOrder {
     /// The order in the arguments of `cluster`.
     pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
+        let further = matches.get_many::<OsString>("FOLDER").into_iter().flatten();
         Some(Self {
             action: matches.get_one("ACTION").cloned()?,
             places: (path(matches, "ADDRESS")?, path(matches, "FOLDER")),
+            further: further.map(|address| address.to_string_lossy().into_owned()).collect(),
+            accepts_loss: matches.get_flag("accept-loss"),
+            slots: matches.get_one("slots").cloned(),
+            group: matches.get_one("group").cloned(),
             measure: matches.get_one("by").cloned(),
             drained: matches.get_many("drain").into_iter().flatten().cloned().collect(),
             watch: matches.get_one("watch").copied(),
@@ -65,7 +83,7 @@ impl ClusterOrder {
         })
     }
 
-    /// Returns false if `status` finds a problem, or if `rebalance` has not carried out its plan.
+    /// Returns false if `status` finds a problem, if a plan was not carried out, or if keys were evicted or left out.
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
         self.check_options()?;
         let (address, folder) = self.address_and_folder()?;
@@ -84,6 +102,8 @@ impl ClusterOrder {
             ("--drain", !self.drained.is_empty(), "rebalance"),
             ("--yes", self.is_confirmed, "rebalance"),
             ("--command", self.command.is_some(), "restart"),
+            ("--slots", self.slots.is_some(), "restore"),
+            ("--group", self.group.is_some(), "restore"),
         ];
         for (name, is_given, action) in given {
             ensure!(
@@ -91,6 +111,11 @@ impl ClusterOrder {
                 "only `cluster {action}` takes {name}. See `simurgh help cluster`"
             );
         }
+        let may_accept_loss = matches!(self.action.as_str(), "rebalance" | "recover");
+        ensure!(
+            !self.accepts_loss || may_accept_loss,
+            "only `cluster rebalance` and `cluster recover` take --accept-loss"
+        );
         ensure!(self.watch.is_none() || self.measure.as_deref() == Some("load"), "--watch needs --by load");
         Ok(())
     }
@@ -98,6 +123,10 @@ impl ClusterOrder {
     /// The folder is empty for an action that takes none.
     fn address_and_folder(&self) -> Result<(&Path, &Path)> {
         match (self.action.as_str(), &self.places) {
+            ("recover", (address, _)) => Ok((address, Path::new(""))),
+            (action, _) if self.further.len() > 1 => {
+                bail!("`cluster {action}` has too many arguments. See `simurgh help cluster`")
+            }
             ("backup", (address, Some(folder))) | ("restore", (folder, Some(address))) => Ok((address, folder)),
             ("backup", (_, None)) => bail!("name the folder: simurgh cluster backup ADDRESS FOLDER"),
             ("restore", (_, None)) => bail!("name the folder and a node: simurgh cluster restore FOLDER ADDRESS"),
@@ -114,16 +143,36 @@ impl ClusterOrder {
         }
     }
 
+    fn selection(&self) -> Result<Selection<'_>> {
+        Ok(match (&self.slots, &self.group) {
+            (Some(text), _) => {
+                let slots = replies::parse_slots(&text.replace(',', " ")).filter(|slots| !slots.is_empty());
+                Selection::Slots(slots.context("write --slots as in 0-99,105")?)
+            }
+            (None, Some(node)) => Selection::Group(node),
+            (None, None) => Selection::All,
+        })
+    }
+
+    /// All addresses on the command line. The login of the first serves for all.
+    fn addresses(&self, access: &GroupAccess) -> Result<Vec<HostPort>> {
+        let further = self.further.iter().map(|text| Ok(ServerUrl::parse(text, self.tls.is_forced)?.address));
+        let all: Result<_> = std::iter::once(Ok(access.entry().clone())).chain(further).collect();
+        all.context("cannot read an address")
+    }
+
     async fn act(&self, access: &GroupAccess, folder: &Path, out: &mut impl Write) -> Result<bool> {
         match self.action.as_str() {
             "status" => return status::status(access, out).await,
             "rebalance" => {
                 let (measure, drained, is_confirmed) = (self.measure(), &self.drained, self.is_confirmed);
-                return Rebalance { access, measure, drained, is_confirmed }.run(out).await;
+                let accepts_loss = self.accepts_loss;
+                return Rebalance { access, measure, drained, is_confirmed, accepts_loss }.run(out).await;
             }
+            "recover" => return recover::recover(access, self.addresses(access)?, self.accepts_loss, out).await,
             "restart" => restart::restart(access, self.command.as_deref(), out).await?,
-            "backup" => backup::back_up(access, folder, out).await?,
-            "restore" => restore::restore(access, folder, out).await?,
+            "backup" => return backup::back_up(access, folder, out).await,
+            "restore" => restore::restore(access, folder, self.selection()?, out).await?,
             other => bail!("'{other}' is no action. See `simurgh help cluster`"),
         }
         Ok(true)

@@ -70,6 +70,7 @@ pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
     reader.take_lines().into_iter().for_each(|line| loading.line(line));
     std::mem::take(&mut loading.user_lines).into_iter().for_each(|line| loading.apply(Ok(line)));
     loading.acl_file();
+    loading.settings.imply_tls_replication();
     loading.errors.extend(loading.settings.refusals());
     loading.finish(sources.file.as_deref())
 }

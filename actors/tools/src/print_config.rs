@@ -21,7 +21,7 @@ pub fn print_config(settings: &ConfigValues, out: &mut impl Write) -> io::Result
 }
 
 fn shown_value(settings: &ConfigValues, key: ConfigKey) -> String {
-    let value = settings.text(key);
+    let value = settings.text_in_force(key);
     let plain = !value.is_empty() && value.iter().all(|byte| byte.is_ascii_graphic());
     match (key.row().secret && !value.is_empty(), plain) {
         (true, _) => "(hidden)".to_owned(),

@@ -223,7 +223,7 @@ impl RemoteServer {
     }
 
     /// Fetches a snapshot as a replica does, and passes it to `take` in pieces.
-    pub async fn fetch_snapshot(mut self, mut take: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
+    pub async fn fetch_snapshot(mut self, mut take: impl AsyncFnMut(&[u8]) -> Result<()>) -> Result<()> {
         // Without the capability `simurgh`, the server refuses data that an old Redis could not read.
         self.ask(&["REPLCONF", "capa", "eof", "capa", "simurgh", "rdb-only", "1"]).await?;
         self.send(b"*1\r\n$4\r\nSYNC\r\n").await?;
@@ -231,7 +231,7 @@ impl RemoteServer {
         let refusal = || format!("{} refused SYNC: {}", self.url.address, String::from_utf8_lossy(&line));
         let mut frame = PayloadFrame::parse(&line).ok().with_context(refusal)?;
         loop {
-            take(&frame.take(&mut self.input))?;
+            take(&frame.take(&mut self.input)).await?;
             if frame.is_complete() {
                 return Ok(());
             }

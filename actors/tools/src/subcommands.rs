@@ -116,7 +116,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     },
     Subcommand {
         name: "cluster",
-        summary: "Show a sharded cluster's health, rebalance it, restart it, back it up, or restore it",
+        summary: "Show a sharded cluster's health, or rebalance, restart, back up, restore or recover it",
         arguments: Some(cluster_arguments),
         details: &[
             "status ADDRESS prints groups, slots, keys, memory, load and migrations. The exit code is 1 unless all is whole.",
@@ -125,6 +125,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
             "restart ADDRESS restarts every node, group by group, as `simurgh group restart` does.",
             "backup ADDRESS FOLDER writes a snapshot of each group, and a manifest, into a new folder.",
             "restore FOLDER ADDRESS copies a backup into a running cluster that has no keys, with any number of groups.",
+            "recover ADDRESS... shows how a cluster could serve all its keys again, and what may be lost. --accept-loss does it.",
             "ADDRESS is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT] of any node. REDISCLI_AUTH may hold the password.",
         ],
         example: "rebalance db1:6379 --by memory",
@@ -260,11 +261,13 @@ fn group_arguments() -> Vec<Arg> {
 }
 
 fn cluster_arguments() -> Vec<Arg> {
-    let actions = ["status", "rebalance", "restart", "backup", "restore"];
+    let actions = ["status", "rebalance", "restart", "backup", "restore", "recover"];
     let own = vec![
         Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
         path_argument("ADDRESS", "Any node of the cluster. With restore, FOLDER comes first"),
-        path_argument("FOLDER", "With backup and restore: the backup's folder").required(false),
+        path_argument("FOLDER", "With backup and restore: the backup's folder. With recover: further addresses")
+            .required(false)
+            .num_args(1..),
         option("by", "MEASURE", "With rebalance: what the groups share evenly. Default: slots")
             .value_parser(["slots", "memory", "load"]),
         option("drain", "NODE", "With rebalance: move all slots off this node's group. May be repeated")
@@ -272,6 +275,13 @@ fn cluster_arguments() -> Vec<Arg> {
         option("watch", "SECONDS", "With --by load: how long to measure. Default: 10")
             .value_parser(|text: &str| seconds(text, 0.1)),
         switch("yes", "With rebalance: move the slots without asking"),
+        switch(
+            "accept-loss",
+            "With recover: carry the plan out. With rebalance: move slots that do not fit their target",
+        ),
+        option("slots", "RANGES", "With restore: only these slots, as in 0-99,105. Keys that exist stay"),
+        option("group", "NODE", "With restore: only the slots of this node's group. Keys that exist stay")
+            .conflicts_with("slots"),
         option("command", "COMMAND", "With restart: run this in sh, with NODE_NAME, NODE_HOST and NODE_PORT set"),
         option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
             .value_parser(|text: &str| seconds(text, 0.1)),

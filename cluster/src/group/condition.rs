@@ -1,6 +1,8 @@
 //! Whether a write would commit on a node now, and if not, why. Each node judges itself, and its beacon has the verdict.
 //! Elections, the status and the health checks all read it from there.
 
+use super::names::NodeId;
+
 /// Why a node commits no writes as the primary, or would commit none if it were elected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "`describe` has the meaning of each variant")]
@@ -105,6 +107,25 @@ pub(super) struct Condition {
     /// Writing that file takes more than half of the timeout.
     pub has_slow_saves: bool,
     pub safety: Option<SafetySettings>,
+    /// Its copy may lack writes that it has acknowledged, so its promise does not count in an election.
+    pub has_lost_writes: bool,
+    /// `appendonly no`.
+    pub is_cache: bool,
+    /// On a primary: it has no write or read that waits for a commit.
+    pub is_idle: bool,
+    /// On a node outside any cluster: the id that it has given up.
+    pub former_id: Option<NodeId>,
+    /// What decides which of two clusters joins the other.
+    pub weight: Option<ClusterWeight>,
+}
+
+/// What a node tells about its whole cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ClusterWeight {
+    /// The slots that have an owner.
+    pub slots: usize,
+    /// None of its nodes is known to have keys.
+    pub is_empty: bool,
 }
 
 /// Writes and a stop wait at most this many timeouts for a successor to catch up.

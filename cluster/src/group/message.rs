@@ -56,7 +56,7 @@ pub(super) struct Beacon {
     pub is_vetted: bool,
     /// The runs that wait for that, and that it has found to be no old copies.
     pub trusted_runs: Vec<u64>,
-    /// The index of the last entry that its map has.
+    /// The index of the last entry that its map has. Outside any cluster, it ranks the last map that the node knows.
     pub map_index: u64,
     pub leader: Option<NodeAddress>,
     pub applicant: Option<Applicant>,
@@ -145,6 +145,11 @@ pub(super) enum Message {
         epoch: u64,
         to: NodeId,
     },
+    /// To a node of a cluster whose log has begun this run with less than it once `had`.
+    Shortfall {
+        run: u64,
+        had: LogEnd,
+    },
 }
 
 /// A message with its sender.
@@ -180,7 +185,7 @@ impl Beacon {
 
     /// Whether the node may replace a primary without an operator's order.
     pub fn can_take_over(&self) -> bool {
-        self.is_vetted && self.hindrance().is_none() && !self.refuses_failover
+        self.is_vetted && self.hindrance().is_none() && !self.refuses_failover && !self.condition.has_lost_writes
     }
 
     /// The beacon without the figures that move all the time.
@@ -217,7 +222,8 @@ impl Envelope {
             | Message::Declined(_)
             | Message::Expelled { .. }
             | Message::Request { .. }
-            | Message::HandOver { .. } => None,
+            | Message::HandOver { .. }
+            | Message::Shortfall { .. } => None,
         }
     }
 
@@ -231,7 +237,7 @@ impl Envelope {
             Message::Request { number, changes } => {
                 MapEntry::Requested { by: self.from, number: *number, changes: changes.clone() }.is_valid()
             }
-            Message::Expelled { .. } | Message::HandOver { .. } => true,
+            Message::Expelled { .. } | Message::HandOver { .. } | Message::Shortfall { .. } => true,
         };
         is_sound && self.from.0 != 0
     }

@@ -17,7 +17,8 @@
 //! | `peers` | what a node has heard of the others |
 //! | `planner` | the leader's decisions: elections, members, joining nodes |
 //! | `controller` | one node's machine: events in, actions out |
-//! | `saved` | the file that a node keeps between starts |
+//! | `saved`, `nodes_file` | the file that a node keeps between starts; the one that Redis has kept |
+//! | `custody` | which keys a node may give up |
 //! | `quorum` | the primary's count of acknowledgements |
 //! | `ticket` | how a member proves who it is |
 //! | `link` | the frames on the stream's link to a member |
@@ -26,12 +27,14 @@
 mod condition;
 mod consensus;
 mod controller;
+mod custody;
 mod formats;
 mod link;
 mod map;
 mod message;
 mod names;
 mod node_entry;
+mod nodes_file;
 mod peers;
 mod planner;
 mod quorum;
@@ -60,9 +63,10 @@ pub use map::{
 pub use message::{Envelope, LinkReport, NodeLoad};
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
 pub use node_entry::{Announced, NodeEntry};
+pub use nodes_file::{NODES_FILE_BYTES_MAX, NodesFile};
 pub use quorum::{Checkpoints, Quorum};
 pub use saved::{STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};
 pub use ticket::MemberTicket;
 pub use versions::{ProtocolVersion, VersionRange};
-pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};
+pub use view::{GroupState, GroupView, LastPlace, NodeHealth, NodeRole, NodeView, OtherNode};

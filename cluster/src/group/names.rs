@@ -114,6 +114,9 @@ pub struct LogEnd {
 }
 
 impl LogEnd {
+    /// No peer finds anything missing from a log with this end.
+    pub(super) const UNKNOWN: Self = Self { epoch: u64::MAX, offset: u64::MAX };
+
     /// Whether this log is shorter than one that was once synced. Before its first epoch, a node has acknowledged nothing.
     pub(super) fn lacks(self, synced: Self) -> bool {
         synced.epoch > 0 && self < synced

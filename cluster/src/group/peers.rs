@@ -38,13 +38,20 @@ pub(super) struct PeerTable {
 }
 
 impl PeerTable {
-    /// Whether the peer has started with less than it once had. It may then have forgotten votes or acknowledged writes.
-    pub fn is_outdated(&self, node: NodeId, run: u64, beacon: &Beacon) -> bool {
-        let has_less = |memory: &Memory| {
-            beacon.life <= memory.version || (beacon.group == memory.group && beacon.end_at_start.lacks(memory.synced))
-        };
-        planted!(OldCopyTrusted, return false);
-        self.memories.get(&node).is_some_and(|memory| memory.run != run && has_less(memory))
+    fn memory_before(&self, node: NodeId, run: u64) -> Option<&Memory> {
+        planted!(OldCopyTrusted, return None);
+        self.memories.get(&node).filter(|memory| memory.run != run)
+    }
+
+    /// Whether the peer has started with an older state file than it once had. It may then have forgotten votes.
+    pub fn has_old_state(&self, node: NodeId, run: u64, beacon: &Beacon) -> bool {
+        self.memory_before(node, run).is_some_and(|memory| beacon.life <= memory.version)
+    }
+
+    /// The end that the peer's log once had, if it has started with less.
+    pub fn shortfall(&self, node: NodeId, run: u64, beacon: &Beacon) -> Option<LogEnd> {
+        let memory = self.memory_before(node, run).filter(|memory| beacon.group == memory.group)?;
+        beacon.end_at_start.lacks(memory.synced).then_some(memory.synced)
     }
 
     /// Whether another process with the newcomer's id still runs at another address. The one that came first keeps the id.

@@ -60,6 +60,7 @@ impl Identity {
 pub struct SavedState {
     pub(super) identity: Identity,
     pub(super) memories: BTreeMap<NodeId, Memory>,
+    /// A node of a cluster that has given up its id keeps its last map here.
     pub(super) log: Option<ControlLog>,
 }
 
@@ -104,28 +105,41 @@ impl SavedState {
     /// The file for a node whose log is about to lose writes. The node then joins its group again under a new id.
     #[must_use]
     pub fn before_loss(mut self) -> Vec<u8> {
-        self.identity.synced = LogEnd { epoch: u64::MAX, offset: u64::MAX };
+        self.identity.synced = LogEnd::UNKNOWN;
         self.encode()
     }
 
     /// The map, if the node is in a group.
     #[must_use]
     pub fn map(&self) -> Option<&ClusterMap> {
-        self.log.as_ref().map(|log| &log.applied.map)
+        self.own_log().map(|log| &log.applied.map)
+    }
+
+    /// The log, unless it is only the last map of a former id.
+    fn own_log(&self) -> Option<&ControlLog> {
+        let Identity { id, group, former_cluster, .. } = self.identity;
+        let is_former = |log: &&ControlLog| {
+            group.is_none() && former_cluster == Some(log.applied.map.id) && !log.applied.includes(id)
+        };
+        self.log.as_ref().filter(|log| !is_former(log))
+    }
+
+    /// Whether the node has ever been part of a group.
+    #[must_use]
+    pub fn has_been_in_group(&self) -> bool {
+        self.log.is_some() || self.identity.former_cluster.is_some()
     }
 
     /// Whether the node has peers, and can tell them that it is loading.
     #[must_use]
     pub fn may_vote_while_loading(&self) -> bool {
-        self.log
-            .as_ref()
-            .is_some_and(|log| log.applied.map.nodes.len() > 1 && log.applied.version >= ProtocolVersion::V4)
+        self.own_log().is_some_and(|log| log.applied.map.nodes.len() > 1 && log.applied.version >= ProtocolVersion::V4)
     }
 
     /// Whether the node has joined a group.
     #[must_use]
     pub fn is_in_group(&self) -> bool {
-        self.log.is_some()
+        self.own_log().is_some()
     }
 
     /// Whether the node's log has yet to reach its group's epoch. It may then be empty, or end with writes that the group has

@@ -58,13 +58,13 @@ impl GroupView {
     /// another node. But a primary that still commits serves on.
     #[must_use]
     pub fn has_usable_map(&self) -> bool {
-        self.hears_majority() || (self.committed_offset > 0 && !self.others.is_empty())
+        self.hears_majority() || (self.takes_writes && (self.is_sharded || !self.others.is_empty()))
     }
 
     /// `cluster_state` is ok.
     #[must_use]
     pub fn is_cluster_up(&self) -> bool {
-        self.has_usable_map() && !self.is_cluster_down && (self.committed_offset > 0 || !self.others.is_empty())
+        self.has_usable_map() && !self.is_cluster_down && (self.takes_writes || !self.others.is_empty())
     }
 
     /// Whether a node of the map has been silent for the timeout.

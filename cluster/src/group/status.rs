@@ -41,6 +41,7 @@ impl GroupView {
         let mut facts = vec![role.to_owned(), node.health.name().to_owned()];
         facts.extend((node.lag_bytes > 0).then(|| format!("{} bytes behind", node.lag_bytes)));
         facts.extend(node.hindrance.map(|hindrance| hindrance.describe().to_owned()));
+        facts.extend(node.has_lost_writes.then(|| "may lack writes".to_owned()));
         let newer = node.newest_version.filter(|newest| *newest > self.version);
         facts.extend(newer.map(|newest| format!("ready for protocol {newest}")));
         facts.extend((!node.is_voter).then(|| "no vote".to_owned()));
@@ -75,6 +76,11 @@ impl GroupView {
                 "{obstacle}, so it hears nobody. Mend its disk, and ask another node about the group."
             ));
         }
+        if self.is_sharded
+            && let Some(advice) = self.advice_in_cluster(&down)
+        {
+            return Some(advice);
+        }
         Some(match self.state {
             GroupState::Ok if self.nodes.len() < 2 && !self.others.is_empty() => {
                 "This group has no replica, so its slots are not served while this node is down. See CLUSTER REPLICATE."
@@ -104,10 +110,38 @@ impl GroupView {
         })
     }
 
+    /// GROUP RECOVER would split a sharded cluster, so its advice differs. `down` names the group's silent nodes.
+    fn advice_in_cluster(&self, down: &str) -> Option<String> {
+        const TAKEOVER: &str =
+            "run `simurgh cluster recover`, or send CLUSTER FAILOVER TAKEOVER to the node with the most data";
+        if self.state == GroupState::NoMajority {
+            return Some(
+                "Start the silent nodes of the cluster again, or mend the network. If they are gone for good or have new \
+                 addresses, run `simurgh cluster recover` with the addresses of all nodes that run."
+                    .to_owned(),
+            );
+        }
+        if self.state != GroupState::NoPrimary || self.hindrance().is_some() {
+            return None;
+        }
+        Some(if down.is_empty() {
+            format!(
+                "If this lasts, no node has all writes of the group. Start one on its former folder. To go on without those writes, {TAKEOVER}."
+            )
+        } else {
+            format!(
+                "Start {down} again, or mend the network. To go on without the writes that only they have, {TAKEOVER}."
+            )
+        })
+    }
+
     /// GROUP RECOVER: what a new group on this node's data would lose. The error says why none is needed.
     pub fn describe_recovery(&self) -> Result<String, &'static str> {
-        if self.committed_offset > 0 && self.state != GroupState::NoMajority {
+        if self.takes_writes && self.state != GroupState::NoMajority {
             return Err("the group has a primary and a majority, so there is nothing to recover. See GROUP REMOVE");
+        }
+        if self.hears_majority() && !self.others.is_empty() {
+            return Err("the cluster has a majority, and this would split it. See CLUSTER FAILOVER TAKEOVER");
         }
         let place = |end: LogEnd| format!("epoch {}, offset {}", end.epoch, end.offset);
         let mut lines = vec![

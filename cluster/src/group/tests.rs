@@ -2,9 +2,11 @@
 
 mod cluster;
 mod frames;
+mod meetings;
 mod mishaps;
 mod mixed;
 mod recorded;
+mod recovery;
 mod samples;
 
 use super::consensus::{RaftKind, RaftMessage};
@@ -29,6 +31,7 @@ struct TestNode {
     assignment: Option<Assignment>,
     is_arbiter: bool,
     versions: VersionRange,
+    nodes_file: Option<String>,
 }
 
 #[derive(Default)]
@@ -39,8 +42,9 @@ struct TestGroup {
     now_ms: u64,
     /// The nodes are in cluster mode, and have no `group-peers`.
     is_cluster: bool,
-    /// `cluster-replica-no-failover` and `cluster-node-timeout` of all nodes.
+    /// `cluster-replica-no-failover`, `group-durability quorum` and `cluster-node-timeout` of all nodes.
     refuses_failover: bool,
+    waits_for_quorum: bool,
     node_timeout_ms: u64,
     frames_sent: usize,
     bytes_sent: usize,
@@ -89,7 +93,8 @@ impl TestGroup {
             is_cluster: self.is_cluster,
             is_sharded: self.is_cluster,
             refuses_failover: self.refuses_failover,
-            may_lead_alone: self.is_cluster,
+            may_lead_alone: self.is_cluster && !self.waits_for_quorum,
+            nodes_file: node.nodes_file.as_ref().and_then(|text| NodesFile::parse(text.as_bytes()).unwrap()),
             announced: Announced { follows_last_slot: true, ..Announced::default() },
             versions: node.versions,
             ..GroupSettings::default()
@@ -204,7 +209,11 @@ impl TestGroup {
     }
 
     fn primary(&self) -> Option<usize> {
-        self.nodes.iter().position(|node| matches!(node.assignment, Some(Assignment { duty: Duty::Lead { .. }, .. })))
+        (0..self.nodes.len()).find(|node| self.leads(*node))
+    }
+
+    fn leads(&self, node: usize) -> bool {
+        matches!(self.nodes[node].assignment, Some(Assignment { duty: Duty::Lead { .. }, .. }))
     }
 
     fn view(&self, node: usize) -> GroupView {

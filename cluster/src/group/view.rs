@@ -6,6 +6,7 @@ use super::message::NodeLoad;
 use super::names::{GroupId, LogEnd, NodeId};
 use super::node_entry::NodeEntry;
 use super::versions::{ProtocolVersion, VersionRange};
+use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -115,6 +116,8 @@ pub struct NodeView {
     pub lag_bytes: u64,
     /// Why a write would not commit on it.
     pub hindrance: Option<Hindrance>,
+    /// Its copy may lack writes that it has acknowledged, so it does not count in an election.
+    pub has_lost_writes: bool,
     /// `None` until it has told them.
     pub safety: Option<SafetySettings>,
     /// The run that this node has accepted for it.
@@ -140,6 +143,19 @@ pub struct OtherNode {
     pub load: Option<NodeLoad>,
 }
 
+/// Where a node stands in a map.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LastPlace {
+    /// The cluster.
+    pub cluster: GroupId,
+    /// The last entry that the map has.
+    pub map_index: u64,
+    /// The node's group.
+    pub group: GroupId,
+    /// The slots of that group.
+    pub slots: SlotSet,
+}
+
 /// The whole group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupView {
@@ -157,8 +173,16 @@ pub struct GroupView {
     pub data_end: LogEnd,
     /// The verdict.
     pub state: GroupState,
-    /// The node is part of no map, and knows of no other node that has its keys.
+    /// The node knows of no primary that has its keys.
     pub may_have_last_copy: bool,
+    /// Its copy may lack writes that it has acknowledged.
+    pub has_lost_writes: bool,
+    /// The node is meant for a cluster of several groups.
+    pub is_sharded: bool,
+    /// The primary answers, and has committed its epoch or needs no commit.
+    pub takes_writes: bool,
+    /// Its place in the last map that it knows, also if it has given up its id.
+    pub last_place: Option<LastPlace>,
     /// Why the node is in no group yet, or takes no part in it. On a removed node, how to add it again.
     pub obstacle: Option<String>,
     /// The node has no `group-peers`, so only its folder ties it to the group.
@@ -208,6 +232,10 @@ impl GroupView {
             data_end: LogEnd::default(),
             state: GroupState::Joining,
             may_have_last_copy: true,
+            has_lost_writes: false,
+            is_sharded: false,
+            takes_writes: false,
+            last_place: None,
             obstacle: None,
             lacks_peers: false,
             timeout_ms: 0,
@@ -232,6 +260,7 @@ impl GroupView {
     #[must_use]
     pub fn cut_off_by(&self, obstacle: String) -> Self {
         let mut view = Self { obstacle: Some(obstacle), leader: None, committed_offset: 0, ..self.clone() };
+        view.takes_writes = false;
         if !matches!(view.state, GroupState::Joining | GroupState::Removed) {
             view.state = GroupState::NoMajority;
         }

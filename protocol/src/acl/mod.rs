@@ -25,6 +25,7 @@ mod tests;
 
 pub use denial::{Denial, DenialReason};
 pub use limits::{UserLimits, UserSeat};
+pub use password::password_digest;
 pub use prefix_counter::{PrefixCounter, PrefixCounters};
 pub use request::AclRequest;
 pub use rule::{AclError, RuleFault, without_password};

@@ -3,6 +3,12 @@
 use super::rule::RuleFault;
 use sha2::{Digest, Sha256};
 
+/// A password's SHA-256, as ACL LIST shows it.
+#[must_use]
+pub fn password_digest(password: &[u8]) -> String {
+    PasswordHash::of(password).digits()
+}
+
 /// The SHA-256 of a password.
 #[derive(Clone, Copy)]
 pub(super) struct PasswordHash([u8; 32]);

@@ -140,6 +140,11 @@ impl AclUser {
         self.passwords.is_none()
     }
 
+    /// The digests of the passwords with which the user can log in.
+    pub fn password_digests(&self) -> impl Iterator<Item = String> {
+        self.passwords.iter().flatten().filter(|_| self.is_enabled).map(PasswordHash::digits)
+    }
+
     pub(super) fn accepts(&self, hash: PasswordHash) -> bool {
         self.passwords.as_ref().is_none_or(|passwords| passwords.contains(&hash)) && self.is_enabled
     }

@@ -1,6 +1,6 @@
 //! The directives of cluster mode.
 
-use super::settings::{ConfigSource, ConfigValues};
+use super::settings::{ConfigSource, ConfigValues, Given};
 use super::table::ConfigKey;
 
 /// What holds on a node with `cluster-enabled yes`.
@@ -30,6 +30,22 @@ impl ConfigValues {
             failover_ms: node_timeout_ms.min(u32::MAX.into()).max(self.number(ConfigKey::GroupTimeoutMs)),
             keeps_slot_stats: self.on(ConfigKey::ClusterSlotStatsEnabled),
         })
+    }
+
+    /// The value of `key` that is in force, as `CONFIG GET` answers it.
+    pub fn text_in_force(&self, key: ConfigKey) -> Vec<u8> {
+        let cluster = (key == ConfigKey::ClusterNodeTimeout).then(|| self.cluster()).flatten();
+        cluster.map_or_else(|| self.text(key), |cluster| cluster.failover_ms.to_string().into_bytes())
+    }
+
+    /// Turns `tls-replication` on for a node of a cluster that speaks only TLS, unless it is set. Its peers could not reach it otherwise.
+    pub fn imply_tls_replication(&mut self) {
+        let speaks_only_tls = self.on(ConfigKey::TlsCluster) && self.number::<u16>(ConfigKey::Port) == 0;
+        let is_unset = *self.origin(ConfigKey::TlsReplication) == ConfigSource::Default;
+        if self.on(ConfigKey::ClusterEnabled) && speaks_only_tls && is_unset {
+            let origin = self.origin(ConfigKey::TlsCluster).clone();
+            self.put(ConfigKey::TlsReplication, Given::Whole(b"yes"), origin).expect("a switch takes yes");
+        }
     }
 
     /// Whether replies in a group wait for a quorum.

@@ -99,7 +99,8 @@ impl WantedLines {
         let (value, default) = (settings.value(key), default_value(key));
         // An included file may set another value, so an explicit value is written even if it is the default.
         let set = *settings.origin(key) != ConfigSource::Default;
-        let always = set && (*value != default || includes);
+        // `cluster-node-timeout` is in force only once it is set.
+        let always = set && (*value != default || includes || key == ConfigKey::ClusterNodeTimeout);
         let mut values = value.line_values(row.kind);
         if row.kind == ConfigKind::OutputLimits && !includes {
             let defaults = default.line_values(row.kind);

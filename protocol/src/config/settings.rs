@@ -200,7 +200,7 @@ impl ConfigValues {
         &self.entry(key).value
     }
 
-    /// The value of `key` as `CONFIG GET` answers it.
+    /// The value of `key` as text.
     pub fn text(&self, key: ConfigKey) -> Vec<u8> {
         self.value(key).text(key.row().kind)
     }
@@ -276,7 +276,7 @@ impl ConfigValues {
         let mut found: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
         let mut add = |name: &[u8], key: ConfigKey| {
             if !found.iter().any(|(other, _)| other.eq_ignore_ascii_case(name)) {
-                found.push((name.to_vec(), self.text(key)));
+                found.push((name.to_vec(), self.text_in_force(key)));
             }
         };
         for pattern in patterns {

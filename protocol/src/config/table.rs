@@ -62,7 +62,7 @@ pub(super) const IO_BACKENDS: &[&str] = &["auto", "epoll", "uring"];
 pub(super) const SUPERVISORS: &[&str] = &["upstart", "systemd", "auto", "no"];
 /// Names of the values of `enable-debug-command` and its kin.
 pub(super) const PERMISSIONS: &[&str] = &["no", "yes", "local"];
-const SHUTDOWN: &[&str] = &["default", "save", "nosave", "now", "force"];
+const SHUTDOWN: &[&str] = &["default", "save", "nosave", "now", "force", "safe", "failover"];
 const FACILITIES: &[&str] = &["user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"];
 
 macro_rules! rows {
@@ -577,13 +577,13 @@ rows! {
     ClusterGroups => integer("cluster-groups", "1", Bounds::new(1, 1000)).own_start_only();
     /// FUNCTION LOAD, DELETE, FLUSH and RESTORE on this node change the libraries of all groups.
     ClusterSharedFunctions => switch("cluster-shared-functions", "no");
-    /// The file of the cluster's state.
-    ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only().no_meaning(NO_GOSSIP);
+    /// The file that Redis or Valkey has left. A node that has never been in a cluster forms the one that it describes.
+    ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only();
     /// How that file is saved.
     ClusterConfigSaveBehavior => choice("cluster-config-save-behavior", "sync", &["sync", "best-effort"]).no_meaning(NO_GOSSIP);
     /// The port for messages between nodes, unless `group-port` is set.
     ClusterPort => integer("cluster-port", "0", PORT).start_only();
-    /// For how many milliseconds a silent primary keeps its role. Unless this is set, `group-timeout-ms` applies.
+    /// For how many milliseconds a silent primary keeps its role. Unless this is set and longer, `group-timeout-ms` applies, and CONFIG GET shows that.
     ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG);
     /// How old a replica's data may be for a failover.
     ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]).no_meaning(NO_GOSSIP);

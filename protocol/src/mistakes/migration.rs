@@ -25,5 +25,9 @@ plantable_mistakes! {
         ArrivingKeysExpire => "arriving-keys-expire",
         /// Clients that wait for a key of a slot that has left go on waiting.
         WaitersKept => "waiters-kept",
+        /// A node that has been removed from its cluster lets CLUSTER RESET erase its keys.
+        LastCopyErased => "last-copy-erased",
+        /// After CLUSTER SETSLOT NODE, the former owner deletes the keys that have not moved.
+        UnmovedKeysPurged => "unmoved-keys-purged",
     }
 }

@@ -7,12 +7,14 @@
 //! | `clients` | clients that follow `MOVED` and `ASK` |
 //! | `moves` | migrations, and the faults that are aimed at their steps |
 //! | `invariants` | I13 and I16 |
+//! | `mishaps` | another course on the same nodes: an operator's commands, wrong ones too |
 //! | `ending` | what must hold once all faults have ended |
 
 mod clients;
 mod ending;
 mod flush;
 mod invariants;
+mod mishaps;
 mod moves;
 mod tags;
 
@@ -22,6 +24,7 @@ use crate::director::direct;
 use crate::group::{Invariants, SimGroup};
 use crate::world::SimWorld;
 use invariants::SlotInvariants;
+pub use mishaps::{MISHAP_POINTS, run_mishaps};
 use moves::ClusterSteps;
 use tags::SimCluster;
 

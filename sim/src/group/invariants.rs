@@ -1,11 +1,11 @@
 //! The judges of what nodes testify, at the moment at which it becomes true. `docs/simulation.md` lists the invariants.
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use simurgh_cluster::group::{
-    ClusterMap, EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of,
+    ClusterMap, EpochStart, GroupId, GroupState, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of,
 };
 use simurgh_kernel::time;
 use simurgh_system::facts::{GroupFact, HistoryOffered};
@@ -42,6 +42,8 @@ pub struct Invariants {
     /// The nodes that have reported their logs for each election.
     promises: BTreeMap<u64, Members>,
     ids: BTreeMap<usize, NodeId>,
+    /// The nodes that say that they have lost writes.
+    doubting: BTreeSet<usize>,
     epochs: BTreeMap<u64, EpochFacts>,
     /// Each value that a user has had, with the index of the map that first had it.
     user_rules: BTreeMap<Vec<u8>, u64>,
@@ -57,6 +59,7 @@ impl Invariants {
             promised: BTreeMap::new(),
             promises: BTreeMap::new(),
             ids: BTreeMap::new(),
+            doubting: BTreeSet::new(),
             epochs: BTreeMap::new(),
             user_rules: BTreeMap::new(),
         }
@@ -152,9 +155,11 @@ impl Invariants {
         let Some(map) = map.filter(|_| view.map_index > 0) else { return Ok(()) };
         if self.ids.insert(node, view.own_id).is_some_and(|old| old != view.own_id) {
             tally::reach("a node has joined its group again under a new id");
+            self.doubting.remove(&node);
             let was_allowed = std::mem::take(&mut self.group.state().nodes[node].may_change_id);
             require(was_allowed, || format!("I14: node {node} has lost its id, although its disk has lost nothing"))?;
         }
+        self.judge_doubt(node, view)?;
         if let Some(leader) = view.leader {
             let first = *self.leaders.entry(view.term).or_insert(leader);
             require(first == leader, || format!("I1: two nodes lead term {}", view.term))?;
@@ -180,6 +185,19 @@ impl Invariants {
         let has_first_byte =
             self.epochs.get(&view.own_end.epoch).is_none_or(|it| view.own_end.offset > it.after.offset);
         require(has_first_byte, || format!("I6: the log of node {node} names an epoch of which it has nothing"))
+    }
+
+    /// A node of a sharded cluster that has lost writes keeps its id. Its loss is mended once it counts again.
+    fn judge_doubt(&mut self, node: usize, view: &GroupView) -> Verdict {
+        let may_change_id = &mut self.group.state().nodes[node].may_change_id;
+        if view.has_lost_writes {
+            self.doubting.insert(node);
+            return require(*may_change_id, || {
+                format!("I14: node {node} doubts its copy, although its disk has lost nothing")
+            });
+        }
+        *may_change_id &= !(view.state == GroupState::Ok && self.doubting.remove(&node));
+        Ok(())
     }
 
     /// Each change of a user has other rules, so rules that come back were applied twice.

@@ -26,7 +26,7 @@ const OF_GROUPS: &[&str] = &[
 
 /// No judged key is in slot 1.
 const OF_CLUSTERS: &[&str] = &[
-    "CLUSTER {INFO|NODES|SLOTS|SHARDS|LINKS|OVERVIEW|MYID|MYSHARDID|HELP}",
+    "CLUSTER {INFO|NODES|SLOTS|SHARDS|LINKS|OVERVIEW|INVENTORY|MYID|MYSHARDID|HELP}",
     "CLUSTER {REPLICAS|SLAVES|COUNT-FAILURE-REPORTS} $id",
     "CLUSTER {KEYSLOT a|COUNTKEYSINSLOT 3300|GETKEYSINSLOT 3300 9|SLOT-STATS SLOTSRANGE 3299 3301}",
     "CLUSTER {BUMPEPOCH|SAVECONFIG|SET-CONFIG-EPOCH 9|MEET $node|ADDSLOTS 3300|FLUSHSLOT 1|SETSLOT 1 STABLE}",
@@ -34,8 +34,8 @@ const OF_CLUSTERS: &[&str] = &[
     "{CLUSTER FAILOVER|CLUSTER FAILOVER FORCE|CLUSTERSCAN 0}",
 ];
 
-/// Only the source of a migration sends it.
-const BETWEEN_NODES: &str = "cluster|syncslots";
+/// Only the source of a migration sends the first. The second needs a lost majority, so only the scenario `mishaps` has it.
+const SENT_ELSEWHERE: [&str; 2] = ["cluster|syncslots", "cluster|recover"];
 
 /// Counts the command as one that a node of a group has carried out, unless the reply is an error.
 pub fn note_reply(request: &Request, reply: &Value) {
@@ -47,7 +47,7 @@ pub fn note_reply(request: &Request, reply: &Value) {
 /// The commands of groups and clusters that no node of a group has carried out.
 pub fn missing(sum: &tally::TimelineTally) -> Vec<String> {
     let is_order = |name: &&str| ["cluster|", "group|", "sentinel"].iter().any(|start| name.starts_with(start));
-    let names = request::rows().map(|spec| spec.name).filter(is_order).filter(|name| *name != BETWEEN_NODES);
+    let names = request::rows().map(|spec| spec.name).filter(is_order).filter(|name| !SENT_ELSEWHERE.contains(name));
     names.map(|name| format!("order:{name}")).filter(|name| !sum.used.contains_key(name)).collect()
 }
 

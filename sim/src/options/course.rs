@@ -3,9 +3,11 @@
 use std::collections::BTreeMap;
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
+use simurgh_protocol::mistakes::MigrationMistake;
 
 use super::{Crash, Scenario, TimelineOptions};
 use crate::disk::DiskFaults;
+use crate::features::Feature;
 use crate::random::SeededRandom;
 use crate::swarm::plan::SwarmPlan;
 use crate::trouble::Trouble;
@@ -96,9 +98,16 @@ impl TimelineOptions {
         matches!(self.course, Course::Group | Course::Cluster)
     }
 
+    /// Whether an operator's mishaps take the place of the cluster's own steps.
+    pub fn has_mishaps(&self) -> bool {
+        use MigrationMistake::{LastCopyErased, UnmovedKeysPurged};
+        matches!(self.scenario, Scenario::Mishaps | Scenario::Cluster(Some(LastCopyErased | UnmovedKeysPurged)))
+    }
+
     /// Whether the nodes have `group-durability async`. The clients that are judged then ask for a quorum themselves.
     pub fn has_async_group(&self) -> bool {
-        let one_in = if matches!(self.scenario, Scenario::Mixed | Scenario::Excessive(_)) { 2 } else { 6 };
+        let one_in =
+            if matches!(self.scenario, Scenario::Mixed | Scenario::Mishaps | Scenario::Excessive(_)) { 2 } else { 6 };
         self.has_groups() && SeededRandom::of(self.seed, "asynchronous group").chance(one_in)
     }
 
@@ -127,6 +136,11 @@ impl TimelineOptions {
         let (groups, size) = *random.pick(&[(2, 2), (2, 2), (2, 2), (3, 1), (3, 1), (4, 1), (2, 3), (3, 2)]);
         (self.groups, self.nodes) = (groups, groups * size);
         self.clients = BTreeMap::from([("append", *random.pick(&[0, 2, 2]))]);
+        if self.has_mishaps() {
+            self.clients.clear();
+            self.steps = 5 + random.index(10);
+            self.added.extend(random.chance(6).then_some(Feature::Engine));
+        }
     }
 
     /// A swarm is short, so its faults are short too. Its disks are slow at worst, so every promise holds without exception.

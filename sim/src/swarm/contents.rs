@@ -133,6 +133,11 @@ impl Contents {
         }
     }
 
+    /// The names of its keys, in any database.
+    pub fn keys(&self) -> BTreeSet<Vec<u8>> {
+        self.places.keys().map(|place| place.key.clone()).collect()
+    }
+
     /// Keeps only the keys for which `keeps` holds.
     pub fn retain(&mut self, keeps: impl Fn(&[u8]) -> bool) {
         self.places.retain(|place, _| keeps(&place.key));

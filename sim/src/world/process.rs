@@ -102,7 +102,7 @@ impl SimWorld {
                 core::spawn(engine::churn::run(self.clone(), node.clone(), faults));
             }
         }
-        core::spawn(async move { while !node.store.stop_on_signal(signals.next().await).await {} });
+        core::spawn(async move { while !node.store.stop_on_signal(signals.next().await, false).await {} });
         if running.until_shutdown().await { Ok(()) } else { Err(io::Error::other(EXIT_CODE_1)) }
     }
 

@@ -19,6 +19,8 @@ const OWN: &[(&str, &str)] = &[
     ("client|await", "reading one's own writes on a replica"),
     ("client|token", "reading one's own writes on a replica"),
     ("client|durability", "what a connection wants to be promised"),
+    ("cluster|inventory", "the tools judge a node's data, also outside any cluster"),
+    ("cluster|recover", "a cluster of Redis has no majority of voters that it could lose"),
     ("cluster|overview", "the console and the tools read the whole cluster from one node"),
     ("group", "operating a group"),
     ("sentinel", "the oracles have it only as Sentinels"),

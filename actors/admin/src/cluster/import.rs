@@ -58,7 +58,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     planted!(LeftoversKept, let keys = 0);
     if keys > 0 {
         return Err(CommandError::Text(
-            "ERR the target has keys in these slots. See redis-cli --cluster fix, or CLUSTER FLUSHSLOT",
+            "ERR the target has keys in these slots. `simurgh cluster recover` moves them to their owner",
         ));
     }
     let (cluster, slots) = (routes.assignment.map.id, migration.slots.clone());

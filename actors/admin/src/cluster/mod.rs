@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `topology` | the map as clients and operators read it |
 //! | `nodes` | nodes that come, go, or change their role |
+//! | `recovery` | what a node has; going on without a majority |
 //! | `slots` | owners, and slots that move key by key |
 //! | `migrations`, `import` | slots that move atomically; the command that the source sends to the target |
 //! | `keys` | the keys of a slot |
@@ -14,6 +15,7 @@ pub mod import;
 pub mod keys;
 pub mod migrations;
 pub mod nodes;
+pub mod recovery;
 pub mod scan;
 pub(super) mod shared_libraries;
 pub mod slot_stats;
@@ -125,6 +127,8 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
         "    List the migrations of this node's group.",
         "INFO",
         "    Say whether the slots are served.",
+        "INVENTORY",
+        "    Say where this node's data belongs, and which keys lie outside its slots.",
         "KEYSLOT <key>",
         "    Give the slot of a key.",
         "LINKS",
@@ -143,6 +147,8 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
         "    List the nodes, one on each line.",
         "OVERVIEW",
         "    Describe all groups, nodes and migrations.",
+        "RECOVER",
+        "    Go on with the nodes that answer, after the majority of the voters is gone.",
         "REPLICAS <node-id>",
         "    List the replicas of a primary.",
         "REPLICATE <node-id> | NO ONE",

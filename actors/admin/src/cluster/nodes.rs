@@ -3,7 +3,6 @@
 use super::{change_map, find_node, map_of, view};
 use crate::group::{give_order, order_behind_fence};
 use crate::wrong_subcommand;
-use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{GroupView, Hindrance, MapChange, NodeAddress, NodeRole, Order, is_valid_name};
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
@@ -12,14 +11,25 @@ use simurgh_storage::Shards;
 use simurgh_store::control::pause::WriteFence;
 
 const UNKNOWN_NODE: &str = "ERR Unknown node ";
+const NOT_EMPTY: &str = "ERR To set a master the node must be empty and without assigned slots.";
 
-/// Whether this node has keys as a primary, or as a node that may have been one. Those that it is about to delete do not count.
+/// Whether this node has keys that no other node is known to have.
 pub(super) fn has_own_keys(client: &Client, view: &GroupView, shards: &mut dyn Shards) -> bool {
-    let leftovers = view.map.as_ref().and_then(|map| Some(map.group_of(view.own_id)?.1.leftovers.clone()));
-    let is_primary = view.may_have_last_copy || (view.map.is_some() && view.shows_as_primary(view.own_id));
-    let store = &client.node.store;
-    is_primary
-        && (store.is_unloaded() || store.keys_in(shards, &SlotSet::all().without(&leftovers.unwrap_or_default())) > 0)
+    let (store, slots) = (&client.node.store, view.slots_in_sole_custody());
+    !slots.is_empty() && (store.is_unloaded() || store.keys_in(shards, &slots) > 0)
+}
+
+/// Refuses a command that would erase such keys. `of_primary` is Redis's error, which knows of no danger on a replica.
+fn check_may_erase(
+    client: &Client,
+    view: &GroupView,
+    shards: &mut dyn Shards,
+    of_primary: &'static str,
+) -> Result<(), CommandError> {
+    const OF_REPLICA: &str = "ERR This replica may have the only copy of its keys, because its group has no primary that takes \
+                              writes. See GROUP STATUS. To give them up, start it with an empty folder";
+    let error = if view.shows_as_primary(view.own_id) { of_primary } else { OF_REPLICA };
+    if has_own_keys(client, view, shards) { Err(CommandError::Text(error)) } else { Ok(()) }
 }
 
 /// CLUSTER MEET host port \[bus-port\].
@@ -76,6 +86,10 @@ pub fn forget(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 pub fn replicate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let view = view(client)?;
     if args.len() == 4 && args.is(2, "NO") && args.is(3, "ONE") {
+        if view.shows_as_primary(view.own_id) {
+            return change_map(client, Vec::new());
+        }
+        check_may_erase(client, &view, shards, NOT_EMPTY)?;
         return change_map(client, vec![MapChange::Detach { run: 0 }]);
     }
     if args.len() > 3 {
@@ -88,9 +102,10 @@ pub fn replicate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
     if !view.shows_as_primary(primary) {
         return Err(CommandError::Text("ERR I can only replicate a master, not a replica."));
     }
-    if has_own_keys(client, &view, shards) {
-        return Err(CommandError::Text("ERR To set a master the node must be empty and without assigned slots."));
+    if view.node(primary).is_some() {
+        return change_map(client, Vec::new());
     }
+    check_may_erase(client, &view, shards, NOT_EMPTY)?;
     change_map(client, vec![MapChange::Replicate(primary)])
 }
 
@@ -103,9 +118,7 @@ pub fn reset(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     if args.len() == 3 && !args.is(2, "HARD") && !args.is(2, "SOFT") {
         return Err(CommandError::Syntax);
     }
-    if has_own_keys(client, &view, shards) {
-        return Err(CommandError::Text("ERR CLUSTER RESET can't be called with master nodes containing keys"));
-    }
+    check_may_erase(client, &view, shards, "ERR CLUSTER RESET can't be called with master nodes containing keys")?;
     if client.node.store.pause.has_fence(WriteFence::Reset) {
         return Err(CommandError::Text("ERR a reset is under way"));
     }

@@ -3,10 +3,10 @@
 use super::nodes::has_own_keys;
 use super::{change_map, find_node, map_of, parse_slot, view};
 use simurgh_cluster::group::{GroupRecord, GroupView, MapChange, NodeId};
-use simurgh_cluster::{HashSlot, OpenSlot, SlotSet};
+use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
 
 const BAD_ACTION: CommandError =
@@ -68,7 +68,7 @@ pub fn delete_ranges(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Sha
 /// CLUSTER FLUSHSLOTS. A replica has no slots of its own.
 pub fn delete_own(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let view = view(client)?;
-    if has_own_keys(client, &view, shards) {
+    if view.shows_as_primary(view.own_id) && has_own_keys(client, &view, shards) {
         return Err(CommandError::Text("ERR DB must be empty to perform CLUSTER FLUSHSLOTS."));
     }
     let group = map_of(&view)?.group_of(view.own_id).filter(|_| view.shows_as_primary(view.own_id));
@@ -118,7 +118,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     change_map(client, vec![change])
 }
 
-/// SETSLOT NODE. A former owner deletes the slot's keys, so only the two ends of a move may ask for that.
+/// SETSLOT NODE. Nothing proves that the keys have moved, so the slot is taken from its owner as by DELSLOTS, which deletes none.
 fn assign(
     client: &mut Client,
     view: &GroupView,
@@ -129,7 +129,6 @@ fn assign(
     let map = client.pending.map_changes.as_deref().map_or_else(|| map_of(view), |(_, map)| Ok(map))?;
     let own = map.group_of(view.own_id).map(|(_, group)| group);
     let owned_in_epoch = own.filter(|group| group.slots.contains(slot)).map(GroupRecord::epoch);
-    let is_importing = own.is_some_and(|group| matches!(group.open.get(&slot), Some(OpenSlot::Importing(_))));
     let has_other_owner = owned_in_epoch.is_none() && map.owner_of(slot).is_some();
     let is_target = to == view.own_id;
 
@@ -143,12 +142,12 @@ fn assign(
         client.node.slots.expect(&slot.into());
     }
     let assignment = MapChange::AssignSlot { slot, to, empty_in_epoch };
+    planted!(UnmovedKeysPurged, return change_map(client, vec![assignment]));
     let changes = match (has_other_owner, is_target) {
         // Tools tell every primary of a new owner. In Redis, too, only the owner and the target decide.
         (true, false) => Vec::new(),
-        // Nothing says that the keys have moved, so they stay at the former owner, as after DELSLOTS.
-        (true, true) if !is_importing => vec![MapChange::DeleteSlots(slot.into()), assignment],
-        (true, true) | (false, _) => vec![assignment],
+        (false, _) if empty_in_epoch.is_none() => vec![assignment],
+        (true, true) | (false, _) => vec![MapChange::DeleteSlots(slot.into()), assignment],
     };
     change_map(client, changes)
 }

@@ -3,13 +3,14 @@
 //! A peer must know `group-secret`. Without one, it must be *near*: on this machine, or with a certificate under `tls-replication`.
 //! To join, it must then also know the password. A node of the map need not, so that passwords can change node by node.
 //!
-//! In cluster mode the password also admits other machines, because the files of a Redis Cluster have no other secret.
+//! In cluster mode the password also admits other machines, because the files of a Redis Cluster have no other secret. While
+//! `masterauth` changes, a node has only the digest of a peer's password. So a node of the map may prove that digest instead.
 
 use super::encryption::Encryption;
 use simurgh_cluster::group::Envelope;
 use simurgh_cluster::group::wire::{Greeting, WireError};
 use simurgh_node::Node;
-use simurgh_protocol::acl::DEFAULT_USER;
+use simurgh_protocol::acl::{DEFAULT_USER, password_digest};
 use simurgh_protocol::config::ConfigKey;
 use simurgh_replication::password_of;
 
@@ -24,7 +25,12 @@ impl Standing {
     /// 0.3.0 proves no password to near peers. The controller refuses that release once the group has left its version.
     pub fn of(node: &Node, secret: &[u8], dialer: &Greeting) -> Self {
         let needs_password = password_of(node).is_some() && !node.configuration.current().settings.users.is_open();
-        if secret.is_empty() && needs_password && dialer.knows_passwords() { Self::MustBeInMap } else { Self::MayJoin }
+        let lacks_password = secret.is_empty() && needs_password && dialer.knows_passwords();
+        if lacks_password || digests(node).iter().any(|digest| digest == secret) {
+            Self::MustBeInMap
+        } else {
+            Self::MayJoin
+        }
     }
 
     pub fn check(self, node: &Node, envelope: &Envelope) -> Result<(), WireError> {
@@ -55,6 +61,14 @@ fn passwords(node: &Node) -> Vec<Vec<u8>> {
     passwords
 }
 
+/// The digests of all passwords with which a node of a cluster can log in here.
+fn digests(node: &Node) -> Vec<Vec<u8>> {
+    let live = node.configuration.current();
+    let user = live.settings.users.get(live.config.replication.user.as_deref().unwrap_or(DEFAULT_USER));
+    let user = user.filter(|_| live.config.cluster.is_some());
+    user.into_iter().flat_map(|user| user.password_digests()).map(String::into_bytes).collect()
+}
+
 /// The secrets of which a peer must prove one.
 pub(super) fn accepted_secrets(node: &Node, is_near: bool) -> Vec<Vec<u8>> {
     let live = node.configuration.current();
@@ -67,7 +81,7 @@ pub(super) fn accepted_secrets(node: &Node, is_near: bool) -> Vec<Vec<u8>> {
     let mut secrets = match group_secret(node) {
         Some(secret) => vec![secret],
         None if is_near || is_open => passwords(node),
-        None => cluster_password(node).into_iter().collect(),
+        None => cluster_password(node).into_iter().chain(digests(node)).collect(),
     };
     secrets.extend(live.settings.filled(ConfigKey::GroupSecondSecret));
     secrets
@@ -87,6 +101,7 @@ pub(super) fn offered_secrets(node: &Node, acceptor: &Greeting, is_local: bool) 
             let is_near = is_local || Encryption::of(node) == Encryption::Always;
             let needs_password = !is_near && cluster_password(node).is_some();
             let offered = passwords(node).into_iter().filter(|password| !(needs_password && password.is_empty()));
+            let offered = offered.chain(cluster_password(node).map(|it| password_digest(&it).into_bytes()));
             // The peer may already have the group's first secret.
             offered.chain(node.configuration.current().settings.filled(ConfigKey::GroupSecondSecret)).collect()
         }

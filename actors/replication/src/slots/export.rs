@@ -4,7 +4,7 @@
 
 use super::changes::SlotChanges;
 use super::target_link::TargetLink;
-use super::{review_waits, testify};
+use super::{last_slot, review_waits, testify};
 use simurgh_cluster::group::{MapChange, Migration, Order};
 use simurgh_cluster::migration::{ExportEvent, ExportMachine, ExportStep};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
@@ -164,6 +164,7 @@ impl Export<'_> {
             if store.replication.is_replica() {
                 return Err("this node is no longer the primary".to_owned());
             }
+            last_slot::check_migrations(self.node, &mut HeldShards(&mut held))?;
             let changes = SlotChanges::begin(self.node, slots.clone());
             let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.stream.head());
             let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: Some(slots.clone()) };
@@ -203,7 +204,10 @@ impl Export<'_> {
 
     async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {
         planted!(NoFence, let is_raised = false);
-        let held = hold_all(&self.node.store.shards).await;
+        let mut held = hold_all(&self.node.store.shards).await;
+        if is_raised {
+            last_slot::check_migrations(self.node, &mut HeldShards(&mut held))?;
+        }
         self.node.slots.set_fence(AllShards::of_hold(&held, &self.node.store.shards), self.number, is_raised);
         testify(self.node);
         if !is_raised {

@@ -6,12 +6,14 @@
 //! | `changes` | the changes that it collects meanwhile |
 //! | `target_link` | its connection to the target |
 //! | `purge` | deletes the keys of slots that have left, or that have not arrived |
+//! | `last_slot` | lets a group that has given away its last slot join the taker |
 //! | `libraries` | loads the function libraries that all groups share |
 //!
 //! A migration's target needs no task: the source is its client (`execution/slot_import.rs`).
 
 mod changes;
 mod export;
+mod last_slot;
 mod libraries;
 mod purge;
 mod target_link;
@@ -30,7 +32,7 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Reply, planted};
 use simurgh_store::control::slots::Routes;
 use simurgh_store::facts::GroupFact;
-use simurgh_store::shards::AllShards;
+use simurgh_store::shards::{AllShards, HeldShards};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -44,7 +46,7 @@ pub(super) struct SlotKeeper {
 
 impl SlotKeeper {
     /// Routes requests by a new map.
-    pub async fn assign(node: &Node, assignment: Option<SlotAssignment>) {
+    pub async fn assign(node: &Arc<Node>, assignment: Option<SlotAssignment>) {
         let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
         let mut held = hold_for_group(node).await;
         (0..node.store.layout.shards).for_each(|index| held.get(index).hidden.set(&hidden));
@@ -57,6 +59,9 @@ impl SlotKeeper {
         node.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
         if owned(&before) != owned(&now) {
             end_subscriptions(node, &owned(&now).unwrap_or_default());
+            if let Some((before, now)) = before.as_ref().zip(now.as_ref()) {
+                last_slot::follow(node, &mut HeldShards(&mut held), before, now);
+            }
         }
         let served = |routes: &Option<Arc<Routes>>| routes.as_ref().map(|routes| routes.served.clone());
         if owned(&before) != owned(&now) || served(&before) != served(&now) {
@@ -100,10 +105,8 @@ impl SlotKeeper {
 
 /// The slots whose keys the group may store without owning them.
 fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
-    let leftovers = map.groups.get(group).map(|group| group.leftovers.clone()).unwrap_or_default();
-    let arriving = map.running_migrations().filter(|(_, it)| it.to == *group);
-    planted!(ArrivingKeysExpire, return leftovers);
-    arriving.fold(leftovers, |all, (_, migration)| all.union(&migration.slots))
+    planted!(ArrivingKeysExpire, return map.groups.get(group).map(|it| it.leftovers.clone()).unwrap_or_default());
+    map.hidden_slots(*group)
 }
 
 fn testify(node: &Node) {

@@ -23,11 +23,12 @@ const LOOK: Duration = Duration::from_millis(2);
 /// The pause after a purge. Slots that move key by key leave one at a time, and one entry should serve many.
 const REST: Duration = Duration::from_millis(100);
 
-/// The leftovers of a node that is the primary, and its epoch.
+/// The leftovers that a node which is the primary may delete, and its epoch.
 fn due(node: &Node) -> Option<(SlotSet, u64)> {
     let (routes, start) = node.slots.routes().zip(node.store.commitment.led())?;
     let leftovers = &routes.group().filter(|_| routes.assignment.group == start.group)?.leftovers;
-    (!leftovers.is_empty()).then(|| (leftovers.clone(), start.epoch))
+    let deletable = node.group.view().filter(|_| !leftovers.is_empty())?.deletable(leftovers);
+    (!deletable.is_empty()).then_some((deletable, start.epoch))
 }
 
 /// Runs for as long as the node does.
@@ -44,7 +45,7 @@ pub(super) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Returns `None` if the epoch ends before the deletions are committed.
+/// Returns `None` if the epoch ends before the deletions are committed, or the proof that the keys are elsewhere.
 async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     let store = &node.store;
     let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
@@ -55,9 +56,9 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
         while !own.is_empty() {
             let held = stint.hold(index).await;
             leads()?;
-            let leftovers = due(node)?.0;
-            while own.pop_if(|slot| !leftovers.contains(*slot) || held.get(index).keys_in_slot(*slot) == 0).is_some() {}
+            while own.pop_if(|slot| held.get(index).keys_in_slot(*slot) == 0).is_some() {}
             let Some(&slot) = own.last() else { break };
+            due(node).filter(|(deletable, _)| deletable.contains(slot))?;
             let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
             if store.pause.is_active() || store.log.refuses() || store.is_congested() || is_behind {
                 stint.end();

@@ -1,7 +1,7 @@
 //! The connection on which a migration's source is a client of the target's primary.
 
-use crate::outgoing::new_name_of;
-use crate::outgoing::{request, sign_in, timeout_of};
+use crate::LinkError;
+use crate::outgoing::{PeerExchange, new_name_of, request, sign_in, timeout_of};
 use simurgh_cluster::group::GroupId;
 use simurgh_cluster::migration::TargetReplies;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
@@ -9,6 +9,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::encode_command;
+use simurgh_storage::rdb::functions;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
@@ -33,6 +34,7 @@ impl TargetLink {
     pub async fn open(node: &Node, target: &HostPort, cluster: GroupId, number: u64) -> Result<Self, String> {
         let failed = |error| format!("cannot reach the target {target}: {error}");
         let (mut socket, timeout) = (sign_in(node, target).await.map_err(failed)?, timeout_of(node));
+        send_libraries(node, &mut socket).await.map_err(failed)?;
         let (cluster, number, began_ns) = (cluster.0.to_string(), number.to_string(), time::monotonic_ns());
         loop {
             let words = ["CLUSTER", "SYNCSLOTS", "BEGIN", &cluster, &number];
@@ -93,6 +95,25 @@ impl TargetLink {
         };
         Poll::Ready(if count == 0 { Err(io::ErrorKind::UnexpectedEof.into()) } else { Ok(()) })
     }
+}
+
+/// Gives the target the function libraries that it lacks, so that calls for the slots go on working. It keeps its own versions.
+async fn send_libraries(node: &Node, socket: &mut NetStream) -> Result<(), LinkError> {
+    let is_shared =
+        |name: &str| node.slots.routes().is_some_and(|it| it.assignment.map.libraries.contains_key(name.as_bytes()));
+    let libraries: Vec<_> =
+        node.scripting.libraries().all().map(|it| (it.name.to_string(), it.source.clone())).collect();
+    for (name, source) in libraries.into_iter().filter(|(name, _)| !is_shared(name)) {
+        let (command, payload) =
+            (new_name_of(node, "FUNCTION").unwrap_or(b"FUNCTION"), functions::dump([&*source].into_iter()));
+        let mut request = Vec::new();
+        encode_command(&mut request, [command, b"RESTORE", &payload, b"APPEND"].into_iter());
+        let reply = PeerExchange::new(socket, &request, timeout_of(node)).line().await?;
+        if reply != b"+OK" && !(reply.starts_with(b"-ERR Library ") && reply.ends_with(b" already exists")) {
+            tracing::warn!("The target of a migration refuses the library {name}: {}", reply.escape_ascii());
+        }
+    }
+    Ok(())
 }
 
 fn refused(error: &str) -> String {

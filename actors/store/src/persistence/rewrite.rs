@@ -71,9 +71,8 @@ async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome
     if store.log.stage().lacks_base() {
         return Ok(());
     }
-    let holds_up_writes = || {
-        !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config))
-    };
+    let holds_up_writes =
+        || !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config));
     let deadline_ns = time::monotonic_in((2 * stall_ms(live.config.group_timeout_ms)).cast_signed());
     while store.log.kept(Promise::Quorum) < begun.stream.file_position {
         if begun.active.plan.is_cancelled() || store.commitment.may_be_cut() {

@@ -19,12 +19,19 @@ const SILENT_SECONDS: u64 = 2;
 
 impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
-    pub async fn stop_on_signal(&self, signal: Signal) -> bool {
+    pub async fn stop_on_signal(&self, signal: Signal, is_primary_with_slots: bool) -> bool {
         let live = self.configuration.current();
         let key = if signal == Signal::Interrupt { ConfigKey::ShutdownOnSigint } else { ConfigKey::ShutdownOnSigterm };
         let says = |flag| live.settings.has_flag(key, flag);
+        if says("safe") && !says("force") && is_primary_with_slots {
+            let name = key.row().name;
+            tracing::warn!(
+                "The stop is refused, because {name} has safe, and this node is a primary with slots. Make a failover first"
+            );
+            return false;
+        }
         let saves = says("save") || (!says("nosave") && !live.config.save_points.is_empty());
-        let stops = self.prepare_stop(saves, says("force"), says("now")).await;
+        let stops = self.prepare_stop(saves, says("force"), says("now") && !says("failover")).await;
         if stops {
             self.shutdown.ask();
         }

@@ -3,7 +3,7 @@
 //! On the primary, the links to members report here, and the result releases the replies that wait in [`AofLog`]. On a member,
 //! the link to the primary does that itself.
 
-use super::log::{AofLog, AofStage, Promise};
+use super::log::{AofLog, Promise};
 use crate::facts::GroupFact;
 use simurgh_cluster::group::{EpochStart, LogEnd, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
@@ -174,7 +174,7 @@ impl Commitment {
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
         let position = log.synced();
         planted!(PrimaryCountsBuffer, let position = u64::MAX - 1);
-        if log.stage() == AofStage::On {
+        if log.stage().is_as_promised() {
             self.count(log, core, |_| true, |quorum| quorum.note_own_sync(position));
         }
     }
@@ -211,6 +211,14 @@ impl Commitment {
             wakers.push(waker.clone());
         }
         self.asked_round.load(SeqCst) > round
+    }
+
+    /// On the primary: whether no read waits for a round, and no change up to `last_write` for its commit.
+    pub fn is_idle(&self, log: &AofLog, last_write: u64) -> bool {
+        let is_settled = |Leadership { start, quorum, .. }: &Leadership| {
+            last_write <= quorum.committed_offset().unwrap_or(start.offset)
+        };
+        self.leadership().as_ref().is_none_or(|it| is_settled(it) && !self.has_open_round(log))
     }
 
     /// Whether a read waits for a round that has not been answered.

@@ -151,7 +151,8 @@ async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>
             beside.functions.install();
             beside.origin
         });
-        node.store.stream.resume(origin.unwrap_or_default().after_snapshot());
+        let (origin, is_in_group) = (origin.unwrap_or_default(), node.store.commitment.is_in_group());
+        node.store.stream.resume(if is_in_group { origin.after_snapshot_in_group() } else { origin.after_snapshot() });
         (None, Sealer::new(node.store.stream.head().offset, random::entropy_u64()), "disk")
     };
     // Removes the temporary file of an interrupted snapshot, if there is one.

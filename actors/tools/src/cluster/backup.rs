@@ -1,6 +1,7 @@
 //! `simurgh cluster backup`: a snapshot from each primary, and a manifest once all are known to fit together.
 #![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
+use super::audit::Audit;
 use super::chart::ChartGroup;
 use super::figures::{counted, ranges_text, size_text};
 use super::manifest::{BackupManifest, BackupPart, sum_text};
@@ -19,7 +20,8 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
-pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut impl Write) -> Result<()> {
+/// Returns false if the backup lacks keys that a node has.
+pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut impl Write) -> Result<bool> {
     let shown = folder.display();
     ensure!(folder.symlink_metadata().is_err(), "{shown} is there already. Name a folder that does not exist yet");
     let survey = Survey::take(access).await?;
@@ -31,19 +33,24 @@ pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut impl Write) 
     created.with_context(|| cannot("create", folder))?;
     let filled = unless(signals.next(), fill(folder, &survey, access, out)).await;
     let filled = filled.unwrap_or_else(|| Err(anyhow!("interrupted")));
-    let keys = filled.inspect_err(|_| drop(fs::remove_dir_all(folder))).context("no backup was made")?;
+    let (keys, after) = filled.inspect_err(|_| drop(fs::remove_dir_all(folder))).context("no backup was made")?;
     let (keys, word) = (counted(keys, "key"), shell_word(&folder.to_string_lossy()));
-    Ok(writeln!(out, "{shown} holds {keys}. To restore them: simurgh cluster restore {word} ADDRESS")?)
+    writeln!(out, "{shown} holds {keys}. To restore them: simurgh cluster restore {word} ADDRESS")?;
+    let strays: BTreeSet<String> = [&survey, &after].into_iter().flat_map(|survey| Audit(survey).strays()).collect();
+    strays.iter().try_for_each(|stray| writeln!(out, "warning: the backup lacks keys: {stray}."))?;
+    Audit(&after).notes().iter().try_for_each(|note| writeln!(out, "note: {note}."))?;
+    Ok(strays.is_empty())
 }
 
-/// Returns the number of keys.
-async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut impl Write) -> Result<u64> {
+/// Returns the number of keys, and how the cluster was afterwards.
+async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut impl Write) -> Result<(u64, Survey)> {
     // It stays private: these are data for which the servers may ask a password.
     PrivateFolder::create(folder)?;
     writeln!(out, "Fetching {}.", counted(survey.owners().count(), "snapshot"))?;
     let fetched = (1..).zip(survey.chart.owners()).map(|(number, group)| fetch(folder, number, group, access));
     let manifest = BackupManifest(together(fetched).await?);
-    check_unchanged(survey, &Survey::take_when_settled(access).await?)?;
+    let after = Survey::take_when_settled(access).await?;
+    check_unchanged(survey, &after)?;
     let mut contents = BackupContents::default();
     for (part, group) in manifest.0.iter().zip(survey.owners()) {
         let (keys, bytes) = (contents.add(folder, part).await?, folder.join(&part.file).metadata()?.len());
@@ -52,14 +59,14 @@ async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut im
     }
     manifest.write(folder)?;
     File::open(parent_of(folder))?.sync_all()?;
-    Ok(contents.keys)
+    Ok((contents.keys, after))
 }
 
 async fn fetch(folder: &Path, number: usize, group: &ChartGroup, access: &GroupAccess) -> Result<BackupPart> {
     let name = format!("group-{number}.rdb");
     let path = folder.join(&name);
     let (mut file, mut sum) = (File::create_new(&path).with_context(|| cannot("create", &path))?, Sha256::new());
-    let write = |piece: &[u8]| {
+    let write = async |piece: &[u8]| {
         sum.update(piece);
         file.write_all(piece).with_context(|| cannot("write", &path))
     };

@@ -3,7 +3,7 @@
 use super::replies::{field, items_of, number_of, slot_of};
 use crate::group::access::GroupAccess;
 use crate::remote::{RemoteServer, text_of};
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::SlotSet;
 use simurgh_protocol::config::HostPort;
@@ -113,7 +113,12 @@ impl Chart {
             ensure!(info.number("cluster_enabled") == 1, "{address} is not in a cluster: it lacks cluster-enabled yes");
             ensure!(info.is_in_group() || info.number("loading") == 0, "{address} is still loading its data");
             ensure!(info.is_in_group(), "{address} is no Simurgh server. `simurgh follow` moves its cluster in");
-            Self::of(&mut server).await
+            let state = info.text("group_state");
+            let chart = Self::of(&mut server).await;
+            if chart.is_err() && matches!(state, "no-majority" | "joining" | "removed") {
+                bail!("{}", text_of(&server.ask(&["GROUP", "STATUS"]).await?).trim_end());
+            }
+            chart
         };
         promptly(address, asked).await
     }

@@ -1,13 +1,14 @@
 //! `simurgh cluster rebalance`: measures the slots, shows a plan, and carries it out once it is confirmed.
 
+use super::audit::{Audit, Shortage, shortage};
 use super::figures::{counted, ranges_text, write_table};
 use super::mover::{Portion, SlotMover};
 use super::plan::{Move, PlannedGroup, SlotWeights, plan, portions};
 use super::progress::Progress;
-use super::survey::Survey;
+use super::survey::{Survey, SurveyedGroup};
 use super::weights::{Measure, key_counts};
 use crate::group::access::GroupAccess;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::SlotSet;
 use std::io::{IsTerminal, Write};
 
@@ -21,10 +22,12 @@ pub struct Rebalance<'a> {
     /// Nodes whose groups give away all their slots.
     pub drained: &'a [String],
     pub is_confirmed: bool,
+    /// Slots move although they do not fit their target.
+    pub accepts_loss: bool,
 }
 
 impl Rebalance<'_> {
-    /// Returns false if slots should move and have not.
+    /// Returns false if slots should move and have not, or if that has cost keys which the operator has not given up.
     pub async fn run(mut self, out: &mut impl Write) -> Result<bool> {
         let survey = Survey::take(self.access).await?;
         let groups = self.planned_groups(&survey).context("no slot was moved")?;
@@ -37,6 +40,12 @@ impl Rebalance<'_> {
             return Ok(true);
         }
         show_moves(&survey, &moves, &keys, out)?;
+        let shortages = self.shortages(&survey, &moves).await?;
+        shortages.iter().try_for_each(|shortage| writeln!(out, "warning: {}.", shortage.text))?;
+        ensure!(
+            self.accepts_loss || shortages.iter().all(|shortage| shortage.is_cache),
+            "no slot was moved, because they do not fit. Raise maxmemory, add a group, or add --accept-loss"
+        );
         if !self.is_confirmed && !confirm(out)? {
             return Ok(false);
         }
@@ -48,15 +57,51 @@ impl Rebalance<'_> {
         );
         now.check_at_rest().context("no slot was moved")?;
         let portions: Vec<Portion<'_>> = moves.iter().flat_map(|it| split(it, &survey, &keys)).collect();
-        SlotMover::new(self.access, now.chart, Progress::new(out))?.run(&portions).await?;
+        SlotMover::new(self.access, now.chart.clone(), Progress::new(out))?.run(&portions).await?;
         self.tell_end(&survey, &groups, out)?;
-        Ok(true)
+        self.audit(&survey, &now, &moves, out).await
+    }
+
+    /// The targets that lack room for their slots.
+    async fn shortages(&self, survey: &Survey, moves: &[Move]) -> Result<Vec<Shortage>> {
+        let has_limit = |it: &Move| survey.groups[it.to].serving_info().is_ok_and(|info| info.number("maxmemory") > 0);
+        if !moves.iter().any(has_limit) {
+            return Ok(Vec::new());
+        }
+        let sizes = Measure::Memory.weigh(survey, self.access).await?;
+        let of_group = |(index, group): (usize, &SurveyedGroup)| {
+            let bytes = moves.iter().filter(|it| it.to == index).map(|it| sizes.of(&it.slots)).sum();
+            shortage(&group.name(), group.serving_info().ok()?, bytes)
+        };
+        Ok(survey.groups.iter().enumerate().filter_map(of_group).collect())
+    }
+
+    /// Says what the moves have cost since the survey `before` them.
+    async fn audit(&self, planned: &Survey, before: &Survey, moves: &[Move], out: &mut impl Write) -> Result<bool> {
+        let after = Survey::take(self.access).await.context("the slots have moved, but the result cannot be judged")?;
+        let is_target =
+            |group: &SurveyedGroup| moves.iter().any(|it| planned.groups[it.to].charted.is_same(&group.charted));
+        let mut is_expected = true;
+        for (group, keys) in Audit(&after).evictions_since(before).into_iter().filter(|(group, _)| is_target(group)) {
+            writeln!(out, "warning: {} has evicted {} meanwhile.", group.name(), counted(keys, "key"))?;
+            is_expected &= group.serving_info()?.text("maxmemory_policy").starts_with("allkeys");
+        }
+        let audit = Audit(&after);
+        audit.strays().iter().chain(&audit.notes()).try_for_each(|finding| writeln!(out, "warning: {finding}."))?;
+        Ok(is_expected || self.accepts_loss)
     }
 
     fn planned_groups(&self, survey: &Survey) -> Result<Vec<PlannedGroup>> {
         survey.check_at_rest()?;
         let unowned = survey.chart.unowned();
-        ensure!(unowned.is_empty(), "no group owns the slots {}. See CLUSTER ADDSLOTSRANGE", ranges_text(&unowned));
+        ensure!(
+            unowned.is_empty(),
+            "no group owns the slots {}. See CLUSTER ADDSLOTSRANGE, or `simurgh cluster recover`",
+            ranges_text(&unowned)
+        );
+        if let Some(strays) = Audit(survey).strays().into_iter().next() {
+            bail!(strays);
+        }
         for name in self.drained {
             ensure!(
                 survey.nodes().any(|node| node.is_called(name)),

@@ -1,17 +1,16 @@
-//! `simurgh cluster restore`: checks a backup and an empty cluster, and sends each key to the owner of its slot.
+//! `simurgh cluster restore`: checks a backup and a cluster, and sends each key to the owner of its slot.
 
-mod receiver;
-
+use super::audit::Audit;
 use super::figures::{counted, ranges_text, size_text};
 use super::manifest::BackupManifest;
 use super::progress::Progress;
+use super::receiver::{PAYLOAD_FRAME_BYTES, Receiver};
 use super::snapshot_file::{BackupContents, BackupItem, read_part};
 use super::survey::{Survey, SurveyedGroup};
 use super::together::together;
 use crate::group::access::GroupAccess;
-use anyhow::{Context as _, Result, anyhow, ensure};
-use receiver::{PAYLOAD_FRAME_BYTES, Receiver};
-use simurgh_protocol::HashSlot;
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use simurgh_protocol::SlotSet;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::functions;
 use std::collections::BTreeMap;
@@ -21,24 +20,78 @@ use std::path::Path;
 const KEYS_BETWEEN_BARS: u64 = 4096;
 const PARTIAL_ADVICE: &str =
     "The cluster may hold a part of the backup. Send FLUSHALL to each primary before you try again";
+const REFILL_ADVICE: &str = "The slots may hold a part of the backup. Run the command again for the rest";
 
-pub async fn restore(access: &GroupAccess, folder: &Path, out: &mut impl Write) -> Result<()> {
+/// What is restored.
+pub enum Selection<'a> {
+    /// Everything, into an empty cluster.
+    All,
+    /// These slots, into a cluster that may be in use.
+    Slots(SlotSet),
+    /// The same for the slots of this node's group.
+    Group(&'a str),
+}
+
+impl Selection<'_> {
+    fn is_refill(&self) -> bool {
+        !matches!(self, Self::All)
+    }
+
+    /// The manifest with only the chosen slots.
+    fn narrow(&self, mut manifest: BackupManifest, survey: &Survey) -> Result<BackupManifest> {
+        let chosen = match self {
+            Self::All => return Ok(manifest),
+            Self::Slots(slots) => slots,
+            Self::Group(name) => {
+                let group = survey.groups.iter().find(|group| group.nodes.iter().any(|node| node.is_called(name)));
+                &group.with_context(|| format!("no node is called {name}. See `simurgh cluster status`"))?.charted.slots
+            }
+        };
+        let lacking = manifest.0.iter().fold(chosen.clone(), |rest, part| rest.without(&part.slots));
+        ensure!(!chosen.is_empty(), "that group owns no slots");
+        ensure!(lacking.is_empty(), "the backup lacks the slots {}", ranges_text(&lacking));
+        manifest.0.iter_mut().for_each(|part| part.slots = part.slots.intersection(chosen));
+        manifest.0.retain(|part| !part.slots.is_empty());
+        Ok(manifest)
+    }
+}
+
+pub async fn restore(
+    access: &GroupAccess,
+    folder: &Path,
+    selection: Selection<'_>,
+    out: &mut impl Write,
+) -> Result<()> {
     let manifest = BackupManifest::read(folder)?;
+    let manifest = selection.narrow(manifest, &Survey::take(access).await.context("nothing was restored")?)?;
+    let is_refill = selection.is_refill();
     let (survey, mut receivers, contents) =
-        prepare(access, folder, &manifest, out).await.context("nothing was restored")?;
+        prepare(access, folder, &manifest, is_refill, out).await.context("nothing was restored")?;
     let libraries = distinct_libraries(&contents.libraries, out)?;
     let restored = async {
         // The values of a plug-in's types need their library.
         together(receivers.iter_mut().map(|receiver| load_libraries(receiver, &libraries))).await?;
         send_keys(folder, &manifest, contents.keys, &mut receivers, Progress::new(&mut *out)).await?;
         let lagging = together(receivers.iter_mut().map(|receiver| receiver.finish(access.timeout))).await?;
-        for (group, _) in survey.groups.iter().zip(lagging).filter(|(_, is_lagging)| *is_lagging) {
-            writeln!(out, "warning: a replica of {} does not have all keys yet.", group.name())?;
+        for (receiver, _) in receivers.iter().zip(lagging).filter(|(_, is_lagging)| *is_lagging) {
+            writeln!(out, "warning: a replica of {} does not have all keys yet.", receiver.group.primary.address)?;
         }
-        check_kept(&survey, &Survey::take_when_settled(access).await?)
+        let after = Survey::take_when_settled(access).await?;
+        Audit(&after).notes().iter().try_for_each(|note| writeln!(out, "note: {note}."))?;
+        check_kept(&survey, &after, &receivers)
     };
-    restored.await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
-    let (keys, groups) = (counted(contents.keys, "key"), counted(survey.owners().count(), "group"));
+    let advice = if is_refill { REFILL_ADVICE } else { PARTIAL_ADVICE };
+    restored.await.map_err(|error| anyhow!("{error:#}. {advice}"))?;
+    let existing: u64 = receivers.iter().filter_map(|receiver| receiver.existing).sum();
+    if existing > 0 {
+        writeln!(
+            out,
+            "The cluster had {} of the backup already, and has kept its own values.",
+            counted(existing, "key")
+        )?;
+    }
+    let owners = receivers.iter().filter(|receiver| !receiver.group.slots.is_empty()).count();
+    let (keys, groups) = (counted(contents.keys - existing, "key"), counted(owners, "group"));
     let libraries =
         if libraries.len() == 1 { "1 library".to_owned() } else { format!("{} libraries", libraries.len()) };
     Ok(writeln!(
@@ -47,14 +100,15 @@ pub async fn restore(access: &GroupAccess, folder: &Path, out: &mut impl Write) 
     )?)
 }
 
-/// Finds what would stop the restore halfway. Returns a receiver for each group.
+/// Finds what would stop the restore halfway. Returns a receiver for each group that takes part.
 async fn prepare(
     access: &GroupAccess,
     folder: &Path,
     manifest: &BackupManifest,
+    is_refill: bool,
     out: &mut impl Write,
 ) -> Result<(Survey, Vec<Receiver>, BackupContents)> {
-    check_target(&Survey::take(access).await?, manifest)?;
+    check_target(&Survey::take(access).await?, manifest, is_refill)?;
     writeln!(out, "Checking {}.", counted(manifest.0.len(), "snapshot"))?;
     let mut contents = BackupContents::default();
     for part in &manifest.0 {
@@ -62,20 +116,29 @@ async fn prepare(
     }
     // Reading may have taken long.
     let survey = Survey::take_when_settled(access).await?;
-    check_target(&survey, manifest)?;
-    let receivers = together(survey.groups.iter().map(|group| open(group, &contents, access))).await?;
+    check_target(&survey, manifest, is_refill)?;
+    let slots = SlotSet::union_of(manifest.0.iter().map(|part| &part.slots));
+    let groups =
+        survey.groups.iter().filter(|group| !is_refill || !group.charted.slots.intersection(&slots).is_empty());
+    let mut receivers = together(groups.map(|group| open(group, &contents, access))).await?;
+    receivers.iter_mut().for_each(|receiver| receiver.existing = is_refill.then_some(0));
     Ok((survey, receivers, contents))
 }
 
-fn check_target(survey: &Survey, manifest: &BackupManifest) -> Result<()> {
+fn check_target(survey: &Survey, manifest: &BackupManifest, is_refill: bool) -> Result<()> {
     survey.check_at_rest()?;
     for part in &manifest.0 {
         let unowned = survey.chart.unowned().intersection(&part.slots);
         ensure!(unowned.is_empty(), "no group owns the slots {}. See CLUSTER ADDSLOTSRANGE", ranges_text(&unowned));
     }
-    for group in &survey.groups {
+    for group in survey.groups.iter().filter(|_| !is_refill) {
         let keys = group.serving_info()?.keys();
-        ensure!(keys == 0, "the cluster must be empty, and {} has {}", group.name(), counted(keys, "key"));
+        ensure!(
+            keys == 0,
+            "the cluster must be empty, and {} has {}. See --slots and --group",
+            group.name(),
+            counted(keys, "key")
+        );
     }
     Ok(())
 }
@@ -117,7 +180,15 @@ fn distinct_libraries<'a>(libraries: &'a [Vec<u8>], out: &mut impl Write) -> Res
 }
 
 async fn load_libraries(receiver: &mut Receiver, libraries: &[&[u8]]) -> Result<()> {
-    if !libraries.is_empty() {
+    if receiver.existing.is_some() {
+        // A group that is in use keeps its own versions.
+        for payload in libraries.iter().map(|library| functions::dump([*library].into_iter())) {
+            if let Value::Error(text) = receiver.server.exchange(&[&b"FUNCTION"[..], b"RESTORE", &payload]).await? {
+                let address = &receiver.server.url.address;
+                ensure!(text.ends_with(b"already exists"), "{address} refused a library: {}", text.escape_ascii());
+            }
+        }
+    } else if !libraries.is_empty() {
         let payload = functions::dump(libraries.iter().copied());
         receiver.server.ask(&[&b"FUNCTION"[..], b"RESTORE", &payload, b"REPLACE"]).await?;
     }
@@ -131,8 +202,7 @@ async fn send_keys(
     receivers: &mut [Receiver],
     mut progress: Progress<'_, impl Write>,
 ) -> Result<()> {
-    let owner = |slot| receivers.iter().position(|receiver| receiver.group.slots.contains(slot));
-    let (owners, mut sent): (Vec<Option<usize>>, u64) = (HashSlot::all().map(owner).collect(), 0);
+    let (owners, mut sent) = (Receiver::by_slot(receivers), 0_u64);
     for part in &manifest.0 {
         let send = async |item: BackupItem<'_>| {
             let BackupItem::Key(slot, key) = item else { return Ok(()) };
@@ -149,14 +219,18 @@ async fn send_keys(
 }
 
 /// A failover or an eviction loses keys without an error reply.
-fn check_kept(before: &Survey, after: &Survey) -> Result<()> {
-    for group in before.owners() {
+fn check_kept(before: &Survey, after: &Survey, receivers: &[Receiver]) -> Result<()> {
+    let has_received = |group: &SurveyedGroup| receivers.iter().any(|receiver| receiver.group == group.charted);
+    for group in before.owners().filter(|group| has_received(group)) {
         let (name, old) = (group.name(), group.serving_info()?);
         let now = after.groups.iter().find(|now| now.charted.primary.id == group.charted.primary.id);
         let new = now.with_context(|| format!("{name} is no longer a primary"))?.serving_info()?;
         ensure!(new.text("run_id") == old.text("run_id"), "{name} has restarted meanwhile");
-        let evicted = new.growth_since(old, "evicted_keys");
-        ensure!(evicted == 0, "{name} has evicted {}, because its maxmemory is too small", counted(evicted, "key"));
     }
-    Ok(())
+    match Audit(after).evictions_since(before).into_iter().find(|(group, _)| has_received(group)) {
+        Some((group, keys)) => {
+            bail!("{} has evicted {}, because its maxmemory is too small", group.name(), counted(keys, "key"))
+        }
+        None => Ok(()),
+    }
 }

@@ -5,9 +5,10 @@ use super::manifest::{BackupPart, sum_text};
 use crate::folder::cannot;
 use anyhow::{Context as _, Result, bail, ensure};
 use sha2::{Digest, Sha256};
-use simurgh_protocol::HashSlot;
+use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_storage::LENGTH_MAX;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem, RdbReader};
+use std::fmt::Display;
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
@@ -18,6 +19,29 @@ pub enum BackupItem<'a> {
     /// A key of a slot that the group owned.
     Key(HashSlot, RawKey<'a>),
     Library(&'a [u8]),
+}
+
+/// Passes on the libraries and the keys of `slots` that the reader has whole. `source` names the snapshot.
+pub async fn take_items(
+    reader: &mut RdbReader,
+    source: &impl Display,
+    slots: &SlotSet,
+    take: &mut impl AsyncFnMut(BackupItem<'_>) -> Result<()>,
+) -> Result<()> {
+    while let Some(item) = reader.next_raw(LENGTH_MAX).with_context(|| format!("{source} is damaged"))? {
+        match item {
+            RawItem::Key(key) => {
+                let slot = HashSlot::of_key(&key.key);
+                if slots.contains(slot) {
+                    take(BackupItem::Key(slot, key)).await?;
+                }
+            }
+            RawItem::Other(RdbItem::Library { source }) => take(BackupItem::Library(&source)).await?,
+            RawItem::Other(_) => {}
+            RawItem::Missing { key, .. } => bail!("{source} has a key of the unknown type {}", key.type_name),
+        }
+    }
+    Ok(())
 }
 
 /// Passes the items to `take`. They are known to be sound only once this has succeeded.
@@ -39,21 +63,7 @@ pub async fn read_part(
         } else {
             reader.feed(&piece[..count])
         }
-        while let Some(item) = reader.next_raw(LENGTH_MAX).with_context(damaged)? {
-            match item {
-                RawItem::Key(key) => {
-                    let slot = HashSlot::of_key(&key.key);
-                    if part.slots.contains(slot) {
-                        take(BackupItem::Key(slot, key)).await?;
-                    }
-                }
-                RawItem::Other(RdbItem::Library { source }) => take(BackupItem::Library(&source)).await?,
-                RawItem::Other(_) => {}
-                RawItem::Missing { key, .. } => {
-                    bail!("{} has a key of the unknown type {}", path.display(), key.type_name)
-                }
-            }
-        }
+        take_items(&mut reader, &path.display(), &part.slots, &mut take).await?;
         if count == 0 {
             ensure!(reader.is_ended(), "{}: it ends early", damaged());
             ensure!(sum_text(sum) == part.sha256, "{}: its SHA-256 is not that in the manifest", damaged());

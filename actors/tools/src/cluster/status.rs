@@ -1,7 +1,10 @@
-//! `simurgh cluster status`: a verdict, a line for each node, the running migrations and the problems.
+//! `simurgh cluster status`: a verdict, a line for each node, the running migrations, the problems, and the
+//! failures that the cluster would survive.
 
+use super::audit::Audit;
 use super::figures::{counted, ranges_text, size_text, write_table};
 use super::migrations::ListedMigration;
+use super::resilience::Layout;
 use super::survey::{Survey, SurveyedGroup, SurveyedNode};
 use crate::group::access::GroupAccess;
 use anyhow::Result;
@@ -23,7 +26,12 @@ pub async fn status(access: &GroupAccess, out: &mut impl Write) -> Result<bool> 
     }
     write_table(&rows, out)?;
     let moving = survey.running_migrations().map(|(source, migration)| describe(migration, source, &survey));
-    let notes: Vec<String> = moving.chain(problems.iter().map(|problem| format!("problem: {problem}"))).collect();
+    let mut notes: Vec<String> = moving.chain(problems.iter().map(|problem| format!("problem: {problem}"))).collect();
+    notes.extend(Audit(&survey).notes().iter().map(|note| format!("note: {note}")));
+    match Layout::fetch(access).await {
+        Ok(layout) => notes.extend(layout.verdicts()),
+        Err(error) => notes.push(format!("note: it is unknown which failures the cluster would survive: {error:#}")),
+    }
     if !notes.is_empty() {
         writeln!(out, "\n{}", notes.join("\n"))?;
     }

@@ -1,5 +1,6 @@
 //! Asks every node of a cluster how it is, and finds what keeps the cluster from being whole.
 
+use super::audit::{Audit, Holdings};
 use super::chart::{Chart, ChartGroup, ChartNode, promptly};
 use super::figures::ranges_text;
 use super::migrations::ListedMigration;
@@ -22,19 +23,21 @@ pub struct NodeReport {
     pub migrations: Vec<ListedMigration>,
     /// The slots that CLUSTER SETSLOT has left migrating or importing.
     open_slots: Vec<String>,
+    pub holdings: Holdings,
 }
 
 impl NodeReport {
     async fn of(node: &ChartNode, is_primary: bool, access: &GroupAccess) -> Result<Self> {
         let mut server = node.connect(access).await?;
-        let mut report =
-            Self { info: server.info().await?, chart: None, migrations: Vec::new(), open_slots: Vec::new() };
+        let (info, holdings) = (server.info().await?, Holdings::default());
+        let mut report = Self { info, chart: None, migrations: Vec::new(), open_slots: Vec::new(), holdings };
         if is_primary {
             report.chart = Some(Chart::of(&mut server).await?);
             report.migrations = ListedMigration::all_of(&mut server).await?;
             let nodes = text_of(&server.ask(&["CLUSTER", "NODES"]).await?);
             let open = nodes.split_whitespace().filter_map(|word| word.strip_prefix('[')?.split_once('-'));
             report.open_slots = open.map(|(slot, _)| slot.to_owned()).collect();
+            report.holdings = Holdings::of(&mut server).await?;
         }
         Ok(report)
     }
@@ -182,8 +185,11 @@ impl Survey {
     /// Empty if the cluster is whole. A running migration is no problem.
     pub fn problems(&self) -> Vec<String> {
         let unowned = self.chart.unowned();
-        let unowned = (!unowned.is_empty()).then(|| format!("no group owns the slots {}", ranges_text(&unowned)));
-        unowned.into_iter().chain(self.nodes().filter_map(SurveyedNode::problem)).chain(self.doubts()).collect()
+        let unowned = (!unowned.is_empty()).then(|| {
+            format!("no group owns the slots {}. `simurgh cluster recover` gives them one", ranges_text(&unowned))
+        });
+        let of_nodes = self.nodes().filter_map(SurveyedNode::problem);
+        unowned.into_iter().chain(of_nodes).chain(self.doubts()).chain(Audit(self).strays()).collect()
     }
 
     /// Fails unless each owner of slots has a primary, and every key is at the owner of its slot.

@@ -59,7 +59,9 @@ impl<'a> ClusterMove<'a> {
         let target = TargetCluster::discover(&mut target).await?;
         let planned = Self { source, target, tls, tls_options, print };
         SourceWatch::new(&planned).survey().await?;
-        planned.target.check(&planned.source, tls).await?;
+        for warning in planned.target.check(&planned.source, tls).await? {
+            planned.say(&format!("warning: {warning}."));
+        }
         Ok(planned)
     }
 

@@ -34,7 +34,7 @@ impl KeySample {
             b"hash" => ("HLEN", "HGETALL", Some(2)),
             _ => return Ok(Self { kind, expires, size: Value::Null, elements: Vec::new() }),
         };
-        let size = server.exchange(&[measure.as_bytes(), key]).await?;
+        let mut size = server.exchange(&[measure.as_bytes(), key]).await?;
         if row_length.is_some() && matches!(size, Value::Integer(size) if size > UNORDERED_MAX) {
             return Ok(Self { kind, expires, size, elements: Vec::new() });
         }
@@ -49,6 +49,8 @@ impl KeySample {
             other => vec![other],
         };
         if let Some(length) = row_length {
+            // HLEN also counts expired fields that one side has not removed yet.
+            size = Value::Null;
             let mut rows: Vec<_> = elements.chunks(length).collect();
             rows.sort_by_key(|row| bytes_of(&row[0]));
             elements = rows.concat();

@@ -7,6 +7,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
+use std::sync::Arc;
 use std::time::Duration;
 
 const POLL_PAUSE: Duration = Duration::from_millis(100);
@@ -16,7 +17,7 @@ const VIEW_TIMEOUT: Duration = Duration::from_secs(5);
 pub struct GroupAccess {
     /// As the operator has typed it.
     url: ServerUrl,
-    tls: Option<TlsClient>,
+    tls: Option<Arc<TlsClient>>,
     /// The limit for each step.
     pub timeout: Duration,
 }
@@ -31,7 +32,7 @@ pub async fn view_of(server: &mut RemoteServer) -> Result<GroupView> {
 
 impl GroupAccess {
     pub fn new(url: ServerUrl, tls: Option<TlsClient>, timeout: Duration) -> Self {
-        Self { url, tls, timeout }
+        Self { url, tls: tls.map(Arc::new), timeout }
     }
 
     /// The address on the command line.
@@ -39,9 +40,18 @@ impl GroupAccess {
         &self.url.address
     }
 
+    /// The same access, by way of another node.
+    pub fn at(&self, address: &HostPort) -> Self {
+        Self {
+            url: ServerUrl { address: address.clone(), ..self.url.clone() },
+            tls: self.tls.clone(),
+            timeout: self.timeout,
+        }
+    }
+
     pub async fn connect(&self, address: &HostPort) -> Result<RemoteServer> {
         let url = ServerUrl { address: address.clone(), ..self.url.clone() };
-        let connected = time::timeout(self.timeout, RemoteServer::connect(url, self.tls.as_ref())).await;
+        let connected = time::timeout(self.timeout, RemoteServer::connect(url, self.tls.as_deref())).await;
         connected.map_err(|_| anyhow!("no reply from {address} within {:?}", self.timeout))?
     }
 

@@ -5,6 +5,7 @@ use crate::group::map::{ClusterMap, MapChange, UserChanges};
 use crate::group::message::{Envelope, LinkReport, NodeLoad};
 use crate::group::names::{GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId};
 use crate::group::node_entry::Announced;
+use crate::group::nodes_file::NodesFile;
 use crate::group::versions::VersionRange;
 use bytes::Bytes;
 use simurgh_protocol::config::HostPort;
@@ -51,6 +52,8 @@ pub struct GroupSettings {
     pub may_lead_alone: bool,
     /// The versions of the protocol that the node offers.
     pub versions: VersionRange,
+    /// What Redis or Valkey has left in the folder, if the node has never been part of a group.
+    pub nodes_file: Option<NodesFile>,
 }
 
 /// The node's data, as it is when an event arrives.
@@ -60,6 +63,10 @@ pub struct DataStatus {
     pub synced: Option<LogPlace>,
     /// The node had keys or functions when it started.
     pub has_keys: bool,
+    /// `appendonly no`. A restart then finds less than `synced`.
+    pub is_cache: bool,
+    /// On a primary: no change or read waits for a commit.
+    pub is_idle: bool,
     /// On a member.
     pub link: Option<LinkReport>,
     /// On a primary: its epoch, and the committed offset.
@@ -104,6 +111,8 @@ pub enum Order {
     Meet(NodeAddress),
     /// Leaves the cluster, and goes on as an empty one under a new id.
     Reset,
+    /// Goes on with the nodes of the cluster that answer, although they are no majority.
+    Recover,
     /// Makes this node the only member of a new group, with the data that it has.
     Found {
         /// The node's address, if it knows no better one.

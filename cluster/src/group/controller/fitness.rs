@@ -42,6 +42,11 @@ impl GroupController {
         }
     }
 
+    /// Whether the group may keep a member that has stopped, because that member lacks nothing and nobody waits for it.
+    pub(super) fn is_idle(&self) -> bool {
+        self.settings.may_lead_alone && self.keeps_ids() && self.data.is_idle
+    }
+
     fn note_unsteady(&mut self) {
         let refusal_of = |node: &NodeId| {
             let peer = self.peers.heard.get(node)?;
@@ -73,6 +78,8 @@ impl GroupController {
         {
             return Some(Hindrance::Unreachable);
         }
-        (sound.iter().filter(|beacon| acknowledges(beacon)).count() < needed).then_some(Hindrance::NoQuorum)
+        let has_stopped = |node: &&NodeId| self.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
+        let excused = if self.is_idle() { members.iter().filter(has_stopped).count() } else { 0 };
+        (sound.iter().filter(|beacon| acknowledges(beacon)).count() + excused < needed).then_some(Hindrance::NoQuorum)
     }
 }

@@ -33,7 +33,7 @@ impl GroupController {
         let sender = |beacon| Peer { run, cluster, beacon, heard_ms, newest_version };
         let is_fellow = is_trusted && self.is_vetted && ours.is_some() && ours == cluster;
         match message {
-            Message::Beacon(beacon) if is_foreign && !self.listens_to(from, &beacon) => {
+            Message::Beacon(beacon) if is_foreign && !self.listens_to(from, cluster, &beacon) => {
                 if beacon.cluster_nodes > 1 {
                     self.refuse(
                         "it belongs to another cluster. Send it CLUSTER RESET and CLUSTER MEET to add it to this one",
@@ -52,13 +52,15 @@ impl GroupController {
             Message::Expelled { node, run, cause } if !is_foreign && (node, run) == (self.identity.id, self.run) => {
                 self.leave(cause)
             }
-            Message::Invitation(applied) if ours.is_none() || (is_foreign && self.is_single()) => {
+            Message::Shortfall { run, had } if !is_foreign && run == self.run => self.note_shortfall(had),
+            Message::Invitation(applied) if ours.is_none() || (is_foreign && self.may_move_to(applied.map.id)) => {
                 self.accept_invitation(*applied)
             }
             Message::Raft { to, message } if is_fellow && to == self.identity.id => self.receive_raft(from, message),
             Message::Request { number, changes } if is_fellow => self.gather_request(from, number, changes),
             Message::HandOver { epoch, to } if is_fellow => self.begin_handover(epoch, to),
             Message::Expelled { .. }
+            | Message::Shortfall { .. }
             | Message::Invitation(_)
             | Message::Raft { .. }
             | Message::Request { .. }
@@ -72,8 +74,9 @@ impl GroupController {
 
     /// Whether a node of another cluster is coming to this one, or this one to it. A single node answers any cluster, which may
     /// have admitted it already.
-    fn listens_to(&self, node: NodeId, beacon: &Beacon) -> bool {
+    fn listens_to(&self, node: NodeId, cluster: Option<GroupId>, beacon: &Beacon) -> bool {
         self.meetings.has_met(node)
+            || self.meetings.host == cluster
             || beacon.applicant.is_some()
             || self.map().is_some_and(|map| map.nodes.contains_key(&node))
             || (self.is_single() && beacon.cluster_nodes > 1)
@@ -98,6 +101,9 @@ impl GroupController {
         if let Some(cause) = self.expulsion_of(node, run, cluster, &peer.beacon) {
             return self.send_to(peer.beacon.node.address, Message::Expelled { node, run, cause });
         }
+        if let Some(had) = self.peers.shortfall(node, run, &peer.beacon).filter(|_| self.raft.is_some()) {
+            return self.send_to(peer.beacon.node.address, Message::Shortfall { run, had });
+        }
         if self.peers.has_rival(node, &peer, self.settings.timeout_ms) {
             return self.refuse("a running node has its id. Do not start two nodes from copies of one folder");
         }
@@ -119,7 +125,8 @@ impl GroupController {
 
     fn expulsion_of(&self, node: NodeId, run: u64, cluster: Option<GroupId>, beacon: &Beacon) -> Option<Expulsion> {
         let applied = &self.raft.as_ref()?.log().applied;
-        if self.peers.is_outdated(node, run, beacon) {
+        let has_lost_writes = !self.keeps_ids() && self.peers.shortfall(node, run, beacon).is_some();
+        if has_lost_writes || self.peers.has_old_state(node, run, beacon) {
             return Some(Expulsion::Outdated);
         }
         // Raft may need the node's vote to remove it. And a node with a newer map may have joined since ours.

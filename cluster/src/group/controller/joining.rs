@@ -42,6 +42,7 @@ impl GroupController {
             return;
         }
         let obstacle = match self.offered_cluster() {
+            _ if self.nodes_file.is_some() => self.try_to_adopt().err(),
             _ if self.begins_alone() && self.identity.former_cluster.is_none() => self
                 .found_alone(
                     self.settings.bound_host.clone(),
@@ -51,6 +52,7 @@ impl GroupController {
                 )
                 .err(),
             Some(group) => self.check_joining(group).err(),
+            None if self.former.is_some() && self.settings.is_sharded => Some(self.awaited_for_recovery()),
             None => self.try_to_form().err(),
         };
         // At first the peers are merely starting too.
@@ -62,7 +64,7 @@ impl GroupController {
         }
     }
 
-    fn alive(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+    pub(super) fn alive(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
         self.peers.alive(self.now_ms, self.settings.timeout_ms)
     }
 
@@ -80,7 +82,7 @@ impl GroupController {
             return self.application();
         }
         Some(match (self.offered_cluster(), self.roster()) {
-            _ if self.is_loading => Applicant::Waiting,
+            _ if self.is_loading || self.nodes_file.is_some() => Applicant::Waiting,
             (Some(cluster), _) if self.may_give_up_data(cluster) => {
                 Applicant::Joins { cluster, groups_wanted: self.settings.groups_wanted }
             }
@@ -107,10 +109,13 @@ impl GroupController {
         }
         match self.alive().find(|(_, peer)| Some(&peer.beacon.node.name) == self.identity.name.as_ref()) {
             Some((_, peer)) => Err(format!("the node at {} has the same group-node-name", peer.beacon.node.address)),
-            None if self.alive().all(|(_, peer)| peer.beacon.leader.is_none()) => {
+            None if self.alive().any(|(_, peer)| peer.beacon.leader.is_some()) => {
+                self.refusal.clone().map_or(Ok(()), Err)
+            }
+            None if self.settings.is_sharded => Err(self.awaited_for_recovery()),
+            None => {
                 Err("the group has no leader that could admit it, because a majority of the voters is away".to_owned())
             }
-            None => Ok(()),
         }
     }
 
@@ -174,8 +179,10 @@ impl GroupController {
 
     /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group.
     pub(super) fn found_anew(&mut self, host: String, users: UserChanges) -> Result<(), String> {
-        let known = self.record().or(self.former_record.as_ref()).filter(|_| self.settings.is_cluster);
-        let own = known.map(|group| (group.slots.clone(), group.leftovers.clone()));
+        let map = self.last_state().map(|applied| &applied.map).filter(|_| self.settings.is_cluster);
+        let known = map.zip(self.group().or(self.identity.former_group));
+        let own = known.and_then(|(map, id)| Some((map.groups.get(&id)?.slots.clone(), map.hidden_slots(id))));
+        let own = own.or_else(|| Some((self.nodes_file.as_ref()?.own_slots(), SlotSet::default())));
         let unknown = if self.settings.is_sharded { SlotSet::default() } else { SlotSet::all() };
         let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));
         self.found_alone(host, users, slots, leftovers)
@@ -199,12 +206,7 @@ impl GroupController {
         self.addresses.local_host = found;
         let address = address.filter(|address| is_valid_name(&address.host));
         let address = address.ok_or("this node does not know its own address. Set replica-announce-ip")?;
-        let peers = self.settings.peers.clone();
         self.forget_group();
-        if self.settings.is_cluster {
-            // The former cluster must not find a second node here.
-            self.settings.peers = peers;
-        }
         self.choose_name();
         let name = self.identity.name.get_or_insert_with(|| address.to_string()).clone();
         let (id, entry) = (GroupId::from_random(self.draw()), self.entry_at(name, address));
@@ -225,25 +227,29 @@ impl GroupController {
         self.enter(AppliedState { index: map.first_index(), term: 1, voters, learners, map, version });
     }
 
-    /// A single node was admitted with its own group, so it gives up nothing.
+    /// A node that comes from another cluster or from `nodes.conf` was admitted with its own group, so it gives up nothing.
     pub(super) fn accept_invitation(&mut self, applied: AppliedState) {
-        if applied.map.nodes.contains_key(&self.identity.id)
-            && (self.is_single() || self.may_give_up_data(applied.map.id))
-        {
+        let is_expected = self.raft.is_some() || self.nodes_file.is_some();
+        if applied.map.nodes.contains_key(&self.identity.id) && (is_expected || self.may_give_up_data(applied.map.id)) {
             let what = if applied.map.is_unsharded() { "group" } else { "cluster" };
             self.inform(format!("This node has joined a {what} of {} nodes", applied.map.nodes.len()));
+            self.note_departure();
             self.enter(applied);
         }
     }
 
     /// This id has never voted or acknowledged in that cluster, so it needs no vetting.
-    fn enter(&mut self, applied: AppliedState) {
+    pub(super) fn enter(&mut self, applied: AppliedState) {
         self.raft = consensus::start(self.identity.id, ControlLog::at(applied));
         self.is_vetted = true;
         self.obstacle = None;
-        self.former_record = None;
+        self.refusal = None;
+        self.former = None;
         self.must_save = true;
         (self.promise, self.resigned, self.handover) = (None, None, None);
+        if let Some(file) = self.nodes_file.take() {
+            self.reopen_slots(file);
+        }
     }
 
     /// Leaves once neither the map nor Raft knows this node.
@@ -270,7 +276,7 @@ impl GroupController {
     pub(super) fn way_back(&self) -> &'static str {
         match self.settings.is_cluster {
             false => "To add it again, start it with an empty folder",
-            true if self.may_have_last_copy() => {
+            true if self.may_have_last_copy(false) => {
                 "It may have the only copy of its keys. To add it again with them, send it GROUP RECOVER FORCE and then \
                  CLUSTER MEET. To add it without them, start it with an empty folder"
             }
@@ -289,11 +295,13 @@ impl GroupController {
 
     fn forget_group(&mut self) {
         let former_cluster = self.cluster().or(self.identity.former_cluster);
-        self.former_record = self.record().cloned().or(self.former_record.take());
-        // Without `group-peers`, these are the only addresses that the node has.
+        self.former = self.last_state().filter(|_| self.settings.is_cluster).cloned();
+        self.nodes_file = None;
+        self.has_lost_writes = false;
+        // Without `group-peers` and a last map, these are the only addresses that the node has.
         let known = self.map().into_iter().flat_map(|map| map.nodes.values()).map(|entry| entry.address.clone());
         let known: Vec<_> = known.take(KNOWN_ADDRESSES_MAX).collect();
-        if self.settings.peers.is_empty() {
+        if self.settings.peers.is_empty() && self.former.is_none() {
             self.settings.peers = known;
         }
         let id = NodeId::from_random(self.draw());

@@ -1,14 +1,15 @@
 //! CLUSTER MEET and CLUSTER RESET. A node in cluster mode without `group-peers` begins as a cluster of its own.
 //!
 //! When two clusters meet, the one that is a single node applies to the other, and brings its slots and keys along. Among two
-//! single nodes the lower cluster id applies, so that applications form no circle. An applicant admits nobody.
+//! single nodes the lower cluster id applies, so that applications form no circle. An applicant admits nobody. An empty cluster
+//! joins another node by node, as `merging` describes.
 
 use super::{GroupAction, GroupController};
 use crate::group::map::{MapChange, UserChanges};
 use crate::group::message::{Applicant, Beacon, Message};
 use crate::group::names::{GroupId, NodeAddress, NodeId};
 use crate::group::peers::Peer;
-use crate::group::planner::arrival_of_guest;
+use crate::group::planner::{arrival_of_guest, has_lost_its_place};
 use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
 
@@ -17,6 +18,8 @@ const MEETING_TIMEOUTS: u64 = 5;
 /// A reset waits this many timeouts for the cluster to let the node go.
 const LEAVING_TIMEOUTS: u64 = 2;
 const MEETINGS_MAX: usize = 64;
+const LOST_PLACE: &str = "its place in the cluster is gone, and it may have the only copy of its keys. To add it again with them, \
+                          send it GROUP RECOVER FORCE and then CLUSTER MEET. To add it without them, start it with an empty folder";
 /// The ticket of a request that no client waits for.
 pub(super) const NO_TICKET: u64 = u64::MAX;
 
@@ -35,7 +38,11 @@ pub(super) struct Meetings {
     /// The nodes that this one has met, and until when that counts.
     met_until_ms: BTreeMap<NodeId, u64>,
     /// The cluster that this node applies to. It stays the same while that can admit it, so that not two clusters do.
-    host: Option<GroupId>,
+    pub host: Option<GroupId>,
+    /// The last cluster that could not admit it.
+    pub declined_by: Option<GroupId>,
+    /// The primary that this node had in the cluster that it has come from, and until when it waits for that one to follow.
+    pub former_primary: Option<(NodeId, u64)>,
     /// The ticket of a CLUSTER RESET, and until when it waits.
     reset: Option<(u64, u64)>,
 }
@@ -47,6 +54,12 @@ impl Meetings {
 
     pub fn has_met(&self, node: NodeId) -> bool {
         self.met_until_ms.contains_key(&node)
+    }
+
+    pub fn note_met(&mut self, node: NodeId, until_ms: u64) {
+        if self.met_until_ms.len() < 2 * MEETINGS_MAX {
+            self.met_until_ms.insert(node, until_ms);
+        }
     }
 }
 
@@ -61,6 +74,10 @@ impl GroupController {
         self.now_ms + timeouts * self.settings.timeout_ms
     }
 
+    pub(super) fn meeting_end_ms(&self) -> u64 {
+        self.now_ms + self.order_wait_ms(MEETING_TIMEOUTS)
+    }
+
     pub(super) fn begin_meeting(&mut self, ticket: u64, address: NodeAddress) -> Result<(), String> {
         if self.identity.is_removed {
             return Err(format!("this node has been removed from its cluster. {}", self.way_back()));
@@ -68,12 +85,7 @@ impl GroupController {
         if self.meetings.ordered.len() >= MEETINGS_MAX {
             return Err("too many meetings are under way".to_owned());
         }
-        self.meetings.ordered.push(Meeting {
-            ticket,
-            address,
-            peer: None,
-            until_ms: self.now_ms + self.order_wait_ms(MEETING_TIMEOUTS),
-        });
+        self.meetings.ordered.push(Meeting { ticket, address, peer: None, until_ms: self.meeting_end_ms() });
         self.send_meetings();
         Ok(())
     }
@@ -93,9 +105,7 @@ impl GroupController {
     }
 
     pub(super) fn receive_meeting(&mut self, node: NodeId, beacon: &Beacon, dialled: NodeAddress, is_answer: bool) {
-        if self.meetings.met_until_ms.len() < 2 * MEETINGS_MAX {
-            self.meetings.met_until_ms.insert(node, self.now_ms + self.order_wait_ms(MEETING_TIMEOUTS));
-        }
+        self.meetings.note_met(node, self.meeting_end_ms());
         if is_answer {
             return self.note_answer(node, &dialled);
         }
@@ -112,7 +122,11 @@ impl GroupController {
 
     /// The leader of the cluster that this node applies to cannot admit it.
     pub(super) fn note_declined(&mut self, cluster: Option<GroupId>, reason: &str) {
+        if self.raft.is_none() {
+            self.refusal = Some(reason.to_owned());
+        }
         if self.meetings.host.take_if(|host| Some(*host) == cluster).is_some() {
+            self.meetings.declined_by = cluster;
             self.meetings.met_until_ms.clear();
             for meeting in std::mem::take(&mut self.meetings.ordered) {
                 self.answer(meeting.ticket, Err(format!("this node cannot join: {reason}")));
@@ -120,9 +134,12 @@ impl GroupController {
         }
     }
 
-    /// Why a single node cannot join this cluster.
+    /// Why a node cannot join this cluster.
     pub(super) fn refusal_of(&self, node: NodeId, peer: &Peer) -> Option<String> {
         let map = self.map().filter(|map| !map.nodes.contains_key(&node))?;
+        if has_lost_its_place(map, peer) {
+            return Some(LOST_PLACE.to_owned());
+        }
         let arrival = arrival_of_guest(map, peer)?;
         let version = self.version_in_force();
         if peer.newest_version < version {
@@ -134,12 +151,15 @@ impl GroupController {
     /// What the beacon of a single node says once it has met another cluster.
     pub(super) fn application(&self) -> Option<Applicant> {
         let (cluster, group) = self.meetings.host.zip(self.record())?;
-        Some(Applicant::Brings { cluster, slots: group.slots.clone(), leftovers: group.leftovers.clone() })
+        let is_primary = group.shown_primary() == Some(self.identity.id);
+        let slots = if is_primary { group.slots.clone() } else { SlotSet::default() };
+        Some(Applicant::Brings { cluster, slots, leftovers: group.leftovers.clone() })
     }
 
     pub(super) fn advance_meetings(&mut self, is_tick: bool) {
         self.meetings.met_until_ms.retain(|_, until_ms| *until_ms > self.now_ms);
-        self.meetings.host = self.choose_host();
+        self.meetings.host = if self.is_single() { self.choose_host() } else { self.choose_larger_cluster() };
+        self.rejoin_former_primary();
         for meeting in std::mem::take(&mut self.meetings.ordered) {
             match self.outcome_of(&meeting) {
                 Some(outcome) => self.answer(meeting.ticket, outcome),
@@ -153,7 +173,7 @@ impl GroupController {
     }
 
     fn choose_host(&self) -> Option<GroupId> {
-        let own = self.cluster().filter(|_| self.is_single())?;
+        let own = self.cluster()?;
         let met =
             self.peers.alive(self.now_ms, self.settings.timeout_ms).filter(|(node, _)| self.meetings.has_met(*node));
         let ranks = met.filter_map(|(_, peer)| Some((peer.beacon.cluster_nodes > 1, peer.cluster?)));
@@ -170,8 +190,13 @@ impl GroupController {
             if peer.cluster == Some(map.id) && map.nodes.contains_key(&node) {
                 return Some(Ok(()));
             }
-            if peer.cluster.is_some_and(|other| other != map.id) && peer.beacon.cluster_nodes > 1 && !self.is_single() {
-                return Some(Err(format!("{address} belongs to another cluster. Only a single node can join one")));
+            let is_foreign = peer.cluster.is_some_and(|other| other != map.id) && peer.beacon.cluster_nodes > 1;
+            let is_in_vain = || self.cannot_merge_with(peer) || self.now_ms >= meeting.until_ms;
+            if is_foreign && !self.is_single() && !map.nodes.contains_key(&node) && is_in_vain() {
+                return Some(Err(format!(
+                    "{address} belongs to another cluster. Only a single node can join one, or a cluster whose nodes are all up \
+                     and have no keys"
+                )));
             }
             if let Some(refusal) = self.refusal_of(node, peer) {
                 return Some(Err(format!("{address} cannot join: {refusal}")));

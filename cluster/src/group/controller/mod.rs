@@ -8,20 +8,25 @@
 //! | `inbox` | messages of peers |
 //! | `outbox` | beacons, and where they go |
 //! | `joining` | forming a group, joining one, and leaving it |
-//! | `meeting` | a cluster of one node, and how it joins another |
+//! | `meeting`, `merging` | a cluster of one node, and how it joins another; the same for an empty cluster |
+//! | `adoption` | forming the cluster that Redis's `nodes.conf` describes |
+//! | `recovery` | going on after the majority of the voters is gone |
 //! | `routes` | what requests are routed by |
 //! | `orders` | what operators ask for |
 //! | `fitness` | whether a write would commit on this node |
 //! | `succession` | how a primary gives up its role |
 //! | `survey` | the [`GroupView`](super::GroupView) |
 
+mod adoption;
 mod events;
 mod fitness;
 mod inbox;
 mod joining;
 mod meeting;
+mod merging;
 mod orders;
 mod outbox;
+mod recovery;
 mod routes;
 mod saving;
 mod starting;
@@ -32,10 +37,11 @@ pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSet
 pub use orders::order_patience_ms;
 
 use super::condition::Hindrance;
-use super::consensus::{Consensus, ELECTION_TICKS};
+use super::consensus::{AppliedState, Consensus, ELECTION_TICKS};
 use super::map::{ClusterMap, GroupRecord, MapEntry, RequestNumber, UserChanges};
 use super::message::Beacon;
 use super::names::{GroupId, LogEnd, LogPlace, Members, NodeId, mix};
+use super::nodes_file::NodesFile;
 use super::peers::PeerTable;
 use super::planner::{Decision, Planner};
 use super::saved::{Identity, SavedState};
@@ -100,8 +106,14 @@ pub struct GroupController {
     last_beacon: Option<Beacon>,
     /// Why the node is not in a group yet.
     obstacle: Option<String>,
-    /// Its group when it gave up its id in this run. A recovery takes the slots from there.
-    former_record: Option<GroupRecord>,
+    /// Why the leader of its former cluster does not admit it.
+    refusal: Option<String>,
+    /// In cluster mode: its last map, from when it gave up its id until it joins again.
+    former: Option<AppliedState>,
+    /// Until the node has joined the cluster that this file describes.
+    nodes_file: Option<NodesFile>,
+    /// Its copy may lack writes that it has acknowledged under its present id.
+    has_lost_writes: bool,
     must_save: bool,
     on_disk: Option<OnDisk>,
     /// When the state file was last written, and the ends of all logs that it has.
@@ -118,7 +130,14 @@ impl std::fmt::Debug for GroupController {
 impl GroupController {
     /// A node that has just loaded its data, or that reports [`Hindrance::Loading`]. `random` seeds its ids.
     #[must_use]
-    pub fn new(settings: GroupSettings, saved: Option<SavedState>, data: DataStatus, random: u64, now_ms: u64) -> Self {
+    pub fn new(
+        mut settings: GroupSettings,
+        saved: Option<SavedState>,
+        data: DataStatus,
+        random: u64,
+        now_ms: u64,
+    ) -> Self {
+        let nodes_file = settings.nodes_file.take();
         let users = saved.as_ref().map(|saved| saved.users().clone()).unwrap_or_default();
         let mut controller = Self {
             settings,
@@ -155,7 +174,10 @@ impl GroupController {
             users,
             last_beacon: None,
             obstacle: None,
-            former_record: None,
+            refusal: None,
+            former: None,
+            nodes_file,
+            has_lost_writes: false,
             must_save: true,
             on_disk: None,
             saved_ends: (now_ms, Vec::new()),
@@ -165,6 +187,9 @@ impl GroupController {
         controller.identity.id = NodeId::from_random(controller.draw());
         if let Some(saved) = saved {
             controller.resume(saved);
+        }
+        if let Some(file) = &controller.nodes_file {
+            controller.identity.id = file.own_id;
         }
         controller.begin_life();
         controller
@@ -240,6 +265,8 @@ impl GroupController {
         self.seek_group();
         self.advance_meetings(is_tick);
         self.check_vetting();
+        self.recover_if_all_are_back();
+        self.review_own_copy();
         self.judge_fitness();
         self.review_leading();
         self.advance_requests(is_tick);
@@ -303,6 +330,7 @@ impl GroupController {
             alive: self.peers.alive(self.now_ms, timeout_ms).chain([(self.identity.id, &own)]).collect(),
             lost: silent_for(timeout_ms),
             failed: silent_for(self.settings.failover_ms),
+            stopped: nodes().filter(has_stopped).collect(),
             in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
             is_leaving: self.meetings.is_applying(),
             now_ms: self.now_ms,
@@ -403,6 +431,11 @@ impl GroupController {
     #[must_use]
     pub fn map(&self) -> Option<&ClusterMap> {
         self.raft.as_ref().map(|raft| &raft.log().applied.map)
+    }
+
+    /// The newest state of Raft that the node knows, under its present id or its former one.
+    fn last_state(&self) -> Option<&AppliedState> {
+        self.raft.as_ref().map(|raft| &raft.log().applied).or(self.former.as_ref())
     }
 
     fn cluster(&self) -> Option<GroupId> {

@@ -43,6 +43,7 @@ impl GroupController {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
             },
+            Order::Recover => self.recover(),
             Order::Found { host, users } => self.found_anew(host, users),
             Order::Remove(name) => match self.check_removal(&name) {
                 Ok(node) => return self.queue(ticket, vec![MapChange::Remove { node, is_forced: false }]),
@@ -106,6 +107,10 @@ impl GroupController {
     pub(super) fn advance_requests(&mut self, is_tick: bool) {
         if self.requests.front().is_some_and(|first| self.awaits_voters(first)) {
             return;
+        }
+        if self.requests.front().is_some_and(|first| first.changes.iter().any(|it| self.overrides_majority(it))) {
+            // After a refusal, the request waits for a majority as any other does.
+            let _ = self.recover();
         }
         let is_due = |first: &&mut PendingRequest| (is_tick || !first.is_sent) && !self.meetings.is_applying();
         let Some((first, raft)) = self.requests.front_mut().filter(is_due).zip(self.raft.as_mut()) else { return };
@@ -177,7 +182,11 @@ impl GroupController {
                 )),
                 None => return,
             };
+            let is_chosen = outcome.is_ok() && first.changes.contains(&MapChange::Elect { accepts_loss: true });
             self.answer(first.ticket, outcome);
+            if is_chosen {
+                self.accept_own_copy();
+            }
             self.requests.pop_front();
             self.advance_requests(false);
         }

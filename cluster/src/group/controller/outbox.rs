@@ -83,7 +83,8 @@ impl GroupController {
             |host: &String| NodeAddress { host: host.clone(), port: settings.port, group_port: settings.group_port };
         let is_search_over = settings.peers.iter().all(|address| self.addresses.listed_runs.contains_key(address))
             || self.now_ms - self.started_ms >= settings.timeout_ms;
-        let stored = self.map().and_then(|map| map.nodes.get(&self.identity.id)).map(|entry| &entry.address.host);
+        let stored = self.last_state().and_then(|it| it.map.nodes.get(&self.former_id().unwrap_or(self.identity.id)));
+        let stored = stored.map(|entry| &entry.address.host);
         let found = self.addresses.local_host.as_ref().filter(|_| is_search_over);
         settings.announced_host.as_ref().map(at).or(self.listed_address().cloned()).or(found.or(stored).map(at))
     }
@@ -133,7 +134,7 @@ impl GroupController {
             synced: self.synced_end(),
             is_vetted: self.is_vetted,
             trusted_runs: unvetted.take(TRUSTED_RUNS_MAX).map(|peer| peer.run).collect(),
-            map_index: self.raft.as_ref().map_or(0, |raft| raft.log().applied.index),
+            map_index: self.map_rank(),
             leader: self.raft.as_ref().and_then(|raft| self.address_of(raft.leader()?)),
             applicant: self.applicant(),
             promise: self.promise.filter(|(epoch, _)| duty == Duty::Promise { epoch: *epoch } && !self.is_stopping),
@@ -153,8 +154,39 @@ impl GroupController {
                 is_saving: data.is_saving,
                 has_slow_saves: self.has_slow_saves(),
                 safety: Some(data.safety),
+                has_lost_writes: self.has_lost_writes,
+                is_cache: data.is_cache,
+                is_idle: self.is_idle(),
+                former_id: self.former_id(),
+                weight: self.weight(),
             },
         })
+    }
+
+    /// Of two nodes that could form a cluster, the one with the higher number knows it better.
+    pub(super) fn map_rank(&self) -> u64 {
+        let of_file = self.nodes_file.as_ref().map(|file| file.rank);
+        self.last_state().map(|applied| applied.index).or(of_file).unwrap_or(0)
+    }
+
+    /// Further addresses at which nodes of the cluster may be: those of a map that this node is not part of, and the announced names
+    /// of silent nodes.
+    fn leads(&self) -> Vec<NodeAddress> {
+        let of_file = self.nodes_file.iter().flat_map(|file| &file.nodes).map(|(id, node)| (id, &node.entry));
+        let own = self.former_id().unwrap_or(self.identity.id);
+        let known = self.last_state().into_iter().flat_map(|applied| &applied.map.nodes).chain(of_file);
+        let is_silent = |node: NodeId| self.peers.silent_ms(node, self.now_ms) > self.settings.timeout_ms;
+        let mut leads = Vec::new();
+        for (node, entry) in known.filter(|(node, _)| **node != own) {
+            if self.raft.is_none() {
+                leads.push(entry.address.clone());
+            }
+            let hostname = &entry.announced.hostname;
+            if is_valid_name(hostname) && is_silent(*node) && self.is_contact(*node) {
+                leads.push(NodeAddress { host: hostname.clone(), ..entry.address.clone() });
+            }
+        }
+        leads
     }
 
     /// Sends the beacon at each tick, and at once if it has news.
@@ -167,7 +199,10 @@ impl GroupController {
                 self.settings.peers.iter().filter(|address| !self.addresses.listed_runs.contains_key(*address));
             self.actions.extend(dialled.cloned().map(GroupAction::Connect).collect::<Vec<_>>());
         }
-        let Some(beacon) = self.beacon() else { return };
+        let Some(beacon) = self.beacon() else {
+            // The first connection tells the node its own address.
+            return self.actions.extend(self.leads().into_iter().map(GroupAction::Connect));
+        };
         let news = Some(beacon.without_counters());
         let has_news = news != self.last_beacon;
         if is_tick || has_news {
@@ -210,6 +245,9 @@ impl GroupController {
         let leaders = strangers().filter_map(|peer| peer.beacon.leader.clone());
         let mut audience: BTreeSet<_> = others.filter(is_due).filter_map(|node| self.address_of(*node)).collect();
         audience.extend(strangers().map(|peer| peer.beacon.node.address.clone()).chain(listed.cloned()).chain(leaders));
+        if includes_far {
+            audience.extend(self.leads());
+        }
         if let Some(own) = self.own_address() {
             audience.remove(&own);
         }
@@ -226,7 +264,7 @@ impl GroupController {
     }
 
     pub(super) fn version_in_force(&self) -> ProtocolVersion {
-        self.raft.as_ref().map_or(self.settings.versions.oldest, |raft| raft.log().applied.version)
+        self.last_state().map_or(self.settings.versions.oldest, |applied| applied.version)
     }
 
     /// A single node talks only to other clusters, which may have older nodes.

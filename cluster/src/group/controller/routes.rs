@@ -12,7 +12,7 @@ use std::sync::Arc;
 pub(super) struct RouteState {
     /// The map, with the index that it has.
     pub map: Option<(u64, Arc<ClusterMap>)>,
-    assigned_slots: usize,
+    pub assigned_slots: usize,
     /// Since when each group with slots has been without a primary that answers.
     unserved_since_ms: BTreeMap<GroupId, u64>,
     /// What the actor was told last: whether the cluster is down, and whether this node is behind.

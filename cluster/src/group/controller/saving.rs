@@ -5,7 +5,7 @@
 
 use super::{GroupAction, GroupController};
 use crate::group::condition::Condition;
-use crate::group::consensus::{RaftKind, RaftMessage};
+use crate::group::consensus::{ControlLog, RaftKind, RaftMessage};
 use crate::group::map::majority_of;
 use crate::group::names::{GroupId, LogEnd, NodeId};
 use crate::group::saved::SavedState;
@@ -105,6 +105,7 @@ impl GroupController {
         }
         self.identity.synced = self.identity.synced.max(self.synced_end());
         let log = self.raft.as_ref().map(|raft| raft.log().clone());
+        let log = log.or_else(|| self.former.clone().map(ControlLog::at));
         SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log }.encode()
     }
 }

@@ -9,7 +9,8 @@ use super::{Duty, GroupController};
 use crate::group::condition::{HANDOVER_TIMEOUTS, Hindrance, give_up_ms, stall_ms};
 use crate::group::map::{MapChange, Reign, majority_of};
 use crate::group::message::Message;
-use crate::group::names::{Members, NodeId};
+use crate::group::names::{Members, NodeAddress, NodeId};
+use crate::group::peers::Peer;
 use crate::group::versions::ProtocolVersion;
 use crate::group::view::{NodeHealth, NodeRole, NodeView};
 
@@ -91,7 +92,22 @@ impl GroupController {
             let data_nodes = self.map().zip(self.record()).map(|(map, group)| map.data_nodes(group));
             self.has_majority() && data_nodes.as_ref().is_some_and(hears_most)
         };
-        !hears_most(members) && !awaits_members()
+        !hears_most(members) && !awaits_members() && (!self.settings.may_lead_alone || self.may_be_replaced_unseen())
+    }
+
+    /// Whether the voters could elect a successor without this node learning of it.
+    fn may_be_replaced_unseen(&self) -> bool {
+        let Some(voters) = self.raft.as_ref().map(|raft| &raft.log().applied.voters) else { return true };
+        let heard: Vec<_> = self.peers.alive(self.now_ms, self.patience_ms()).collect();
+        let is_heard = |address: &NodeAddress| {
+            heard.iter().any(|(_, peer)| peer.beacon.node.address == *address)
+                || self.own_address().as_ref() == Some(address)
+        };
+        let would_tell = |(node, peer): &&(NodeId, &Peer)| {
+            voters.contains(node) && peer.cluster == self.cluster() && peer.beacon.leader.iter().all(is_heard)
+        };
+        let near = heard.iter().filter(would_tell).count() + usize::from(voters.contains(&self.identity.id));
+        voters.len() - near >= majority_of(voters.len())
     }
 
     fn reason_to_hand_over(&self) -> Option<Hindrance> {

@@ -6,7 +6,7 @@ use crate::group::map::{GroupRecord, majority_of};
 use crate::group::names::{LogEnd, NodeId};
 use crate::group::peers::Peer;
 use crate::group::planner::VOTERS_MAX;
-use crate::group::view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};
+use crate::group::view::{GroupState, GroupView, LastPlace, NodeHealth, NodeRole, NodeView, OtherNode};
 use std::collections::BTreeMap;
 
 impl GroupController {
@@ -21,7 +21,10 @@ impl GroupController {
             own_end: self.synced_end(),
             data_end: former.map_or(self.synced_end(), |place| place.end),
             state: if self.identity.is_removed { GroupState::Removed } else { GroupState::Joining },
-            may_have_last_copy: self.may_have_last_copy(),
+            may_have_last_copy: self.may_have_last_copy(false),
+            has_lost_writes: self.has_lost_writes,
+            is_sharded: self.settings.is_sharded,
+            last_place: self.last_place(),
             obstacle: if self.identity.is_removed { Some(self.way_back().to_owned()) } else { self.obstacle.clone() },
             lacks_peers: self.settings.peers.is_empty() && !self.settings.is_cluster,
             own_entry: self.own_entry(),
@@ -39,6 +42,9 @@ impl GroupController {
         let reign = group.current_reign();
         let primary = reign.and_then(|reign| alive.get(&reign.primary).filter(|peer| peer.run == reign.run));
         let committed = primary.and_then(|peer| peer.beacon.committed).filter(|end| end.epoch == group.epoch());
+        let is_leading = |peer: &&&Peer| peer.beacon.synced.epoch == group.epoch() && peer.beacon.condition.is_idle;
+        view.takes_writes = committed.is_some() || primary.filter(is_leading).is_some();
+        view.may_have_last_copy = self.may_have_last_copy(view.takes_writes);
         view.id = id;
         view.epoch = group.epoch();
         view.term = raft.log().term;
@@ -60,25 +66,34 @@ impl GroupController {
             && applied.voters.iter().all(|node| applied.map.nodes.contains_key(node))
             && applied.voters.len() >= applied.map.nodes.len().min(VOTERS_MAX);
         let is_whole = |node: &NodeView| {
-            node.health == NodeHealth::Online && node.role != NodeRole::Joining && node.hindrance.is_none()
+            let is_fit = node.hindrance.is_none() && !node.has_lost_writes;
+            node.health == NodeHealth::Online && node.role != NodeRole::Joining && is_fit
         };
         view.state = match committed {
             _ if !self.has_majority() => GroupState::NoMajority,
-            None => GroupState::NoPrimary,
-            Some(_) if view.hindrance().is_some() => GroupState::NoPrimary,
+            _ if !view.takes_writes || view.hindrance().is_some() => GroupState::NoPrimary,
             Some(_) if view.nodes.iter().all(is_whole) && is_settled => GroupState::Ok,
-            Some(_) => GroupState::Degraded,
+            Some(_) | None => GroupState::Degraded,
         };
         view
     }
 
-    /// A removed node goes by its last map: its keys are elsewhere only if that has another primary for its group.
-    pub(super) fn may_have_last_copy(&self) -> bool {
+    fn last_place(&self) -> Option<LastPlace> {
+        let (AppliedState { map, index, .. }, group) =
+            self.last_state().zip(self.group().or(self.identity.former_group))?;
+        Some(LastPlace { cluster: map.id, map_index: *index, group, slots: map.groups.get(&group)?.slots.clone() })
+    }
+
+    /// A removed node goes by its last map: its keys are elsewhere only if that has another primary for its group. Any other
+    /// node must know that its primary `takes_writes`.
+    pub(super) fn may_have_last_copy(&self, takes_writes: bool) -> bool {
         let Some(map) = self.map() else { return true };
-        let is_part = map.nodes.contains_key(&self.identity.id) && !self.identity.is_removed;
+        if map.nodes.contains_key(&self.identity.id) && !self.identity.is_removed {
+            return !takes_writes;
+        }
         let group = self.group().and_then(|group| map.groups.get(&group));
-        let primary = group.and_then(|group| group.reign.as_ref()).map(|reign| reign.primary);
-        !is_part && primary.is_none_or(|primary| primary == self.identity.id)
+        let primary = group.and_then(GroupRecord::current_reign).map(|reign| reign.primary);
+        primary.is_none_or(|primary| primary == self.identity.id)
     }
 
     /// Whether this node hears a majority of the voters.
@@ -131,6 +146,7 @@ impl GroupController {
             synced,
             lag_bytes: committed.filter(|_| has_lag).map_or(0, |end| end.offset.saturating_sub(synced.offset)),
             hindrance: alive.get(&id).and_then(|peer| peer.beacon.hindrance()),
+            has_lost_writes: last.is_some_and(|peer| peer.beacon.condition.has_lost_writes),
             safety: last.and_then(|peer| peer.beacon.condition.safety),
             run: last.map(|peer| peer.run),
             newest_version: last.map(|peer| peer.newest_version),

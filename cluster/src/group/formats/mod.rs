@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | `frozen` | the conversion to the working types and back |
 //! | `version3` | the types of 0.3.0, which never change |
-//! | `version4` | the types of 0.4.0, which never change either |
+//! | `version4` | the types of 0.4.0, which never change once that is released |
 //! | `first_state` | version 1 of the file, which is only read |
 
 mod first_state;
@@ -18,7 +18,7 @@ mod version4;
 
 /// The working types, under the names of their frozen forms.
 mod working {
-    pub(super) use crate::group::condition::{Condition, Hindrance, SafetySettings};
+    pub(super) use crate::group::condition::{ClusterWeight, Condition, Hindrance, SafetySettings};
     pub(super) use crate::group::consensus::{
         AppliedState, ControlLog, LogEntry, Payload, RaftKind, RaftMessage, VoterChange,
     };

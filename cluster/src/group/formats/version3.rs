@@ -35,6 +35,8 @@ frozen! {
         Expelled { node: NodeId, run: u64, cause: Expulsion },
         Request { number: RequestNumber, changes: Vec<MapChange> },
         HandOver { epoch: u64, to: NodeId },
+    } lacks {
+        Shortfall,
     };
 
     struct Beacon {

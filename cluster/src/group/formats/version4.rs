@@ -1,7 +1,8 @@
-//! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it, and
-//! a node's condition.
+//! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it,
+//! a node's condition, and the message `Shortfall`.
 //!
-//! This file has the types that differ from version 3, and the types that contain them. Their fields and variants never change.
+//! This file has the types that differ from version 3, and the types that contain them. After the release of 0.4.0,
+//! their fields and variants never change.
 
 use super::frozen::{Frozen, frozen};
 use super::version3::{
@@ -82,6 +83,16 @@ frozen! {
         is_saving: bool,
         has_slow_saves: bool,
         safety: Option<SafetySettings>,
+        has_lost_writes: bool,
+        is_cache: bool,
+        is_idle: bool,
+        former_id: Option<NodeId>,
+        weight: Option<ClusterWeight>,
+    };
+
+    struct ClusterWeight {
+        slots: u64,
+        is_empty: bool,
     };
 
     enum Hindrance {
@@ -111,6 +122,7 @@ frozen! {
         Expelled { node: NodeId, run: u64, cause: Expulsion },
         Request { number: RequestNumber, changes: Vec<MapChange> },
         HandOver { epoch: u64, to: NodeId },
+        Shortfall { run: u64, had: LogEnd },
     };
 
     struct Envelope {

@@ -10,13 +10,14 @@
 //! | `nodes` | nodes that come, go, or change their group |
 //! | `slots` | owners, and slots that move key by key |
 //! | `migrations` | slots that move atomically |
-//! | `founding` | the first map |
+//! | `founding`, `recovery` | the first map; the one after the loss of the majority |
 
 mod changes;
 mod founding;
 mod migrations;
 mod nodes;
 mod record;
+mod recovery;
 mod slots;
 
 pub use changes::{MapChange, SharedTexts, UserChanges, users_fit};
@@ -25,6 +26,7 @@ pub use migrations::{Migration, MigrationState};
 pub(super) use nodes::Arrival;
 pub(super) use record::GROUP_NODES_MAX;
 pub use record::{Election, GroupRecord, Reign};
+pub(super) use recovery::Successors;
 
 use super::names::{GroupId, Members, NodeId};
 use super::node_entry::NodeEntry;

@@ -75,6 +75,14 @@ impl ClusterMap {
         }
     }
 
+    /// The slots whose keys the group may store without owning them: those that have left, and those that have not arrived.
+    #[must_use]
+    pub fn hidden_slots(&self, own: GroupId) -> SlotSet {
+        let leftovers = self.groups.get(&own).map(|group| group.leftovers.clone()).unwrap_or_default();
+        let arriving = self.running_migrations().filter(|(_, migration)| migration.to == own);
+        arriving.fold(leftovers, |all, (_, migration)| all.union(&migration.slots))
+    }
+
     /// How the group `own` routes requests.
     #[must_use]
     pub fn ownership_for(&self, own: GroupId) -> Ownership<GroupId> {

@@ -1,8 +1,9 @@
 //! The decisions of Raft's leader. Each is a function of the map and of the nodes' beacons, so a new leader needs no hand-over.
 //!
-//! This file admits nodes and raises the version. `reigns` chooses each group's primary and members, and `voters`
-//! chooses Raft's own nodes.
+//! This file admits nodes and raises the version. `reigns` chooses each group's primary and members, and
+//! `last_resort` a primary where no complete copy is left. `voters` chooses Raft's own nodes.
 
+mod last_resort;
 mod reigns;
 mod voters;
 
@@ -12,6 +13,7 @@ use super::consensus::{AppliedState, VoterChange};
 use super::map::{Arrival, ClusterMap, GROUP_NODES_MAX, MapEntry};
 use super::message::{Applicant, Beacon};
 use super::names::{GroupId, Members, NodeId};
+use super::node_entry::NodeEntry;
 use super::peers::Peer;
 use super::versions::ProtocolVersion;
 use reigns::ReignPlanner;
@@ -36,6 +38,8 @@ pub(super) struct Planner<'a> {
     pub lost: Members,
     /// Those of them that have been silent for `failover_ms`.
     pub failed: Members,
+    /// Those of them that have stopped in order.
+    pub stopped: Members,
     /// The nodes that have Raft's whole log.
     pub in_step: Members,
     /// The leader is about to join another cluster, so it admits nobody.
@@ -78,9 +82,9 @@ impl Planner<'_> {
         let arrival = match (map.nodes.get(&node), &peer.beacon.applicant) {
             (Some(known), _) => (known != entry && known.is_arbiter == entry.is_arbiter).then_some(Arrival::Known)?,
             (None, Some(Applicant::Joins { cluster, groups_wanted })) if *cluster == map.id => {
-                let namesake = map.nodes.iter().find(|(_, known)| known.name == entry.name);
-                match namesake.or(map.nodes.iter().find(|(_, known)| known.address == entry.address)) {
-                    Some((old, _)) => self.lost.contains(old).then_some(Arrival::Replaces(*old))?,
+                match place_of(map, entry) {
+                    Some(old) => self.lost.contains(&old).then_some(Arrival::Replaces(old))?,
+                    None if has_lost_its_place(map, peer) => return None,
                     None => Arrival::Listed { groups_wanted: *groups_wanted, run: peer.run },
                 }
             }
@@ -115,4 +119,17 @@ impl Planner<'_> {
 pub(super) fn arrival_of_guest(map: &ClusterMap, peer: &Peer) -> Option<Arrival> {
     let Some(Applicant::Brings { cluster, slots, leftovers }) = &peer.beacon.applicant else { return None };
     (*cluster == map.id).then(|| Arrival::Brings { slots: slots.clone(), leftovers: leftovers.clone(), run: peer.run })
+}
+
+/// The node that a newcomer replaces: the one with its name, or else with its address.
+fn place_of(map: &ClusterMap, entry: &NodeEntry) -> Option<NodeId> {
+    let namesake = map.nodes.iter().find(|(_, known)| known.name == entry.name);
+    namesake.or(map.nodes.iter().find(|(_, known)| known.address == entry.address)).map(|(node, _)| *node)
+}
+
+/// Whether a node returns with keys, and would be put into some other group, whose data would replace them.
+pub(super) fn has_lost_its_place(map: &ClusterMap, Peer { beacon, .. }: &Peer) -> bool {
+    let has_keys = beacon.synced.offset > 0;
+    let returns = matches!(beacon.applicant, Some(Applicant::Joins { .. })) && beacon.condition.former_id.is_some();
+    returns && has_keys && !map.is_unsharded() && place_of(map, &beacon.node).is_none()
 }

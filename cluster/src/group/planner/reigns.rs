@@ -4,7 +4,7 @@
 
 use super::Planner;
 use crate::group::condition::{Hindrance, give_up_ms};
-use crate::group::map::{Election, GroupRecord, MapEntry, Reign, majority_of};
+use crate::group::map::{Election, GroupRecord, MapEntry, Migration, Reign, majority_of};
 use crate::group::message::{Beacon, LinkReport};
 use crate::group::names::{LogEnd, Members, NodeId};
 use simurgh_protocol::{planted, sometimes};
@@ -24,22 +24,41 @@ pub(super) struct ReignPlanner<'a> {
 impl ReignPlanner<'_> {
     pub fn decide(&self) -> Option<MapEntry> {
         match (self.group.election, &self.group.reign) {
-            (Some(election), _) => self.appoint(election),
+            (Some(election), _) => self.appoint(election).or_else(|| self.appoint_best_left(election)),
             (None, Some(reign)) => self.review(reign),
             (None, None) => None,
         }
     }
 
-    fn beacon(&self, node: NodeId) -> Option<&Beacon> {
+    pub(super) fn beacon(&self, node: NodeId) -> Option<&Beacon> {
         self.planner.beacon(node).filter(|_| self.group.nodes.contains(&node))
     }
 
-    fn data_nodes(&self) -> Members {
+    pub(super) fn data_nodes(&self) -> Members {
         self.planner.map().data_nodes(self.group)
+    }
+
+    /// Whether the group is part of an asynchronous cluster, as all its nodes that answer say.
+    pub(super) fn is_asynchronous(&self) -> bool {
+        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
+        beacons.peek().is_some() && beacons.all(|beacon| beacon.may_lead_alone)
     }
 
     fn refuses_failover(&self, node: NodeId) -> bool {
         self.beacon(node).is_some_and(|beacon| beacon.refuses_failover)
+    }
+
+    fn has_lost_writes(&self, node: NodeId) -> bool {
+        self.beacon(node).is_some_and(|beacon| beacon.condition.has_lost_writes)
+    }
+
+    /// The ends of the logs of those `nodes` that have promised to the election.
+    pub(super) fn promises(&self, nodes: &Members, election: Election) -> BTreeMap<NodeId, LogEnd> {
+        let promise_of = |node: &NodeId| {
+            let (epoch, end) = self.beacon(*node)?.promise?;
+            (epoch == election.epoch).then_some((*node, end))
+        };
+        nodes.iter().filter_map(promise_of).collect()
     }
 
     /// Chooses the primary, once the promises overlap with every majority that may have committed a write.
@@ -48,15 +67,14 @@ impl ReignPlanner<'_> {
         let sets = group.member_sets.as_slice();
         planted!(NewestMembersOnly, let sets = &sets[sets.len() - 1..]);
         let candidates: Members = sets.iter().flatten().copied().filter(|node| group.nodes.contains(node)).collect();
-        let promise_of = |node: &NodeId| {
-            let (epoch, end) = self.beacon(*node)?.promise?;
-            (epoch == election.epoch).then_some((*node, end))
-        };
-        let promises: BTreeMap<NodeId, LogEnd> = candidates.iter().filter_map(promise_of).collect();
+        let promises = self.promises(&candidates, election);
+        // A log that has lost writes may still be the longest, but says nothing about what is committed.
+        let covers =
+            |node: &NodeId, end| promises.get(node).is_some_and(|own| *own <= end) && !self.has_lost_writes(*node);
         // Whether the promises that end at or before `end` suffice by themselves. No committed write lies beyond it then.
         let has_all_commits = |end: LogEnd| {
             sets.iter().all(|members| {
-                let missing = members.iter().filter(|node| promises.get(node).is_none_or(|own| *own > end)).count();
+                let missing = members.iter().filter(|node| !covers(node, end)).count();
                 planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
                 missing < majority_of(members.len())
             })
@@ -117,7 +135,7 @@ impl ReignPlanner<'_> {
         let is_former = self.group.reign.as_ref().is_some_and(|reign| reign.primary == node);
         (
             end,
-            self.beacon(node).is_some_and(|beacon| beacon.hindrance().is_none()),
+            self.beacon(node).is_some_and(|beacon| beacon.hindrance().is_none() && !beacon.condition.has_lost_writes),
             election.preferred == Some(node),
             priority != 0 && (is_former || !self.refuses_failover(node)),
             !is_former,
@@ -132,9 +150,9 @@ impl ReignPlanner<'_> {
         // Nobody else could win if the primary is the only member.
         let is_replaceable = reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node));
         let Some(primary) = self.beacon(reign.primary).filter(|_| !is_loading) else {
-            let is_gone = is_loading
-                || self.planner.failed.contains(&reign.primary)
-                || !self.group.nodes.contains(&reign.primary);
+            let has_left = !self.group.nodes.contains(&reign.primary);
+            let is_gone = is_loading || self.planner.failed.contains(&reign.primary) || has_left;
+            let is_replaceable = is_replaceable || (has_left && self.is_asynchronous());
             // A primary that has restarted may be back soon, with writes that only it has.
             let patience_ms = if is_loading { self.planner.failover_ms } else { self.planner.timeout_ms };
             return if is_gone && is_replaceable && !self.is_followed(reign, patience_ms, false) {
@@ -213,6 +231,7 @@ impl ReignPlanner<'_> {
         let has_caught_up = |node: &NodeId| {
             self.beacon(*node).zip(committed).is_some_and(|(beacon, committed)| {
                 beacon.link.is_some_and(|link| link.is_up && link.stalled_ms < self.planner.timeout_ms)
+                    && !beacon.condition.has_lost_writes
                     && beacon.synced.epoch == committed.epoch
                     && committed.offset.saturating_sub(beacon.synced.offset) <= CAUGHT_UP_BYTES
             })
@@ -225,6 +244,7 @@ impl ReignPlanner<'_> {
         let is_useless = |node: &NodeId| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
             silent.contains(node)
+                || self.has_lost_writes(*node)
                 || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy())
                 || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > self.link_patience_ms())
         };
@@ -234,6 +254,24 @@ impl ReignPlanner<'_> {
         };
         let wanted: Members = data_nodes.iter().copied().filter(is_wanted).collect();
         let count_min = if may_go_alone { 1 } else { majority_of(data_nodes.len()).min(current.len()) };
+        if wanted.len() == 1 && self.may_await_restart(primary, current) {
+            return current.clone();
+        }
         if wanted.len() >= count_min && wanted.contains(&primary) { wanted } else { current.clone() }
+    }
+
+    /// Whether the other `members` have stopped in order, and nothing needs a commit. They stay members then, so that a cluster which is
+    /// stopped node by node can start without the node that has led last.
+    fn may_await_restart(&self, primary: NodeId, members: &Members) -> bool {
+        let map = self.planner.map();
+        let has_stopped = |node: &NodeId| {
+            let is_stopping = self.beacon(*node).and_then(Beacon::hindrance) == Some(Hindrance::Stopping);
+            self.group.nodes.contains(node) && (is_stopping || self.planner.stopped.contains(node))
+        };
+        let is_target = |(_, migration): (u64, &Migration)| map.homes.get(&primary) == Some(&migration.to);
+        self.beacon(primary).is_some_and(|beacon| beacon.condition.is_idle)
+            && members.iter().all(|node| *node == primary || has_stopped(node))
+            && self.group.leftovers.is_empty()
+            && !map.running_migrations().any(is_target)
     }
 }

@@ -1,8 +1,10 @@
 //! Which nodes vote: at most five that are alive, spread over zones, and then over groups.
+//!
+//! In an asynchronous cluster most voters are primaries where the zones allow it, so that the loss of replicas stops nothing.
 
 use super::{Decision, Planner};
 use crate::group::consensus::{AppliedState, VoterChange};
-use crate::group::map::ClusterMap;
+use crate::group::map::{ClusterMap, majority_of};
 use crate::group::names::{Members, NodeId};
 use crate::group::peers::Peer;
 
@@ -42,19 +44,44 @@ impl Planner<'_> {
         if !new.is_empty() {
             return change(VoterChange::AddLearners(new));
         }
-        let rank = |node: &&NodeId| (self.lost.contains(node), crowding(map, voters, **node));
-        let worst = voters.iter().filter(|node| **node != self.leader).max_by_key(rank);
+        let worst = self.worst_of(voters);
         if voters.len() > VOTERS_MAX {
-            return change(VoterChange::Demote(*worst?));
+            return change(VoterChange::Demote(worst?));
         }
-        let fit = learners.iter().filter(|node| self.in_step.contains(node) && self.beacon(**node).is_some());
-        let best = fit.min_by_key(rank)?;
+        let fit = learners.iter().copied().filter(|node| self.in_step.contains(node) && self.beacon(*node).is_some());
+        let best = fit.clone().min_by_key(|node| self.rank(voters, *node))?;
         let is_better = |worst| {
-            let ((is_lost, (in_its_zone, _)), (_, (in_best_zone, _))) = (rank(&worst), rank(&best));
+            let ((is_lost, in_its_zone, ..), (_, in_best_zone, ..)) =
+                (self.rank(voters, worst), self.rank(voters, best));
             is_lost || in_best_zone < in_its_zone
         };
-        (voters.len() < VOTERS_MAX || worst.is_some_and(is_better))
-            .then_some(Decision::ChangeVoters(VoterChange::AddVoter(*best)))
+        if voters.len() < VOTERS_MAX || worst.is_some_and(is_better) {
+            return change(VoterChange::AddVoter(best));
+        }
+        let lacks_primaries = voters.iter().filter(|node| self.is_favoured(**node)).count() < majority_of(VOTERS_MAX);
+        let replaces_replica = |node: &NodeId| {
+            let with_it = voters.iter().copied().chain([*node]).collect();
+            self.worst_of(&with_it).is_some_and(|worst| !self.is_favoured(worst))
+        };
+        let mut primaries = fit.filter(|node| lacks_primaries && self.is_favoured(*node));
+        change(VoterChange::AddVoter(primaries.find(replaces_replica)?))
+    }
+
+    /// Whether the node is a primary with slots in an asynchronous cluster.
+    fn is_favoured(&self, node: NodeId) -> bool {
+        let group = self.map().group_of(node).map(|(_, group)| group);
+        self.beacon(node).is_some_and(|beacon| beacon.may_lead_alone)
+            && group.is_some_and(|group| !group.slots.is_empty() && group.shown_primary() == Some(node))
+    }
+
+    /// The lowest is the best voter beside the other `voters`.
+    fn rank(&self, voters: &Members, node: NodeId) -> (bool, usize, bool, usize) {
+        let (in_zone, in_group) = crowding(self.map(), voters, node);
+        (self.lost.contains(&node), in_zone, !self.is_favoured(node), in_group)
+    }
+
+    fn worst_of(&self, voters: &Members) -> Option<NodeId> {
+        voters.iter().copied().filter(|node| *node != self.leader).max_by_key(|node| self.rank(voters, *node))
     }
 
     /// If a primary led Raft too, its death would cost two elections.

@@ -38,7 +38,7 @@ impl TestGroup {
         cluster
     }
 
-    fn order_all(&mut self, orders: impl IntoIterator<Item = (usize, Order)>) {
+    pub(super) fn order_all(&mut self, orders: impl IntoIterator<Item = (usize, Order)>) {
         self.queue.extend(orders.into_iter().map(|(node, order)| (node, GroupEvent::Ordered { ticket: 0, order })));
         let count = self.queue.len();
         self.until("all orders are answered", |it| it.answers.len() == count);

@@ -8,7 +8,7 @@ fn first_primary(cluster: &TestGroup) -> Option<usize> {
     cluster.primary_of(first_slot(0, 3), 2)
 }
 
-fn recover(cluster: &mut TestGroup, node: usize) {
+pub(super) fn recover(cluster: &mut TestGroup, node: usize) {
     assert_eq!(cluster.order(node, Order::Found { host: "host".into(), users: Default::default() }), Ok(()));
 }
 
@@ -53,15 +53,89 @@ fn a_forgotten_primary_counts_as_the_last_copy_and_returns_with_its_slots() {
 }
 
 #[test]
-fn a_node_that_is_recovered_from_older_data_claims_only_its_own_slots() {
+fn primaries_serve_on_when_all_replicas_die_after_switchovers() {
+    for groups in [1, 2, 3, 5] {
+        let mut cluster = TestGroup::cluster(groups);
+        for group in 0..groups {
+            assert_eq!(cluster.order(2 * group + 1, Order::TakeOver(None)), Ok(()));
+        }
+        (0..groups).for_each(|group| cluster.kill(2 * group));
+        cluster.run(10_000);
+        assert!(cluster.living().all(|node| cluster.leads(node) && cluster.view(node).is_cluster_up()), "{groups}");
+    }
+}
+
+#[test]
+fn a_primary_that_the_voters_could_replace_stops_serving() {
     let mut cluster = TestGroup::cluster(3);
-    let older = cluster.nodes[0].data;
-    cluster.run(3000);
-    (0..6).for_each(|node| cluster.kill(node));
-    cluster.nodes[0].data = older;
-    cluster.start(0);
+    (1..6).for_each(|node| cluster.kill(node));
+    cluster.run(3500);
+    assert!(!cluster.leads(0));
+}
+
+#[test]
+fn a_cluster_that_is_stopped_node_by_node_starts_without_a_former_replica_only_if_it_was_idle() {
+    for is_idle in [true, false] {
+        let mut cluster = TestGroup::cluster(3);
+        cluster.nodes.iter_mut().for_each(|node| node.data.is_idle = is_idle);
+        for node in 0..6 {
+            cluster.deliver(node, GroupEvent::Stopping);
+            cluster.kill(node);
+            cluster.run(2000);
+        }
+        [0, 2, 3, 4, 5].into_iter().for_each(|node| cluster.start(node));
+        cluster.run(10_000);
+        assert_eq!(cluster.leads(0), is_idle);
+    }
+}
+
+#[test]
+fn a_primary_that_returns_without_its_data_waits_for_its_replica() {
+    for is_cache in [false, true] {
+        let mut cluster = TestGroup { node_timeout_ms: 15_000, ..TestGroup::new(6) }.into_cluster();
+        let (id, paused) = (cluster.view(0).own_id, cluster.nodes[1].controller.take());
+        cluster.kill(0);
+        cluster.nodes[0].data = DataStatus { is_cache, ..DataStatus::default() };
+        cluster.start(0);
+        cluster.run(10_000);
+        assert!(!cluster.leads(0));
+        cluster.nodes[1].controller = paused;
+        cluster.until_whole();
+        assert_eq!((first_primary(&cluster), cluster.view(0).own_id), (Some(1), id));
+    }
+}
+
+#[test]
+fn only_a_cache_goes_on_without_its_data_and_its_replica() {
+    for is_cache in [false, true] {
+        let mut cluster = TestGroup::cluster(3);
+        [0, 1].into_iter().for_each(|node| cluster.kill(node));
+        cluster.nodes[0].data = DataStatus { is_cache, ..DataStatus::default() };
+        cluster.start(0);
+        cluster.run(10_000);
+        assert_eq!(cluster.leads(0), is_cache);
+    }
+}
+
+#[test]
+fn a_group_that_returns_empty_names_the_command_that_mends_it() {
+    let mut cluster = TestGroup::cluster(3);
+    cluster.nodes[0] = TestNode::default();
+    cluster.nodes[1].data = DataStatus::default();
+    cluster.start(1);
+    cluster.run(5000);
+    assert!(cluster.view(1).describe().contains("CLUSTER FAILOVER TAKEOVER"));
+    assert!(cluster.view(1).describe_recovery().unwrap_err().contains("would split it"));
+    assert_eq!(cluster.order(1, Order::Change(vec![MapChange::Elect { accepts_loss: true }])), Ok(()));
+    assert_eq!(first_primary(&cluster), Some(1));
+}
+
+#[test]
+fn a_replica_keeps_its_keys_while_its_group_has_no_primary() {
+    let mut cluster = TestGroup { refuses_failover: true, ..TestGroup::new(6) }.into_cluster();
+    assert!(cluster.view(1).slots_in_sole_custody().is_empty());
+    cluster.kill(0);
     cluster.run(2000);
-    assert_eq!(cluster.state(0), GroupState::Joining);
-    recover(&mut cluster, 0);
-    assert_eq!(cluster.map(0).assigned_slots(), SlotSet::share(0, 3));
+    assert_eq!(cluster.view(1).slots_in_sole_custody(), SlotSet::all());
+    assert_eq!(cluster.view(2).deletable(&SlotSet::all()), SlotSet::all().without(&SlotSet::share(0, 3)));
 }

@@ -2,7 +2,7 @@
 //! never change. Each line has the name of a sample and its bytes.
 
 use super::{NEW, OLD, samples};
-use crate::group::condition::Condition;
+use crate::group::condition::{ClusterWeight, Condition};
 use crate::group::consensus::{LogEntry, Payload};
 use crate::group::message::Message;
 use crate::group::wire::{Agreement, Greeting, Handshake, Side};
@@ -77,7 +77,7 @@ fn version_3_is_read_as_recorded() {
     }
 }
 
-/// The samples of version 3, and a beacon for each hindrance.
+/// The samples of version 3, a beacon for each hindrance, and the new message.
 fn messages_of_version_4() -> Vec<(String, Message)> {
     use Hindrance::*;
     let mut messages: Vec<_> = samples::messages().into_iter().collect();
@@ -95,9 +95,15 @@ fn messages_of_version_4() -> Vec<(String, Message)> {
                 may_evict: number == 4,
                 replicas_min: 91,
             }),
+            has_lost_writes: number == 5,
+            is_cache: number == 6,
+            is_idle: number == 7,
+            former_id: Some(NodeId(92)),
+            weight: Some(ClusterWeight { slots: 93, is_empty: number == 0 }),
         };
         messages.push((format!("hindrance/{}", hindrance.name()), Message::Beacon(beacon)));
     }
+    messages.push(("shortfall".to_owned(), Message::Shortfall { run: 94, had: LogEnd { epoch: 95, offset: 96 } }));
     messages
 }
 

@@ -16,8 +16,9 @@ use simurgh_values::stream::id::{NewId, StreamId};
 /// `XADD key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [IDMPAUTO producer|IDMP producer message-id] [MAXLEN|MINID [=|~] threshold
 /// [LIMIT count]] *|id field value [field value ...]`.
 pub fn xadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options =
-        TrimOptions::read(args, if cx.is_repeating() { TrimCommand::RepeatedXadd } else { TrimCommand::Xadd })?;
+    // The source of an import passes on a primary's stream.
+    let is_repeated = cx.is_repeating() || cx.effects.shows_expired;
+    let options = TrimOptions::read(args, if is_repeated { TrimCommand::RepeatedXadd } else { TrimCommand::Xadd })?;
     let trim = options.trim(cx)?;
     let pairs = args.from(options.end);
     let id = options.id.filter(|_| pairs.len() >= 2 && pairs.len().is_multiple_of(2));

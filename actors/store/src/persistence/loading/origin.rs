@@ -55,6 +55,15 @@ impl StreamOrigin {
         StreamStart { lineage, mark: self.snapshot_mark().unwrap_or_default(), backlog: Vec::new() }
     }
 
+    /// The same in a group. Each primary begins an epoch with an id of its own, so the snapshot's id can stay, and ranks the copy.
+    pub fn after_snapshot_in_group(&self) -> StreamStart {
+        let start = self.after_snapshot();
+        match start.mark.replicated {
+            Some((id, _)) => StreamStart { lineage: Lineage::new(id), ..start },
+            None => start,
+        }
+    }
+
     /// The stream after the files of `manifest`, which end at `position`. `is_ours` says that the last one has our seals.
     pub fn after_files(mut self, manifest: &Manifest, position: u64, is_ours: bool) -> StreamStart {
         let (Some(first), Some(last)) = (manifest.increments().first(), manifest.increments().last()) else {

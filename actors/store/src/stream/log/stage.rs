@@ -79,6 +79,11 @@ impl AofStage {
         matches!(self, Self::Scheduled | Self::Opening | Self::Starting | Self::Failed)
     }
 
+    /// Whether the data is as safe as `appendonly` asks. In a group, this node's copy counts then.
+    pub fn is_as_promised(self) -> bool {
+        matches!(self, Self::On | Self::Off)
+    }
+
     /// Whether new records belong in the log writer's file. Otherwise the writer closes it.
     pub fn has_file(self) -> bool {
         matches!(self, Self::Starting | Self::On)

@@ -4,6 +4,7 @@ use super::Divergence;
 use super::source::SourceCluster;
 use super::together::all_of;
 use super::topology::{ListedNode, Topology};
+use crate::cluster::audit::shortage;
 use crate::remote::RemoteServer;
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
@@ -39,19 +40,23 @@ impl TargetCluster {
         all_of(connections).await.into_iter().collect()
     }
 
-    /// The copy deletes keys at the target, so swapped arguments must not start one.
-    pub async fn check(&self, source: &SourceCluster, tls: Option<&TlsClient>) -> Result<()> {
+    /// The copy deletes keys at the target, so swapped arguments must not start one. Returns a warning for each primary that may lack
+    /// room. The two servers need different amounts of memory, so that is only an estimate.
+    pub async fn check(&self, source: &SourceCluster, tls: Option<&TlsClient>) -> Result<Vec<String>> {
         let is_same = self.primaries.iter().any(|primary| source.has_node(&primary.id));
         ensure!(!is_same, "the source and the target are the same cluster");
-        let mut highest = 0;
+        let (mut highest, mut bytes, mut warnings) = (0, 0_u64, Vec::new());
         for mut primary in source.connect(tls).await? {
             let info = primary.info().await?;
             highest = info.databases().filter_map(|(database, _)| database.parse().ok()).fold(highest, usize::max);
+            bytes = bytes.saturating_add(info.number("used_memory_dataset"));
         }
-        for mut primary in self.connect(tls).await? {
+        for (listed, mut primary) in self.primaries.iter().zip(self.connect(tls).await?) {
             self.check_primary(&mut primary, highest).await?;
+            let share = bytes / u64::from(HashSlot::COUNT) * listed.slots.len() as u64;
+            warnings.extend(shortage(&listed.url.address.to_string(), &primary.info().await?, share).map(|it| it.text));
         }
-        Ok(())
+        Ok(warnings)
     }
 
     async fn check_primary(&self, primary: &mut RemoteServer, highest_database: usize) -> Result<()> {

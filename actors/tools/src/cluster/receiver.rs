@@ -1,9 +1,10 @@
 //! Sends keys to one primary by RESTORE, in batches. The primary works on one batch while the next is gathered.
 
-use crate::cluster::chart::ChartGroup;
-use crate::cluster::replies::number_of;
+use super::chart::ChartGroup;
+use super::replies::number_of;
 use crate::remote::RemoteServer;
 use anyhow::{Result, bail};
+use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::rdb::crc64::crc64;
@@ -22,6 +23,8 @@ const WAIT_MAX: Duration = Duration::from_secs(50);
 pub struct Receiver {
     pub server: RemoteServer,
     pub group: ChartGroup,
+    /// Counts the keys that the primary had already, and has kept. `None` if such a key is an error.
+    pub existing: Option<u64>,
     database: Option<u32>,
     batch: Vec<u8>,
     /// For each command of the batch, the front of its key.
@@ -32,7 +35,15 @@ pub struct Receiver {
 
 impl Receiver {
     pub fn new(server: RemoteServer, group: ChartGroup) -> Self {
-        Self { server, group, database: None, batch: Vec::new(), gathered: Vec::new(), awaited: Vec::new() }
+        Self {
+            server,
+            group,
+            existing: None,
+            database: None,
+            batch: Vec::new(),
+            gathered: Vec::new(),
+            awaited: Vec::new(),
+        }
     }
 
     pub async fn add(&mut self, key: &RawKey<'_>) -> Result<()> {
@@ -62,6 +73,11 @@ impl Receiver {
         Ok(number_of(&self.server.ask(&words).await?).unwrap_or(0) < self.group.replicas.len() as u64)
     }
 
+    /// For each slot, the index of the receiver that owns it.
+    pub fn by_slot(receivers: &[Self]) -> Vec<Option<usize>> {
+        HashSlot::all().map(|slot| receivers.iter().position(|receiver| receiver.group.slots.contains(slot))).collect()
+    }
+
     fn gather(&mut self, key: &RawKey<'_>, words: &[&[u8]]) {
         encode_command(&mut self.batch, words.iter().copied());
         self.gathered.push(key.key[..key.key.len().min(KEY_BYTES_SHOWN)].to_vec());
@@ -76,7 +92,10 @@ impl Receiver {
     async fn check_replies(&mut self) -> Result<()> {
         let keys = std::mem::take(&mut self.awaited);
         for (key, reply) in keys.iter().zip(self.server.replies(keys.len()).await?) {
-            if let Value::Error(text) = reply {
+            let Value::Error(text) = reply else { continue };
+            if let Some(existing) = self.existing.as_mut().filter(|_| text.starts_with(b"BUSYKEY")) {
+                *existing += 1;
+            } else {
                 let (address, text) = (&self.server.url.address, String::from_utf8_lossy(&text));
                 bail!("{address} refused the key '{}': {}", key.escape_ascii(), text.trim_end_matches('.'));
             }

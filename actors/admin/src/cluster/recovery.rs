@@ -1,0 +1,54 @@
+//! CLUSTER INVENTORY and CLUSTER RECOVER, on which `simurgh cluster recover` and the other tools rest.
+
+use super::view;
+use crate::group::give_order;
+use simurgh_cluster::SlotSet;
+use simurgh_cluster::group::{NodeRole, Order};
+use simurgh_node::client::Client;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+
+/// CLUSTER INVENTORY: where the node's data belongs, and how far it goes. It also answers outside any cluster.
+pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let (view, node) = (view(client)?, client.node.clone());
+    let routes = node.slots.routes();
+    let foreign = routes.map(|it| it.assignment.map.stray_slots(it.assignment.group)).unwrap_or_default();
+    let strays: SlotSet = foreign.iter().filter(|slot| node.store.keys_in(shards, &(*slot).into()) > 0).collect();
+    let (place, role) = (view.last_place.as_ref(), view.node(view.own_id).map(|own| own.role));
+    let texts = [
+        ("name", view.own_name.clone()),
+        ("state", view.state.name().to_owned()),
+        ("role", role.map_or("", NodeRole::name).to_owned()),
+        ("cluster", place.map(|place| place.cluster.to_string()).unwrap_or_default()),
+        ("group", place.map(|place| place.group.to_string()).unwrap_or_default()),
+        ("slots", place.map(|place| place.slots.to_string()).unwrap_or_default()),
+        ("stray_slots", strays.to_string()),
+    ];
+    let numbers = [
+        ("bus_port", view.own_entry.as_ref().map_or(0, |own| own.address.group_port.into())),
+        ("map_index", place.map_or(0, |place| place.map_index)),
+        ("takes_writes", u64::from(view.takes_writes && role == Some(NodeRole::Primary))),
+        ("data_epoch", view.data_end.epoch),
+        ("data_offset", view.data_end.offset),
+        ("keys", node.store.keys_in(shards, &SlotSet::all())),
+        ("stray_keys", node.store.keys_in(shards, &strays)),
+    ];
+    client.reply.map(texts.len() + numbers.len());
+    for (name, text) in texts {
+        client.reply.bulk(name.as_bytes());
+        client.reply.bulk(text.as_bytes());
+    }
+    for (name, number) in numbers {
+        client.reply.bulk(name.as_bytes());
+        client.reply.integer(i64::try_from(number).unwrap_or(i64::MAX));
+    }
+    Ok(())
+}
+
+/// CLUSTER RECOVER.
+pub fn recover(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if !view(client)?.is_sharded {
+        return Err(CommandError::Text("ERR this node is not part of a sharded cluster. See GROUP RECOVER"));
+    }
+    give_order(client, Order::Recover, None)
+}

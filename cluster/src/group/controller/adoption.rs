@@ -1,0 +1,66 @@
+//! Forming the cluster that Redis or Valkey has left in `nodes.conf`.
+//!
+//! The files of the nodes may differ, so one node makes the first map, and invites the others. That is the node with the newest file,
+//! once it hears most primaries. A node keeps the front of its id, so one that starts later finds its place.
+
+use super::GroupController;
+use super::meeting::NO_TICKET;
+use crate::group::consensus::AppliedState;
+use crate::group::map::majority_of;
+use crate::group::names::{GroupId, NodeId};
+use crate::group::nodes_file::NodesFile;
+use crate::group::peers::Peer;
+use std::collections::BTreeMap;
+
+/// For so many timeouts a node waits for all others, because one of them may have a newer file.
+const GATHERING_TIMEOUTS: u64 = 5;
+
+impl GroupController {
+    /// The error says what the node waits for.
+    pub(super) fn try_to_adopt(&mut self) -> Result<(), String> {
+        if self.nodes_file.as_ref().is_some_and(|file| file.nodes.len() == 1) {
+            let bound_host = self.settings.bound_host.clone();
+            self.addresses.local_host.get_or_insert(bound_host);
+        }
+        let cluster = GroupId::from_random(self.draw());
+        let Some(file) = &self.nodes_file else { return Ok(()) };
+        let own = self.as_peer();
+        let listed = self.alive().filter(|(node, _)| file.nodes.contains_key(node));
+        let heard: BTreeMap<NodeId, &Peer> = listed.chain(own.as_ref().map(|own| (self.identity.id, own))).collect();
+        if heard.values().any(|peer| peer.cluster.is_some()) {
+            return Err("it waits for the other nodes of nodes.conf to admit it".to_owned());
+        }
+        let owners: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.slots.is_empty()).map(|(id, _)| id).collect();
+        let has_most = owners.iter().filter(|node| heard.contains_key(node)).count() >= majority_of(owners.len());
+        let has_waited = self.now_ms - self.started_ms >= GATHERING_TIMEOUTS * self.settings.timeout_ms;
+        if own.is_none() || (heard.len() < file.nodes.len() && !(has_most && has_waited)) {
+            let absent = file.nodes.iter().filter(|(id, _)| !heard.contains_key(id) && **id != self.identity.id);
+            let absent: Vec<String> = absent.map(|(_, node)| node.entry.address.to_string()).collect();
+            return Err(format!(
+                "it waits for {} of nodes.conf, which must run Simurgh too. If they have new addresses, send CLUSTER MEET for each",
+                absent.join(", ")
+            ));
+        }
+        let newest = heard.iter().max_by_key(|(node, peer)| (peer.beacon.map_index, **node));
+        if newest.is_some_and(|(node, _)| *node != self.identity.id) {
+            return Ok(());
+        }
+        let map = file.first_map(cluster, &heard);
+        self.inform(format!(
+            "The cluster of nodes.conf is formed: {} groups, {} nodes",
+            map.groups.len(),
+            map.nodes.len()
+        ));
+        let learners = map.nodes.keys().copied().filter(|node| *node != self.identity.id).collect();
+        let (index, voters, version) = (map.first_index(), [self.identity.id].into(), self.settings.versions.newest);
+        self.enter(AppliedState { index, term: 1, voters, learners, map, version });
+        Ok(())
+    }
+
+    /// Only a node's own file says which of its slots were moving key by key.
+    pub(super) fn reopen_slots(&mut self, file: NodesFile) {
+        if self.record().is_some_and(|group| group.shown_primary() == Some(self.identity.id)) {
+            file.open_slots.into_iter().for_each(|change| self.queue(NO_TICKET, vec![change]));
+        }
+    }
+}
