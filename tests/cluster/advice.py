@@ -135,7 +135,7 @@ def a_slot_is_left_half_moved_and_closed(cluster: HostedCluster) -> None:
     expect(cluster.tool("status", source), 1, "`redis-cli --cluster fix`")
     cluster.redis_cli("fix", source)
     wait_for(lambda: cluster.tool("status", source)[0] == 0, "a whole cluster", pause=0.5)
-    open_slot(target, source, 7)
+    open_slot(source, target, 7)
     for node in source, target:
         node.order("CLUSTER SETSLOT 3300 STABLE")
     expect(cluster.tool("backup", source, cluster.folder / "backup"), 1, f"{RECOVER} moves them")

@@ -18,8 +18,8 @@ from pykit.server import panic_in
 
 PORT = 6379
 NODE_TIMEOUT_SECONDS = 2
-# The slots of the tags are 3300, 7365 and 15495: one for each third.
-TAGS = ["b", "c", "a"]
+# One tag for each third of the slots.
+TAGS, SLOTS = ["b", "c", "a"], [3300, 7365, 15495]
 KEYS = [f"{{{tag}}}{number}" for tag in TAGS for number in range(20)]
 _OPTIONS = f"--cluster-enabled yes --protected-mode no --cluster-node-timeout {NODE_TIMEOUT_SECONDS * 1000}"
 
@@ -29,8 +29,7 @@ def text_of(reply: Any) -> str:
 
 
 def ask_at(address: str, *words: object) -> Any:
-    with HostConnection(address) as connection:
-        connection.socket.settimeout(25)
+    with HostConnection((address, PORT), 25) as connection:
         return connection.command(*words)
 
 
@@ -59,13 +58,13 @@ class Node:
     def is_running(self) -> bool:
         return self.process is not None and self.process.poll() is None
 
-    def signal(self, number: signal.Signals) -> None:
+    def send_signal(self, number: signal.Signals) -> None:
         assert self.process
         self.process.send_signal(number)
 
     def stop(self, number: signal.Signals = signal.SIGTERM) -> None:
         if self.process and self.is_running():
-            self.signal(number)
+            self.send_signal(number)
             self.process.wait(60)
 
     def kill(self) -> None:
@@ -82,9 +81,9 @@ class Node:
 
     def copy_folder(self, name: str) -> Path:
         """As a snapshot of its volume."""
-        self.signal(signal.SIGSTOP)
+        self.send_signal(signal.SIGSTOP)
         copy = shutil.copytree(self.folder, self.folder.with_suffix(f".{name}"))
-        self.signal(signal.SIGCONT)
+        self.send_signal(signal.SIGCONT)
         return Path(copy)
 
     def put_back(self, copy: Path) -> None:
@@ -113,7 +112,11 @@ class Node:
         return "role:master" in self.ask("INFO replication")
 
     def keys(self) -> set[str]:
-        return {key.decode() for key in ask_at(self.host.address, "KEYS", "*")}
+        """A node that is in no cluster tells only the slots of its keys."""
+        listed = ask_at(self.host.address, "KEYS", "*")
+        if isinstance(listed, ErrorReply):
+            listed = [key for slot in SLOTS for key in ask_at(self.host.address, "CLUSTER", "GETKEYSINSLOT", slot, 1000)]
+        return {key.decode() for key in listed}
 
 
 class HostedCluster:
@@ -173,7 +176,7 @@ class HostedCluster:
         for _ in range(3):
             if not isinstance(reply, ErrorReply) or not reply.startswith((b"MOVED", b"ASK")):
                 break
-            with HostConnection(reply.decode().split()[-1].rpartition(":")[0]) as connection:
+            with HostConnection((reply.decode().split()[-1].rpartition(":")[0], PORT)) as connection:
                 connection.socket.sendall(encode("ASKING") + encode(*words))
                 reply = [connection.reply(), connection.reply()][1]
         return reply
@@ -222,7 +225,9 @@ class HostedCluster:
 
     def _run(self, *words: object) -> tuple[int, str]:
         command = [str(word) for word in words]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=120, env=ENVIRONMENT, check=False)
+        done = subprocess.run(
+            command, input="yes\n", capture_output=True, text=True, timeout=120, env=ENVIRONMENT, check=False
+        )
         print(f"$ {' '.join(command[1:])}\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
         return done.returncode, done.stdout + done.stderr
 

@@ -67,9 +67,9 @@ def a_primary_dies(cluster: HostedCluster) -> None:
 @mishap()
 def a_primary_freezes_and_wakes(cluster: HostedCluster) -> None:
     primary = cluster.create()[0]
-    primary.signal(signal.SIGSTOP)
+    primary.send_signal(signal.SIGSTOP)
     outlast_node_timeout()
-    primary.signal(signal.SIGCONT)
+    primary.send_signal(signal.SIGCONT)
 
 
 @mishap()
@@ -114,10 +114,10 @@ def the_replica_of_a_single_shard_dies_and_is_replaced(cluster: HostedCluster) -
 @mishap()
 def a_replica_pauses_and_then_its_primary_dies(cluster: HostedCluster) -> None:
     nodes = cluster.create(3, 1, "--cluster-node-timeout", "5000")
-    nodes[3].signal(signal.SIGSTOP)
+    nodes[3].send_signal(signal.SIGSTOP)
     time.sleep(3)
     nodes[0].kill()
-    nodes[3].signal(signal.SIGCONT)
+    nodes[3].send_signal(signal.SIGCONT)
     time.sleep(5)
 
 
@@ -278,16 +278,15 @@ def a_replica_loses_its_disk_and_is_added_again(cluster: HostedCluster) -> None:
 
 @mishap(served=0)
 def a_stopped_primary_is_forgotten_started_and_reset(cluster: HostedCluster) -> None:
-    first, _, last = cluster.create(3, 0)
+    *others, last = cluster.create(3, 0)
     former = last.id
     last.stop()
-    first.ask("CLUSTER FORGET", former)
+    outlast_node_timeout()
+    for node in others:
+        node.ask("CLUSTER FORGET", former)
     last.start()
     time.sleep(2)
     last.ask("CLUSTER RESET")
-    # Only here Redis serves, because the other nodes have not forgotten. So they are told too.
-    for node in cluster.nodes[:2]:
-        node.ask("CLUSTER FORGET", former)
 
 
 @mishap()

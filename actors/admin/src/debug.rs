@@ -92,6 +92,11 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
             Ok(())
         }
         (b"REPLYBUFFER", 4) => Err(CommandError::Text("ERR reply buffers have no peak to be forgotten by a timer")),
+        (b"SLOTMIGRATION", 4) if args.is(2, "PREVENT-PAUSE") => {
+            client.node.debug.holds_migrations.store(flag(args.at(3)), Relaxed);
+            client.reply.ok();
+            Ok(())
+        }
         (b"HELP", 2) => {
             write_help("DEBUG", HELP, &mut client.reply);
             Ok(())
@@ -173,6 +178,8 @@ const HELP: &[&str] = &[
     "    Whether RESTORE takes payloads whose sum is wrong.",
     "SLEEP <seconds>",
     "    Stop for so long, with all that others want. Decimals allowed.",
+    "SLOTMIGRATION PREVENT-PAUSE <0|1>",
+    "    Whether this node's migrations keep sending changes instead of handing their slots over.",
 ];
 
 /// Parses like C's `atoi`: a word that is not a number is 0.

@@ -45,6 +45,10 @@ pub(super) fn asks_for_group(values: &ConfigValues) -> bool {
     !values.words(ConfigKey::GroupPeers).is_empty() || values.on(ConfigKey::ClusterEnabled)
 }
 
+pub(super) fn is_formed_by_meetings(values: &ConfigValues) -> bool {
+    values.words(ConfigKey::GroupPeers).is_empty() && values.on(ConfigKey::ClusterEnabled)
+}
+
 /// Whether a node of a group would start with these directives.
 pub fn check_directives(values: &ConfigValues) -> Result<(), GroupError> {
     if asks_for_group(values) { read(values).map(drop) } else { Ok(()) }

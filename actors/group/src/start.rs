@@ -36,6 +36,11 @@ pub enum GroupError {
     Unreadable(io::Error),
     #[error("{STATE_FILE} in the data folder {0}. Delete it and set group-peers, and the node joins its group again")]
     State(&'static str),
+    #[error(
+        "{STATE_FILE} in the data folder {0}. If another node has this node's keys, start it with an empty folder. Otherwise \
+         delete the file, start it, send CLUSTER FORGET for its former id and CLUSTER MEET, and run `simurgh cluster recover`"
+    )]
+    StateInCluster(&'static str),
     #[error("{name} {fault}. Mend it, or move it away, and the node starts alone and without slots")]
     NodesFile { name: String, fault: String },
     #[error("{directive}: {error}")]
@@ -57,8 +62,10 @@ pub struct PreparedGroup {
 impl PreparedGroup {
     /// `None` if the node has no `group-peers`, no `cluster-enabled` and no state file. Otherwise the node takes no writes from here on.
     pub async fn at_start(node: &Node) -> Result<Option<Self>, GroupError> {
+        let is_met = settings::is_formed_by_meetings(&node.configuration.current().settings);
+        let unusable = if is_met { GroupError::StateInCluster } else { GroupError::State };
         let saved = match node.store.disk.read(STATE_FILE).await {
-            Ok(bytes) => Some(SavedState::decode(&bytes).map_err(GroupError::State)?),
+            Ok(bytes) => Some(SavedState::decode(&bytes).map_err(unusable)?),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => None,
             Err(error) => return Err(GroupError::Unreadable(error)),
         };

@@ -10,6 +10,8 @@ use simurgh_protocol::SlotSet;
 
 /// The most runs that a beacon vouches for.
 pub(super) const TRUSTED_RUNS_MAX: usize = 64;
+/// The addresses in one [`Message::Introduction`].
+pub(super) const INTRODUCED_MAX: usize = 16;
 
 /// A member's link to the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -150,6 +152,8 @@ pub(super) enum Message {
         run: u64,
         had: LogEnd,
     },
+    /// To nodes that must find each other and have no leader: the addresses of those that have moved.
+    Introduction(Vec<NodeAddress>),
 }
 
 /// A message with its sender.
@@ -223,7 +227,8 @@ impl Envelope {
             | Message::Expelled { .. }
             | Message::Request { .. }
             | Message::HandOver { .. }
-            | Message::Shortfall { .. } => None,
+            | Message::Shortfall { .. }
+            | Message::Introduction(_) => None,
         }
     }
 
@@ -236,6 +241,9 @@ impl Envelope {
             Message::Invitation(applied) => applied.is_valid(),
             Message::Request { number, changes } => {
                 MapEntry::Requested { by: self.from, number: *number, changes: changes.clone() }.is_valid()
+            }
+            Message::Introduction(addresses) => {
+                addresses.len() <= INTRODUCED_MAX && addresses.iter().all(|address| is_valid_name(&address.host))
             }
             Message::Expelled { .. } | Message::HandOver { .. } | Message::Shortfall { .. } => true,
         };

@@ -90,8 +90,11 @@ impl GroupView {
                 "With fewer than three nodes, the group cannot replace a primary that fails. Add a node or an arbiter."
                     .into()
             }
-            GroupState::Ok if self.lacks_peers => {
+            GroupState::Ok if self.lacks_peers && !self.is_cluster => {
                 "List all nodes in this node's group-peers. Otherwise it starts as a single node if it loses its folder.".into()
+            }
+            GroupState::Degraded if !down.is_empty() && self.lacks_peers && self.is_cluster => {
+                format!("Start {down} again. For a node that is gone for good, send CLUSTER FORGET, and add an empty node.")
             }
             GroupState::Degraded if !down.is_empty() => {
                 format!(

@@ -187,6 +187,8 @@ pub struct GroupView {
     pub obstacle: Option<String>,
     /// The node has no `group-peers`, so only its folder ties it to the group.
     pub lacks_peers: bool,
+    /// `cluster-enabled`.
+    pub is_cluster: bool,
     /// `group-timeout-ms`.
     pub timeout_ms: u64,
     /// The version of the protocol that is in force.
@@ -238,6 +240,7 @@ impl GroupView {
             last_place: None,
             obstacle: None,
             lacks_peers: false,
+            is_cluster: false,
             timeout_ms: 0,
             version: VersionRange::OFFERED.oldest,
             epoch: 0,

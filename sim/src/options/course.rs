@@ -138,6 +138,8 @@ impl TimelineOptions {
         self.clients = BTreeMap::from([("append", *random.pick(&[0, 2, 2]))]);
         if self.has_mishaps() {
             self.clients.clear();
+            // A member that the leader does not hear may be dropped just when its primary loses its disk.
+            self.network.silence_one_in = 0;
             self.steps = 5 + random.index(10);
             self.added.extend(random.chance(6).then_some(Feature::Engine));
         }

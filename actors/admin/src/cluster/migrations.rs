@@ -117,6 +117,8 @@ pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
             .filter(|it| migration.state == MigrationState::Running && !it.step.is_empty());
         let ((state, message), [source, target], ranges) =
             (state_and_message(migration), primaries_of(migration), ranges_of(migration));
+        // In Valkey only the source can cancel, and the target sees a failure.
+        let state = if state == "cancelled" && migration.to == view.id { "failed" } else { state };
         let texts = [
             ("name", &*name),
             ("operation", if migration.from == view.id { "EXPORT" } else { "IMPORT" }),

@@ -18,6 +18,7 @@ use simurgh_store::control::slots::ExportProgress;
 use simurgh_store::persistence::{SnapshotTarget, SyncTransfer};
 use simurgh_store::shards::{AllShards, HeldShards, hold_all};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How often a step looks again whether it can begin.
@@ -100,7 +101,7 @@ impl Export<'_> {
                 ExportStep::Connect => self.connect().await,
                 ExportStep::Snapshot => self.send_snapshot().await,
                 ExportStep::CatchUp => self.send_changes(false).await,
-                ExportStep::Fence => self.set_fence(true).await,
+                ExportStep::Fence => self.raise_fence().await,
                 ExportStep::Drain => time::timeout(pause_max, self.send_changes(true)).await.unwrap_or_else(|_| {
                     Err("the target was too slow for cluster-slot-migration-write-pause-timeout".to_owned())
                 }),
@@ -200,6 +201,15 @@ impl Export<'_> {
         let offset = self.link.as_mut().expect("the first step has connected").mark(is_last).await?;
         rarely!(TargetFarBehind, return Ok(ExportEvent::Marked { offset, behind_bytes: u64::MAX }));
         Ok(ExportEvent::Marked { offset, behind_bytes: self.collect()?.len() as u64 })
+    }
+
+    async fn raise_fence(&mut self) -> Result<ExportEvent, String> {
+        while self.node.debug.holds_migrations.load(Ordering::Relaxed) {
+            self.send_changes(false).await?;
+            self.note_progress(|progress| progress.step = "waiting-to-pause");
+            time::sleep(PROPOSAL_PAUSE).await;
+        }
+        self.set_fence(true).await
     }
 
     async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {

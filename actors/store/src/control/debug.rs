@@ -13,4 +13,6 @@ pub struct DebugSwitches {
     pub sleeps_until_ns: AtomicU64,
     /// Idle clients keep their reply buffers (DEBUG REPLYBUFFER RESIZING 0).
     pub keeps_reply_buffers: AtomicBool,
+    /// Migrations send their changes, and do not raise their fence (DEBUG SLOTMIGRATION PREVENT-PAUSE).
+    pub holds_migrations: AtomicBool,
 }

@@ -104,6 +104,19 @@ impl ControlLog {
     pub fn last_index(&self) -> u64 {
         self.base_index + self.entries.len() as u64
     }
+
+    /// Whether the leader that sends `message` lacks an entry which this log has applied. Raft rules that out, unless the voters have
+    /// gone back to older copies of their files. It would not mend it either.
+    pub fn has_forked_from(&self, message: &RaftMessage) -> bool {
+        let differs = |theirs: &LogEntry| match self.entries.iter().find(|own| own.index == theirs.index) {
+            Some(own) => own != theirs,
+            None => theirs.term > self.base_term,
+        };
+        let is_applied = |entry: &&LogEntry| entry.index <= self.applied.index;
+        let previous_differs = message.index == self.applied.index && message.log_term != self.applied.term;
+        (message.kind == RaftKind::Append && message.term >= self.term)
+            && (previous_differs || message.entries.iter().filter(is_applied).any(differs))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

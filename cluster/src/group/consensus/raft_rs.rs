@@ -209,7 +209,10 @@ fn apply(node: &mut RawNode<ControlLog>, entries: &[Entry]) {
     for LogEntry { index, term, payload } in entries.iter().map(export_entry) {
         match payload {
             Payload::Empty => {}
-            Payload::Map(entry) => node.mut_store().applied.map.apply(index, &entry),
+            Payload::Map(entry) => {
+                let applied = &mut node.mut_store().applied;
+                applied.map.apply(index, applied.version, &entry);
+            }
             Payload::RaiseVersion(version) => {
                 let applied = &mut node.mut_store().applied;
                 applied.version = applied.version.max(version);

@@ -34,7 +34,8 @@ impl GroupController {
         let is_fellow = is_trusted && self.is_vetted && ours.is_some() && ours == cluster;
         match message {
             Message::Beacon(beacon) if is_foreign && !self.listens_to(from, cluster, &beacon) => {
-                if beacon.cluster_nodes > 1 {
+                // It may be the answer to a meeting, which a beacon overtakes.
+                if beacon.cluster_nodes > 1 && !self.meetings.is_under_way() {
                     self.refuse(
                         "it belongs to another cluster. Send it CLUSTER RESET and CLUSTER MEET to add it to this one",
                     );
@@ -59,7 +60,11 @@ impl GroupController {
             Message::Raft { to, message } if is_fellow && to == self.identity.id => self.receive_raft(from, message),
             Message::Request { number, changes } if is_fellow => self.gather_request(from, number, changes),
             Message::HandOver { epoch, to } if is_fellow => self.begin_handover(epoch, to),
+            Message::Introduction(addresses) if is_fellow || (is_trusted && self.nodes_file.is_some()) => {
+                self.greet(addresses)
+            }
             Message::Expelled { .. }
+            | Message::Introduction(_)
             | Message::Shortfall { .. }
             | Message::Invitation(_)
             | Message::Raft { .. }
@@ -85,6 +90,9 @@ impl GroupController {
     fn receive_raft(&mut self, from: NodeId, message: RaftMessage) {
         let (ours, is_near) = (self.cluster(), self.is_near(from));
         let Some(raft) = &mut self.raft else { return };
+        if raft.log().has_forked_from(&message) {
+            return self.take_new_id("the other nodes have gone on from older copies of their folders");
+        }
         let before = (raft.log().applied.index, raft.leader());
         let is_foreign = message.snapshot.as_ref().is_some_and(|snapshot| Some(snapshot.map.id) != ours);
         if is_foreign || raft.step(from, message).is_err() {

@@ -102,6 +102,12 @@ impl GroupController {
     }
 
     fn check_joining(&self, group: GroupId) -> Result<(), String> {
+        if !self.may_give_up_data(group) && self.settings.is_sharded {
+            return Err("it has keys that the cluster has not written, and joining would erase them. To add it with \
+                        them, send it GROUP RECOVER FORCE and then CLUSTER MEET. To add it without them, start it with \
+                        an empty folder"
+                .to_owned());
+        }
         if !self.may_give_up_data(group) {
             return Err("it has keys that the group has not written, and joining would erase them. Start it with an \
                         empty folder"
@@ -181,7 +187,8 @@ impl GroupController {
     pub(super) fn found_anew(&mut self, host: String, users: UserChanges) -> Result<(), String> {
         let map = self.last_state().map(|applied| &applied.map).filter(|_| self.settings.is_cluster);
         let known = map.zip(self.group().or(self.identity.former_group));
-        let own = known.and_then(|(map, id)| Some((map.groups.get(&id)?.slots.clone(), map.hidden_slots(id))));
+        // A migration to this node may have finished since, so its keys are no leftovers.
+        let own = known.and_then(|(map, id)| map.groups.get(&id)).map(|it| (it.slots.clone(), it.leftovers.clone()));
         let own = own.or_else(|| Some((self.nodes_file.as_ref()?.own_slots(), SlotSet::default())));
         let unknown = if self.settings.is_sharded { SlotSet::default() } else { SlotSet::all() };
         let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));

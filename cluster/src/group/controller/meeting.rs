@@ -10,6 +10,7 @@ use crate::group::message::{Applicant, Beacon, Message};
 use crate::group::names::{GroupId, NodeAddress, NodeId};
 use crate::group::peers::Peer;
 use crate::group::planner::{arrival_of_guest, has_lost_its_place};
+use crate::group::slot_map::cluster_id;
 use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
 
@@ -52,6 +53,14 @@ impl Meetings {
         self.host.is_some()
     }
 
+    pub fn is_under_way(&self) -> bool {
+        !self.ordered.is_empty()
+    }
+
+    pub fn is_dialling(&self, address: &NodeAddress) -> bool {
+        self.ordered.iter().any(|meeting| meeting.address == *address && meeting.peer.is_none())
+    }
+
     pub fn has_met(&self, node: NodeId) -> bool {
         self.met_until_ms.contains_key(&node)
     }
@@ -92,7 +101,10 @@ impl GroupController {
 
     pub(super) fn send_meetings(&mut self) {
         let addresses: Vec<NodeAddress> = self.meetings.ordered.iter().map(|meeting| meeting.address.clone()).collect();
-        let Some(own) = (!addresses.is_empty()).then(|| self.as_peer()).flatten() else { return };
+        let Some(own) = (!addresses.is_empty()).then(|| self.as_peer()).flatten() else {
+            // The first connection tells the node its own address.
+            return self.actions.extend(addresses.into_iter().map(GroupAction::Connect));
+        };
         for dialled in addresses {
             let beacon = Box::new(own.beacon.clone());
             self.send_to(dialled.clone(), Message::Meet { beacon, dialled, is_answer: false });
@@ -109,7 +121,7 @@ impl GroupController {
         if is_answer {
             return self.note_answer(node, &dialled);
         }
-        if self.is_single() {
+        if self.is_single() || self.addresses.local_host.is_none() {
             self.addresses.local_host = Some(dialled.host.clone());
         }
         if let Some(own) = self.as_peer() {
@@ -145,7 +157,14 @@ impl GroupController {
         if peer.newest_version < version {
             return Some(format!("it lacks version {version} of the protocol of groups. Upgrade it first"));
         }
-        map.check_arrival(node, &peer.beacon.node, &arrival).err()
+        let refusal = map.check_arrival(node, &peer.beacon.node, &arrival).err()?;
+        let namesake = map.nodes.iter().find(|(_, entry)| entry.name == peer.beacon.node.name);
+        Some(match namesake.filter(|(other, _)| self.is_down(**other)) {
+            Some((other, _)) => {
+                format!("{refusal}. If that is its former id, send CLUSTER FORGET {}", cluster_id(other.0))
+            }
+            None => refusal,
+        })
     }
 
     /// What the beacon of a single node says once it has met another cluster.

@@ -7,7 +7,7 @@ use super::{Duty, GroupAction, GroupController};
 use crate::group::condition::{Condition, Hindrance};
 use crate::group::consensus::RaftMessage;
 use crate::group::map::GROUP_NODES_MAX;
-use crate::group::message::{Beacon, Envelope, Message, TRUSTED_RUNS_MAX};
+use crate::group::message::{Beacon, Envelope, INTRODUCED_MAX, Message, TRUSTED_RUNS_MAX};
 use crate::group::names::{NodeAddress, NodeId, is_valid_name};
 use crate::group::node_entry::NodeEntry;
 use crate::group::peers::Peer;
@@ -48,8 +48,36 @@ impl GroupController {
         }
         // Earlier messages to that address were dropped.
         self.send_meetings();
-        if let Some(beacon) = self.beacon().filter(|_| !self.identity.is_removed && run != self.run) {
-            self.send_beacon(beacon, [address].into());
+        // A beacon would overtake the meeting, and another cluster would refuse it.
+        if run != self.run && !self.meetings.is_dialling(&address) {
+            self.greet(vec![address]);
+        }
+    }
+
+    pub(super) fn greet(&mut self, addresses: Vec<NodeAddress>) {
+        if let Some(beacon) = self.beacon().filter(|_| !self.identity.is_removed) {
+            self.send_beacon(beacon, addresses.into_iter().collect());
+        }
+    }
+
+    /// Voters that have all moved cannot elect a leader until they find each other, and neither can the nodes of `nodes.conf` choose
+    /// a founder. One node that has met them suffices.
+    fn introduce_moved_nodes(&mut self) {
+        let raft = self.raft.as_ref().filter(|raft| raft.leader().is_none() && self.keeps_ids());
+        let listed_at = |node: NodeId| match (raft, &self.nodes_file) {
+            (Some(raft), _) => Some(&raft.log().applied.map.nodes.get(&node).filter(|_| self.is_voter(node))?.address),
+            (None, file) => Some(&file.as_ref()?.nodes.get(&node)?.entry.address),
+        };
+        let found = self.alive().filter_map(|(node, peer)| Some((listed_at(node)?, &peer.beacon.node.address)));
+        let found: Vec<_> = found.map(|(listed, address)| (address.clone(), listed != address)).collect();
+        let moved: Vec<_> = found.iter().filter(|(_, has_moved)| *has_moved).map(|(address, _)| address).collect();
+        // A long list is sent piece by piece.
+        let Some(piece) = moved.chunks(INTRODUCED_MAX).cycle().nth(self.ticks as usize % moved.len().max(1)) else {
+            return;
+        };
+        for (address, _) in &found {
+            let others = piece.iter().filter(|other| **other != address).map(|other| (*other).clone());
+            self.send_to(address.clone(), Message::Introduction(others.collect()));
         }
     }
 
@@ -198,6 +226,7 @@ impl GroupController {
             let dialled =
                 self.settings.peers.iter().filter(|address| !self.addresses.listed_runs.contains_key(*address));
             self.actions.extend(dialled.cloned().map(GroupAction::Connect).collect::<Vec<_>>());
+            self.introduce_moved_nodes();
         }
         let Some(beacon) = self.beacon() else {
             // The first connection tells the node its own address.
@@ -269,7 +298,12 @@ impl GroupController {
 
     /// A single node talks only to other clusters, which may have older nodes.
     pub(super) fn spoken_version(&self) -> ProtocolVersion {
-        if self.is_single() { self.settings.versions.oldest } else { self.version_in_force() }
+        match () {
+            () if self.is_single() => self.settings.versions.oldest,
+            // No older node reads that file.
+            () if self.nodes_file.is_some() => ProtocolVersion::V4,
+            () => self.version_in_force(),
+        }
     }
 
     fn frame(&self, message: Message) -> Bytes {

@@ -218,7 +218,8 @@ impl GroupController {
         if self.switchovers.len() >= REQUESTS_MAX {
             return Err("too many switchovers are waiting".to_owned());
         }
-        let successor = self.choose_successor(name)?;
+        // A member whose primary has just died is not online, and may still force an election.
+        let successor = if election.is_some() { self.identity.id } else { self.choose_successor(name)? };
         self.ask_for_handover(successor);
         let is_named = name.is_some();
         self.switchovers.push(OrderedSwitchover {

@@ -37,6 +37,7 @@ frozen! {
         HandOver { epoch: u64, to: NodeId },
     } lacks {
         Shortfall,
+        Introduction,
     };
 
     struct Beacon {

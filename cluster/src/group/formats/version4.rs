@@ -1,5 +1,5 @@
 //! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it,
-//! a node's condition, and the message `Shortfall`.
+//! a node's condition, and the messages `Shortfall` and `Introduction`.
 //!
 //! This file has the types that differ from version 3, and the types that contain them. After the release of 0.4.0,
 //! their fields and variants never change.
@@ -123,6 +123,7 @@ frozen! {
         Request { number: RequestNumber, changes: Vec<MapChange> },
         HandOver { epoch: u64, to: NodeId },
         Shortfall { run: u64, had: LogEnd },
+        Introduction(addresses: Vec<NodeAddress>),
     };
 
     struct Envelope {

@@ -30,6 +30,7 @@ pub(super) use recovery::Successors;
 
 use super::names::{GroupId, Members, NodeId};
 use super::node_entry::NodeEntry;
+use super::versions::ProtocolVersion;
 use record::are_valid;
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
@@ -176,9 +177,11 @@ impl ClusterMap {
     }
 
     /// Applies the committed entry at `index`.
-    pub(super) fn apply(&mut self, index: u64, entry: &MapEntry) {
+    pub(super) fn apply(&mut self, index: u64, version: ProtocolVersion, entry: &MapEntry) {
+        // One run of a node may join two clusters at the same index. Its two groups must not get the same id.
+        let salt = if version >= ProtocolVersion::V4 { self.id.0 } else { 0 };
         match entry {
-            MapEntry::Join { node, entry, arrival } => self.join(index, *node, entry, arrival),
+            MapEntry::Join { node, entry, arrival } => self.join(index, salt, *node, entry, arrival),
             MapEntry::Elect { after, preferred } => {
                 if let Some((id, _)) = self.reigning(*after) {
                     self.begin_election(id, Election { epoch: index, preferred: *preferred });

@@ -67,7 +67,8 @@ impl ClusterMap {
         groups.min_by_key(|(_, group)| (group.nodes.len(), group.nodes.iter().any(shares_zone))).map(|(id, _)| *id)
     }
 
-    pub(super) fn join(&mut self, index: u64, node: NodeId, entry: &NodeEntry, arrival: &Arrival) {
+    /// A `salt` goes into the id of a new group.
+    pub(super) fn join(&mut self, index: u64, salt: u64, node: NodeId, entry: &NodeEntry, arrival: &Arrival) {
         if self.check_arrival(node, entry, arrival).is_err() {
             return;
         }
@@ -78,19 +79,19 @@ impl ClusterMap {
                 self.drop_node(*old);
             }
             Arrival::Listed { groups_wanted, run } if self.needs_group(entry, *groups_wanted) => {
-                self.begin_group(index, node, *run, SlotSet::default(), SlotSet::all());
+                self.begin_group(index, salt, node, *run, SlotSet::default(), SlotSet::all());
             }
             Arrival::Listed { .. } => self.settle(node, self.smallest_group(entry).expect("the check has found one")),
             Arrival::Brings { slots, leftovers, run } => {
-                self.begin_group(index, node, *run, slots.clone(), leftovers.clone())
+                self.begin_group(index, salt, node, *run, slots.clone(), leftovers.clone())
             }
         }
         self.nodes.insert(node, entry.clone());
     }
 
     /// The group gets a new id, because epochs of an earlier group of the node could be higher than `index`.
-    fn begin_group(&mut self, index: u64, node: NodeId, run: u64, slots: SlotSet, leftovers: SlotSet) {
-        let ids = (0..).map(|attempt| GroupId::from_random(mix(node.0 ^ mix(index ^ mix(run ^ attempt)))));
+    fn begin_group(&mut self, index: u64, salt: u64, node: NodeId, run: u64, slots: SlotSet, leftovers: SlotSet) {
+        let ids = (0..).map(|attempt| GroupId::from_random(mix(node.0 ^ mix(index ^ mix(run ^ salt ^ attempt)))));
         let id = ids.into_iter().find(|id| !self.groups.contains_key(id)).expect("there are more ids than groups");
         self.groups.insert(id, GroupRecord { leftovers, ..GroupRecord::led_by(node, run, index, slots) });
         self.settle(node, id);
@@ -184,7 +185,7 @@ impl ClusterMap {
             return Err("an arbiter has no data, so it cannot begin a group".to_owned());
         }
         if self.groups[&self.home_of(node)?].shown_primary() != Some(node) {
-            self.begin_group(index, node, run, SlotSet::default(), SlotSet::all());
+            self.begin_group(index, 0, node, run, SlotSet::default(), SlotSet::all());
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ impl ClusterMap {
             self.fail_migration(number, "the cluster was recovered meanwhile", !is_source_there);
         }
         for (former, (node, entry)) in successors {
-            self.join(base, *node, entry, &Arrival::Replaces(*former));
+            self.join(base, 0, *node, entry, &Arrival::Replaces(*former));
         }
         for (epoch, group) in (base + 1..).zip(self.groups.values_mut()) {
             match group.current_reign().filter(|reign| runs.get(&reign.primary) == Some(&reign.run)).cloned() {

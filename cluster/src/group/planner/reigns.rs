@@ -155,11 +155,8 @@ impl ReignPlanner<'_> {
             let is_replaceable = is_replaceable || (has_left && self.is_asynchronous());
             // A primary that has restarted may be back soon, with writes that only it has.
             let patience_ms = if is_loading { self.planner.failover_ms } else { self.planner.timeout_ms };
-            return if is_gone && is_replaceable && !self.is_followed(reign, patience_ms, false) {
-                elect(None)
-            } else {
-                None
-            };
+            let is_followed = reign.members.len() > 1 && self.is_followed(reign, patience_ms, false);
+            return if is_gone && is_replaceable && !is_followed { elect(None) } else { None };
         };
         let has_restarted = self.planner.alive[&reign.primary].run != reign.run;
         planted!(LeadsAfterCrash, let has_restarted = false);

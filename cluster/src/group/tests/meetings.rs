@@ -2,6 +2,7 @@
 
 use super::cluster::first_slot;
 use super::*;
+use crate::group::map::{Arrival, MapEntry};
 use simurgh_protocol::SlotSet;
 
 fn single_nodes(count: usize, now_ms: u64) -> TestGroup {
@@ -44,6 +45,20 @@ fn a_ring_of_meetings_at_once_makes_one_cluster() {
         meet(&mut cluster, &(0..7).map(|node| (node, (node + 1) % 7)).collect::<Vec<_>>());
         until_one_cluster(&mut cluster);
     }
+}
+
+#[test]
+fn a_node_that_joins_two_clusters_at_the_same_index_gets_two_groups() {
+    let hosts = single_nodes(3, 0);
+    let (node, entry) = (hosts.view(2).own_id, hosts.map(2).nodes.values().next().unwrap().clone());
+    let arrival = Arrival::Brings { slots: SlotSet::default(), leftovers: SlotSet::default(), run: 1 };
+    let join = MapEntry::Join { node, entry: Box::new(entry), arrival };
+    let [first, second] = [0, 1].map(|host| {
+        let mut map = ClusterMap::clone(&hosts.map(host));
+        map.apply(6, ProtocolVersion::V4, &join);
+        map.homes[&node]
+    });
+    assert_ne!(first, second);
 }
 
 #[test]

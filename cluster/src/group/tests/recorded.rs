@@ -29,7 +29,7 @@ fn frame(message: Message) -> bytes::Bytes {
 fn effects() -> Vec<String> {
     let effect = |(name, entry)| {
         let mut applied = samples::applied();
-        applied.map.apply(applied.index + 1, &entry);
+        applied.map.apply(applied.index + 1, ProtocolVersion::V3, &entry);
         assert_ne!(applied, samples::applied(), "{name} has no effect");
         let length_and_checksum = frame(Message::Invitation(Box::new(applied))).slice(..wire::HEADER_BYTES);
         line(&format!("effect/{name}"), &length_and_checksum)
@@ -104,6 +104,8 @@ fn messages_of_version_4() -> Vec<(String, Message)> {
         messages.push((format!("hindrance/{}", hindrance.name()), Message::Beacon(beacon)));
     }
     messages.push(("shortfall".to_owned(), Message::Shortfall { run: 94, had: LogEnd { epoch: 95, offset: 96 } }));
+    let address = NodeAddress { host: "moved".to_owned(), port: 97, group_port: 98 };
+    messages.push(("introduction".to_owned(), Message::Introduction(vec![address])));
     messages
 }
 
