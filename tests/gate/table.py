@@ -199,6 +199,7 @@ def failovers(plan: Plan) -> Iterator[Stage]:
     yield script("group-clients", "tests/group/clients " + plan.in_campaign("--more-libraries"), width=2)
     yield script("group-cluster-clients", "tests/group/clients --system cluster")
     yield script("cluster-cli", "tests/cluster/cli")
+    yield script("cluster-procedures", "tests/cluster/procedures " + plan.unless_campaign("--short"))
     yield script("cluster-clients", "tests/cluster/clients")
     yield script("cluster-redis-py-suite", "tests/cluster/redis_py_suite")
     for kind in "kill", "coordinated":
