@@ -102,7 +102,9 @@ pub enum OpenSlot<Owner> {
 #[derive(Debug, Clone)]
 pub struct Ownership<Owner> {
     myself: Owner,
-    owners: Vec<Option<Owner>>,
+    owners: Vec<Owner>,
+    /// For each slot, its owner's number in `owners`, counted from 1. The table is made anew for each map, so it is small.
+    numbers: Vec<u16>,
     /// The slots that move key by key.
     pub open: BTreeMap<HashSlot, OpenSlot<Owner>>,
     /// The slots of each migration that takes slots from here.
@@ -115,19 +117,25 @@ impl<Owner: Clone + PartialEq> Ownership<Owner> {
     /// The view of the group `myself` in a cluster that has no slot assigned.
     #[must_use]
     pub fn new(myself: Owner) -> Self {
-        let owners = vec![None; HashSlot::COUNT.into()];
-        Self { myself, owners, open: BTreeMap::new(), leaving: Vec::new(), frozen: SlotSet::default() }
+        let (owners, numbers) = (Vec::new(), vec![0; HashSlot::COUNT.into()]);
+        Self { myself, owners, numbers, open: BTreeMap::new(), leaving: Vec::new(), frozen: SlotSet::default() }
     }
 
     /// Sets the owner of slots.
     pub fn assign(&mut self, slots: &SlotSet, owner: &Owner) {
-        slots.ranges().for_each(|(first, last)| self.owners[first.index()..=last.index()].fill(Some(owner.clone())));
+        self.owners.push(owner.clone());
+        let number = u16::try_from(self.owners.len()).expect("a cluster has fewer groups");
+        slots.ranges().for_each(|(first, last)| self.numbers[first.index()..=last.index()].fill(number));
+    }
+
+    fn owner_of(&self, slot: HashSlot) -> Option<&Owner> {
+        self.owners.get(usize::from(self.numbers[slot.index()]).checked_sub(1)?)
     }
 
     /// Whether the slot belongs to this group.
     #[must_use]
     pub fn owns(&self, slot: HashSlot) -> bool {
-        self.owners[slot.index()].as_ref() == Some(&self.myself)
+        self.owner_of(slot) == Some(&self.myself)
     }
 
     /// Succeeds if this node serves the request. `exists` looks a key up locally, and is called only while its slot moves.
@@ -138,9 +146,9 @@ impl<Owner: Clone + PartialEq> Ownership<Owner> {
     ) -> Result<(), RoutingError<Owner>> {
         let Some((first, others)) = request.keys.split_first() else { return Ok(()) };
         let slot = HashSlot::of_key(first);
-        let owner = self.owners[slot.index()].as_ref().ok_or(RoutingError::Unassigned)?;
+        let owner = self.owner_of(slot).ok_or(RoutingError::Unassigned)?;
         let other_slots = || others.iter().map(|key| HashSlot::of_key(key)).filter(|other| *other != slot);
-        let has_same_owner = |other: HashSlot| self.owners[other.index()].as_ref() == Some(owner);
+        let has_same_owner = |other: HashSlot| self.owner_of(other) == Some(owner);
         if !other_slots().all(|other| request.allows_cross_slot && has_same_owner(other)) {
             return Err(RoutingError::CrossSlot);
         }

@@ -78,7 +78,7 @@ fn change_map(client: &mut Client, changes: Vec<MapChange>) -> Result<(), Comman
     Ok(())
 }
 
-/// CLUSTER SAVECONFIG. A node saves each change before it acts on it.
+/// CLUSTER SAVECONFIG. A node saves each entry of the map before it acts on it.
 pub fn ok(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
     client.reply.ok();

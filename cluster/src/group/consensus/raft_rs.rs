@@ -10,7 +10,7 @@ use super::{
     RaftOutput, VoterChange,
 };
 use crate::group::formats::{PAYLOAD_IN_MEMORY, SNAPSHOT_IN_MEMORY};
-use crate::group::map::MapEntry;
+use crate::group::map::{MapChange, MapEntry};
 use crate::group::names::NodeId;
 use crate::group::versions::ProtocolVersion;
 use raft::eraftpb::{
@@ -77,7 +77,18 @@ impl RaftRs {
     fn run(&mut self, call: impl FnOnce(&mut RawNode<ControlLog>)) -> Result<(), Contradiction> {
         let node = &mut self.node;
         let outcome = catch_unwind(AssertUnwindSafe(|| {
+            // Of the nodes, only the one that has asked needs to hear of such a commit at once.
+            let open = self.last_good.unapplied();
+            let askers: Option<Vec<NodeId>> = open.iter().map(LogEntry::opener_of_slot).collect();
+            let askers = askers.filter(|askers| !askers.is_empty());
+            node.skip_bcast_commit(askers.is_some());
             call(node);
+            let is_committed = node.raft.raft_log.committed > self.last_good.commit;
+            for asker in askers.into_iter().flatten().filter(|_| is_committed) {
+                if node.raft.state == StateRole::Leader && asker.0 != node.raft.id {
+                    node.raft.send_append(asker.0);
+                }
+            }
             drain(node)
         }));
         let Ok(messages) = outcome else {
@@ -86,8 +97,8 @@ impl RaftRs {
             return Err(Contradiction);
         };
         if self.node.store().fingerprint() != self.last_good.fingerprint() {
+            self.output.must_save |= !self.node.store().may_be_saved_later(&self.last_good);
             self.last_good = self.node.store().clone();
-            self.output.must_save = true;
         }
         self.output.messages.extend(messages.iter().filter_map(export));
         Ok(())
@@ -313,7 +324,35 @@ fn import(from: NodeId, to: u64, message: RaftMessage) -> Message {
     }
 }
 
+impl LogEntry {
+    /// The node that has asked for the entry, if that only begins to move a slot key by key.
+    fn opener_of_slot(&self) -> Option<NodeId> {
+        let Payload::Map(MapEntry::Requested { by, changes, .. }) = &self.payload else { return None };
+        matches!(changes[..], [MapChange::MarkImporting { .. } | MapChange::MarkMigrating { .. }]).then_some(*by)
+    }
+
+    /// Whether the entry is a step in moving a slot key by key. None of these deletes keys.
+    fn is_step_of_reshard(&self) -> bool {
+        let Payload::Map(MapEntry::Requested { changes, .. }) = &self.payload else { return false };
+        self.opener_of_slot().is_some()
+            || matches!(changes[..], [MapChange::DeleteSlots(_), MapChange::AssignSlot { .. }])
+    }
+}
+
 impl ControlLog {
+    fn unapplied(&self) -> &[LogEntry] {
+        self.entries.get((self.applied.index - self.base_index) as usize..).unwrap_or_default()
+    }
+
+    /// Whether this log differs from an `earlier` one only in having applied steps of a reshard, which has thousands of them. The
+    /// entries are on the disk already, and after a crash the leader tells of their commit again.
+    fn may_be_saved_later(&self, earlier: &Self) -> bool {
+        let count = self.applied.index.saturating_sub(earlier.applied.index) as usize;
+        (self.term, self.vote, self.entries.last()) == (earlier.term, earlier.vote, earlier.entries.last())
+            && self.applied.map.homes == earlier.applied.map.homes
+            && earlier.unapplied().get(..count).is_some_and(|new| new.iter().all(LogEntry::is_step_of_reshard))
+    }
+
     /// Differs after every change, because two entries with the same index and term are the same.
     fn fingerprint(&self) -> [u64; 7] {
         let last_term = self.entries.last().map_or(self.base_term, |entry| entry.term);

@@ -118,6 +118,7 @@ pub struct GroupController {
     on_disk: Option<OnDisk>,
     /// When the state file was last written, and the ends of all logs that it has.
     saved_ends: (u64, Vec<LogEnd>),
+    saved_map_index: u64,
     actions: Vec<GroupAction>,
 }
 
@@ -181,6 +182,7 @@ impl GroupController {
             must_save: true,
             on_disk: None,
             saved_ends: (now_ms, Vec::new()),
+            saved_map_index: 0,
             actions: Vec::new(),
         };
         controller.run = controller.draw();

@@ -81,12 +81,12 @@ impl GroupController {
     }
 
     /// Keeps the saved ends of the logs about one timeout old, so that a log that was cut is noticed even after all nodes have
-    /// restarted.
+    /// restarted. The same goes for the steps of a reshard.
     pub(super) fn refresh(&mut self) {
         let age_ms = self.now_ms - self.saved_ends.0;
         let has_new_epoch = self.synced_end().epoch > self.identity.synced.epoch;
         let is_due = age_ms >= self.settings.timeout_ms || (has_new_epoch && age_ms >= NEW_EPOCH_DELAY_MS);
-        if is_due && self.known_ends() != self.saved_ends.1 {
+        if is_due && (self.known_ends() != self.saved_ends.1 || self.map_rank() != self.saved_map_index) {
             planted!(EndsNeverRefreshed, return);
             let bytes = self.encode_state();
             self.actions.push(GroupAction::Refresh(bytes));
@@ -99,6 +99,7 @@ impl GroupController {
 
     fn encode_state(&mut self) -> Vec<u8> {
         self.saved_ends = (self.now_ms, self.known_ends());
+        self.saved_map_index = self.map_rank();
         // A node that goes to another group gives up its log.
         if self.group() != self.identity.group {
             (self.identity.group, self.identity.synced) = (self.group(), LogEnd::default());

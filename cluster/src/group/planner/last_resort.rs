@@ -25,7 +25,9 @@ impl ReignPlanner<'_> {
         } else {
             // The folder of a node that an empty one has replaced may still exist. So may the keys that a migration has brought.
             let may_exist = end.epoch == 0 && counted.clone().any(is_replaced);
-            absent.next().is_none() && !may_exist && end >= group.arrived
+            // A member that was forgotten still has its writes, and would be reset once the group has another primary.
+            let is_forgotten = counted.clone().any(|node| self.planner.map().removed.contains(node));
+            absent.next().is_none() && !is_forgotten && !may_exist && end >= group.arrived
         };
         let has_loss = counted.any(|node| is_replaced(node) || has_lost_writes(node));
         let run = self.planner.alive[&primary].run;
