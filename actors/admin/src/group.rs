@@ -84,13 +84,14 @@ fn name_at(args: &Args<'_>, index: usize) -> Option<String> {
 
 /// The order to make a group of this node alone, at the address by which the client has reached it.
 fn founding(client: &Client, users: UserChanges) -> Result<Order, CommandError> {
+    let expects_slots = client.node.slots.expects_any();
     match &client.shared.address.local {
         _ if client.live().settings.on(ConfigKey::GroupArbiter) => {
             Err(CommandError::Text("ERR an arbiter has no data, so it cannot begin a group"))
         }
         _ if !users_fit(&users) => Err(CommandError::Text("ERR the users are too many for a group")),
-        Address::Tcp(local) => Ok(Order::Found { host: local.ip().to_canonical().to_string(), users }),
-        Address::Unix(_) => Ok(Order::Found { host: "127.0.0.1".to_owned(), users }),
+        Address::Tcp(local) => Ok(Order::Found { host: local.ip().to_canonical().to_string(), users, expects_slots }),
+        Address::Unix(_) => Ok(Order::Found { host: "127.0.0.1".to_owned(), users, expects_slots }),
     }
 }
 

@@ -343,7 +343,10 @@ fn two_empty_nodes_outvote_nobody_until_an_operator_recovers() {
     group.run(10_000);
     assert_eq!((group.primary(), group.state(2)), (None, GroupState::NoMajority));
     assert!(group.view(2).describe_recovery().unwrap().contains("may have later writes"));
-    assert_eq!(group.order(2, Order::Found { host: "host".into(), users: Default::default() }), Ok(()));
+    assert_eq!(
+        group.order(2, Order::Found { host: "host".into(), users: Default::default(), expects_slots: false }),
+        Ok(())
+    );
     assert_eq!((group.primary(), group.state(0), group.view(0).members), (Some(2), GroupState::Ok, 3));
 }
 

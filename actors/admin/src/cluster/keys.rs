@@ -24,13 +24,18 @@ fn database_of<'a>(client: &Client, slot: HashSlot, shards: &'a mut dyn Shards) 
     shards.shard(client.node.store.layout.shard_of_slot(slot_for(slot))).database(client.session.database)
 }
 
+/// Whether the slot's keys only wait for their deletion after a migration. Valkey has deleted them by then.
+fn is_leftover(client: &Client, slot: HashSlot) -> bool {
+    client.node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(&slot.into()))
+}
+
 /// CLUSTER COUNTKEYSINSLOT slot.
 pub fn count(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
     number(args.at(2))?;
     let slot = parse_slot(args.at(2)).map_err(|_| CommandError::Text("ERR Invalid slot"))?;
     let count = database_of(client, slot, shards).len_of_slot(slot_for(slot));
-    client.reply.count(count);
+    client.reply.count(if is_leftover(client, slot) { 0 } else { count });
     Ok(())
 }
 
@@ -41,6 +46,7 @@ pub fn list(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let (Ok(slot), Ok(wanted)) = (parse_slot(args.at(2)), usize::try_from(wanted)) else {
         return Err(CommandError::Text("ERR Invalid slot or number of keys"));
     };
+    let wanted = if is_leftover(client, slot) { 0 } else { wanted };
     let keys = database_of(client, slot, shards).keys_of_slot(slot_for(slot), wanted)?;
     client.reply.array(keys.len());
     keys.iter().for_each(|key| client.reply.bulk(key));

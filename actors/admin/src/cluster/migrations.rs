@@ -92,6 +92,11 @@ pub fn migrate_slots(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Sha
         if !slots.without(&own.slots).is_empty() {
             return Err(CommandError::Text("ERR Slots are not served by this node."));
         }
+        if let Some(slot) =
+            map_of(&view)?.running_migrations().find_map(|(_, it)| it.slots.intersection(&slots).first())
+        {
+            return Err(CommandError::Owned(format!("ERR I am already migrating slot {slot}.")));
+        }
         let to = super::find_node(&view, args.at(end + 1), "ERR Unknown node name: ")?;
         if !view.shows_as_primary(to) {
             return Err(CommandError::Text("ERR Target node is not a primary."));

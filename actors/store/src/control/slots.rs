@@ -152,6 +152,10 @@ impl SlotTable {
         self.expected().contains(slot)
     }
 
+    pub fn expects_any(&self) -> bool {
+        !self.expected().is_empty()
+    }
+
     fn expected(&self) -> LockGuard<'_, SlotSet> {
         self.expected.lock()
     }

@@ -119,6 +119,8 @@ pub enum Order {
         host: String,
         /// Users that the group gets, besides those of an earlier group.
         users: UserChanges,
+        /// Whether this node has confirmed the last step of a migration that its map shows as running.
+        expects_slots: bool,
     },
 }
 

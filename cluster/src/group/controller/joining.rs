@@ -5,7 +5,7 @@
 
 use super::GroupController;
 use crate::group::consensus::{self, AppliedState, ControlLog};
-use crate::group::map::{ClusterMap, UserChanges};
+use crate::group::map::{ClusterMap, GroupRecord, UserChanges};
 use crate::group::message::{Applicant, Expulsion};
 use crate::group::names::{GroupId, Members, NodeAddress, NodeId, is_valid_name};
 use crate::group::node_entry::NodeEntry;
@@ -184,11 +184,16 @@ impl GroupController {
     }
 
     /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group.
-    pub(super) fn found_anew(&mut self, host: String, users: UserChanges) -> Result<(), String> {
+    pub(super) fn found_anew(&mut self, host: String, users: UserChanges, expects_slots: bool) -> Result<(), String> {
         let map = self.last_state().map(|applied| &applied.map).filter(|_| self.settings.is_cluster);
         let known = map.zip(self.group().or(self.identity.former_group));
-        // A migration to this node may have finished since, so its keys are no leftovers.
-        let own = known.and_then(|(map, id)| map.groups.get(&id)).map(|it| (it.slots.clone(), it.leftovers.clone()));
+        // Keys that were arriving are leftovers only if their migration cannot have finished since. Only its target can tell.
+        let is_target = self.record().and_then(GroupRecord::current_reign).is_some_and(|reign| reign.run == self.run);
+        let own = known.and_then(|(map, id)| {
+            let group = map.groups.get(&id)?;
+            let leftovers = if is_target && !expects_slots { map.hidden_slots(id) } else { group.leftovers.clone() };
+            Some((group.slots.clone(), leftovers))
+        });
         let own = own.or_else(|| Some((self.nodes_file.as_ref()?.own_slots(), SlotSet::default())));
         let unknown = if self.settings.is_sharded { SlotSet::default() } else { SlotSet::all() };
         let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));
@@ -293,7 +298,7 @@ impl GroupController {
 
     /// Gives up the votes and promises of the old id. The data stays until the primary replaces it.
     pub(super) fn take_new_id(&mut self, reason: &str) {
-        if self.is_single() && self.found_anew(self.settings.bound_host.clone(), UserChanges::new()).is_ok() {
+        if self.is_single() && self.found_anew(self.settings.bound_host.clone(), UserChanges::new(), false).is_ok() {
             return self.warn(format!("This node has a new id, because {reason}"));
         }
         self.warn(format!("This node joins its group again as a new node, because {reason}"));

@@ -44,7 +44,7 @@ impl GroupController {
                 Err(refusal) => Err(refusal),
             },
             Order::Recover => self.recover(),
-            Order::Found { host, users } => self.found_anew(host, users),
+            Order::Found { host, users, expects_slots } => self.found_anew(host, users, expects_slots),
             Order::Remove(name) => match self.check_removal(&name) {
                 Ok(node) => return self.queue(ticket, vec![MapChange::Remove { node, is_forced: false }]),
                 Err(refusal) => Err(refusal),

@@ -9,7 +9,10 @@ fn first_primary(cluster: &TestGroup) -> Option<usize> {
 }
 
 pub(super) fn recover(cluster: &mut TestGroup, node: usize) {
-    assert_eq!(cluster.order(node, Order::Found { host: "host".into(), users: Default::default() }), Ok(()));
+    assert_eq!(
+        cluster.order(node, Order::Found { host: "host".into(), users: Default::default(), expects_slots: false }),
+        Ok(())
+    );
 }
 
 #[test]
