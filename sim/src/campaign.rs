@@ -291,6 +291,8 @@ pub fn regressions(plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
             is_as_listed = false;
         }
     }
+    let mishaps = CampaignPlan { scenario: Scenario::Mishaps, ..plan.clone() };
+    is_as_listed &= !run(crate::focus::mishap_regressions(), &mishaps)?.is_failure();
     let ending = run(crate::focus::regressions().map(|(seed, _)| seed), plan)?;
     Ok(if is_as_listed || ending.is_failure() { ending } else { TimelineResult::Broken })
 }

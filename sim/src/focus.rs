@@ -9,8 +9,17 @@ use crate::disk::DiskFaults;
 use crate::options::{Busy, Course, Crash, DurabilityMode, LastingFault, Scenario, TimelineOptions, ToyMistake as Toy};
 use crate::trouble::{Trouble, TroubleKind};
 
-/// The seeds of `sim/seeds.txt`, each with the parts in its brackets.
+/// The seeds of `sim/seeds.txt` that run in the scenario `node`, each with the parts in its brackets.
 pub fn regressions() -> impl Iterator<Item = (u64, &'static str)> {
+    stories().filter(|(_, parts)| *parts != "mishaps")
+}
+
+/// Its other seeds, which run in the scenario `mishaps`.
+pub fn mishap_regressions() -> impl Iterator<Item = u64> {
+    stories().filter(|(_, parts)| *parts == "mishaps").map(|(seed, _)| seed)
+}
+
+fn stories() -> impl Iterator<Item = (u64, &'static str)> {
     include_str!("../seeds.txt").lines().filter_map(|line| {
         let (seed, rest) = line.split_once(" [")?;
         Some((seed.parse().ok()?, rest.split_once(']')?.0))
@@ -221,7 +230,7 @@ mod tests {
     #[test]
     fn every_regression_seed_names_its_parts_and_gets_them() {
         let lines = include_str!("../seeds.txt").lines();
-        assert_eq!(lines.filter(|line| line.starts_with(char::is_numeric)).count(), regressions().count());
+        assert_eq!(lines.filter(|line| line.starts_with(char::is_numeric)).count(), stories().count());
         for (seed, parts) in regressions().filter(|(_, parts)| !parts.starts_with("mixed")) {
             let options = TimelineOptions::draw(seed, Scenario::Node);
             assert_eq!(options.course == Course::Operator, parts.contains("operator"), "{seed}");

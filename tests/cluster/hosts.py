@@ -115,12 +115,12 @@ class Node:
         """A node that is in no cluster tells only the slots of its keys."""
         listed = ask_at(self.host.address, "KEYS", "*")
         if isinstance(listed, ErrorReply):
-            listed = [key for slot in SLOTS for key in ask_at(self.host.address, "CLUSTER", "GETKEYSINSLOT", slot, 1000)]
+            listed = [key for slot in SLOTS for key in ask_at(self.host.address, "CLUSTER", "GETKEYSINSLOT", slot, 99)]
         return {key.decode() for key in listed}
 
 
 class HostedCluster:
-    """After `create`, the first nodes are the primaries in the order of their slots. Their replicas follow in that order."""
+    """After `create`, the first nodes are the primaries in the order of their slots. Their replicas follow."""
 
     def __init__(self, server: str, folder: Path) -> None:
         self.server, self.folder, self.network = server, folder, Network()
@@ -161,7 +161,7 @@ class HostedCluster:
             nodes = self.running()
             replicas = [node for node in nodes if not node.is_primary()]
             for node in nodes:
-                lines = [line for line in node.ask("CLUSTER NODES").splitlines() if "fail" not in line.replace("nofail", "")]
+                lines = [line for line in node.ask("CLUSTER NODES").splitlines() if ",fail" not in line]
                 assert "cluster_state:ok" in node.ask("CLUSTER INFO"), node
                 assert (len(lines), sum("slave" in line for line in lines)) == (len(nodes), len(replicas)), lines
             is_whole = self.server != "ours" or all("group_state:ok" in node.ask("INFO group") for node in nodes)

@@ -1,4 +1,4 @@
-"""What operators do to a cluster, and what happens to it. Each function takes the same steps on Simurgh and on Redis."""
+"""What operators do to a cluster, and what happens to it. Each function takes the same steps on both servers."""
 
 import shutil
 import signal
@@ -360,8 +360,8 @@ def shards_are_made_one_by_one_and_then_meet(cluster: HostedCluster) -> None:
 
 @mishap()
 def the_password_between_nodes_changes_node_by_node(cluster: HostedCluster) -> None:
-    user = ["--user", "peer", "on", ">old", ">new", "~*", "&*", "+@all", "--user", "default", "on", "nopass", "~*", "&*"]
-    for node in cluster.create(3, 1, *user, "+@all", "-debug", "--masteruser", "peer", "--masterauth", "old"):
+    users = "--user peer on >old >new ~* &* +@all --user default on nopass ~* &* +@all -debug"
+    for node in cluster.create(3, 1, *users.split(), "--masteruser", "peer", "--masterauth", "old"):
         node.stop()
         node.options += ["--masterauth", "new"]
         node.start()

@@ -7,7 +7,10 @@ import re
 # The slowest come first.
 TESTS = {
     "valkey": {
+        "resharding": 7,
         "slot-stats": 41,
+        "cluster-migrateslots": 99,
+        "manual-failover": 33,
         # Two more for each primary that it happens to stop.
         "failover": 86,
         "slot-migration": 21,
@@ -29,6 +32,7 @@ TESTS = {
         "cluster-nodes-slots": 3,
         "half-migrated-slot": 8,
         "multi-slot-operations": 4,
+        "pubsub": 3,
         "pubsubshard": 6,
         "pubsubshard-slot-migration": 7,
         "replica-detach": 2,

@@ -68,3 +68,30 @@ fn a_migration_that_waits_for_a_save_outlasts_the_idle_timeout() {
     wait_until("the migration ends", || listed().contains("success") || listed().contains("failed"));
     assert_has(&listed(), "success");
 }
+
+#[test]
+fn a_migration_that_is_cancelled_leaves_the_keys_that_its_target_had_before() {
+    let cluster = LocalCluster::start_with(3, 3, "");
+    cluster.ask(1, "SET b kept");
+    let [first, second] = [1, 2].map(|node| cluster.ask(node, "CLUSTER MYID"));
+    cluster.ask(2, &format!("CLUSTER SETSLOT 3300 NODE {second}"));
+
+    let stopped = Stopped::new(&cluster, 1);
+    cluster.ask(2, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {first}"));
+    cluster.ask(2, "CLUSTER CANCELSLOTMIGRATIONS");
+    drop(stopped);
+
+    wait_until("the target learns of it", || cluster.ask(1, "CLUSTER GETSLOTMIGRATIONS").contains("failed"));
+    wait_for_reply(&mut cluster.client(1), format!("CLUSTER SETSLOT 3300 NODE {first}").as_str(), "OK");
+    wait_for_reply(&mut cluster.client(1), "GET b", "kept");
+}
+
+#[test]
+fn the_node_timeout_that_is_shown_is_in_force_and_survives_a_rewrite() {
+    let cluster = LocalCluster::start_with(2, 2, "group-timeout-ms 2000");
+    assert_eq!(cluster.ask(1, "CONFIG GET cluster-node-timeout"), "cluster-node-timeout 2000");
+    cluster.ask(1, "CONFIG SET cluster-node-timeout 15000");
+    cluster.ask(1, "CONFIG REWRITE");
+    assert_eq!(cluster.ask(1, "CONFIG GET cluster-node-timeout"), "cluster-node-timeout 15000");
+    assert_has(&std::fs::read_to_string(cluster.path("node-1/simurgh.conf")).unwrap(), "cluster-node-timeout 15000");
+}

@@ -241,6 +241,16 @@ fn three_shards_of_redis_move_into_two_groups_while_they_take_writes() {
 }
 
 #[test]
+fn an_idempotent_entry_of_a_stream_is_copied() {
+    let (mut old, mut new) = clusters("redis-8.8", (1, ""), (1, ""));
+    let mut tool = Follower::start(&old, &new);
+    let request = tool.proposal();
+    old.owner("events").run("XADD events IDMP producer 1 * field value");
+    tool.switch(&mut new, &request);
+    assert_eq!(new.owner("events").run("XLEN events"), "1");
+}
+
+#[test]
 fn valkey_moves_with_its_databases_through_a_failover_and_a_second_snapshot() {
     let options = "--cluster-databases 4";
     let (mut old, mut new) = clusters("valkey-9.1", (2, "--cluster-databases 4 --repl-diskless-sync no"), (3, options));

@@ -49,6 +49,7 @@ pub(super) async fn run(node: Arc<Node>) {
 async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     let store = &node.store;
     let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
+    let slots = slots.without(&node.slots.strays());
     for index in 0..store.layout.shards {
         let mut own: Vec<HashSlot> =
             slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
