@@ -188,3 +188,18 @@ def a_drain_that_does_not_fit_gets_more_memory_and_takes_the_library_along(clust
     time.sleep(1)
     assert cluster.route(nodes[0], "FCALL", "one", 1, "{a}") == 1
     expect(cluster.tool("status", nodes[0]), 0, "102 keys")
+
+
+@advice
+def one_node_of_a_lost_group_returns_with_its_keys(cluster: HostedCluster) -> None:
+    nodes = cluster.create(3, 1, "--group-durability", "quorum")
+    returning, lost = nodes[5], nodes[2]
+    returning.kill()
+    former = lost.id
+    lost.kill()
+    wait_for(lambda: "have no owner that runs" in cluster.tool("recover", nodes[0])[1], "the plan", pause=0.5)
+    recover(cluster, "have no owner that runs")
+    returning.start()
+    wait_for(lambda: "takes over" in cluster.tool("recover", nodes[0])[1], "the plan", pause=0.5)
+    recover(cluster, "takes over")
+    forget(cluster, former)

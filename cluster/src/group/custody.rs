@@ -3,11 +3,11 @@
 //!
 //! | keys | go | proof |
 //! | --- | --- | --- |
-//! | of a migration that has ended | by the purge | the owner of their slot has a primary that answers |
+//! | of a migration that has ended | by the purge | the owner of their slot has a primary that answers, and so has the group that the migration has left them with. If that group has lost the slot and is silent, they become strays |
 //! | all, on a node that changes its group or is reset | by a full sync or the purge | its group has another primary, which takes writes |
 //! | *strays*, in slots that the group neither owns nor moves | never by themselves | none. `simurgh cluster recover` moves them |
 
-use super::map::{ClusterMap, GroupRecord};
+use super::map::{ClusterMap, GroupRecord, Migration, MigrationState};
 use super::names::GroupId;
 use super::view::GroupView;
 use simurgh_protocol::{SlotSet, planted};
@@ -22,14 +22,45 @@ impl ClusterMap {
     }
 }
 
+/// The group that has the keys after a migration, and the one that has leftovers.
+fn keeper_and_loser(migration: &Migration) -> Option<(GroupId, GroupId)> {
+    match migration.state {
+        MigrationState::Running => None,
+        MigrationState::Succeeded => Some((migration.to, migration.from)),
+        MigrationState::Cancelled | MigrationState::Failed(_) => Some((migration.from, migration.to)),
+    }
+}
+
 impl GroupView {
+    fn is_served(&self, group: &GroupRecord) -> bool {
+        group.current_reign().is_some_and(|reign| !self.is_down(reign.primary))
+    }
+
     /// Those of the group's `leftovers` that it may delete now.
     #[must_use]
     pub fn deletable(&self, leftovers: &SlotSet) -> SlotSet {
         let Some(map) = &self.map else { return SlotSet::default() };
-        let is_served = |group: &GroupRecord| group.current_reign().is_some_and(|reign| !self.is_down(reign.primary));
-        let unserved = map.groups.values().filter(|group| !is_served(group));
-        unserved.fold(leftovers.clone(), |rest, group| rest.without(&group.slots))
+        let unserved = map.groups.values().filter(|group| !self.is_served(group));
+        unserved.fold(leftovers.without(&self.orphaned(leftovers)), |rest, group| rest.without(&group.slots))
+    }
+
+    /// Those of the group's `leftovers` that may be the last copy, because an operator has given up the group that had the other.
+    #[must_use]
+    pub fn orphaned(&self, leftovers: &SlotSet) -> SlotSet {
+        let Some(map) = &self.map else { return SlotSet::default() };
+        let (mut own, mut abandoned) = (SlotSet::default(), SlotSet::default());
+        for migration in map.migrations.values() {
+            let (Some((keeper, loser)), slots) = (keeper_and_loser(migration), &migration.slots) else { continue };
+            if loser == self.id {
+                own = own.union(slots);
+            }
+            abandoned = match map.groups.get(&keeper) {
+                Some(group) if self.is_served(group) => abandoned.without(slots),
+                Some(group) => abandoned.without(slots).union(&slots.without(&group.slots)),
+                None => abandoned.union(slots),
+            };
+        }
+        leftovers.intersection(&own).intersection(&abandoned)
     }
 
     /// The slots whose keys this node must not give up with all the rest, because no other node is known to have them.

@@ -166,16 +166,25 @@ impl NodesFile {
         self.nodes[&self.primary_of(self.own_id)].slots.clone()
     }
 
-    /// Each primary stays one, unless it has started without keys and one of its replicas with keys.
+    /// Each primary stays one, unless it has started without keys and one of its replicas with keys. A group waits for the absent
+    /// nodes on which that depends.
     pub(super) fn first_map(&self, id: GroupId, heard: &BTreeMap<NodeId, &Peer>) -> ClusterMap {
         // Outside a group, the end of a log only says whether there are keys.
         let has_keys = |node: &NodeId| heard.get(node).map(|peer| peer.beacon.synced.offset > 0);
         let record = |(epoch, (primary, nodes)): (u64, (NodeId, Members))| {
-            let heir = nodes.iter().find(|node| has_keys(&primary) == Some(false) && has_keys(node) == Some(true));
-            let holder = heir.copied().unwrap_or(primary);
-            let (election, slots) = (Election { epoch, preferred: Some(holder) }, self.nodes[&primary].slots.clone());
+            let filled = nodes.iter().copied().find(|node| has_keys(node) == Some(true));
+            let absent = nodes.iter().copied().filter(|node| has_keys(node).is_none());
+            let rivals: Members = match (has_keys(&primary), filled) {
+                (Some(true), _) => [primary].into(),
+                (Some(false), Some(heir)) => [heir].into(),
+                (None, Some(heir)) => [primary, heir].into(),
+                (_, None) => absent.chain([primary]).collect(),
+            };
+            // An election needs the promise of each set.
+            let member_sets = rivals.iter().map(|node| [*node].into()).collect();
+            let (election, slots) = (Election { epoch, preferred: Some(primary) }, self.nodes[&primary].slots.clone());
             let group = if epoch == 1 { id } else { GroupId::from_random(mix(id.0 + epoch)) };
-            (group, GroupRecord::electing(nodes, [holder].into(), election, slots))
+            (group, GroupRecord { member_sets, ..GroupRecord::electing(nodes, rivals, election, slots) })
         };
         let entry = |(node, listed): (&NodeId, &ListedNode)| {
             (*node, heard.get(node).map_or(&listed.entry, |peer| &peer.beacon.node).clone())

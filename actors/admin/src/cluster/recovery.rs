@@ -12,7 +12,9 @@ use simurgh_storage::Shards;
 pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (view, node) = (view(client)?, client.node.clone());
     let routes = node.slots.routes();
-    let foreign = routes.map(|it| it.assignment.map.stray_slots(it.assignment.group)).unwrap_or_default();
+    let foreign = routes.as_ref().map(|it| it.assignment.map.stray_slots(it.assignment.group)).unwrap_or_default();
+    let orphaned = routes.as_ref().and_then(|it| it.group()).map(|it| view.orphaned(&it.leftovers).without(&it.slots));
+    let foreign = foreign.union(&orphaned.unwrap_or_default());
     let strays: SlotSet = foreign.iter().filter(|slot| node.store.keys_in(shards, &(*slot).into()) > 0).collect();
     let (place, role) = (view.last_place.as_ref(), view.node(view.own_id).map(|own| own.role));
     let texts = [

@@ -23,21 +23,31 @@ const LOOK: Duration = Duration::from_millis(2);
 /// The pause after a purge. Slots that move key by key leave one at a time, and one entry should serve many.
 const REST: Duration = Duration::from_millis(100);
 
-/// The leftovers that a node which is the primary may delete, and its epoch.
-fn due(node: &Node) -> Option<(SlotSet, u64)> {
+/// The leftovers that a primary can be done with.
+struct Due {
+    epoch: u64,
+    deleted: SlotSet,
+    /// Their keys stay, because no other node is known to have them.
+    spared: SlotSet,
+}
+
+fn due(node: &Node) -> Option<Due> {
     let (routes, start) = node.slots.routes().zip(node.store.commitment.led())?;
     let leftovers = &routes.group().filter(|_| routes.assignment.group == start.group)?.leftovers;
-    let deletable = node.group.view().filter(|_| !leftovers.is_empty())?.deletable(leftovers);
-    (!deletable.is_empty()).then_some((deletable, start.epoch))
+    let view = node.group.view().filter(|_| !leftovers.is_empty())?;
+    let spared = view.orphaned(leftovers).union(&leftovers.intersection(&node.slots.strays()));
+    let deleted = view.deletable(leftovers).without(&spared);
+    (!deleted.is_empty() || !spared.is_empty()).then_some(Due { epoch: start.epoch, deleted, spared })
 }
 
 /// Runs for as long as the node does.
 pub(super) async fn run(node: Arc<Node>) {
     loop {
         node.group.until(|| due(&node).is_some()).await;
-        if let Some((slots, epoch)) = due(&node)
-            && purge(&node, &slots, epoch).await.is_some()
+        if let Some(Due { epoch, deleted, spared }) = due(&node)
+            && purge(&node, &deleted, epoch).await.is_some()
         {
+            let slots = deleted.union(&spared);
             // After a refusal the slots are still listed, and this runs again.
             let _ = node.group.order(Order::Change(vec![MapChange::NotePurged { epoch, slots }])).await;
         }
@@ -49,7 +59,6 @@ pub(super) async fn run(node: Arc<Node>) {
 async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     let store = &node.store;
     let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
-    let slots = slots.without(&node.slots.strays());
     for index in 0..store.layout.shards {
         let mut own: Vec<HashSlot> =
             slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
@@ -59,7 +68,7 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
             leads()?;
             while own.pop_if(|slot| held.get(index).keys_in_slot(*slot) == 0).is_some() {}
             let Some(&slot) = own.last() else { break };
-            due(node).filter(|(deletable, _)| deletable.contains(slot))?;
+            due(node).filter(|due| due.deleted.contains(slot))?;
             let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
             if store.pause.is_active() || store.log.refuses() || store.is_congested() || is_behind {
                 stint.end();

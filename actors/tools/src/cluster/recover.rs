@@ -121,7 +121,7 @@ impl Recovery<'_> {
                 if !chosen.contains(&node.address) {
                     self.access.connect(&node.address).await?.ask(&["CLUSTER", "FAILOVER", "TAKEOVER"]).await?;
                     chosen.push(node.address.clone());
-                    writeln!(out, "{} takes over the slots {}.", node.address, ranges_text(&node.inventory.slots))?;
+                    writeln!(out, "{} takes over its group.", node.address)?;
                 }
             }
             bail!("the group of {} has no primary", first.address)

@@ -6,7 +6,7 @@
 use super::GroupController;
 use super::meeting::NO_TICKET;
 use crate::group::consensus::AppliedState;
-use crate::group::map::majority_of;
+use crate::group::map::{MapChange, majority_of};
 use crate::group::names::{GroupId, NodeId};
 use crate::group::nodes_file::NodesFile;
 use crate::group::peers::Peer;
@@ -57,9 +57,15 @@ impl GroupController {
         Ok(())
     }
 
-    /// Only a node's own file says which of its slots were moving key by key.
-    pub(super) fn reopen_slots(&mut self, file: NodesFile) {
-        if self.record().is_some_and(|group| group.shown_primary() == Some(self.identity.id)) {
+    /// Only a node's own file says which of its slots were moving key by key, and whose slots it had before a failover that it has
+    /// missed. As in Redis, it then follows their new owner.
+    pub(super) fn follow_own_file(&mut self, file: NodesFile) {
+        let has_no_slots = self.record().is_some_and(|group| group.slots.is_empty());
+        let owner =
+            file.own_slots().first().zip(self.map()).and_then(|(slot, map)| map.groups.get(&map.owner_of(slot)?));
+        if let Some(&successor) = owner.and_then(|group| group.nodes.first()).filter(|_| has_no_slots) {
+            self.queue(NO_TICKET, vec![MapChange::Replicate(successor)]);
+        } else if self.record().is_some_and(|group| group.shown_primary() == Some(self.identity.id)) {
             file.open_slots.into_iter().for_each(|change| self.queue(NO_TICKET, vec![change]));
         }
     }

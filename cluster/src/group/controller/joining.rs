@@ -260,7 +260,7 @@ impl GroupController {
         self.must_save = true;
         (self.promise, self.resigned, self.handover) = (None, None, None);
         if let Some(file) = self.nodes_file.take() {
-            self.reopen_slots(file);
+            self.follow_own_file(file);
         }
     }
 

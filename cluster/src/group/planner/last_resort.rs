@@ -20,8 +20,8 @@ impl ReignPlanner<'_> {
         let mut counted = group.member_sets.iter().flatten();
 
         let is_due = if promises.keys().all(is_cache) {
-            // A cache that has been silent for so long has most likely lost its keys too.
-            absent.all(|node| self.planner.failed.contains(node))
+            // A replica that has been silent for so long has most likely lost its keys too. The primary may have the only snapshot.
+            absent.all(|node| *node != reign.primary && self.planner.failed.contains(node))
         } else {
             // The folder of a node that an empty one has replaced may still exist. So may the keys that a migration has brought.
             let may_exist = end.epoch == 0 && counted.clone().any(is_replaced);

@@ -114,3 +114,26 @@ fn a_node_of_redis_that_starts_late_finds_its_place() {
     until_one_cluster(&mut cluster);
     assert!(cluster.leads(4));
 }
+
+#[test]
+fn a_primary_of_redis_that_starts_late_and_empty_wipes_no_replica() {
+    let mut cluster = on_redis_folders();
+    cluster.nodes[4].data.has_keys = false;
+    [0, 1, 2, 3, 5].into_iter().for_each(|node| cluster.start(node));
+    cluster.until("two groups serve", |it| it.leads(1) && it.leads(2));
+    cluster.start(4);
+    cluster.run(1000);
+    until_one_cluster(&mut cluster);
+    assert!(cluster.leads(5));
+}
+
+#[test]
+fn a_primary_of_redis_that_has_missed_its_failover_becomes_a_replica() {
+    let mut cluster = on_redis_folders();
+    for file in cluster.nodes[1..].iter_mut().filter_map(|node| node.nodes_file.as_mut()) {
+        *file = file.replace(&format!("slave {}", "2".repeat(40)), "master,fail -");
+    }
+    cluster.start_all();
+    until_one_cluster(&mut cluster);
+    assert!(cluster.leads(1) && cluster.view(0).nodes.len() == 2);
+}

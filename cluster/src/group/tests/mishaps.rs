@@ -142,3 +142,31 @@ fn a_replica_keeps_its_keys_while_its_group_has_no_primary() {
     assert_eq!(cluster.view(1).slots_in_sole_custody(), SlotSet::all());
     assert_eq!(cluster.view(2).deletable(&SlotSet::all()), SlotSet::all().without(&SlotSet::share(0, 3)));
 }
+
+#[test]
+fn a_restarted_replica_of_a_cache_waits_for_its_primary() {
+    let mut cluster = TestGroup::cluster(3);
+    [0, 1].into_iter().for_each(|node| cluster.kill(node));
+    cluster.nodes[1].data = DataStatus { is_cache: true, ..DataStatus::default() };
+    cluster.start(1);
+    cluster.run(10_000);
+    assert!(!cluster.leads(1));
+}
+
+#[test]
+fn a_source_keeps_its_leftovers_if_their_new_owner_is_given_up() {
+    let mut cluster = TestGroup::cluster(3);
+    let (slots, targets) = (SlotSet::from(first_slot(0, 3)), [2, 3].map(|node| cluster.view(node).own_id));
+    let migration = vec![
+        MapChange::BeginMigration { slots: slots.clone(), to: targets[0] },
+        MapChange::FinishMigration { number: 1, offset: 0 },
+    ];
+    cluster.order_all([(0, Order::Change(migration))]);
+    let fate = |cluster: &TestGroup| (cluster.view(0).deletable(&slots).len(), cluster.view(0).orphaned(&slots).len());
+    assert_eq!(fate(&cluster), (1, 0));
+    [2, 3].into_iter().for_each(|node| cluster.kill(node));
+    cluster.run(5000);
+    assert_eq!(fate(&cluster), (0, 0));
+    cluster.order_all(targets.map(|node| (0, Order::Change(vec![MapChange::Remove { node, is_forced: true }]))));
+    assert_eq!(fate(&cluster), (0, 1));
+}

@@ -18,7 +18,7 @@ mod repair;
 use std::sync::Arc;
 use std::time::Duration;
 
-use simurgh_cluster::group::GroupView;
+use simurgh_cluster::group::{GroupState, GroupView};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::config::ConfigKey;
 
@@ -77,7 +77,10 @@ impl Mishaps {
 
     /// The running nodes of the cluster that has the most of them.
     fn main_cluster(&self) -> Vec<usize> {
-        let cluster_of = |node: usize| Some(self.view(node)?.last_place.as_ref()?.cluster);
+        let cluster_of = |node: usize| {
+            let view = self.view(node).filter(|view| view.state != GroupState::Removed)?;
+            Some(view.last_place.as_ref()?.cluster)
+        };
         let fellows = |cluster| (0..self.count()).filter(|node| cluster_of(*node) == Some(cluster)).collect::<Vec<_>>();
         (0..self.count()).filter_map(cluster_of).map(fellows).max_by_key(Vec::len).unwrap_or_default()
     }

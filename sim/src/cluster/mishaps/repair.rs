@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use simurgh_cluster::group::{GroupState, GroupView, cluster_id};
+use simurgh_cluster::group::{GroupView, cluster_id};
 use simurgh_kernel::time;
 
 use super::{BROUGHT_BACK, Mishaps, RECOVERED};
@@ -42,8 +42,7 @@ impl Mishaps {
     }
 
     async fn mend(&mut self, views: &[Arc<GroupView>], accepts_loss: bool) {
-        let mut fellows = self.main_cluster();
-        fellows.retain(|node| views[*node].state != GroupState::Removed);
+        let fellows = self.main_cluster();
         let index_at = |node: &&usize| views[**node].last_place.as_ref().map(|place| place.map_index);
         let informed = fellows.iter().filter(|node| views[**node].hears_majority()).max_by_key(index_at);
         for (node, view) in views.iter().enumerate() {

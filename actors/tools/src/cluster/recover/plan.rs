@@ -10,7 +10,7 @@ pub struct RecoveryPlan<'a> {
     census: &'a Census,
     /// The nodes that hear no majority.
     pub outsiders: Vec<&'a FoundNode>,
-    /// The node with the most data of each group that has slots and no primary.
+    /// The node with the most data of each group that has no primary.
     pub unserved: Vec<&'a FoundNode>,
     /// The slots that have no owner, or whose owner has no node that runs.
     pub orphaned: SlotSet,
@@ -27,7 +27,7 @@ impl<'a> RecoveryPlan<'a> {
         for nodes in groups.values() {
             let informed = nodes.iter().max_by_key(|node| node.inventory.map_index).expect("a group has a node");
             orphaned = orphaned.without(&informed.inventory.slots);
-            if !informed.inventory.slots.is_empty() && !nodes.iter().any(|node| node.inventory.sees_primary()) {
+            if !informed.inventory.group.is_empty() && !nodes.iter().any(|node| node.inventory.sees_primary()) {
                 unserved
                     .extend(nodes.iter().copied().max_by_key(|node| (node.inventory.data_end, node.inventory.keys)));
             }
@@ -55,9 +55,9 @@ impl<'a> RecoveryPlan<'a> {
         }
         for FoundNode { address, inventory } in &self.unserved {
             steps.push(format!(
-                "Unless the group of the slots {} can elect a primary, {address} takes over with its {}. Later writes are lost, \
-                 even if they were acknowledged, and also on nodes that return.",
-                ranges_text(&inventory.slots),
+                "Unless its group can elect a primary, {address} takes over with its {} and {}. Later writes are lost, even if \
+                 they were acknowledged, and also on nodes that return.",
+                counted(inventory.slots.len() as u64, "slot"),
                 counted(inventory.keys, "key")
             ));
         }

@@ -10,6 +10,7 @@ use crate::cluster::receiver::Receiver;
 use crate::cluster::snapshot_file::{BackupItem, take_items};
 use crate::cluster::together::together;
 use crate::group::access::GroupAccess;
+use crate::remote::RemoteInfo;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::SlotSet;
 use simurgh_storage::rdb::read::RdbReader;
@@ -46,7 +47,8 @@ async fn copy(access: &GroupAccess, holder: &FoundNode, chart: &Chart) -> Result
     let bytes_for = |group: &ChartGroup| {
         key_bytes * holder.inventory.stray_keys / slots.len() as u64 * group.slots.intersection(slots).len() as u64
     };
-    let mut receivers = together(owners.map(|group| open(access, group, bytes_for(group)))).await?;
+    let opened = together(owners.map(|group| open(access, group, bytes_for(group)))).await?;
+    let (mut receivers, before): (Vec<_>, Vec<_>) = opened.into_iter().unzip();
     let (owners, name) = (Receiver::by_slot(&receivers), format!("the snapshot of {}", holder.address));
     let mut send = async |item: BackupItem<'_>| {
         let BackupItem::Key(slot, key) = item else { return Ok(()) };
@@ -62,10 +64,20 @@ async fn copy(access: &GroupAccess, holder: &FoundNode, chart: &Chart) -> Result
     take_items(&mut reader, &name, slots, &mut send).await?;
     ensure!(reader.is_ended(), "{name} ends early");
     together(receivers.iter_mut().map(|receiver| receiver.finish(access.timeout))).await?;
+    for (receiver, before) in receivers.iter_mut().zip(&before) {
+        let evicted = receiver.server.info().await?.growth_since(before, "evicted_keys");
+        ensure!(
+            evicted == 0 || before.text("maxmemory_policy").starts_with("allkeys"),
+            "{} has evicted {} meanwhile, so {} keeps its keys. Raise that maxmemory",
+            receiver.group.primary.address,
+            counted(evicted, "key"),
+            holder.address
+        );
+    }
     Ok(receivers.iter().filter_map(|receiver| receiver.existing).sum())
 }
 
-async fn open(access: &GroupAccess, group: &ChartGroup, bytes: u64) -> Result<Receiver> {
+async fn open(access: &GroupAccess, group: &ChartGroup, bytes: u64) -> Result<(Receiver, RemoteInfo)> {
     let mut server = group.primary.connect(access).await?;
     let info = server.info().await?;
     if let Some(shortage) = shortage(&group.primary.address.to_string(), &info, bytes).filter(|it| !it.is_cache) {
@@ -76,5 +88,5 @@ async fn open(access: &GroupAccess, group: &ChartGroup, bytes: u64) -> Result<Re
     }
     let mut receiver = Receiver::new(server, group.clone());
     receiver.existing = Some(0);
-    Ok(receiver)
+    Ok((receiver, info))
 }
