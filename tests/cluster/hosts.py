@@ -18,8 +18,8 @@ from pykit.server import panic_in
 
 PORT = 6379
 NODE_TIMEOUT_SECONDS = 2
-# One tag for each third of the slots.
-TAGS, SLOTS = ["b", "c", "a"], [3300, 7365, 15495]
+# The slots of the tags are 3300, 7365 and 15495: one for each third.
+TAGS = ["b", "c", "a"]
 KEYS = [f"{{{tag}}}{number}" for tag in TAGS for number in range(20)]
 _OPTIONS = f"--cluster-enabled yes --protected-mode no --cluster-node-timeout {NODE_TIMEOUT_SECONDS * 1000}"
 
@@ -112,11 +112,7 @@ class Node:
         return "role:master" in self.ask("INFO replication")
 
     def keys(self) -> set[str]:
-        """A node that is in no cluster tells only the slots of its keys."""
-        listed = ask_at(self.host.address, "KEYS", "*")
-        if isinstance(listed, ErrorReply):
-            listed = [key for slot in SLOTS for key in ask_at(self.host.address, "CLUSTER", "GETKEYSINSLOT", slot, 99)]
-        return {key.decode() for key in listed}
+        return {key.decode() for key in ask_at(self.host.address, "KEYS", "*")}
 
 
 class HostedCluster:

@@ -287,6 +287,8 @@ def a_stopped_primary_is_forgotten_started_and_reset(cluster: HostedCluster) -> 
     last.start()
     time.sleep(2)
     last.ask("CLUSTER RESET")
+    # A removed node of ours lists its keys only after this command, which Redis does not know.
+    last.ask("GROUP RECOVER FORCE")
 
 
 @mishap()

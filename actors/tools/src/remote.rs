@@ -20,6 +20,22 @@ const READ_BYTES: usize = 64 << 10;
 /// The longest line before a snapshot.
 const LINE_BYTES_MAX: usize = 4096;
 
+/// A server has answered with an error.
+#[derive(Debug)]
+pub struct Refusal {
+    address: String,
+    command: String,
+    pub reply: String,
+}
+
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} refused {}: {}", self.address, self.command, self.reply)
+    }
+}
+
+impl std::error::Error for Refusal {}
+
 /// The reply to INFO.
 pub struct RemoteInfo(pub String);
 
@@ -160,14 +176,11 @@ impl RemoteServer {
     /// Fails on an error reply.
     pub async fn ask(&mut self, words: &[impl AsRef<[u8]>]) -> Result<Value> {
         match self.exchange(words).await? {
-            Value::Error(text) => {
-                bail!(
-                    "{} refused {}: {}",
-                    self.url.address,
-                    words[0].as_ref().escape_ascii(),
-                    String::from_utf8_lossy(&text)
-                )
-            }
+            Value::Error(text) => bail!(Refusal {
+                address: self.url.address.to_string(),
+                command: words[0].as_ref().escape_ascii().to_string(),
+                reply: String::from_utf8_lossy(&text).into_owned(),
+            }),
             reply => Ok(reply),
         }
     }

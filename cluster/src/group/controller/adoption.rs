@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 const GATHERING_TIMEOUTS: u64 = 5;
 
 impl GroupController {
-    /// The error says what the node waits for.
-    pub(super) fn try_to_adopt(&mut self) -> Result<(), String> {
+    /// The error says what the node waits for. With `is_forced`, an operator has given up the nodes that are absent.
+    pub(super) fn try_to_adopt(&mut self, is_forced: bool) -> Result<(), String> {
         if self.nodes_file.as_ref().is_some_and(|file| file.nodes.len() == 1) {
             let bound_host = self.settings.bound_host.clone();
             self.addresses.local_host.get_or_insert(bound_host);
@@ -28,22 +28,26 @@ impl GroupController {
         let listed = self.alive().filter(|(node, _)| file.nodes.contains_key(node));
         let heard: BTreeMap<NodeId, &Peer> = listed.chain(own.as_ref().map(|own| (self.identity.id, own))).collect();
         if heard.values().any(|peer| peer.cluster.is_some()) {
-            return Err("it waits for the other nodes of nodes.conf to admit it".to_owned());
+            return Err("it waits for the other nodes of nodes.conf to admit it. If their CLUSTER NODES lacks it, start it with an \
+                 empty folder, or send it GROUP RECOVER FORCE and then CLUSTER MEET to add it with its keys"
+                .to_owned());
         }
         let owners: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.slots.is_empty()).map(|(id, _)| id).collect();
         let has_most = owners.iter().filter(|node| heard.contains_key(node)).count() >= majority_of(owners.len());
         let has_waited = self.now_ms - self.started_ms >= GATHERING_TIMEOUTS * self.settings.timeout_ms;
-        if own.is_none() || (heard.len() < file.nodes.len() && !(has_most && has_waited)) {
+        if own.is_none() || (heard.len() < file.nodes.len() && !(has_most && has_waited) && !is_forced) {
             let absent = file.nodes.iter().filter(|(id, _)| !heard.contains_key(id) && **id != self.identity.id);
             let absent: Vec<String> = absent.map(|(_, node)| node.entry.address.to_string()).collect();
             return Err(format!(
-                "it waits for {} of nodes.conf, which must run Simurgh too. If they have new addresses, send CLUSTER MEET for each",
+                "it waits for {} of nodes.conf, which must run Simurgh too. If they have new addresses, send CLUSTER MEET for each. \
+                 If they are gone for good, send CLUSTER RECOVER, and then run `simurgh cluster recover`",
                 absent.join(", ")
             ));
         }
         let newest = heard.iter().max_by_key(|(node, peer)| (peer.beacon.map_index, **node));
-        if newest.is_some_and(|(node, _)| *node != self.identity.id) {
-            return Ok(());
+        if let Some((_, peer)) = newest.filter(|(node, _)| **node != self.identity.id) {
+            let address = &peer.beacon.node.address;
+            return if is_forced { Err(format!("{address} goes first. Send the command there")) } else { Ok(()) };
         }
         let map = file.first_map(cluster, &heard);
         self.inform(format!(

@@ -89,6 +89,13 @@ impl GroupController {
 
     fn receive_raft(&mut self, from: NodeId, message: RaftMessage) {
         let (ours, is_near) = (self.cluster(), self.is_near(from));
+        if message
+            .snapshot
+            .as_ref()
+            .is_some_and(|applied| Some(applied.map.id) == ours && self.is_displaced_by(applied))
+        {
+            return self.leave(Expulsion::Removed);
+        }
         let Some(raft) = &mut self.raft else { return };
         if raft.log().has_forked_from(&message) {
             return self.take_new_id("the other nodes have gone on from older copies of their folders");

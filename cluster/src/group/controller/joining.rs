@@ -42,7 +42,7 @@ impl GroupController {
             return;
         }
         let obstacle = match self.offered_cluster() {
-            _ if self.nodes_file.is_some() => self.try_to_adopt().err(),
+            _ if self.nodes_file.is_some() => self.try_to_adopt(false).err(),
             _ if self.begins_alone() && self.identity.former_cluster.is_none() => self
                 .found_alone(
                     self.settings.bound_host.clone(),

@@ -43,6 +43,7 @@ impl GroupController {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
             },
+            Order::Recover if self.nodes_file.is_some() => self.try_to_adopt(true),
             Order::Recover => self.recover(),
             Order::Found { host, users, expects_slots } => self.found_anew(host, users, expects_slots),
             Order::Remove(name) => match self.check_removal(&name) {

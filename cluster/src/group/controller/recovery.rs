@@ -107,6 +107,13 @@ impl GroupController {
         voters.iter().filter(may_vote).count() < majority_of(voters.len())
     }
 
+    /// Whether a recovered map lacks this node's group, and would replace its keys with those of an earlier one.
+    pub(super) fn is_displaced_by(&self, recovered: &AppliedState) -> bool {
+        let has_leapt = self.last_state().is_some_and(|own| recovered.index >= own.index + LEAP_MIN / 2);
+        let has_keys = self.is_loading || self.data.has_keys || self.data.load.keys > 0;
+        has_leapt && has_keys && self.group().is_some_and(|group| !recovered.map.groups.contains_key(&group))
+    }
+
     /// CLUSTER RECOVER.
     pub(super) fn recover(&mut self) -> Result<(), String> {
         let Some((last, own)) = self.last_state().zip(self.as_peer()).filter(|_| !self.identity.is_removed) else {

@@ -137,3 +137,16 @@ fn a_primary_of_redis_that_has_missed_its_failover_becomes_a_replica() {
     until_one_cluster(&mut cluster);
     assert!(cluster.leads(1) && cluster.view(0).nodes.len() == 2);
 }
+
+#[test]
+fn the_replicas_of_redis_go_on_without_their_primaries_when_told_to() {
+    let mut cluster = on_redis_folders();
+    [1, 3, 5].into_iter().for_each(|node| cluster.start(node));
+    cluster.run(10_000);
+    assert!(cluster.view(3).describe().contains("send CLUSTER RECOVER"));
+    assert!(cluster.order(3, Order::Recover).unwrap_err().contains("host:5 goes first"));
+    assert_eq!(cluster.order(5, Order::Recover), Ok(()));
+    cluster.run(3000);
+    cluster.order_all([3, 5].map(|node| (node, Order::Change(vec![MapChange::Elect { accepts_loss: true }]))));
+    cluster.until("all groups serve", |it| [1, 3, 5].into_iter().all(|node| it.leads(node)));
+}

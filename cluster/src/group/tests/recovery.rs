@@ -108,3 +108,19 @@ fn one_of_two_nodes_forgets_the_other() {
     assert_eq!(cluster.order(0, Order::Change(vec![MapChange::Remove { node, is_forced: true }])), Ok(()));
     assert_eq!((cluster.state(0), cluster.map(0).nodes.len()), (GroupState::Ok, 1));
 }
+
+#[test]
+fn a_node_whose_group_a_recovered_map_lacks_keeps_its_keys() {
+    let mut cluster = TestGroup::cluster(3);
+    cluster.kill(4);
+    cluster.order_all([(1, Order::Change(vec![MapChange::Detach { run: 0 }]))]);
+    cluster.run(2000);
+    cluster.nodes[1].data.load.keys = 1;
+    [0, 1, 2, 3, 5].into_iter().for_each(|node| cluster.kill(node));
+    cluster.start(4);
+    cluster.run(3000);
+    assert_eq!(cluster.order(4, Order::Recover), Ok(()));
+    cluster.start(1);
+    cluster.run(3000);
+    assert!(cluster.view(1).describe().contains("It may have the only copy of its keys"));
+}

@@ -5,8 +5,8 @@ use crate::cluster::figures::{ranges_text, write_table};
 use crate::cluster::inventory::Inventory;
 use crate::cluster::together::together;
 use crate::group::access::GroupAccess;
-use crate::remote::text_of;
-use anyhow::{Context as _, Result, ensure};
+use crate::remote::{Refusal, text_of};
+use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::config::HostPort;
 use std::io::Write;
 
@@ -22,7 +22,7 @@ impl FoundNode {
         let asked = async {
             let mut server = access.connect(address).await?;
             let inventory = Inventory::of(&mut server).await?;
-            let listing = text_of(&server.ask(&["CLUSTER", "NODES"]).await?);
+            let listing = text_of(&server.exchange(&["CLUSTER", "NODES"]).await?);
             let others = listing.lines().filter(|line| !line.contains(" myself,")).filter_map(|line| {
                 let (host, port) = line.split(' ').nth(1)?.split('@').next()?.rsplit_once(':')?;
                 Some(HostPort { host: host.to_owned(), port: port.parse().ok()? })
@@ -49,6 +49,13 @@ impl Census {
             let answers = together(round).await?;
             asked = addresses.len();
             for answer in answers {
+                // A node that loads its data, runs a script or lacks the user may have more than all others.
+                let refusal = answer.as_ref().err().and_then(|error| error.downcast_ref::<Refusal>());
+                if let Some(refusal) = refusal.filter(|it| !it.reply.contains("cluster support disabled")) {
+                    bail!(
+                        "{refusal}. Nothing was changed, because its data cannot be judged. Run the command once it can"
+                    );
+                }
                 let known = answer.and_then(|(node, known)| census.add(node).map(|()| known));
                 for address in known.map_err(|error| census.left_out.push(format!("{error:#}"))).unwrap_or_default() {
                     if !addresses.contains(&address) {
