@@ -97,6 +97,14 @@ pub const CLUSTER_POINTS: [&str; 6] = [
     "a slot has moved key by key",
 ];
 
+/// The points of the scenario `mishaps`.
+pub const MISHAP_POINTS: [&str; 4] = [
+    "a command was refused because it would erase keys",
+    "a cluster started from copies of its folders",
+    "an operator recovered a cluster without its majority",
+    "a removed node was brought back with its keys",
+];
+
 /// The points that only nodes with a storage engine reach.
 pub const ENGINE_POINTS: [&str; 4] = [
     "keys were dropped from memory",
@@ -198,7 +206,7 @@ pub fn fired_times(class: &'static str, times: u64) {
 /// A point was reached.
 pub fn reach(point: &'static str) {
     debug_assert!(
-        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS, &crate::cluster::MISHAP_POINTS]
+        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS, &MISHAP_POINTS]
             .iter()
             .any(|list| list.contains(&point)),
         "{point} is a point"
@@ -255,7 +263,7 @@ pub fn marks_of(scenario: Scenario) -> Vec<&'static str> {
         Scenario::Node => POINTS.into(),
         Scenario::Group(None) => GROUP_POINTS.into(),
         Scenario::Cluster(None) => CLUSTER_POINTS.into(),
-        Scenario::Mishaps => crate::cluster::MISHAP_POINTS.into(),
+        Scenario::Mishaps => MISHAP_POINTS.into(),
         Scenario::Engine(None) => ENGINE_POINTS.into(),
         _ => Vec::new(),
     }

@@ -381,3 +381,19 @@ def the_nodes_start_on_the_folders_of_redis(cluster: HostedCluster) -> None:
         node.server = cluster.server = server
     cluster.restart_all()
     cluster.settle()
+
+
+@mishap(served=2 * THIRD)
+def a_slot_is_taken_and_its_way_back_meets_a_failover(cluster: HostedCluster) -> None:
+    nodes = cluster.create()
+    first = nodes[0].id
+    nodes[1].order("CLUSTER SETSLOT 3300 NODE", nodes[1].id)
+    time.sleep(1)
+    nodes[3].stop()
+    nodes[3].start()
+    cluster.settle()
+    nodes[0].send_signal(signal.SIGSTOP)
+    nodes[1].ask("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE", first)
+    wait_for(nodes[3].is_primary, "the failover")
+    nodes[0].send_signal(signal.SIGCONT)
+    time.sleep(3)

@@ -24,7 +24,7 @@ use crate::director::direct;
 use crate::group::{Invariants, SimGroup};
 use crate::world::SimWorld;
 use invariants::SlotInvariants;
-pub use mishaps::{MISHAP_POINTS, run_mishaps};
+pub use mishaps::run_mishaps;
 use moves::ClusterSteps;
 use tags::SimCluster;
 

@@ -95,3 +95,13 @@ fn the_node_timeout_that_is_shown_is_in_force_and_survives_a_rewrite() {
     assert_eq!(cluster.ask(1, "CONFIG GET cluster-node-timeout"), "cluster-node-timeout 15000");
     assert_has(&std::fs::read_to_string(cluster.path("node-1/simurgh.conf")).unwrap(), "cluster-node-timeout 15000");
 }
+
+#[test]
+fn a_slot_that_one_node_has_just_given_up_is_free_at_another() {
+    let cluster = LocalCluster::start_with(3, 3, "");
+    for round in 0..20 {
+        assert_eq!(cluster.ask(1 + round % 2, "CLUSTER DELSLOTS 0"), "OK");
+        assert_eq!(cluster.ask(2 - round % 2, "CLUSTER ADDSLOTS 0"), "OK");
+    }
+    assert_eq!(ask(&mut cluster.client(3), "CLUSTER ADDSLOTS 0"), "ERR Slot 0 is already busy");
+}

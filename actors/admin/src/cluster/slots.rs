@@ -2,9 +2,11 @@
 
 use super::nodes::has_own_keys;
 use super::{change_map, find_node, map_of, parse_slot, view};
-use simurgh_cluster::group::{GroupRecord, GroupView, MapChange, NodeId};
+use crate::group::give_order;
+use simurgh_cluster::group::{GroupRecord, GroupView, MapChange, NodeId, Order};
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_node::client::Client;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
@@ -44,13 +46,25 @@ fn parse_all_ranges(args: &Args<'_>, name: &'static str) -> Result<SlotSet, Comm
 /// CLUSTER ADDSLOTS slot \[slot ...\].
 pub fn add(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
-    change_map(client, vec![MapChange::AddSlots(parse_list(args)?)])
+    add_slots(client, parse_list(args)?)
 }
 
 /// CLUSTER ADDSLOTSRANGE first last \[first last ...\].
 pub fn add_ranges(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
-    change_map(client, vec![MapChange::AddSlots(parse_all_ranges(args, "cluster|addslotsrange")?)])
+    add_slots(client, parse_all_ranges(args, "cluster|addslotsrange")?)
+}
+
+/// Another node may have given the slots up a moment ago, so only the leader can tell that they are busy there.
+fn add_slots(client: &mut Client, slots: SlotSet) -> Result<(), CommandError> {
+    let view = view(client)?;
+    let mut others = map_of(&view)?.groups.iter().filter(|(id, _)| **id != view.id);
+    let seems_busy = others.any(|(_, group)| !group.slots.intersection(&slots).is_empty());
+    let changes = vec![MapChange::AddSlots(slots)];
+    if seems_busy && view.hears_majority() && client.origin() != Origin::Transaction {
+        return give_order(client, Order::Change(changes), None);
+    }
+    change_map(client, changes)
 }
 
 /// CLUSTER DELSLOTS slot \[slot ...\].

@@ -3,7 +3,7 @@
 //! The target refuses such a migration. But if it is cancelled first, the map takes all keys in its slots for leftovers.
 
 use simurgh_cluster::SlotSet;
-use simurgh_cluster::group::SlotAssignment;
+use simurgh_cluster::group::GroupRecord;
 use simurgh_node::Node;
 use simurgh_storage::Shards;
 use simurgh_store::control::slots::Routes;
@@ -11,21 +11,32 @@ use simurgh_store::control::slots::Routes;
 /// Follows a change of the map. All shards are held.
 pub(super) fn follow(node: &Node, shards: &mut dyn Shards, before: Option<&Routes>, now: Option<&Routes>) {
     let known = std::mem::take(&mut *node.slots.strays());
-    let Some((before, now)) = before.zip(now).filter(|(before, now)| before.assignment.group == now.assignment.group)
-    else {
-        return;
+    let Some(now) = now else { return };
+    let candidates = match before.filter(|before| before.assignment.group == now.assignment.group) {
+        Some(before) => candidates(node, &known, before, now),
+        None => foreign(now),
     };
-    let foreign = |SlotAssignment { map, group, .. }: &SlotAssignment| map.stray_slots(*group);
-    let (was_foreign, is_foreign) = (foreign(&before.assignment), foreign(&now.assignment));
-    let hidden = now.assignment.map.hidden_slots(now.assignment.group);
-    let mut candidates = known.intersection(&is_foreign.union(&hidden)).union(&is_foreign.without(&was_foreign));
+    *node.slots.strays() = candidates.iter().filter(|slot| node.store.keys_in(shards, &(*slot).into()) > 0).collect();
+}
+
+fn foreign(routes: &Routes) -> SlotSet {
+    routes.assignment.map.stray_slots(routes.assignment.group)
+}
+
+fn hidden(routes: &Routes) -> SlotSet {
+    routes.assignment.map.hidden_slots(routes.assignment.group)
+}
+
+/// The slots in which any key is a stray, and that may have one.
+fn candidates(node: &Node, known: &SlotSet, before: &Routes, now: &Routes) -> SlotSet {
+    let kept = known.intersection(&foreign(now).union(&hidden(now)));
+    // A node becomes a member by a new epoch, and may have copied strays before.
+    let is_new_epoch = before.group().map(GroupRecord::epoch) != now.group().map(GroupRecord::epoch);
+    let mut new = if is_new_epoch { foreign(now) } else { foreign(now).without(&foreign(before)) };
     // A replica may get the keys of a migration before the map that has it. A primary cannot.
     let own_id = node.group.view().map(|view| view.own_id);
     if before.group().is_some_and(|group| group.shown_primary() == own_id) {
-        candidates = candidates.union(&was_foreign.intersection(&hidden));
+        new = new.union(&foreign(before).intersection(&hidden(now)));
     }
-    let purged = before.assignment.map.hidden_slots(before.assignment.group).without(&known);
-    let strays: SlotSet =
-        candidates.without(&purged).iter().filter(|slot| node.store.keys_in(shards, &(*slot).into()) > 0).collect();
-    *node.slots.strays() = strays;
+    kept.union(&new.without(&hidden(before)))
 }

@@ -50,7 +50,8 @@ impl GroupController {
         };
         let lighter = if own < theirs { self.weight() } else { peer.beacon.condition.weight };
         let is_under_way = self.meetings.is_applying() || peer.beacon.applicant.is_some();
-        !is_under_way && !(have_room(own, theirs) && lighter.is_some_and(|weight| weight.is_empty))
+        let may_begin = have_room(own, theirs) && lighter.is_some_and(|weight| weight.is_empty);
+        !is_under_way && !may_begin
     }
 
     /// The cluster that this node of a cluster of several nodes applies to.

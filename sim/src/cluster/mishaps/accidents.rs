@@ -5,7 +5,7 @@ use std::time::Duration;
 use simurgh_cluster::group::STATE_FILE;
 use simurgh_kernel::time;
 
-use super::{FROM_COPIES, Mishaps};
+use super::Mishaps;
 use crate::group::OUTAGE_MS_MAX;
 use crate::options::Crash;
 use crate::swarm::fleet::files_of;
@@ -81,7 +81,7 @@ impl Mishaps {
             files.iter().for_each(|(path, bytes)| self.nodes.world.nodes[node].platter.put(path, bytes));
         }
         self.ledger.kept = kept;
-        tally::reach(FROM_COPIES);
+        tally::reach("a cluster started from copies of its folders");
         if self.nodes.world.options.has_async_group() {
             self.nodes.until_whole().await;
         } else {

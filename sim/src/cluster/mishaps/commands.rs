@@ -5,8 +5,8 @@ use std::time::Duration;
 use simurgh_cluster::group::cluster_id;
 use simurgh_kernel::time;
 
+use super::Mishaps;
 use super::ledger::{TAGS, slot_of};
-use super::{Mishaps, REFUSED};
 use crate::client::{SimClient, text, try_ask};
 use crate::options::Crash;
 use crate::swarm::administration::choose;
@@ -77,7 +77,7 @@ impl Mishaps {
                         self.fill(template, tag, (first, second)).replace("$1", &ids[0]).replace("$2", &ids[1]);
                     let reply = self.order(node, &command).await;
                     if reply.contains("containing keys") || reply.contains("only copy") {
-                        tally::reach(REFUSED);
+                        tally::reach("a command was refused because it would erase keys");
                     }
                 }
             }

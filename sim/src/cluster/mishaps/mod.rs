@@ -29,13 +29,6 @@ use crate::settings;
 use crate::world::SimWorld;
 use ledger::Ledger;
 
-const REFUSED: &str = "a command was refused because it would erase keys";
-const FROM_COPIES: &str = "a cluster started from copies of its folders";
-const RECOVERED: &str = "an operator recovered a cluster without its majority";
-const BROUGHT_BACK: &str = "a removed node was brought back with its keys";
-/// What a campaign must reach.
-pub const MISHAP_POINTS: [&str; 4] = [REFUSED, FROM_COPIES, RECOVERED, BROUGHT_BACK];
-
 struct Mishaps {
     nodes: Arc<SimGroup>,
     faults: GroupSteps,

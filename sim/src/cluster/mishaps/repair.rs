@@ -6,7 +6,7 @@ use std::time::Duration;
 use simurgh_cluster::group::{GroupView, cluster_id};
 use simurgh_kernel::time;
 
-use super::{BROUGHT_BACK, Mishaps, RECOVERED};
+use super::Mishaps;
 use crate::tally;
 use crate::world::Finding;
 use crate::world::node::host_and_port;
@@ -37,7 +37,7 @@ impl Mishaps {
 
     pub(super) async fn recover(&self, node: usize) {
         if self.order(node, "CLUSTER RECOVER").await == "OK" {
-            tally::reach(RECOVERED);
+            tally::reach("an operator recovered a cluster without its majority");
         }
     }
 
@@ -48,7 +48,7 @@ impl Mishaps {
         for (node, view) in views.iter().enumerate() {
             let advice = view.describe();
             if advice.contains("GROUP RECOVER FORCE") && self.order(node, "GROUP RECOVER FORCE").await == "OK" {
-                tally::reach(BROUGHT_BACK);
+                tally::reach("a removed node was brought back with its keys");
             } else if advice.contains("CLUSTER RESET") {
                 self.order(node, "CLUSTER RESET").await;
             }
