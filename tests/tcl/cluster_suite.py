@@ -27,10 +27,14 @@ TESTS = {
         "acl": 3,
         "announce-client-ports": 2,
         "announced-endpoints": 3,
+        "availability-zone": 3,
         "base": 13,
         "cluster-flush-slot": 3,
         "cluster-nodes-slots": 3,
+        "faildet": 7,
         "half-migrated-slot": 8,
+        "manual-takeover": 10,
+        "misc": 5,
         "multi-slot-operations": 4,
         "pubsub": 3,
         "pubsubshard": 6,
@@ -42,6 +46,7 @@ TESTS = {
         "shutdown": 1,
         "slot-migration-response": 3,
         "transactions-on-replica": 10,
+        "update-msg": 15,
     },
     "redis-8.2": {
         "cli": 16,
@@ -50,6 +55,39 @@ TESTS = {
         "multi-slot-operations": 4,
         "scripting": 6,
         "sharded-pubsub": 6,
+    },
+}
+# Valkey's other files, by the reason for which they do not run. The tests that each names count as failed.
+LEFT_OUT = {
+    "drop, forge or count the packets and links of gossip": {
+        "cluster-multiple-meets": 5,
+        "cluster-reliable-meet": 7,
+        "hostnames": 7,
+        "info": 7,
+        "links": 6,
+        "packet": 3,
+        "slot-ownership": 4,
+    },
+    "read Valkey's log for the ranks, votes and suspicions of an election by gossip": {
+        "auto-failover-on-shutdown": 2,
+        "failover2": 12,
+        "failure-marking": 4,
+        "faster-failover": 3,
+        "human-announced-nodename": 4,
+        "noaddr": 1,
+    },
+    "read or edit nodes.conf, or expect Valkey's rules for the names in it": {
+        "cluster-aux-field-validation": 22,
+        "divergent-cluster-shardid-conf": 1,
+        "shardid-propagation": 6,
+    },
+    "need replicas that move to a primary without any": {"replica-migration": 6, "replica-migration-slow": 2},
+    "need cluster-replica-validity-factor": {"slave-stop-cond": 9},
+    "need an older Valkey as a node of the same cluster": {"cross-version-cluster": 2},
+    "need the suite's mode for TLS, which this runner has only for unit/tls": {"cluster-response-tls": 5},
+    "are too heavy for two cores: up to 18 nodes, or thousands of open slots": {
+        "many-slot-migration": 6,
+        "slave-selection": 16,
     },
 }
 SHORT = {
@@ -79,3 +117,11 @@ def score(suite: str, file: str, passed: list[str], others: int) -> tuple[int, i
     """How many tests have passed, and of how many. Those that were left out or never reached count as failed."""
     count = sum(not FIXTURE.match(name) for name in passed)
     return count, max(TESTS.get(suite, {}).get(file.removeprefix(FOLDER), 0), count + others)
+
+
+def left_out_tests(tests: pathlib.Path) -> int:
+    """How many tests the files of LEFT_OUT have. Each of Valkey's files must either run or be there."""
+    counts = {name: count for files in LEFT_OUT.values() for name, count in files.items()}
+    found = sorted(path.stem for path in (tests / FOLDER).glob("*.tcl"))
+    assert found == sorted([*TESTS["valkey"], *counts]), "a file of Valkey's suite is listed twice or not at all"
+    return sum(counts.values())
