@@ -147,7 +147,7 @@ fn bad_values_get_the_texts_of_redis() {
         (
             "shutdown-on-sigint",
             "save  now",
-            "argument(s) must be one of the following: default, save, nosave, now, force",
+            "argument(s) must be one of the following: default, save, nosave, now, force, safe, failover",
         ),
         ("shutdown-on-sigint", "save nosave", "shutdown options SAVE and NOSAVE can't be used simultaneously"),
         ("save", "60", "Invalid save parameters"),
