@@ -119,6 +119,7 @@ def a_lost_group_takes_over_and_is_refilled_from_a_backup(cluster: HostedCluster
     nodes[2].kill()
     (nodes[2].folder / "appendonlydir").rename(cluster.folder / "lost")
     nodes[2].start()
+    wait_for(lambda: "elects a primary" in nodes[2].log(), "the election that cannot end")
     await_advice(nodes[2], "CLUSTER FAILOVER TAKEOVER")
     assert "would split it" in nodes[2].ask("GROUP RECOVER")
     nodes[2].order("CLUSTER FAILOVER TAKEOVER")

@@ -22,7 +22,10 @@ impl Mishaps {
             3 | 4 => self.start_from_copies().await,
             _ if self.is_cache => self.lose_data(node).await,
             5 => self.lose_majority(node).await,
-            6 => self.faults.isolate(node),
+            6 => {
+                self.faults.isolate(node);
+                self.was_parted = true;
+            }
             7 => self.faults.stop(node),
             8 => self.nodes.crash(node, Crash::Kill, LONG_OUTAGE_MS),
             _ => self.faults.crash(node),
@@ -30,7 +33,8 @@ impl Mishaps {
     }
 
     /// Whether the cluster is whole and at rest, and stays so for a moment.
-    async fn is_calm(&self) -> bool {
+    async fn is_calm(&mut self) -> bool {
+        let was_parted = std::mem::take(&mut self.was_parted);
         let index = |node| self.view(node).map(|view| view.map_index);
         let is_at_rest = || {
             let map = self.view(0).and_then(|view| view.map.clone());
@@ -39,7 +43,9 @@ impl Mishaps {
         };
         let before = is_at_rest().then(|| index(0));
         self.faults.heal();
-        time::sleep(Duration::from_millis(300)).await;
+        // The views show a partition only after a timeout.
+        let wait_ms = if was_parted { 2000 } else { 300 };
+        time::sleep(Duration::from_millis(wait_ms)).await;
         is_at_rest() && before == Some(index(0))
     }
 

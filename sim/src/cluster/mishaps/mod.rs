@@ -36,6 +36,8 @@ struct Mishaps {
     ledger: Ledger,
     /// The nodes have `appendonly no`.
     is_cache: bool,
+    /// A node has been cut off since the cluster was last calm.
+    was_parted: bool,
 }
 
 /// Runs the steps until they end or something is found.
@@ -51,7 +53,7 @@ pub async fn run_mishaps(world: SimWorld) {
     let mut views = Invariants::new(nodes.clone());
     rehearsal::set_judge(move |fact| views.judge(fact));
     let (faults, ledger) = (GroupSteps::new(nodes.clone()), Ledger::new(nodes.clone()));
-    direct(world, Mishaps { nodes, faults, random, ledger, is_cache }).await;
+    direct(world, Mishaps { nodes, faults, random, ledger, is_cache, was_parted: false }).await;
 }
 
 impl Mishaps {
