@@ -98,6 +98,9 @@ SHORT = {
 # Paths are below the oracles' folder.
 CLIENTS = {"valkey": "valkey-cli/valkey-cli", "redis-8.2": "redis-8.8.0/redis-cli"}
 FOLDER = "unit/cluster/"
+# Nearly half of this file is about Valkey's own protocol for migrations.
+# It counts in the scores, and not for their floor.
+MOSTLY_INTERNAL = {FOLDER + "cluster-migrateslots"}
 # Valkey reports the start of a cluster like a test.
 FIXTURE = re.compile(r"(Setup|Teardown) start_cluster")
 
