@@ -400,31 +400,56 @@ fn a_damaged_state_file_is_refused() {
     assert_eq!(SavedState::decode(&file), Err("is damaged"));
 }
 
+/// Gives node 0 messages in the name of node 1. Each has a kind, and its term, log term, index, commit and hint of a rejection.
+fn forge(group: &mut TestGroup, messages: Vec<(RaftKind, [u64; 5])>) {
+    let sender = group.nodes[1].controller.as_ref().unwrap();
+    let (from, run, cluster) = (sender.view().own_id, sender.run(), sender.map().map(|map| map.id));
+    for (kind, [term, log_term, index, commit, rejection_hint]) in messages {
+        let message = RaftMessage {
+            kind,
+            term: term + 1,
+            log_term,
+            index,
+            commit,
+            commit_term: log_term,
+            is_rejection: rejection_hint % 2 == 0,
+            rejection_hint,
+            is_transfer: false,
+            entries: Vec::new(),
+            snapshot: None,
+        };
+        let message = Message::Raft { to: group.view(0).own_id, message };
+        let newest_version = VersionRange::OFFERED.newest;
+        group.deliver(0, GroupEvent::Received(Envelope { from, run, cluster, message, newest_version }));
+        group.run(TICK_MS);
+    }
+}
+
+#[test]
+fn a_node_whose_applied_log_a_leader_contradicts_joins_again_under_a_new_id() {
+    let mut group = TestGroup::formed(3);
+    let before = group.view(0);
+    forge(&mut group, vec![(RaftKind::Append, [1, 0, before.map_index, 0, 0])]);
+    group.run(10_000);
+    let after = group.view(0);
+    assert_ne!(after.own_id, before.own_id);
+    assert_eq!((after.state, after.nodes.len()), (GroupState::Ok, 3));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(24))]
 
     #[test]
-    fn no_raft_message_of_a_peer_ends_the_node(messages in prop::collection::vec((0..4usize, prop::array::uniform5(0..40u64)), 1..12)) {
+    fn no_raft_message_of_a_peer_ends_the_node(messages in prop::collection::vec((
+        prop::sample::select(vec![RaftKind::Heartbeat, RaftKind::Append, RaftKind::AppendReply, RaftKind::Vote]),
+        prop::array::uniform5(0..40u64),
+    ), 1..12)) {
         let mut group = TestGroup::formed(3);
-        let sender = group.nodes[1].controller.as_ref().unwrap();
-        let (from, run, id) = (sender.view().own_id, sender.run(), sender.map().map(|map| map.id));
-        for (kind, [term, log_term, index, commit, rejection_hint]) in messages {
-            let message = Message::Raft { to: group.view(0).own_id, message: RaftMessage {
-                kind: [RaftKind::Heartbeat, RaftKind::Append, RaftKind::AppendReply, RaftKind::Vote][kind],
-                term: term + 1,
-                log_term,
-                index,
-                commit,
-                commit_term: log_term,
-                is_rejection: rejection_hint % 2 == 0,
-                rejection_hint,
-                is_transfer: false,
-                entries: Vec::new(),
-                snapshot: None,
-            }};
-            let newest_version = VersionRange::OFFERED.newest;
-            group.deliver(0, GroupEvent::Received(Envelope { from, run, cluster: id, message, newest_version }));
-            group.run(TICK_MS);
+        let own_id = group.view(0).own_id;
+        forge(&mut group, messages);
+        // A message that contradicts the applied log makes the node join anew.
+        if group.view(0).own_id != own_id {
+            group.run(10_000);
         }
         prop_assert_eq!(group.view(0).nodes.len(), 3);
     }
