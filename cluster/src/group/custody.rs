@@ -3,7 +3,7 @@
 //!
 //! | keys | go | proof |
 //! | --- | --- | --- |
-//! | of a migration that has ended | by the purge | the owner of their slot has a primary that answers, and so has the group that the migration has left them with. If that group has lost the slot and is silent, they become strays |
+//! | of a migration that has ended | by the purge | its target had found the slots empty. The owner of their slot has a primary that answers, and so has the group that the migration has left them with. If that group has lost the slot and is silent, they become strays |
 //! | all, on a node that changes its group or is reset | by a full sync or the purge | its group has another primary, which takes writes |
 //! | *strays*, in slots that the group neither owns nor moves | never by themselves | none. `simurgh cluster recover` moves them |
 
@@ -27,7 +27,9 @@ fn keeper_and_loser(migration: &Migration) -> Option<(GroupId, GroupId)> {
     match migration.state {
         MigrationState::Running => None,
         MigrationState::Succeeded => Some((migration.to, migration.from)),
-        MigrationState::Cancelled | MigrationState::Failed(_) => Some((migration.from, migration.to)),
+        MigrationState::Cancelled | MigrationState::Failed(_) => {
+            migration.is_accepted.then_some((migration.from, migration.to))
+        }
     }
 }
 

@@ -144,6 +144,9 @@ impl Export<'_> {
         self.link = Some(
             TargetLink::open(self.node, &target.address.for_clients(), routes.assignment.map.id, self.number).await?,
         );
+        if !self.migration.is_accepted {
+            self.order(MapChange::AcceptMigration(self.number)).await?;
+        }
         Ok(ExportEvent::Done)
     }
 
@@ -229,9 +232,13 @@ impl Export<'_> {
 
     async fn propose(&mut self, change: MapChange) -> Result<ExportEvent, String> {
         (self.link, self.changes) = (None, None);
-        let outcome = self.node.group.order(Order::Change(vec![change])).await;
+        let outcome = self.order(change).await;
         time::sleep(PROPOSAL_PAUSE).await;
-        outcome.map_err(|_| "the node stops")?.map(|()| ExportEvent::Done)
+        outcome.map(|()| ExportEvent::Done)
+    }
+
+    async fn order(&self, change: MapChange) -> Result<(), String> {
+        self.node.group.order(Order::Change(vec![change])).await.map_err(|_| "the node stops")?
     }
 
     async fn fail(&mut self, reason: &str, is_untouched: bool) -> Result<ExportEvent, String> {

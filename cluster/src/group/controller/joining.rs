@@ -191,7 +191,7 @@ impl GroupController {
         let is_target = self.record().and_then(GroupRecord::current_reign).is_some_and(|reign| reign.run == self.run);
         let own = known.and_then(|(map, id)| {
             let group = map.groups.get(&id)?;
-            let leftovers = if is_target && !expects_slots { map.hidden_slots(id) } else { group.leftovers.clone() };
+            let leftovers = if is_target && !expects_slots { map.copied_slots(id) } else { group.leftovers.clone() };
             Some((group.slots.clone(), leftovers))
         });
         let own = own.or_else(|| Some((self.nodes_file.as_ref()?.own_slots(), SlotSet::default())));

@@ -230,6 +230,8 @@ frozen! {
         SetLibraries(texts: SharedTexts),
         RequireEpoch(number: u64),
         RequireNoSlots(node: NodeId),
+    } lacks {
+        AcceptMigration,
     };
 }
 
@@ -284,6 +286,8 @@ frozen! {
         to: GroupId,
         primaries: (NodeId, NodeId),
         state: MigrationState,
+    } requires {
+        is_accepted: true,
     };
 
     enum MigrationState {

@@ -1,13 +1,14 @@
 //! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it,
-//! a node's condition, and the messages `Shortfall` and `Introduction`.
+//! a node's condition, a migration's acceptance, and the messages `Shortfall` and `Introduction`.
 //!
 //! This file has the types that differ from version 3, and the types that contain them. After the release of 0.4.0,
 //! their fields and variants never change.
 
 use super::frozen::{Frozen, frozen};
 use super::version3::{
-    Applicant, ClusterMap, Expulsion, GroupId, Identity, LinkReport, LogEnd, MapChange, MapEntry, Members, Memory,
-    NodeAddress, NodeEntry, NodeId, NodeLoad, Pairs, RaftKind, RequestNumber, VoterChange,
+    Applicant, Arrival, Expulsion, GroupId, GroupRecord, HashSlot, Identity, LinkReport, LogEnd, Members, Memory,
+    MigrationState, NodeAddress, NodeEntry, NodeId, NodeLoad, Pairs, RaftKind, RequestNumber, RequestOutcome,
+    SharedTexts, SlotSet, VoterChange,
 };
 use super::working;
 use crate::group::versions::ProtocolVersion;
@@ -149,5 +150,64 @@ frozen! {
         identity: Identity,
         memories: Pairs<NodeId, Memory>,
         log: Option<ControlLog>,
+    };
+}
+
+// The map and its entries.
+frozen! {
+    enum MapEntry {
+        Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
+        Elect { after: u64, preferred: Option<NodeId> },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members },
+        Reconfigure { after: u64, members: Members },
+        Activate { epoch: u64 },
+        NoteDown(nodes: Members),
+        Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    };
+
+    enum MapChange {
+        AddSlots(slots: SlotSet),
+        DeleteSlots(slots: SlotSet),
+        MarkMigrating { slot: HashSlot, to: NodeId },
+        MarkImporting { slot: HashSlot, from: NodeId },
+        MarkStable(slot: HashSlot),
+        AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
+        BeginMigration { slots: SlotSet, to: NodeId },
+        CancelMigration(number: u64),
+        FinishMigration { number: u64, offset: u64 },
+        FailMigration { number: u64, reason: String, is_untouched: bool },
+        NotePurged { epoch: u64, slots: SlotSet },
+        Replicate(node: NodeId),
+        Detach { run: u64 },
+        Remove { node: NodeId, is_forced: bool },
+        Elect { accepts_loss: bool },
+        SetUsers { changes: SharedTexts, seen: u64 },
+        SetLibraries(texts: SharedTexts),
+        RequireEpoch(number: u64),
+        RequireNoSlots(node: NodeId),
+        AcceptMigration(number: u64),
+    };
+
+    struct ClusterMap {
+        id: GroupId,
+        nodes: Pairs<NodeId, NodeEntry>,
+        homes: Pairs<NodeId, GroupId>,
+        groups: Pairs<GroupId, GroupRecord>,
+        migrations: Pairs<u64, Migration>,
+        down: Members,
+        removed: Vec<NodeId>,
+        users: SharedTexts,
+        users_changed_at: Pairs<Vec<u8>, u64>,
+        libraries: SharedTexts,
+        requests: Pairs<NodeId, RequestOutcome>,
+    };
+
+    struct Migration {
+        slots: SlotSet,
+        from: GroupId,
+        to: GroupId,
+        primaries: (NodeId, NodeId),
+        state: MigrationState,
+        is_accepted: bool,
     };
 }

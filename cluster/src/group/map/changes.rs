@@ -2,6 +2,7 @@
 
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, NodeId};
+use crate::group::versions::{ProtocolVersion, VersionRange};
 use crate::ownership::OpenSlot;
 use simurgh_protocol::{HashSlot, SlotSet, planted};
 use std::collections::BTreeMap;
@@ -76,6 +77,8 @@ pub enum MapChange {
     AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
     /// The slots begin to move atomically to the group of `to`.
     BeginMigration { slots: SlotSet, to: NodeId },
+    /// The target of a migration has no keys in its slots.
+    AcceptMigration(u64),
     /// Ends a running migration without a change of owner.
     CancelMigration(u64),
     /// The target has committed all keys of a migration, up to this `offset` of its stream.
@@ -122,14 +125,21 @@ impl MapChange {
 }
 
 impl ClusterMap {
-    pub(super) fn fulfil(&mut self, index: u64, by: NodeId, number: RequestNumber, changes: &[MapChange]) {
+    pub(super) fn fulfil(
+        &mut self,
+        index: u64,
+        version: ProtocolVersion,
+        by: NodeId,
+        number: RequestNumber,
+        changes: &[MapChange],
+    ) {
         let last = self.requests.get(&by).map(|last| last.number);
         let is_repeated = last >= Some(number);
         planted!(RepeatedRequest, let is_repeated = false);
         if is_repeated {
             return;
         }
-        let refusal = self.changed_by(index, by, changes).map(|changed| *self = changed).err();
+        let refusal = self.changed_in(index, version, by, changes).map(|changed| *self = changed).err();
         if self.nodes.contains_key(&by) {
             self.requests.insert(by, RequestOutcome { number: number.max(last.unwrap_or_default()), refusal });
         }
@@ -143,11 +153,21 @@ impl ClusterMap {
 
     /// The map as it would be if the changes that `by` asks for were the entry at `index`.
     pub fn changed_by(&self, index: u64, by: NodeId, changes: &[MapChange]) -> Result<Self, Refusal> {
+        self.changed_in(index, VersionRange::OFFERED.newest, by, changes)
+    }
+
+    fn changed_in(
+        &self,
+        index: u64,
+        version: ProtocolVersion,
+        by: NodeId,
+        changes: &[MapChange],
+    ) -> Result<Self, Refusal> {
         if !MapChange::are_valid(changes) {
             return Err(format!("at most {CHANGES_MAX} changes of the cluster can be made at once"));
         }
         let mut map = self.clone();
-        changes.iter().try_for_each(|change| map.change(index, by, change))?;
+        changes.iter().try_for_each(|change| map.change(index, version, by, change))?;
         Ok(map)
     }
 
@@ -155,7 +175,7 @@ impl ClusterMap {
         self.homes.get(&node).copied().ok_or_else(|| "the node is not part of the cluster any more".to_owned())
     }
 
-    fn change(&mut self, index: u64, by: NodeId, change: &MapChange) -> Result<(), Refusal> {
+    fn change(&mut self, index: u64, version: ProtocolVersion, by: NodeId, change: &MapChange) -> Result<(), Refusal> {
         let own = self.home_of(by)?;
         match change {
             MapChange::AddSlots(slots) => self.add_slots(own, slots),
@@ -178,7 +198,8 @@ impl ClusterMap {
                 }
                 self.assign_slot(own, *slot, to)
             }
-            MapChange::BeginMigration { slots, to } => self.begin_migration(slots, self.home_of(*to)?),
+            MapChange::BeginMigration { slots, to } => self.begin_migration(version, slots, self.home_of(*to)?),
+            MapChange::AcceptMigration(number) => self.accept_migration(*number),
             MapChange::CancelMigration(number) => self.cancel_migration(*number),
             MapChange::FinishMigration { number, offset } => self.finish_migration(*number, *offset),
             MapChange::FailMigration { number, reason, is_untouched } => {

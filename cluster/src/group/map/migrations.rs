@@ -1,7 +1,9 @@
-//! Migrations in the map. One entry begins each, and one ends it: with a change of owner, or without.
+//! Migrations in the map. One entry begins each, one notes that its target has accepted it, and one ends it: with a change of owner,
+//! or without.
 
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, LogEnd, NodeId};
+use crate::group::versions::ProtocolVersion;
 use simurgh_protocol::{SlotSet, planted};
 
 /// How many migrations may run at once.
@@ -35,6 +37,8 @@ pub struct Migration {
     pub primaries: (NodeId, NodeId),
     /// Where it stands.
     pub state: MigrationState,
+    /// The target has found these slots empty, so any key that it has in them came from the source. Until then none is sent.
+    pub is_accepted: bool,
 }
 
 impl ClusterMap {
@@ -51,7 +55,12 @@ impl ClusterMap {
         }
     }
 
-    pub(super) fn begin_migration(&mut self, slots: &SlotSet, to: GroupId) -> Result<(), Refusal> {
+    pub(super) fn begin_migration(
+        &mut self,
+        version: ProtocolVersion,
+        slots: &SlotSet,
+        to: GroupId,
+    ) -> Result<(), Refusal> {
         let first = slots.first().ok_or("no slot is named")?;
         let from = self.owner_of(first).ok_or_else(|| format!("Slot {first} has no owner"))?;
         let (source, target) = (&self.groups[&from], &self.groups[&to]);
@@ -74,11 +83,19 @@ impl ClusterMap {
         }
         let (primaries, state) = ((sender.primary, receiver.primary), MigrationState::Running);
         let number = self.migrations.last_key_value().map_or(1, |(last, _)| last + 1);
-        self.migrations.insert(number, Migration { slots: slots.clone(), from, to, primaries, state });
+        // Version 3 has no entry for the acceptance.
+        let is_accepted = version < ProtocolVersion::V4;
+        self.migrations.insert(number, Migration { slots: slots.clone(), from, to, primaries, state, is_accepted });
         let ended = self.migrations.iter().filter(|(_, migration)| migration.state != MigrationState::Running);
         for old in ended.rev().skip(ENDED_MAX).map(|(number, _)| *number).collect::<Vec<_>>() {
             self.migrations.remove(&old);
         }
+        Ok(())
+    }
+
+    pub(super) fn accept_migration(&mut self, number: u64) -> Result<(), Refusal> {
+        let running = self.migrations.get_mut(&number).filter(|it| it.state == MigrationState::Running);
+        running.ok_or("it has ended")?.is_accepted = true;
         Ok(())
     }
 
@@ -114,7 +131,7 @@ impl ClusterMap {
     }
 
     fn leave_over(&mut self, ended: &Migration) {
-        if let Some(target) = self.groups.get_mut(&ended.to) {
+        if let Some(target) = self.groups.get_mut(&ended.to).filter(|_| ended.is_accepted) {
             planted!(LeftoversKept, return);
             target.leftovers = target.leftovers.union(&ended.slots);
         }

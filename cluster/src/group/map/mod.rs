@@ -208,7 +208,7 @@ impl ClusterMap {
                 }
             }
             MapEntry::NoteDown(nodes) => self.down.clone_from(nodes),
-            MapEntry::Requested { by, number, changes } => self.fulfil(index, *by, *number, changes),
+            MapEntry::Requested { by, number, changes } => self.fulfil(index, version, *by, *number, changes),
         }
     }
 

@@ -170,3 +170,16 @@ fn a_source_keeps_its_leftovers_if_their_new_owner_is_given_up() {
     cluster.order_all(targets.map(|node| (0, Order::Change(vec![MapChange::Remove { node, is_forced: true }]))));
     assert_eq!(fate(&cluster), (0, 1));
 }
+
+#[test]
+fn a_migration_makes_leftovers_at_its_target_only_once_that_has_accepted_it() {
+    let mut cluster = TestGroup::cluster(3);
+    let (slots, target) = (SlotSet::from(first_slot(0, 3)), cluster.view(2).own_id);
+    let begin = MapChange::BeginMigration { slots: slots.clone(), to: target };
+    let leftovers = |cluster: &TestGroup| cluster.view(2).map.unwrap().group_of(target).unwrap().1.leftovers.clone();
+
+    cluster.order_all([(0, Order::Change(vec![begin.clone(), MapChange::CancelMigration(1)]))]);
+    assert_eq!(leftovers(&cluster), SlotSet::default());
+    cluster.order_all([(0, Order::Change(vec![begin, MapChange::AcceptMigration(2), MapChange::CancelMigration(2)]))]);
+    assert_eq!(leftovers(&cluster), slots);
+}

@@ -4,6 +4,7 @@
 use super::{NEW, OLD, samples};
 use crate::group::condition::{ClusterWeight, Condition};
 use crate::group::consensus::{LogEntry, Payload};
+use crate::group::map::RequestNumber;
 use crate::group::message::Message;
 use crate::group::wire::{Agreement, Greeting, Handshake, Side};
 use crate::group::*;
@@ -77,7 +78,7 @@ fn version_3_is_read_as_recorded() {
     }
 }
 
-/// The samples of version 3, a beacon for each hindrance, and the new message.
+/// The samples of version 3, a beacon for each hindrance, and the new messages.
 fn messages_of_version_4() -> Vec<(String, Message)> {
     use Hindrance::*;
     let mut messages: Vec<_> = samples::messages().into_iter().collect();
@@ -106,6 +107,11 @@ fn messages_of_version_4() -> Vec<(String, Message)> {
     messages.push(("shortfall".to_owned(), Message::Shortfall { run: 94, had: LogEnd { epoch: 95, offset: 96 } }));
     let address = NodeAddress { host: "moved".to_owned(), port: 97, group_port: 98 };
     messages.push(("introduction".to_owned(), Message::Introduction(vec![address])));
+    let number = RequestNumber { life: 99, count: 100 };
+    messages.push((
+        "accept-migration".to_owned(),
+        Message::Request { number, changes: vec![MapChange::AcceptMigration(1)] },
+    ));
     messages
 }
 

@@ -91,7 +91,14 @@ fn map() -> ClusterMap {
         MigrationState::Cancelled,
         MigrationState::Failed("why".into()),
     ];
-    let migration = |state| Migration { slots: slots(20, 29), from: FIRST, to: SECOND, primaries: (A, C), state };
+    let migration = |state| Migration {
+        slots: slots(20, 29),
+        from: FIRST,
+        to: SECOND,
+        primaries: (A, C),
+        state,
+        is_accepted: true,
+    };
     let outcome = RequestOutcome { number: RequestNumber { life: 18, count: 19 }, refusal: Some("no".into()) };
     let nodes = [A, B, C, D].into_iter().zip((0..).map(node)).collect();
     ClusterMap {
