@@ -98,9 +98,10 @@ pub const CLUSTER_POINTS: [&str; 6] = [
 ];
 
 /// The points of the scenario `mishaps`.
-pub const MISHAP_POINTS: [&str; 4] = [
+pub const MISHAP_POINTS: [&str; 5] = [
     "a command was refused because it would erase keys",
     "a cluster started from copies of its folders",
+    "a cluster formed from the files of Redis",
     "an operator recovered a cluster without its majority",
     "a removed node was brought back with its keys",
 ];

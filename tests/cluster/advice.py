@@ -204,3 +204,30 @@ def one_node_of_a_lost_group_returns_with_its_keys(cluster: HostedCluster) -> No
     wait_for(lambda: "takes over" in cluster.tool("recover", nodes[0])[1], "the plan", pause=0.5)
     recover(cluster, "takes over")
     forget(cluster, former)
+
+
+@advice
+def a_recovery_waits_for_a_node_that_loads(cluster: HostedCluster) -> None:
+    loader, second, _ = cluster.create(3, 0)
+    loader.ask("BGREWRITEAOF")
+    wait_for(lambda: "aof_rewrite_in_progress:0" in loader.ask("INFO persistence"), "the rewrite")
+    loader.stop()
+    loader.options += ["--key-load-delay", "200000"]
+    loader.launch()
+    wait_for(lambda: loader.ask("PING").startswith("LOADING"), "the loading", passing=(OSError,))
+    expect(cluster.tool("recover", second, "--accept-loss"), 1, "LOADING")
+
+
+@advice
+def strays_that_do_not_fit_stay_until_their_owner_has_more_memory(cluster: HostedCluster) -> None:
+    holder, owner, _ = cluster.create(3, 0)
+    # Small keys in another slot make the tool underestimate the strays.
+    holder.ask("EVAL", "for i = 1, 5000 do redis.call('SET', KEYS[1] .. i, 1) end", 1, "{f}")
+    for number in range(24):
+        holder.order(f"SET {{b}}large{number}", "x" * 1_000_000, "EX", 9000)
+    owner.order("CONFIG SET maxmemory 16mb maxmemory-policy volatile-lru")
+    owner.order("CLUSTER SETSLOT 3300 NODE", owner.id)
+    expect(cluster.tool("recover", owner, "--accept-loss"), 1, "Raise that maxmemory")
+    owner.order("CONFIG SET maxmemory 100mb")
+    recover(cluster, "keys")
+    assert owner.ask("CLUSTER COUNTKEYSINSLOT 3300") == "44"

@@ -387,6 +387,8 @@ def the_nodes_start_on_the_folders_of_redis(cluster: HostedCluster) -> None:
 def a_slot_is_taken_and_its_way_back_meets_a_failover(cluster: HostedCluster) -> None:
     nodes = cluster.create()
     first = nodes[0].id
+    # In Redis, the slot changes its owner only if the taker has the higher epoch.
+    nodes[1].ask("CLUSTER BUMPEPOCH")
     nodes[1].order("CLUSTER SETSLOT 3300 NODE", nodes[1].id)
     time.sleep(1)
     nodes[3].stop()

@@ -197,11 +197,16 @@ impl SimGroup {
     pub fn terminate(&self, node: usize, down_ms: u64) {
         let place = &self.world.nodes[node];
         self.world.note_event(place, "gets SIGTERM", None);
-        let own = &mut self.state().nodes[node];
-        (own.down_ms, own.is_asked_to_stop) = (down_ms, true);
+        self.expect_stop(node, down_ms);
         if place.is_serving() {
             place.machine.terminate();
         }
+    }
+
+    /// Lets the node end its present life by itself. It starts again `down_ms` later.
+    pub fn expect_stop(&self, node: usize, down_ms: u64) {
+        let own = &mut self.state().nodes[node];
+        (own.down_ms, own.is_asked_to_stop) = (down_ms, true);
     }
 
     /// Whether a life may end in this way without a crash.

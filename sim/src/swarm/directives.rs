@@ -68,7 +68,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("plugin-fuel", &["100000", "4000000"]),
     ("script-max-memory", &["16mb", "1gb"]),
     ("simurgh-advertised-version", &["7.2.4"]),
-    ("shutdown-on-sigterm", &["default", "save", "nosave", "now", "now force"]),
+    ("shutdown-on-sigterm", &["default", "save", "nosave", "now", "now force", "safe", "now failover"]),
     ("shutdown-timeout", &["0", "1"]),
     ("hz", &["1", "2", "100", "500"]),
     ("save", &["", "1 1"]),

@@ -153,6 +153,14 @@ impl LocalCluster {
         (1..=self.nodes).map(|node| info(&mut self.client(node), "run_id")).collect()
     }
 
+    pub fn signal(&self, node: u16, name: &str) {
+        signal(name, &info(&mut self.client(node), "process_id"));
+    }
+
+    pub fn log(&self, node: u16) -> String {
+        fs::read_to_string(self.path(&format!("node-{node}/simurgh.log"))).unwrap()
+    }
+
     pub fn wait_until_whole(&self) {
         wait_until("a whole cluster", || our_tool(&["cluster", "status", &self.address(1)]).0);
     }

@@ -87,6 +87,23 @@ fn a_migration_that_is_cancelled_leaves_the_keys_that_its_target_had_before() {
 }
 
 #[test]
+fn a_safe_stop_is_refused_until_the_primary_has_handed_over() {
+    let cluster = LocalCluster::start_with(2, 1, "shutdown-on-sigterm safe");
+    let is_primary = |node| cluster.ask(node, "ROLE").starts_with("master");
+    let (primary, replica) = if is_primary(1) { (1, 2) } else { (2, 1) };
+    let first_run = cluster.run_ids();
+
+    assert_has(&ask(&mut cluster.client(primary), "SHUTDOWN SAFE"), "Errors trying to SHUTDOWN");
+    cluster.signal(primary, "TERM");
+    wait_until("the refusal is logged", || cluster.log(primary).contains("shutdown-on-sigterm has safe"));
+    assert_eq!(cluster.run_ids(), first_run);
+
+    cluster.ask(primary, "SET b kept");
+    let _ = cluster.client(primary).ask(&["SHUTDOWN", "NOW", "FAILOVER"]);
+    wait_for_reply(&mut cluster.client(replica), "GET b", "kept");
+}
+
+#[test]
 fn the_node_timeout_that_is_shown_is_in_force_and_survives_a_rewrite() {
     let cluster = LocalCluster::start_with(2, 2, "group-timeout-ms 2000");
     assert_eq!(cluster.ask(1, "CONFIG GET cluster-node-timeout"), "cluster-node-timeout 2000");

@@ -17,9 +17,10 @@ const LONG_OUTAGE_MS: u64 = 6000;
 impl Mishaps {
     pub(super) async fn meet_accident(&mut self) {
         let node = self.any_node();
-        match self.random.below(10) {
+        match self.random.below(11) {
             0..3 => self.lose_data(node).await,
             3 | 4 => self.start_from_copies().await,
+            10 => self.move_in().await,
             _ if self.is_cache => self.lose_data(node).await,
             5 => self.lose_majority(node).await,
             6 => {
@@ -33,7 +34,7 @@ impl Mishaps {
     }
 
     /// Whether the cluster is whole and at rest, and stays so for a moment.
-    async fn is_calm(&mut self) -> bool {
+    pub(super) async fn is_calm(&mut self) -> bool {
         let was_parted = std::mem::take(&mut self.was_parted);
         let index = |node| self.view(node).map(|view| view.map_index);
         let is_at_rest = || {

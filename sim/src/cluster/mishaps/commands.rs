@@ -8,6 +8,7 @@ use simurgh_kernel::time;
 use super::Mishaps;
 use super::ledger::{TAGS, slot_of};
 use crate::client::{SimClient, text, try_ask};
+use crate::group::OUTAGE_MS_MAX;
 use crate::options::Crash;
 use crate::swarm::administration::choose;
 use crate::tally;
@@ -39,6 +40,21 @@ const SEQUENCES: &[&[&str]] = &[
     // `redis-cli --cluster del-node`, and then `add-node`.
     &["2 CLUSTER FORGET $1", "1 CLUSTER RESET", "1 CLUSTER MEET $main", "1 CLUSTER REPLICATE $2"],
     &["1 STOP", "2 CLUSTER FORGET $1", "1 WAIT", "1 CLUSTER RESET"],
+    // The target has the only copy of the slot's keys, and misses the whole migration.
+    &[
+        "2 CLUSTER SETSLOT $slot NODE $2",
+        "1 STOP",
+        "2 CLUSTER MIGRATESLOTS SLOTSRANGE $slot $slot NODE $1",
+        "2 CLUSTER {INFO|CANCELSLOTMIGRATIONS}",
+    ],
+    &[
+        "1 DEBUG SLOTMIGRATION PREVENT-PAUSE 1",
+        "1 CLUSTER MIGRATESLOTS SLOTSRANGE $slot $slot NODE $2",
+        "1 WAIT",
+        "2 CLUSTER {INFO|FAILOVER|MIGRATION CANCEL ALL|SETSLOT $slot NODE $2}",
+        "1 DEBUG SLOTMIGRATION PREVENT-PAUSE 0",
+    ],
+    &["1 SHUTDOWN {FAILOVER|NOW FAILOVER|SAFE|SAFE FORCE}"],
 ];
 
 impl Mishaps {
@@ -66,7 +82,7 @@ impl Mishaps {
                 *id = self.view(node).map_or_else(|| id.clone(), |view| cluster_id(view.own_id.0));
             }
             match template {
-                "STOP" if self.is_cache => return,
+                _ if self.is_cache && (template == "STOP" || template.starts_with("SHUTDOWN")) => return,
                 "STOP" => {
                     self.nodes.crash(node, Crash::Kill, 2000);
                     time::sleep(Duration::from_millis(self.random.below(1800))).await;
@@ -75,6 +91,9 @@ impl Mishaps {
                 _ => {
                     let command =
                         self.fill(template, tag, (first, second)).replace("$1", &ids[0]).replace("$2", &ids[1]);
+                    if template.starts_with("SHUTDOWN") {
+                        self.nodes.expect_stop(node, self.random.below(OUTAGE_MS_MAX));
+                    }
                     let reply = self.order(node, &command).await;
                     if reply.contains("containing keys") || reply.contains("only copy") {
                         tally::reach("a command was refused because it would erase keys");

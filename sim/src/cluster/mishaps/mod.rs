@@ -8,11 +8,13 @@
 //! | `ledger` | the keys that must be kept |
 //! | `commands` | what the operator sends |
 //! | `accidents` | what happens to the nodes |
+//! | `moving_in` | a start from folders as Redis leaves them |
 //! | `repair` | the operator who follows the advice |
 
 mod accidents;
 mod commands;
 mod ledger;
+mod moving_in;
 mod repair;
 
 use std::sync::Arc;
@@ -47,6 +49,10 @@ pub async fn run_mishaps(world: SimWorld) {
     let is_cache = world.options.has_async_group() && random.chance(3);
     for node in nodes.state().nodes.iter_mut().filter(|_| is_cache) {
         settings::set(&mut node.settings, ConfigKey::AppendOnly, "no");
+    }
+    let stop_options = *random.pick(&["default", "default", "safe", "now failover"]);
+    for node in &mut nodes.state().nodes {
+        settings::set(&mut node.settings, ConfigKey::ShutdownOnSigterm, stop_options);
     }
     // Terms and epochs begin anew at any step, so the judges of testimony only keep the nodes' views.
     nodes.state().is_rebuilt = true;
