@@ -3,7 +3,7 @@
 use super::condition::{Condition, Hindrance};
 use super::consensus::{AppliedState, RaftMessage};
 use super::map::{ClusterMap, MapChange, MapEntry, RequestNumber};
-use super::names::{GroupId, LogEnd, NodeAddress, NodeId, is_valid_name};
+use super::names::{GroupId, LogEnd, Members, NodeAddress, NodeId, is_valid_name};
 use super::node_entry::NodeEntry;
 use super::versions::ProtocolVersion;
 use simurgh_protocol::SlotSet;
@@ -81,6 +81,8 @@ pub(super) struct Beacon {
     pub is_stopping: bool,
     pub load: NodeLoad,
     pub condition: Condition,
+    /// On a voter: the nodes of its map that it has not heard lately. It bears witness to all others.
+    pub unheard: Option<Members>,
 }
 
 /// What a node says that looks for a cluster.
@@ -180,6 +182,11 @@ impl Beacon {
     pub fn hindrance(&self) -> Option<Hindrance> {
         let stopping = self.is_stopping.then_some(Hindrance::Stopping);
         stopping.or(self.condition.hindrance).or(self.is_disk_failing.then_some(Hindrance::LogFails))
+    }
+
+    /// Whether the sender says that it hears `node`.
+    pub fn hears(&self, node: NodeId) -> bool {
+        self.unheard.as_ref().is_some_and(|unheard| !unheard.contains(&node))
     }
 
     /// Whether the node could acknowledge a primary's stream.

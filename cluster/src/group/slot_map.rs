@@ -67,11 +67,11 @@ impl GroupView {
         self.has_usable_map() && !self.is_cluster_down && (self.takes_writes || !self.others.is_empty())
     }
 
-    /// Whether a node of the map has been silent for the timeout.
+    /// Whether a node of the map has been silent for the timeout, for this node and for most voters.
     #[must_use]
     pub fn is_down(&self, id: NodeId) -> bool {
         let own = self.node(id).map(|node| node.health == NodeHealth::Down);
-        own.or(self.others.get(&id).map(|other| other.is_down)).unwrap_or(true)
+        own.or(self.others.get(&id).map(|other| other.is_down)).unwrap_or(true) && !self.overheard.contains(&id)
     }
 
     /// The node that a redirect to this group names. `None` while no other node is known to serve its slots.

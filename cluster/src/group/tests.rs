@@ -46,6 +46,8 @@ struct TestGroup {
     refuses_failover: bool,
     waits_for_quorum: bool,
     node_timeout_ms: u64,
+    /// The pairs of nodes between which no frame passes.
+    cuts: Vec<[usize; 2]>,
     frames_sent: usize,
     bytes_sent: usize,
     versions_sent: BTreeSet<ProtocolVersion>,
@@ -176,6 +178,9 @@ impl TestGroup {
     }
 
     fn transmit(&mut self, from: usize, to: usize, frame: Bytes) {
+        if self.cuts.contains(&[from, to]) || self.cuts.contains(&[to, from]) {
+            return;
+        }
         self.frames_sent += 1;
         self.bytes_sent += frame.len();
         self.versions_sent.insert(wire::split_version(&frame[wire::HEADER_BYTES..]).0);

@@ -3,7 +3,7 @@
 use super::condition::{Hindrance, SafetySettings};
 use super::map::{ClusterMap, majority_of};
 use super::message::NodeLoad;
-use super::names::{GroupId, LogEnd, NodeId};
+use super::names::{GroupId, LogEnd, Members, NodeId};
 use super::node_entry::NodeEntry;
 use super::versions::{ProtocolVersion, VersionRange};
 use simurgh_protocol::SlotSet;
@@ -217,6 +217,8 @@ pub struct GroupView {
     pub map: Option<Arc<ClusterMap>>,
     /// The nodes of the other groups.
     pub others: BTreeMap<NodeId, OtherNode>,
+    /// The nodes that this one does not hear, although most voters do.
+    pub overheard: Members,
     /// Some slot has no primary, and the cluster requires that all have.
     pub is_cluster_down: bool,
 }
@@ -255,6 +257,7 @@ impl GroupView {
             own_entry: None,
             map: None,
             others: BTreeMap::new(),
+            overheard: Members::new(),
             is_cluster_down: true,
         }
     }

@@ -12,6 +12,7 @@
 //! | `adoption` | forming the cluster that Redis's `nodes.conf` describes |
 //! | `recovery` | going on after the majority of the voters is gone |
 //! | `routes` | what requests are routed by |
+//! | `hearsay` | silent nodes that the other voters hear |
 //! | `orders` | what operators ask for |
 //! | `fitness` | whether a write would commit on this node |
 //! | `succession` | how a primary gives up its role |
@@ -20,6 +21,7 @@
 mod adoption;
 mod events;
 mod fitness;
+mod hearsay;
 mod inbox;
 mod joining;
 mod meeting;
@@ -326,12 +328,14 @@ impl GroupController {
             nodes().filter(|node| *node != self.identity.id && is_silent(node)).collect()
         };
         let age_ms = |since_ms: u64| self.now_ms - since_ms.max(self.peers.watching_since_ms);
-        let planner = Planner {
+        let overheard = self.overheard();
+        let mut planner = Planner {
             leader: self.identity.id,
             applied,
             alive: self.peers.alive(self.now_ms, timeout_ms).chain([(self.identity.id, &own)]).collect(),
             lost: silent_for(timeout_ms),
             failed: silent_for(self.settings.failover_ms),
+            overheard,
             stopped: nodes().filter(has_stopped).collect(),
             in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
             is_leaving: self.meetings.is_applying(),
@@ -340,6 +344,7 @@ impl GroupController {
             failover_ms: self.settings.failover_ms,
             epoch_ages_ms: self.epochs_seen.iter().map(|(id, (_, since_ms))| (*id, age_ms(*since_ms))).collect(),
         };
+        planner.spare_overheard(|node| self.peers.heard.get(&node).is_some_and(|peer| peer.beacon.may_lead_alone));
         planner.decide()
     }
 

@@ -188,6 +188,7 @@ impl GroupController {
                 former_id: self.former_id(),
                 weight: self.weight(),
             },
+            unheard: self.unheard(),
         })
     }
 

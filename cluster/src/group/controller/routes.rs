@@ -57,7 +57,9 @@ impl GroupController {
     fn note_unserved(&mut self) {
         let has_majority = self.has_majority();
         let groups = self.map().filter(|_| has_majority).into_iter().flat_map(|map| &map.groups);
-        let is_served = |group: &GroupRecord| group.current_reign().is_some_and(|reign| !self.is_down(reign.primary));
+        let is_served = |group: &GroupRecord| {
+            group.current_reign().is_some_and(|reign| !self.is_down(reign.primary) || self.is_overheard(reign.primary))
+        };
         let unserved = groups.filter(|(_, group)| !group.slots.is_empty() && !is_served(group));
         let since_ms = |id| self.routes.unserved_since_ms.get(id).copied().unwrap_or(self.now_ms);
         self.routes.unserved_since_ms = unserved.map(|(id, _)| (*id, since_ms(id))).collect();

@@ -24,6 +24,7 @@ impl GroupController {
             may_have_last_copy: self.may_have_last_copy(false),
             has_lost_writes: self.has_lost_writes,
             is_sharded: self.settings.is_sharded,
+            overheard: self.overheard(),
             last_place: self.last_place(),
             obstacle: if self.identity.is_removed { Some(self.way_back().to_owned()) } else { self.obstacle.clone() },
             lacks_peers: self.settings.peers.is_empty(),

@@ -67,6 +67,7 @@ frozen! {
         load: NodeLoad,
     } omits {
         condition: working::Condition::default(),
+        unheard: None,
     };
 
     enum Applicant {

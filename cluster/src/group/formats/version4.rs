@@ -1,5 +1,5 @@
 //! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it,
-//! a node's condition, a migration's acceptance, and the messages `Shortfall` and `Introduction`.
+//! a node's condition, the nodes that a voter does not hear, a migration's acceptance, and the messages `Shortfall` and `Introduction`.
 //!
 //! This file has the types that differ from version 3, and the types that contain them. After the release of 0.4.0,
 //! their fields and variants never change.
@@ -76,6 +76,7 @@ frozen! {
         is_stopping: bool,
         load: NodeLoad,
         condition: Condition,
+        unheard: Option<Members>,
     };
 
     struct Condition {

@@ -38,6 +38,8 @@ pub(super) struct Planner<'a> {
     pub lost: Members,
     /// Those of them that have been silent for `failover_ms`.
     pub failed: Members,
+    /// Those of them that most voters hear.
+    pub overheard: Members,
     /// Those of them that have stopped in order.
     pub stopped: Members,
     /// The nodes that have Raft's whole log.
@@ -62,7 +64,18 @@ impl Planner<'_> {
         entries.extend(self.alive.iter().filter_map(|(node, peer)| self.admit(*node, peer)));
         entries.extend(self.note_down());
         let proposal = (!entries.is_empty()).then_some(Decision::Propose(entries));
-        proposal.or_else(|| self.change_voters()).or_else(|| self.raise_version()).or_else(|| self.leave_to_replica())
+        proposal
+            .or_else(|| self.better_listener().map(Decision::Transfer))
+            .or_else(|| self.change_voters())
+            .or_else(|| self.raise_version())
+            .or_else(|| self.leave_to_replica())
+    }
+
+    /// A node has not failed if only this leader cannot hear it. Another leader will judge it, or else it stays if it `leads_alone`,
+    /// because its writes would be lost.
+    pub fn spare_overheard(&mut self, leads_alone: impl Fn(NodeId) -> bool) {
+        let has_other_judge = self.better_listener().is_some();
+        self.failed.retain(|node| !(self.overheard.contains(node) && (has_other_judge || leads_alone(*node))));
     }
 
     fn map(&self) -> &ClusterMap {
@@ -109,8 +122,12 @@ impl Planner<'_> {
         let map = self.map();
         let is_down =
             |node: &NodeId| self.lost.contains(node) || (map.down.contains(node) && !self.alive.contains_key(node));
-        let down: Members =
-            map.nodes.keys().copied().filter(|node| map.nodes.len() > GROUP_NODES_MAX && is_down(node)).collect();
+        let down: Members = map
+            .nodes
+            .keys()
+            .copied()
+            .filter(|node| map.nodes.len() > GROUP_NODES_MAX && is_down(node) && !self.overheard.contains(node))
+            .collect();
         (down != map.down).then_some(MapEntry::NoteDown(down))
     }
 }

@@ -90,7 +90,28 @@ impl Planner<'_> {
             |node: NodeId| self.map().group_of(node)?.1.current_reign().filter(|reign| reign.primary == node);
         reign_of(self.leader).filter(|reign| reign.is_active)?;
         let is_sound = |node| self.beacon(node).is_some_and(|it| it.can_copy() && !it.condition.has_slow_saves);
-        self.other_voters().find(|node| reign_of(*node).is_none() && is_sound(*node)).map(Decision::Transfer)
+        self.other_voters()
+            .find(|node| reign_of(*node).is_none() && is_sound(*node) && !self.misses_a_node(*node))
+            .map(Decision::Transfer)
+    }
+
+    /// A voter that hears the nodes which this leader only overhears, and all others too.
+    pub(super) fn better_listener(&self) -> Option<NodeId> {
+        let hears_all = |voter: &NodeId| {
+            let beacon = self.beacon(*voter).filter(|it| it.can_copy() && !it.condition.has_slow_saves);
+            beacon.is_some_and(|it| self.overheard.iter().all(|node| it.hears(*node))) && !self.misses_a_node(*voter)
+        };
+        self.other_voters().find(hears_all).filter(|_| !self.overheard.is_empty())
+    }
+
+    /// Whether a voter does not hear a node that this leader hears.
+    fn misses_a_node(&self, voter: NodeId) -> bool {
+        let unheard = self.beacon(voter).and_then(|beacon| beacon.unheard.as_ref());
+        let is_fresh = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.timeout_ms / 4;
+        unheard
+            .into_iter()
+            .flatten()
+            .any(|node| self.alive.get(node).is_some_and(is_fresh) && !self.lost.contains(node))
     }
 
     fn other_voters(&self) -> impl Iterator<Item = NodeId> {

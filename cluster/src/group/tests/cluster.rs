@@ -213,3 +213,17 @@ fn a_source_may_confirm_its_last_slot_after_its_group_has_ended() {
     assert_eq!(cluster.map(2).groups.len(), 1);
     assert_eq!(cluster.order(0, assign(Some(epoch))), Ok(()));
 }
+
+#[test]
+fn a_cut_between_any_two_nodes_changes_no_primary_and_closes_no_slot() {
+    for cut in (0..6).flat_map(|one| (0..one).map(move |other| [one, other])) {
+        let mut cluster = TestGroup::cluster(3);
+        cluster.run(1000);
+        cluster.cuts.push(cut);
+        cluster.run(12_000);
+        for (asked, group) in (0..6).flat_map(|asked| (0..3).map(move |group| (asked, group))) {
+            assert_eq!(cluster.primary_of(first_slot(group, 3), asked), Some(2 * group), "{cut:?}, at node {asked}");
+            assert!(cluster.view(asked).is_cluster_up(), "{cut:?}, at node {asked}");
+        }
+    }
+}

@@ -85,6 +85,7 @@ fn messages_of_version_4() -> Vec<(String, Message)> {
     let hindrances = [Loading, Stopping, LogFails, LogHangs, Script, SnapshotFails, Unreachable, NoQuorum];
     for (number, hindrance) in hindrances.into_iter().enumerate() {
         let mut beacon = samples::beacon(0);
+        beacon.unheard = (number == 0).then(|| [NodeId(94)].into());
         beacon.condition = Condition {
             hindrance: Some(hindrance),
             is_applying: number == 0,

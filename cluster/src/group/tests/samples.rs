@@ -217,6 +217,7 @@ pub fn beacon(number: u16) -> Box<Beacon> {
         is_stopping: number == 5,
         load: NodeLoad { keys: 66, memory_bytes: 67, commands_per_second: 68 },
         condition: Default::default(),
+        unheard: None,
     })
 }
 
