@@ -6,6 +6,7 @@
 //! | `changes` | the changes that it collects meanwhile |
 //! | `target_link` | its connection to the target |
 //! | `purge` | deletes the keys of slots that have left, or that have not arrived |
+//! | `strays` | spares keys that were there before a migration |
 //! | `last_slot` | lets a group that has given away its last slot join the taker |
 //! | `libraries` | loads the function libraries that all groups share |
 //!
@@ -16,6 +17,7 @@ mod export;
 mod last_slot;
 mod libraries;
 mod purge;
+mod strays;
 mod target_link;
 
 use crate::urgent_hold::hold_for_group;
@@ -55,6 +57,7 @@ impl SlotKeeper {
         let owned =
             |routes: &Option<Arc<Routes>>| routes.as_ref().and_then(|routes| Some(routes.group()?.slots.clone()));
         let now = node.slots.routes();
+        strays::follow(node, &mut HeldShards(&mut held), before.as_deref(), now.as_deref());
         let nodes = now.as_ref().and_then(|routes| Some(routes.group()?.reign.as_ref()?.members.len()));
         node.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
         if owned(&before) != owned(&now) {

@@ -35,8 +35,8 @@ fn due(node: &Node) -> Option<Due> {
     let (routes, start) = node.slots.routes().zip(node.store.commitment.led())?;
     let leftovers = &routes.group().filter(|_| routes.assignment.group == start.group)?.leftovers;
     let view = node.group.view().filter(|_| !leftovers.is_empty())?;
-    let spared = view.orphaned(leftovers);
-    let deleted = view.deletable(leftovers);
+    let spared = view.orphaned(leftovers).union(&leftovers.intersection(&node.slots.strays()));
+    let deleted = view.deletable(leftovers).without(&spared);
     (!deleted.is_empty() || !spared.is_empty()).then_some(Due { epoch: start.epoch, deleted, spared })
 }
 

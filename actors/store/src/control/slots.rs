@@ -85,12 +85,19 @@ pub struct SlotTable {
     exports: Lock<BTreeMap<u64, ExportProgress>>,
     /// Incoming slots that another node may already know as this group's.
     expected: Lock<SlotSet>,
+    strays: Lock<SlotSet>,
 }
 
 impl SlotTable {
     pub fn new(is_cluster: bool) -> Self {
         let served = (0..if is_cluster { SLOTS } else { 0 }).map(|_| AtomicBool::new(false)).collect();
-        Self { served, routes: Lock::default(), exports: Lock::default(), expected: Lock::default() }
+        Self {
+            served,
+            routes: Lock::default(),
+            exports: Lock::default(),
+            expected: Lock::default(),
+            strays: Lock::default(),
+        }
     }
 
     /// Whether a primary serves this slot of the keyspace without a further check.
@@ -158,6 +165,11 @@ impl SlotTable {
 
     fn expected(&self) -> LockGuard<'_, SlotSet> {
         self.expected.lock()
+    }
+
+    /// Slots with keys that no migration has brought or taken, although the group does not own them. No purge deletes these.
+    pub fn strays(&self) -> LockGuard<'_, SlotSet> {
+        self.strays.lock()
     }
 
     /// The migrations that this node is sending, by their numbers.
