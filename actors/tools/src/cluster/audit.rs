@@ -8,21 +8,24 @@ use super::survey::{Survey, SurveyedGroup};
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What a primary holds. A part is `None` if the node is too old for the question, or the user may not ask it.
 #[derive(Default)]
 pub struct Holdings {
     inventory: Option<Inventory>,
-    libraries: Option<BTreeSet<String>>,
+    /// The code of each library, by its name.
+    libraries: Option<BTreeMap<String, String>>,
 }
 
 impl Holdings {
     pub async fn of(server: &mut RemoteServer) -> Result<Self> {
         let inventory = Inventory::parse(&server.exchange(&["CLUSTER", "INVENTORY"]).await?);
-        let listed = Some(server.exchange(&["FUNCTION", "LIST"]).await?).filter(|it| !matches!(it, Value::Error(_)));
-        let names = |listed: Value| items_of(&listed).iter().map(|it| text_of(field(it, "library_name"))).collect();
-        Ok(Self { inventory, libraries: listed.map(names) })
+        let listed =
+            Some(server.exchange(&["FUNCTION", "LIST", "WITHCODE"]).await?).filter(|it| !matches!(it, Value::Error(_)));
+        let library = |it: &Value| (text_of(field(it, "library_name")), text_of(field(it, "library_code")));
+        let libraries = listed.map(|listed| items_of(&listed).iter().map(library).collect());
+        Ok(Self { inventory, libraries })
     }
 }
 
@@ -74,7 +77,8 @@ impl Audit<'_> {
 
     /// A sentence for each group whose keys were not judged, or that has slots and lacks a library of another group.
     pub fn notes(&self) -> Vec<String> {
-        let all: BTreeSet<&String> = self.holdings().flat_map(|(_, it)| it.libraries.iter().flatten()).collect();
+        let all: BTreeSet<&String> =
+            self.holdings().flat_map(|(_, it)| it.libraries.iter().flat_map(BTreeMap::keys)).collect();
         let mut notes = Vec::new();
         for (group, Holdings { inventory, libraries }) in self.holdings() {
             if inventory.is_none() {
@@ -84,10 +88,19 @@ impl Audit<'_> {
                 ));
             }
             let own = libraries.as_ref().filter(|_| !group.charted.slots.is_empty());
-            for name in all.iter().filter(|name| own.is_some_and(|own| !own.contains(**name))) {
+            for name in all.iter().filter(|name| own.is_some_and(|own| !own.contains_key(**name))) {
                 notes.push(format!(
                     "{} lacks the library {name}, which other groups have. Send it FUNCTION LOAD",
                     group.name()
+                ));
+            }
+        }
+        for name in all {
+            let owners = self.holdings().filter(|(group, _)| !group.charted.slots.is_empty());
+            let versions: BTreeSet<_> = owners.filter_map(|(_, it)| it.libraries.as_ref()?.get(name)).collect();
+            if versions.len() > 1 {
+                notes.push(format!(
+                    "the groups have different versions of the library {name}. Send each FUNCTION LOAD REPLACE"
                 ));
             }
         }

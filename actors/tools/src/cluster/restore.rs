@@ -13,7 +13,7 @@ use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_protocol::SlotSet;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::functions;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::Path;
 
@@ -70,7 +70,10 @@ pub async fn restore(
     let libraries = distinct_libraries(&contents.libraries, out)?;
     let restored = async {
         // The values of a plug-in's types need their library.
-        together(receivers.iter_mut().map(|receiver| load_libraries(receiver, &libraries))).await?;
+        let conflicts = together(receivers.iter_mut().map(|receiver| load_libraries(receiver, &libraries))).await?;
+        for conflict in conflicts.into_iter().flatten().collect::<BTreeSet<_>>() {
+            writeln!(out, "warning: the library {conflict}")?;
+        }
         send_keys(folder, &manifest, contents.keys, &mut receivers, Progress::new(&mut *out)).await?;
         let lagging = together(receivers.iter_mut().map(|receiver| receiver.finish(access.timeout))).await?;
         for (receiver, _) in receivers.iter().zip(lagging).filter(|(_, is_lagging)| *is_lagging) {
@@ -166,8 +169,7 @@ async fn open(group: &SurveyedGroup, contents: &BackupContents, access: &GroupAc
 fn distinct_libraries<'a>(libraries: &'a [Vec<u8>], out: &mut impl Write) -> Result<Vec<&'a [u8]>> {
     let mut by_name = BTreeMap::new();
     for source in libraries {
-        let header = source.split(|&byte| byte == b'\n').next().unwrap_or_default();
-        let name = header.split(u8::is_ascii_whitespace).find_map(|word| word.strip_prefix(b"name=")).unwrap_or(header);
+        let name = name_of(source);
         if *by_name.entry(name).or_insert(source) != source {
             let name = name.escape_ascii();
             writeln!(
@@ -179,20 +181,27 @@ fn distinct_libraries<'a>(libraries: &'a [Vec<u8>], out: &mut impl Write) -> Res
     Ok(by_name.into_values().map(Vec::as_slice).collect())
 }
 
-async fn load_libraries(receiver: &mut Receiver, libraries: &[&[u8]]) -> Result<()> {
-    if receiver.existing.is_some() {
-        // A group that is in use keeps its own versions.
-        for payload in libraries.iter().map(|library| functions::dump([*library].into_iter())) {
-            if let Value::Error(text) = receiver.server.exchange(&[&b"FUNCTION"[..], b"RESTORE", &payload]).await? {
-                let address = &receiver.server.url.address;
-                ensure!(text.ends_with(b"already exists"), "{address} refused a library: {}", text.escape_ascii());
+/// Returns the server's words for each library that is left out, because another has a function of the same name.
+async fn load_libraries(receiver: &mut Receiver, libraries: &[&[u8]]) -> Result<Vec<String>> {
+    // A group that is in use keeps its own versions.
+    let policy: &[u8] = if receiver.existing.is_some() { b"APPEND" } else { b"REPLACE" };
+    let mut conflicts = Vec::new();
+    for library in libraries {
+        let payload = functions::dump([*library].into_iter());
+        if let Value::Error(text) = receiver.server.exchange(&[&b"FUNCTION"[..], b"RESTORE", &payload, policy]).await? {
+            let address = &receiver.server.url.address;
+            ensure!(text.ends_with(b"already exists"), "{address} refused a library: {}", text.escape_ascii());
+            if receiver.existing.is_none() {
+                conflicts.push(format!("{} is left out: {}", name_of(library).escape_ascii(), text.escape_ascii()));
             }
         }
-    } else if !libraries.is_empty() {
-        let payload = functions::dump(libraries.iter().copied());
-        receiver.server.ask(&[&b"FUNCTION"[..], b"RESTORE", &payload, b"REPLACE"]).await?;
     }
-    Ok(())
+    Ok(conflicts)
+}
+
+fn name_of(library: &[u8]) -> &[u8] {
+    let header = library.split(|&byte| byte == b'\n').next().unwrap_or_default();
+    header.split(u8::is_ascii_whitespace).find_map(|word| word.strip_prefix(b"name=")).unwrap_or(header)
 }
 
 async fn send_keys(

@@ -15,7 +15,8 @@ const HEADINGS: [&str; 9] = ["NODE", "ADDRESS", "ROLE", "HEALTH", "KEYS", "MEMOR
 /// Returns whether the cluster is whole.
 pub async fn status(access: &GroupAccess, out: &mut impl Write) -> Result<bool> {
     let survey = Survey::take(access).await?;
-    let problems = survey.problems();
+    // Any other problem is the cause of the refusals.
+    let problems = Some(survey.problems()).filter(|problems| !problems.is_empty()).unwrap_or_else(|| survey.refusals());
     let verdict = if problems.is_empty() { "whole" } else { "not whole" };
     let keys: u64 = survey.groups.iter().filter_map(|group| Some(group.primary().answer().ok()?.info.keys())).sum();
     let (groups, nodes) = (counted(survey.groups.len(), "group"), counted(survey.nodes().count(), "node"));

@@ -18,6 +18,7 @@ const ROUND_PAUSE: Duration = Duration::from_millis(250);
 /// What one node has answered.
 pub struct NodeReport {
     pub info: RemoteInfo,
+    is_cluster_down: bool,
     /// From a primary only, as are the following fields.
     chart: Option<Chart>,
     pub migrations: Vec<ListedMigration>,
@@ -30,7 +31,9 @@ impl NodeReport {
     async fn of(node: &ChartNode, is_primary: bool, access: &GroupAccess) -> Result<Self> {
         let mut server = node.connect(access).await?;
         let (info, holdings) = (server.info().await?, Holdings::default());
-        let mut report = Self { info, chart: None, migrations: Vec::new(), open_slots: Vec::new(), holdings };
+        let is_cluster_down = text_of(&server.exchange(&["CLUSTER", "INFO"]).await?).contains("cluster_state:fail");
+        let mut report =
+            Self { info, is_cluster_down, chart: None, migrations: Vec::new(), open_slots: Vec::new(), holdings };
         if is_primary {
             report.chart = Some(Chart::of(&mut server).await?);
             report.migrations = ListedMigration::all_of(&mut server).await?;
@@ -190,6 +193,14 @@ impl Survey {
         });
         let of_nodes = self.nodes().filter_map(SurveyedNode::problem);
         unowned.into_iter().chain(of_nodes).chain(self.doubts()).chain(Audit(self).strays()).collect()
+    }
+
+    /// A sentence for each node that answers CLUSTERDOWN.
+    pub fn refusals(&self) -> Vec<String> {
+        let refusing = self.nodes().filter(|node| node.report.as_ref().is_ok_and(|report| report.is_cluster_down));
+        refusing
+            .map(|node| format!("{} refuses all keys, because it finds no primary for some slots", node.name()))
+            .collect()
     }
 
     /// Fails unless each owner of slots has a primary, and every key is at the owner of its slot.
