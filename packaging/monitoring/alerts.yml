@@ -92,6 +92,21 @@ groups:
           summary: "{{ $labels.instance }} cannot store changed keys in its storage engine"
           description: They fill the memory meanwhile. The log names the cause.
 
+      - alert: SimurghEngineDiskShort
+        expr: simurgh_engine_disk_short{job="simurgh"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes that add data, because its disk is nearly full"
+          description: Delete keys, or give the disk more room.
+
+      - alert: SimurghEngineMergesFail
+        expr: simurgh_engine_merge_failing{job="simurgh"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot merge the files of its storage engine"
+          description: The files grow and reads slow down meanwhile. The log names the cause.
+
       - alert: SimurghEngineReadsFail
         expr: increase(simurgh_engine_read_errors_total{job="simurgh"}[10m]) > 0
         labels: {severity: critical}

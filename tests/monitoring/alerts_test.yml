@@ -115,6 +115,8 @@ tests:
       - {series: 'simurgh_engine_data_bytes{job="simurgh"}', values: 50x20 95x30}
       - {series: 'simurgh_engine_max_size_bytes{job="simurgh"}', values: 100x51}
       - {series: 'simurgh_engine_last_checkpoint_ok{job="simurgh"}', values: 1x20 0x30}
+      - {series: 'simurgh_engine_disk_short{job="simurgh"}', values: 0x20 1x30}
+      - {series: 'simurgh_engine_merge_failing{job="simurgh"}', values: 0x20 1x30}
       - {series: 'simurgh_engine_read_errors_total{job="simurgh"}', values: 0x20 0+1x30}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 19m, exp_samples: []}
@@ -123,4 +125,6 @@ tests:
         exp_samples:
           - {labels: '{alertname="SimurghEngineNearLimit"}', value: 1}
           - {labels: '{alertname="SimurghEngineCheckpointFails"}', value: 1}
+          - {labels: '{alertname="SimurghEngineDiskShort"}', value: 1}
+          - {labels: '{alertname="SimurghEngineMergesFail"}', value: 1}
           - {labels: '{alertname="SimurghEngineReadsFail"}', value: 1}

@@ -101,3 +101,16 @@ pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shar
     }
     Ok(())
 }
+
+/// COMPACT.
+pub fn compact(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let engine = client.node.store.engine.as_ref().ok_or(CommandError::Text("ERR COMPACT needs a storage engine"))?;
+    if !engine.kind.can_shrink() {
+        return Err(CommandError::Text(
+            "ERR the file of LMDB cannot shrink, and its free pages are used again. `simurgh backup` makes a compact copy",
+        ));
+    }
+    engine.want_compaction();
+    client.reply.ok();
+    Ok(())
+}

@@ -9,9 +9,8 @@ use simurgh_node::execution::eviction::make_room;
 use simurgh_node::execution::primary::PrimarySession;
 use simurgh_node::execution::primary_keys::keys_of_batch;
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::cold::ValuePin;
 use simurgh_store::configuration::Live;
-use simurgh_store::persistence::engine::{StorageEngine, fetch_pinned, fetch_small};
+use simurgh_store::persistence::engine::{Loads, StorageEngine, fetch_pages, fetch_pinned, fetch_small};
 use std::sync::Arc;
 
 /// A batch ends early once the large values that it has loaded take this much memory.
@@ -26,7 +25,7 @@ pub(super) struct EngineBatch<'a> {
     /// How many commands have their keys fetched. `usize::MAX` stands for all.
     ready_commands: usize,
     done_commands: usize,
-    _pins: Vec<ValuePin>,
+    _loads: Loads,
 }
 
 impl<'a> EngineBatch<'a> {
@@ -46,25 +45,24 @@ impl<'a> EngineBatch<'a> {
             }
         }
         make_room(node, &live);
-        let (unread, _) = fetch_small(&node.store, engine, &wanted, None).await;
-        let (mut pins, mut loaded_bytes, mut ready_commands) = (Vec::new(), 0, usize::MAX);
+        let (unread, _) = fetch_small(&node.store, engine, &wanted.keys, None).await;
+        let (mut loads, mut ready_commands) = (Loads::new(engine), usize::MAX);
         for (count, place) in (1..).zip(unread) {
             let command = command_of_key[place];
             if command >= ready_commands {
                 break;
             }
-            if let Some(pin) = fetch_pinned(&node.store, engine, &wanted[place]).await {
-                loaded_bytes += pin.memory_bytes;
-                pins.push(pin);
-            }
-            let is_enough = loaded_bytes >= Knob::CheckpointBytes.or(LOADED_BYTES_MAX) || count >= SINGLE_FETCHES_MAX;
+            fetch_pinned(&node.store, engine, &wanted.keys[place], &mut loads).await;
+            let is_enough =
+                loads.reserved_bytes() >= Knob::CheckpointBytes.or(LOADED_BYTES_MAX) || count >= SINGLE_FETCHES_MAX;
             if is_enough && ready_commands == usize::MAX {
                 // A transaction runs whole, so all of its keys are fetched.
                 let last = (command..).find(|index| !commands.is_in_transaction_after(*index));
                 ready_commands = last.expect("a batch ends outside a transaction") + 1;
             }
         }
-        Some(Self { engine, live, commands, ready_commands, done_commands: 0, _pins: pins })
+        fetch_pages(&node.store, engine, &wanted.pages, &mut loads).await;
+        Some(Self { engine, live, commands, ready_commands, done_commands: 0, _loads: loads })
     }
 
     /// Notes that the next command has run. Returns whether the batch ends behind it, which is never inside a transaction.

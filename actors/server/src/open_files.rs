@@ -29,7 +29,7 @@ pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = simurgh_system::core_count(&config) as u64;
     let per_thread = PER_THREAD + u64::from(config.io_backend == IoBackend::Uring);
-    let for_engine = config.storage_engine.map_or(0, |_| u64::from(simurgh_engines::OPEN_TABLES_MAX) + PER_ENGINE);
+    let for_engine = config.storage_engine.map_or(0, |_| config.engine_open_files as u64 + PER_ENGINE);
     let reserved = RESERVED
         + threads * per_thread
         + config.names.bind.len() as u64 * PER_ADDRESS

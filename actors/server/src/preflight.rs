@@ -27,6 +27,10 @@ pub fn enter_and_check(settings: &mut ConfigValues) -> Result<(PathBuf, Prefligh
         });
     }
     found.errors.extend(crate::address_space::refusal(&config));
+    let engine = config.storage_engine.and_then(|name| name.parse().ok());
+    found
+        .errors
+        .extend(engine.and_then(|kind| simurgh_engines::check_built(kind).err()).map(|error| error.to_string()));
     check_data_folder(&folder, &config, &mut found);
     found.check_node(settings, is_activated());
     Ok((folder, found))

@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::check_aof::{Condition, Repair, check_files};
+use crate::check_engine::tell_losses;
 use crate::engines::opener;
 use crate::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of, shell_word, write_durably};
 use crate::permissions::{PrivateFolder, file_mode_like, narrow_like};
@@ -19,7 +20,7 @@ use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::value::{kind_of, version_of};
 use simurgh_storage::rdb::write::{Access, RdbOrigin, RdbWriter};
-use simurgh_store::persistence::offline::{OfflineData, export_engine, load_log, load_snapshot};
+use simurgh_store::persistence::offline::{OfflineData, OnDamage, export_engine, load_log, load_snapshot};
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -32,9 +33,20 @@ const PIECE: usize = 1 << 20;
 const ADVERTISED: &str = "8.2.3";
 
 /// Converts `source`. Returns whether that succeeded.
-pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl Write) -> anyhow::Result<bool> {
+pub fn convert(
+    source: &Path,
+    target: &Path,
+    is_version_9: bool,
+    on_damage: OnDamage,
+    out: &mut impl Write,
+) -> anyhow::Result<bool> {
     ensure!(!target.exists(), "{} is there already. Name a target that does not exist yet", target.display());
     let is_log = source.is_dir() || name_of(source).ends_with(".manifest");
+    let has_engine = || AofFolder::find(source).and_then(|folder| folder.engine(&folder.manifest()?));
+    ensure!(
+        on_damage == OnDamage::Fail || (is_log && has_engine()?.is_some()),
+        "--skip-damaged is for the folder of a storage engine. `simurgh check-aof --fix` mends an append-only file"
+    );
     if !is_log && !is_version_9 {
         return to_log(source, target, out);
     }
@@ -47,7 +59,7 @@ pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl 
                 !is_version_9,
                 "first convert the storage engine's data without --rdb-version, and then that file with it"
             );
-            return from_engine(&folder, engine, target, out);
+            return from_engine(&folder, engine, target, on_damage, out);
         }
         if let AofUsage::Outdated(reason) = AofUsage::of(&folder, &manifest, manifest.lineage.is_some()) {
             writeln!(out, "warning: the append-only file may lack the latest data: {reason}")?;
@@ -111,28 +123,37 @@ fn to_rdb(
     for warning in &held.warnings {
         writeln!(out, "warning: {warning}")?;
     }
-    create_rdb(target, mode, out, |file| write_rdb(held, file, is_version_9).with_context(|| cannot("write", target)))
+    create_rdb(target, mode, out, |file, _| {
+        write_rdb(held, file, is_version_9).with_context(|| cannot("write", target))
+    })
 }
 
 /// Writes the keys piece by piece, since they may not fit into memory.
-fn from_engine(folder: &AofFolder, engine: EngineKind, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
-    create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file| {
+fn from_engine(
+    folder: &AofFolder,
+    engine: EngineKind,
+    target: &Path,
+    on_damage: OnDamage,
+    out: &mut impl Write,
+) -> anyhow::Result<bool> {
+    create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file, out| {
         let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
         let mut has_write_failed = false;
         let write = |piece: &[u8]| file.write_all(piece).inspect_err(|_| has_write_failed = true);
-        let keys = core::run(export_engine(disk, &folder.prefix, engine, write))?
+        let exported = core::run(export_engine(disk, &folder.prefix, engine, on_damage, write))?
             .with_context(|| if has_write_failed { cannot("write", target) } else { cannot("load", &folder.path) })?;
         file.sync_all().with_context(|| cannot("write", target))?;
-        Ok(usize::try_from(keys)?)
+        tell_losses(&exported, out)?;
+        Ok(usize::try_from(exported.keys)?)
     })
 }
 
 /// `write` returns the number of keys. A file that it does not finish is deleted.
-fn create_rdb(
+fn create_rdb<W: Write>(
     target: &Path,
     mode: u32,
-    out: &mut impl Write,
-    write: impl FnOnce(File) -> anyhow::Result<usize>,
+    out: &mut W,
+    write: impl FnOnce(File, &mut W) -> anyhow::Result<usize>,
 ) -> anyhow::Result<bool> {
     let file = File::options()
         .write(true)
@@ -140,7 +161,7 @@ fn create_rdb(
         .mode(mode)
         .open(target)
         .with_context(|| cannot("create", target))?;
-    let keys = write(file).inspect_err(|_| drop(std::fs::remove_file(target)))?;
+    let keys = write(file, out).inspect_err(|_| drop(std::fs::remove_file(target)))?;
     writeln!(out, "{keys} keys written to {}", target.display())?;
     let (dir, name) = (shell_word(&parent_of(target).to_string_lossy()), shell_word(&name_of(target)));
     writeln!(out, "To start a server on it: simurgh --dir {dir} --appendonly no --dbfilename {name}")?;

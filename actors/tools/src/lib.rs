@@ -4,6 +4,7 @@
 
 pub mod arguments;
 mod check_aof;
+mod check_engine;
 mod check_rdb;
 mod cluster;
 mod continued_backup;

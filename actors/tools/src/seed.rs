@@ -8,6 +8,7 @@ use crate::copy_log::copy_log;
 use crate::folder::{DEFAULT_FOLDER, cannot, inner, names_in};
 use anyhow::{Context as _, Result, ensure};
 use clap::ArgMatches;
+use simurgh_store::persistence::offline::OnDamage;
 use std::ffi::OsString;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
@@ -69,7 +70,7 @@ impl SeedOrder {
 
     fn copy_to(&self, target: &Path) -> Result<()> {
         let is_good = if self.backup.is_file() {
-            convert(&self.backup, target, false, &mut io::sink())?
+            convert(&self.backup, target, false, OnDamage::Fail, &mut io::sink())?
         } else {
             copy_log(&inner(&self.backup), None, target, None, false, &mut io::sink())?
         };

@@ -49,6 +49,13 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         example: "/var/lib/redis/dump.rdb",
     },
     Subcommand {
+        name: "check-engine",
+        summary: "Read every key of a storage engine and name the damaged ones",
+        arguments: Some(|| vec![path_argument("FOLDER", FOLDER)]),
+        details: &["Stop the server first. The exit code is 1 if a key is damaged."],
+        example: "/var/lib/redis",
+    },
+    Subcommand {
         name: "convert",
         summary: "Turn a snapshot into an append-only file, or the reverse",
         arguments: Some(convert_arguments),
@@ -207,6 +214,7 @@ fn convert_arguments() -> Vec<Arg> {
         path_argument("SOURCE", "A snapshot, or the folder of an append-only file"),
         path_argument("TARGET", "The path to create"),
         option("rdb-version", "VERSION", "Write a snapshot that Redis 5 and 6 can load").value_parser(["9"]),
+        switch("skip-damaged", "Leave out the damaged keys of a storage engine, and list them"),
     ]
 }
 

@@ -1,6 +1,7 @@
 //! The subcommands that work on data files or running servers: their arguments and dispatch.
 
 use crate::check_aof::{Repair, check_aof};
+use crate::check_engine::check_engine;
 use crate::check_rdb::check_rdb;
 use crate::cluster::ClusterOrder;
 use crate::convert::convert;
@@ -13,6 +14,7 @@ use crate::subcommands::path;
 use crate::upgrade_order::UpgradeOrder;
 use crate::{moment, rebuild_manifest};
 use clap::ArgMatches;
+use simurgh_store::persistence::offline::OnDamage;
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -39,6 +41,13 @@ pub enum Tool {
         target: PathBuf,
         /// Make an RDB file that Redis 5 and 6 read.
         is_version_9: bool,
+        /// Whether damaged keys of a storage engine are left out.
+        on_damage: OnDamage,
+    },
+    /// Reads all keys of a storage engine.
+    CheckEngine {
+        /// The log's folder.
+        folder: PathBuf,
     },
     /// A sealed copy of a log, as it is or as it was.
     Copy {
@@ -90,10 +99,12 @@ impl Tool {
                 Self::CheckAof { repair, file: path("FILE")? }
             }
             "check-rdb" => Self::CheckRdb { file: path("FILE")? },
+            "check-engine" => Self::CheckEngine { folder: path("FOLDER")? },
             "convert" => Self::Convert {
                 source: path("SOURCE")?,
                 target: path("TARGET")?,
                 is_version_9: matches.contains_id("rdb-version"),
+                on_damage: if matches.get_flag("skip-damaged") { OnDamage::Skip } else { OnDamage::Fail },
             },
             "backup" => copy(None, None)?,
             "restore" => copy(matches.get_one("to").cloned(), path("from"))?,
@@ -116,7 +127,10 @@ impl Tool {
         match self {
             Self::CheckAof { repair, file } => check_aof(file, *repair, out),
             Self::CheckRdb { file } => check_rdb(file, out),
-            Self::Convert { source, target, is_version_9 } => convert(source, target, *is_version_9, out),
+            Self::CheckEngine { folder } => check_engine(folder, out),
+            Self::Convert { source, target, is_version_9, on_damage } => {
+                convert(source, target, *is_version_9, *on_damage, out)
+            }
             Self::Copy { source, backup, target, until, allows_outdated } => {
                 let until = until.as_ref().map(|text| moment::parse(text, &jiff::ZonedDateTime::now())).transpose()?;
                 copy_log(source, backup.as_deref(), target, until, *allows_outdated, out)
@@ -152,7 +166,12 @@ mod tests {
         assert_eq!(parsed(&["restore", "a", "b", "--to=@77"]), copy(Some("@77".into())));
         assert_eq!(
             parsed(&["convert", "a", "b"]),
-            Some(Tool::Convert { source: "a".into(), target: "b".into(), is_version_9: false })
+            Some(Tool::Convert {
+                source: "a".into(),
+                target: "b".into(),
+                is_version_9: false,
+                on_damage: OnDamage::Fail
+            })
         );
         assert_eq!(parsed(&["check-rdb", "a"]), Some(Tool::CheckRdb { file: "a".into() }));
         for words in [

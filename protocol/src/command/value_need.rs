@@ -3,17 +3,37 @@
 use crate::resp::Args;
 
 /// What a storage engine loads before the handler runs.
+///
+/// A value that is not in pages is loaded whole for every need from `Value` on. `storage/commands/src/pages` finds the pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueNeed {
+    /// The command deletes or replaces its keys. It gets their heads, and also runs if those are damaged.
+    Nothing,
     /// Only type and expiry. The command may also delete a key, replace it, or rename it within its database.
     Head,
-    /// The whole value.
-    Value,
-    /// The head, unless an option of SET returns or compares the old value.
+    /// `Nothing`, unless an option of SET needs the head or the old value.
     ValueByOption,
-    /// The whole value, which the command searches for the place of its change. Such a change stays out of the journal of a
-    /// large value, because every load would repeat the search.
-    ValueToSearch,
+    /// The value, but no page. A collection in pages knows its length, and a stream its groups.
+    Value,
+    /// The pages of the fields, members or ids that the request names.
+    NamedElements,
+    /// The pages at an end, as far as the command adds or takes elements.
+    Ends,
+    /// The pages between two indexes, scores or ids.
+    Range,
+    /// The pages up to the element that the command searches for. Such a change stays out of the journal of a large value,
+    /// because every load would repeat the search.
+    Search,
+    /// The pages of the elements that the command draws at random.
+    Draws,
+    /// The pages of one step of a scan.
+    Cursor,
+    /// All pages of the keys that the command reads.
+    AllPages,
+}
+
+fn has_option(args: &Args<'_>, options: &[&str]) -> bool {
+    (3..args.len()).any(|at| options.iter().any(|option| args.is(at, option)))
 }
 
 impl ValueNeed {
@@ -21,11 +41,14 @@ impl ValueNeed {
     #[must_use]
     #[inline]
     pub fn is_head_enough(self, args: &Args<'_>) -> bool {
-        let uses_value = |at| ["GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"].iter().any(|option| args.is(at, option));
-        match self {
-            Self::Head => true,
-            Self::Value | Self::ValueToSearch => false,
-            Self::ValueByOption => !(3..args.len()).any(uses_value),
-        }
+        matches!(self, Self::Nothing | Self::Head)
+            || (self == Self::ValueByOption && !has_option(args, &["GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"]))
+    }
+
+    /// Whether this request does the same to its keys whatever they hold.
+    #[must_use]
+    pub fn is_blind(self, args: &Args<'_>) -> bool {
+        self == Self::Nothing
+            || (self == Self::ValueByOption && self.is_head_enough(args) && !has_option(args, &["NX", "XX", "KEEPTTL"]))
     }
 }

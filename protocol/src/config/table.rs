@@ -302,6 +302,16 @@ rows! {
     EngineMaxSize => memory("engine-max-size", "0", SIZE);
     /// The storage engine's own cache of blocks, which is part of `maxmemory`; 0 means a sixteenth of that, or 32 MiB without it.
     EngineCacheSize => memory("engine-cache-size", "0", SIZE).own_start_only();
+    /// Writes that add data are refused while the engine's disk has less room than this, so that deleting still works. 0 means an
+    /// eighth of the engine's files, at most 4 GiB, plus room for two checkpoints.
+    EngineDiskReserve => memory("engine-disk-reserve", "0", SIZE);
+    /// The seconds for which `simurgh restore` can undo a flush, unless a checkpoint is needed earlier. Up to 64 MiB of files stay
+    /// for at least five minutes, unless this is 0.
+    EngineFlushGrace => integer("engine-flush-grace", "10", COUNT);
+    /// The most files that the storage engine keeps open.
+    EngineOpenFiles => integer("engine-open-files", "256", Bounds::new(16, 1_000_000)).own_start_only();
+    /// The address space that LMDB reserves, and so the most that it can store.
+    EngineMapSize => memory("engine-map-size", "1024gb", SIZE).own_start_only();
     /// For tests: make a checkpoint and drop every key from memory before each command.
     EngineDropKeys => switch("engine-drop-keys", "no");
     /// How fast access counters grow: larger is slower.

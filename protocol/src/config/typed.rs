@@ -92,6 +92,14 @@ pub struct Config {
     pub engine_max_bytes: u64,
     /// `engine-cache-size`.
     pub engine_cache_bytes: u64,
+    /// `engine-disk-reserve`.
+    pub engine_reserve_bytes: u64,
+    /// `engine-flush-grace`.
+    pub engine_flush_grace_seconds: u64,
+    /// `engine-open-files`.
+    pub engine_open_files: usize,
+    /// `engine-map-size`.
+    pub engine_map_bytes: usize,
     /// `engine-drop-keys`.
     pub engine_drops_keys: bool,
     /// The eviction policy.
@@ -232,6 +240,10 @@ impl ConfigValues {
             storage_engine: Some(self.choice(ConfigKey::StorageEngine)).filter(|name| *name != "none"),
             engine_max_bytes: self.number(ConfigKey::EngineMaxSize),
             engine_cache_bytes: self.number(ConfigKey::EngineCacheSize),
+            engine_reserve_bytes: self.number(ConfigKey::EngineDiskReserve),
+            engine_flush_grace_seconds: self.number(ConfigKey::EngineFlushGrace),
+            engine_open_files: self.number(ConfigKey::EngineOpenFiles),
+            engine_map_bytes: self.number(ConfigKey::EngineMapSize),
             engine_drops_keys: self.on(ConfigKey::EngineDropKeys),
             max_memory_policy: self.chosen(ConfigKey::MaxMemoryPolicy, &MaxMemoryPolicy::BY_NAME),
             max_memory_samples: self.number(ConfigKey::MaxMemorySamples),

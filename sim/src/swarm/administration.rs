@@ -55,7 +55,10 @@ pub const FAMILIES: &[Family] = &[
         ],
     },
     Family { name: "walks", templates: &["{SCAN 0 COUNT 100|SCAN 0 COUNT 100|KEYS *|RANDOMKEY}"] },
-    Family { name: "snapshots", templates: &["{BGSAVE|BGSAVE|BGSAVE SCHEDULE|BGREWRITEAOF|BGREWRITEAOF|SAVE}"] },
+    Family {
+        name: "snapshots",
+        templates: &["{BGSAVE|BGSAVE|BGSAVE SCHEDULE|BGREWRITEAOF|BGREWRITEAOF|SAVE|COMPACT}"],
+    },
     Family { name: "directives", templates: &["CONFIG SET $directive", "CONFIG SET $directive $directive"] },
     Family {
         name: "connection",

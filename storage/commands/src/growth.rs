@@ -27,7 +27,10 @@ pub(super) fn named_memory(command: DataCommand, cx: &mut Context<'_>, args: &Ar
 
 fn memory_of(cx: &mut Context<'_>, args: &Args<'_>, database: usize, word: usize) -> u64 {
     let key = if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) };
-    cx.shard_of(&key).database(database).get(&key).map_or(0, |entry| entry.memory() as u64)
+    let database = cx.shard_of(&key).database(database);
+    // A collection in pages has no limit, and counts its changes by itself.
+    let unpaged = database.get(&key).filter(|_| database.with_pages(&key, |_, _| ()).is_none());
+    unpaged.map_or(0, |entry| entry.memory() as u64)
 }
 
 /// A value must stay small enough to be loaded again, beside a copy that a checkpoint encodes. `memory` is [`named_memory`], or 0

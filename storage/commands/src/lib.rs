@@ -20,6 +20,7 @@ pub mod keyspace;
 mod keyspace_tests;
 pub mod list;
 pub mod object;
+pub mod pages;
 mod pick;
 pub mod plugin;
 pub mod residence;

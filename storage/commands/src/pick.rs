@@ -3,7 +3,10 @@
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::primitives::random::Random;
+use std::collections::BTreeSet;
 
+/// From 1/DRAWN_SHARE of the elements on, picks are made in one pass over all; below that, by repeated draws.
+pub(crate) const DRAWN_SHARE: usize = 3;
 /// The most elements that a call may ask for with repetition: a reply that could still be sent.
 pub(crate) const REPEATED_MAX: usize = 1 << 28;
 
@@ -43,5 +46,37 @@ impl Choice {
         self.left -= 1;
         self.wanted -= usize::from(takes);
         takes
+    }
+}
+
+/// `count` of `len` ranks, fewer than all, in random order: each draw is below a bound that rises to `len`, and one that has been drawn
+/// gives its place to the bound itself (Bentley and Floyd, CACM 30:9, 1987).
+pub(crate) fn different_ranks(count: usize, len: usize, random: &mut Random) -> Vec<usize> {
+    let (mut drawn, mut ranks) = (BTreeSet::new(), Vec::with_capacity(count));
+    for bound in len - count..len {
+        let rank = random.below(bound + 1);
+        let rank = if drawn.insert(rank) { rank } else { bound };
+        drawn.insert(rank);
+        ranks.push(rank);
+    }
+    for end in (1..count).rev() {
+        ranks.swap(end, random.below(end + 1));
+    }
+    ranks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_rank_is_as_likely_as_any_other() {
+        let (mut random, mut counts) = (Random::new(1), [0_u32; 10]);
+        for _ in 0..10_000 {
+            let ranks = different_ranks(3, 10, &mut random);
+            assert_eq!(ranks.iter().collect::<BTreeSet<_>>().len(), 3);
+            ranks.into_iter().for_each(|rank| counts[rank] += 1);
+        }
+        assert!(counts.iter().all(|count| (2_800..3_200).contains(count)), "{counts:?}");
     }
 }

@@ -3,11 +3,15 @@
 
 use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::Context;
+use crate::pages::{PageRequest, PageTerms};
+use simurgh_engines::Error;
 use simurgh_keyspace::cold::{Backlog, LoadError, Need};
+use simurgh_keyspace::database::Database;
 use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Origin, ValueNeed, each_key};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_values::primitives::key_hash::Key;
+use simurgh_values::primitives::random::Random;
 
 /// How much of its keys a command needs.
 #[must_use]
@@ -57,15 +61,23 @@ impl Context<'_> {
         error.into()
     }
 
-    /// Makes the keys that a command names resident. Returns the word of its key if it names only one.
+    /// What the pages of the running command depend on.
+    #[must_use]
+    pub fn page_terms(&self) -> PageTerms {
+        let node_entries = self.settings.packing.stream_node_entries;
+        PageTerms { now_ms: self.now_ms, is_repeating: self.is_repeating(), node_entries }
+    }
+
+    /// Makes the keys that a command names resident, with the pages that it needs. Returns the word of its key if it names only one.
     pub fn load_named(&mut self, command: Command, args: &Args<'_>) -> Result<Option<usize>, CommandError> {
         let place = (self.database, self.layout.databases);
-        let (mut are_resident, mut count, mut only) = (true, 0, 0);
+        let (mut are_resident, mut count, mut only, terms) = (true, 0, 0, self.page_terms());
         each_needed_key(command, args, place, |database, word, need| {
             let key = if word == 1 { self.first_key(args) } else { self.key(args.at(word)) };
             let shard = self.shard_of(&key);
             shard.stats.engine_lookups += 1;
-            are_resident &= shard.database(database).is_resident(&key, need);
+            are_resident &=
+                is_ready(shard.database(database), &key, need, &PageRequest { command, args: *args, word, terms });
             (count, only) = (count + 1, word);
         });
         planted!(UndeclaredKeySkipped if self.origin == Origin::Script, are_resident = true);
@@ -79,10 +91,41 @@ impl Context<'_> {
     fn load_all(&mut self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         let mut keys = Vec::new();
         each_needed_key(command, args, (self.database, self.layout.databases), |database, word, need| {
-            keys.push((database, self.key(args.at(word)), need));
+            keys.push((database, self.key(args.at(word)), need, word));
         });
-        keys.iter().for_each(|(database, key, _)| self.shard_of(key).database_mut(*database).trim_absent_keys());
-        keys.iter().try_for_each(|(database, key, need)| self.in_database(*database, |cx| cx.load(key, *need)))
+        keys.iter().for_each(|(database, key, ..)| self.shard_of(key).database_mut(*database).trim_absent_keys());
+        for (database, key, need, word) in keys {
+            let request = PageRequest { command, args: *args, word, terms: self.page_terms() };
+            let loaded = load_for(self.shard_of(&key).database_mut(database), &key, need, &request);
+            loaded.map_err(|error| self.fail_to_load(error))?;
+        }
+        Ok(())
+    }
+}
+
+/// Whether a key is in memory with the pages that a request needs of it.
+#[must_use]
+#[inline]
+pub fn is_ready(database: &Database, key: &Key<'_>, need: Need, request: &PageRequest<'_>) -> bool {
+    database.is_resident(key, need) && (need == Need::Head || !database.lacks_pages(key, |value| request.touch(value)))
+}
+
+/// Loads a key with the pages that a request needs of it, so the shard waits for the disk.
+pub fn load_for(
+    database: &mut Database,
+    key: &Key<'_>,
+    need: Need,
+    request: &PageRequest<'_>,
+) -> Result<(), LoadError> {
+    let is_any_size = request.terms.is_repeating;
+    match database.load_without_pages(key, if need == Need::Value && is_any_size { Need::ValueAtAnySize } else { need })
+    {
+        Err(LoadError::Engine(Error::Damaged(_))) if request.command.spec().needs.is_blind(&request.args) => {
+            database.give_up(key);
+            Ok(())
+        }
+        Ok(()) if need != Need::Head => database.load_pages(key, is_any_size, &|value| request.touch(value)),
+        other => other,
     }
 }
 
@@ -124,19 +167,34 @@ fn load_and_run(
     let memory = may_amplify(command, args).then(|| named_memory(command, cx, args));
     check_growth(command, cx, args, memory.unwrap_or(0))?;
     let key = only
-        .filter(|_| command.spec().needs != ValueNeed::ValueToSearch)
+        .filter(|_| command.spec().needs != ValueNeed::Search)
         .map(|word| if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) });
     let large = key.filter(|key| cx.database_of(key).cold.as_mut().is_some_and(|cold| cold.begin_journal(key)));
+    let draws = key.filter(|_| command.spec().needs == ValueNeed::Draws);
+    let seed = draws.and_then(|key| cx.database_of(&key).with_pages(&key, |_, tree| tree.take_draw_seed()));
+    let usual_random = seed.map(|seed| std::mem::replace(cx.random, Random::new(seed)));
     let result = match large {
         Some(key) => run_journaled(command, cx, args, &key, run),
         None => run(command, cx, args),
     };
+    usual_random.into_iter().for_each(|random| *cx.random = random);
     if let Some(tier) = cx.layout.tier.as_ref().filter(|_| cx.effects.is_recorded() || cx.effects.is_replaced()) {
         let grown = memory.map_or(0, |before| named_memory(command, cx, args).saturating_sub(before));
         let written_bytes = grown.max(args.from(0).map(|word| word.len() as u64 + 8).sum());
         tier.add_backlog(Backlog { written_bytes, ..Backlog::default() });
     }
+    if memory.is_some() {
+        page_large_values(command, cx, args);
+    }
     result
+}
+
+fn page_large_values(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) {
+    each_needed_key(Command::Data(command), args, (cx.database, cx.layout.databases), |database, word, _| {
+        let key = if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) };
+        let old_form = cx.shard_of(&key).database_mut(database).page_if_large(&key);
+        cx.discarded.extend(old_form);
+    });
 }
 
 #[cold]

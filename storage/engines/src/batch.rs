@@ -35,6 +35,11 @@ impl Batch {
         &self.changes
     }
 
+    /// The bytes of its keys and values.
+    pub fn bytes(&self) -> u64 {
+        self.changes.iter().map(|change| (change.key.len() + change.value.as_ref().map_or(0, Bytes::len)) as u64).sum()
+    }
+
     /// Returns true if the batch has no change.
     pub fn is_empty(&self) -> bool {
         self.changes.is_empty()

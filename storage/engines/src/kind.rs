@@ -26,6 +26,11 @@ impl EngineKind {
             Self::Lmdb => "lmdb",
         }
     }
+
+    /// Whether it gives space back to the file system. LMDB only uses the free pages of its file again.
+    pub const fn can_shrink(self) -> bool {
+        !matches!(self, Self::Lmdb)
+    }
 }
 
 impl fmt::Display for EngineKind {

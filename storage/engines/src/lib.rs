@@ -28,8 +28,8 @@ mod range;
 mod records;
 
 pub use batch::{Batch, BatchBuilder, Change, KEY_BYTES_MAX, VALUE_BYTES_MAX};
-pub use contract::{Engine, View};
-pub use disk::{OPEN_TABLES_MAX, Options, open};
+pub use contract::{Engine, EngineStatus, View};
+pub use disk::{Options, check_built, open};
 pub use error::{Error, Result};
 pub use kind::{EngineKind, UnknownEngine};
 pub use model::{ApplyFault, ModelDisk};

@@ -63,6 +63,12 @@ impl KeyRange {
         self.start <= key && key < self.end
     }
 
+    /// The keys that both ranges have.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        Self { start: (&self.start).max(&other.start).clone(), end: (&self.end).min(&other.end).clone() }
+    }
+
     /// The bounds as the libraries take them. Those of an empty range are equal, never reversed.
     pub(crate) fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
         (Bound::Included(&self.start), Bound::Excluded((&self.end).max(&self.start)))

@@ -235,7 +235,10 @@ impl<'a> Recount<'a> {
         self.newest_streams.extend(collection.newest_stream_expiry().map(|at| (at, hash)));
         let Collection::Hash(fields) = collection else { return Ok(()) };
         let mut soonest: Option<i64> = None;
-        fields.each_row(|row| soonest = soonest.into_iter().chain(row.expires_at).min());
+        match fields.pages().filter(|tree| !tree.is_whole()) {
+            Some(tree) => soonest = tree.soonest(),
+            None => fields.each_row(|row| soonest = soonest.into_iter().chain(row.expires_at).min()),
+        }
         self.work += fields.len() / 4;
         if soonest != fields.next_field_expiry() {
             return Err(KeyDamage::WrongNextField);

@@ -220,7 +220,7 @@ impl Eviction<'_> {
         if shard.database(number).is_resident(&key, Need::Head) {
             return self.judge(shard, number, &key);
         }
-        self.judge_use(sampled.stored).filter(|_| !shard.hidden.has_key(key.bytes))
+        self.judge_use(shard.database(number).use_of(sampled)).filter(|_| !shard.hidden.has_key(key.bytes))
     }
 
     fn judge_use(&self, KeyUse { access, expires_at, data_bytes }: KeyUse) -> Option<(u64, u64)> {

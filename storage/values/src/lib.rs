@@ -15,6 +15,7 @@ pub mod handover;
 pub mod hash;
 pub mod list;
 pub mod packed;
+pub mod paged;
 pub mod plugin;
 pub mod primitives;
 pub mod set;

@@ -1,16 +1,16 @@
 //! A full disk, and a damaged one.
 
-use crate::kit::{assert_filled, checkpoint, engine, fill, for_each, restart, start_engine, value_of};
-use simurgh_tests::kit::{ask, assert_has, connect, wait_for_info};
+use crate::kit::{assert_filled, checkpoint, engine, fill, for_each, noise, restart, start_engine, value_of};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, tool, wait_for_info};
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
 
 #[test]
 fn a_failed_checkpoint_loses_nothing() {
     let options = ["--storage-engine", &engine(), "--appendonly", "no", "--maxmemory", "24mb"];
-    // fjall sizes its journal when it starts, so the limit comes later.
+    // An engine may make larger files when it starts, so the limit comes later.
     let mut server = Server::start_on_full_disk(&Program::Ours, &options, 1 << 40).unwrap();
-    server.limit_files(1 << 20).unwrap();
+    server.limit_files(64 << 10).unwrap();
     let mut client = connect(&server);
     let replies = for_each(&mut client, 40_000, |number| format!("SET key:{number} {}", value_of(number, 1000)));
     assert_has(replies.last().unwrap(), "MISCONF Errors writing a checkpoint");
@@ -32,33 +32,43 @@ fn a_failed_checkpoint_loses_nothing() {
     }
 }
 
-fn largest_file(folder: &Path) -> Option<(u64, PathBuf)> {
-    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let has_values = |path: &Path| std::fs::read(path).unwrap().windows(64).any(|bytes| bytes == [b'x'; 64]);
-    let size = |path: PathBuf| has_values(&path).then(|| (path.metadata().unwrap().len(), path));
-    entries.filter_map(|path| if path.is_dir() { largest_file(&path) } else { size(path) }).max()
+/// Flips a bit wherever a file below `folder` has the mark. Returns how many files do.
+fn damage(folder: &Path, mark: &[u8]) -> usize {
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let flip = |path: PathBuf| {
+        let mut bytes = std::fs::read(&path).unwrap();
+        let place = bytes.windows(mark.len()).position(|window| window == mark)?;
+        bytes[place] ^= 1;
+        std::fs::write(&path, bytes).ok()
+    };
+    paths.map(|path| if path.is_dir() { damage(&path, mark) } else { flip(path).into_iter().count() }).sum()
 }
 
 #[test]
-fn a_damaged_record_is_an_error_and_never_an_absent_key() {
+fn a_damaged_key_is_an_error_until_it_is_replaced_and_the_tools_save_the_rest() {
     let (mut server, mut client) = start_engine(&[]);
     fill(&mut client, 3000, 1000);
+    let text = noise(0, 32_000);
+    ask_ok(&mut client, &["SET", "victim", &text]);
     checkpoint(&mut client);
     server.kill();
-    let (_, path) = largest_file(&server.aof_folder().join("engine")).unwrap();
-    let mut bytes = std::fs::read(&path).unwrap();
-    let middle = bytes.len() / 2;
-    let place = middle + bytes[middle..].windows(64).position(|bytes| bytes == [b'x'; 64]).unwrap();
-    bytes[place + 32] = b'y';
-    std::fs::write(&path, bytes).unwrap();
+    assert_eq!(damage(&server.aof_folder().join("engine"), &text.as_bytes()[16_000..16_012]), 1);
+    let (folder, rescued) = (server.aof_folder(), server.aof_folder().with_file_name("rescued.rdb"));
+    let (folder, rescued) = (folder.to_str().unwrap(), rescued.to_str().unwrap());
+    assert_has(&failing_tool(&["check-engine", folder]), "damaged: \"victim\" in database 0");
+    assert_has(&tool(&["convert", "--skip-damaged", folder, rescued]), "damaged: \"victim\" in database 0");
+    tool(&["check-rdb", rescued]);
     client = restart(&mut server);
     let replies = for_each(&mut client, 3000, |number| format!("GET key:{number}"));
     let wrong: Vec<usize> = (0..3000).filter(|number| replies[*number] != value_of(*number, 1000)).collect();
-    assert!(!wrong.is_empty());
+    assert!(wrong.len() < 100, "only the keys in the same block");
     wrong.iter().for_each(|number| assert_has(&replies[*number], "IOERR cannot read a key from the disk"));
-    for command in [format!("SET key:{} new", wrong[0]), "KEYS *".to_owned()] {
-        assert_has(&ask(&mut client, &command), "IOERR");
-    }
+    assert_has(&ask(&mut client, "GET victim"), "IOERR");
     assert!(ask(&mut client, "SAVE").starts_with("ERR"));
-    assert_eq!(ask(&mut client, "DBSIZE"), "3000");
+    assert_eq!(ask(&mut client, "DBSIZE"), "3001");
+    assert_eq!(ask(&mut client, "DEL victim"), "1");
+    fill(&mut client, 3000, 1000);
+    checkpoint(&mut client);
+    assert_eq!(ask(&mut client, "SAVE"), "OK");
+    assert_filled(&mut restart(&mut server), 3000, 1000);
 }

@@ -90,7 +90,7 @@ fn a_start_refuses_a_folder_that_does_not_fit() {
         ask_ok(&mut client, command);
     }
     checkpoint(&mut client);
-    let other = if engine() == "lmdb" { "fjall" } else { "lmdb" };
+    let other = if engine() == "fjall" { "none" } else { "fjall" };
     let own = server.options.clone();
     for (option, value, message) in [
         ("--storage-engine", other, "is in the storage engine"),

@@ -47,6 +47,15 @@ pub fn value_of(number: usize, bytes: usize) -> String {
     format!("{number:x<bytes$}")
 }
 
+/// Text that an engine cannot compress, so that it stands in a file as it is.
+pub fn noise(seed: usize, bytes: usize) -> String {
+    let next = |state: &u64| Some(state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1));
+    std::iter::successors(Some(seed as u64), next)
+        .take(bytes)
+        .map(|state| char::from(b'0' + (state >> 58) as u8))
+        .collect()
+}
+
 /// Sends a command for each number, in pipelines. Returns the replies.
 pub fn for_each(client: &mut TestClient, count: usize, command: impl Fn(usize) -> String) -> Vec<String> {
     let mut replies = Vec::new();

@@ -42,7 +42,7 @@ fn commands_about_a_key_leave_its_value_on_the_disk() {
     write_wide(&mut client, 50_000);
     cool(&mut client);
     ask_ok(&mut client, "CONFIG SET maxmemory 2mb");
-    assert_has(&ask(&mut client, "HLEN wide"), "OOM the value needs");
+    assert_has(&ask(&mut client, "HGETALL wide"), "OOM the value needs");
     for (command, reply) in [
         ("EXISTS wide", "1"),
         ("TYPE wide", "hash"),
@@ -66,40 +66,16 @@ fn commands_about_a_key_leave_its_value_on_the_disk() {
 #[test]
 fn a_value_cannot_grow_beyond_what_can_be_loaded() {
     let (_server, mut client) = start_engine(&["--maxmemory", "24mb"]);
-    let replies = write_wide(&mut client, 400_000);
+    let replies = for_each(&mut client, 200, |number| format!("APPEND text {number}{}", "x".repeat(100_000)));
     assert_has(replies.last().unwrap(), "OOM the value takes half of 'maxmemory'");
     cool(&mut client);
-    assert_eq!(ask(&mut client, "HDEL wide f1"), "1");
+    assert_eq!(ask(&mut client, "GETRANGE text 0 1"), "0x");
 }
 
 #[test]
-fn neither_a_move_nor_one_word_makes_a_value_that_cannot_be_loaded() {
+fn one_word_makes_no_value_that_cannot_be_loaded() {
     let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
-    let element = "x".repeat(500_000);
-    let moves: Vec<String> = (0..12)
-        .map(|_| {
-            ask_ok(&mut client, &["RPUSH", "source", &element]);
-            let reply = ask(&mut client, "LMOVE source target LEFT RIGHT");
-            ask_ok(&mut client, "DEL source");
-            reply
-        })
-        .collect();
-    assert_has(moves.last().unwrap(), "OOM the value takes half of 'maxmemory'");
     assert_has(&ask(&mut client, &["SET", "text", &"x".repeat(5 << 20)]), "OOM the value takes half");
-    cool(&mut client);
-    assert_eq!(ask(&mut client, "LMOVE target other LEFT RIGHT"), element);
-}
-
-#[test]
-fn a_search_through_a_list_is_not_repeated_by_each_load() {
-    let (_server, mut client) = start_engine(&[]);
-    for_each(&mut client, 2000, |number| format!("RPUSH list {}", value_of(number, 100)));
-    checkpoint(&mut client);
-    let before = info_number(&mut client, "engine_written_bytes");
-    assert_eq!(ask(&mut client, &format!("LREM list 0 {}", value_of(1999, 100))), "1");
-    checkpoint(&mut client);
-    let whole = info_number(&mut client, "engine_data_bytes");
-    assert!(info_number(&mut client, "engine_written_bytes") - before >= whole);
 }
 
 #[test]
@@ -129,12 +105,12 @@ fn a_replay_drops_the_keys_that_it_has_read() {
 #[test]
 fn clients_that_want_the_same_value_share_one_load() {
     let (server, mut client) = start_engine(&[]);
-    write_wide(&mut client, 100_000);
+    ask_ok(&mut client, "SETRANGE text 20000000 x");
     cool(&mut client);
     let before = info_number(&mut client, "engine_cold_reads");
     let mut readers: Vec<_> = (0..16).map(|_| connect(&server)).collect();
-    readers.iter_mut().for_each(|reader| send_pipeline(reader, &[&["HLEN", "wide"]]));
-    readers.iter_mut().for_each(|reader| assert_eq!(read(reader), "100000"));
+    readers.iter_mut().for_each(|reader| send_pipeline(reader, &[&["GETRANGE", "text", "-1", "-1"]]));
+    readers.iter_mut().for_each(|reader| assert_eq!(read(reader), "x"));
     assert_eq!(info_number(&mut client, "engine_cold_reads") - before, 1);
 }
 

@@ -8,4 +8,6 @@ mod kit;
 mod large_values;
 mod max_size;
 mod memory;
+mod pages;
 mod replication;
+mod space;

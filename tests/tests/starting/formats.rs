@@ -1,7 +1,7 @@
 //! The stored folders of `tests/format-6` open whole.
 
 use crate::operator::*;
-use simurgh_tests::kit::{connect, wait_for_reply};
+use simurgh_tests::kit::{connect, wait_for_info, wait_for_reply};
 use simurgh_tests::server::{Server, free_address, repository};
 use std::fs::File;
 
@@ -52,6 +52,15 @@ fn data_of_format_5_opens_whole() {
 }
 
 #[test]
-fn data_of_format_6_opens_whole() {
-    open_whole("engine", "--storage-engine fjall");
+fn data_of_format_6_opens_whole_and_moves_to_format_8() {
+    let mut server = open_whole("engine", "--storage-engine fjall");
+    assert_eq!(run(&server, "COMPACT"), "OK");
+    wait_for_info(&mut connect(&server), "engine_compaction_in_progress", "0");
+    server.kill();
+    assert!(server.aof_folder().join("engine/records/TABLES").exists());
+    server.launch().unwrap();
+    wait_for_reply(&mut connect(&server), "DEL absent", "0");
+    for (request, reply) in CONTENTS.iter().filter(|(request, _)| !request.starts_with("FLAGS.SET")) {
+        assert_eq!(run(&server, request), *reply, "in format 8: {request}");
+    }
 }

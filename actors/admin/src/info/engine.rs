@@ -27,4 +27,11 @@ pub(super) fn engine(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("engine_last_checkpoint_keys", figures.last_checkpoint_keys.load(Relaxed));
     lines.field("engine_last_checkpoint_bytes", figures.last_checkpoint_bytes.load(Relaxed));
     lines.field("engine_last_checkpoint_ms", figures.last_checkpoint_ms.load(Relaxed));
+    let status = engine.status();
+    lines.field("engine_page_reads", tier.page_reads.load(Relaxed));
+    lines.field("engine_disk_reserve", figures.reserve_bytes.load(Relaxed));
+    lines.field("engine_disk_short", u8::from(engine.is_disk_short()));
+    lines.field("engine_compaction_in_progress", u8::from(status.is_compacting));
+    lines.field("engine_merge_failing", u8::from(status.merge_failure.is_some()));
+    lines.field("engine_damaged_files", status.damaged_files.len());
 }

@@ -7,10 +7,10 @@ use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, MapChange};
 use simurgh_kernel::sync::oneshot;
 use simurgh_storage::blocking::{Waiter, WaiterState};
-use simurgh_storage::cold::ValuePin;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::walk::Walk;
 use simurgh_store::control::group::OrderOutcome;
+use simurgh_store::persistence::engine::Loads;
 use simurgh_store::persistence::{Reload, SnapshotOutcome};
 use simurgh_store::shards::census::{Census, CensusDetail};
 use std::sync::Arc;
@@ -79,7 +79,7 @@ pub struct Pending {
     /// The connection has to await this first.
     pub wait: Option<Wait>,
     /// The pins of the next request's large values, once it has had its [`Wait::Residence`].
-    pub fetched: Option<Vec<ValuePin>>,
+    pub fetched: Option<Loads>,
     /// A FLUSHALL of the current hold needs [`Wait::Flush`].
     pub has_flushed: bool,
     /// What a later request of that hold waits for.

@@ -6,16 +6,18 @@ use super::residence::database_after;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Lookup, check_arity};
 use simurgh_storage::cold::Need;
+use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::each_needed_key;
-use simurgh_store::persistence::engine::{KeyHome, WantedKey};
+use simurgh_store::persistence::engine::{WantedPages, WantedValues, page_terms};
 
 /// The keys of `commands`, which `session` is about to run. Also returns for each key the index of its command.
 pub fn keys_of_batch<'a>(
     session: &PrimarySession,
     commands: impl Iterator<Item = Args<'a>>,
-) -> (Vec<WantedKey<'a>>, Vec<usize>) {
-    let (node, mut database, mut wanted) = (&session.client.node, session.client.session.database, Vec::new());
-    let layout = &node.store.layout;
+) -> (WantedValues<'a>, Vec<usize>) {
+    let (node, mut database, mut wanted) =
+        (&session.client.node, session.client.session.database, WantedValues::default());
+    let (layout, terms) = (&node.store.layout, page_terms(&session.client.live.config, true));
     let mut indexes = Vec::new();
     for (index, args) in commands.enumerate() {
         let Lookup::Found(command) = node.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
@@ -29,7 +31,8 @@ pub fn keys_of_batch<'a>(
             each_needed_key(command, &args, (database, layout.databases), |number, word, need| {
                 // The primary has run the command, so `maxmemory` refuses no value.
                 let need = if need == Need::Value { Need::ValueAtAnySize } else { need };
-                wanted.push(WantedKey { home: KeyHome::Number(number), key: layout.hasher.key(args.at(word)), need });
+                let (key, request) = (layout.hasher.key(args.at(word)), PageRequest { command, args, word, terms });
+                wanted.add(WantedPages { database: number, key, request, is_due: index == 0 }, need);
                 indexes.push(index);
             });
         }

@@ -11,13 +11,17 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataComman
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::{LoadError, Need};
-use simurgh_storage::residence::{each_needed_key, need_of};
+use simurgh_storage::pages::PageRequest;
+use simurgh_storage::residence::{each_needed_key, is_ready, load_for, need_of};
 use simurgh_storage::{Key, Shards};
-use simurgh_store::persistence::engine::{KeyHome, WantedKey, fetch_pinned, fetch_small};
+use simurgh_store::persistence::engine::{
+    Loads, WantedPages, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
+};
 use simurgh_store::scripting::intent::may_write;
 use simurgh_store::shards::placement::Placement;
 use simurgh_store::shards::{HeldShards, ShardHold};
 
+const DISK_SHORT: &str = "OOM command not allowed when the disk has less room than 'engine-disk-reserve'.";
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
 
 /// The database that is selected once a command has run in `database`.
@@ -34,16 +38,26 @@ pub struct Residence<'a>(pub &'a Client);
 
 impl<'a> Residence<'a> {
     /// Calls `with` for the database, the key and the need of each key that a command will use. EXEC uses those of its transaction.
-    fn each_key<'k>(&self, command: Command, args: &Args<'k>, with: &mut dyn FnMut(usize, Key<'k>, Need))
-    where
+    fn each_key<'k>(
+        &self,
+        command: Command,
+        args: &Args<'k>,
+        with: &mut dyn FnMut(usize, Key<'k>, Need, PageRequest<'k>),
+    ) where
         'a: 'k,
     {
         let (layout, mut database) = (&self.0.node.store.layout, self.0.session.database);
+        let terms = page_terms(&self.0.live.config, false);
         let mut of_command = |command: Command, args: &Args<'k>| {
             database = database_after(command, args, database, layout.databases);
             if command.spec().has_keys() {
                 each_needed_key(command, args, (database, layout.databases), |database, word, need| {
-                    with(database, layout.hasher.key(args.at(word)), need);
+                    with(
+                        database,
+                        layout.hasher.key(args.at(word)),
+                        need,
+                        PageRequest { command, args: *args, word, terms },
+                    );
                 });
             }
         };
@@ -55,9 +69,10 @@ impl<'a> Residence<'a> {
 
     fn is_resident(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
         let mut is_resident = true;
-        self.each_key(command, args, &mut |database, key, need| {
+        self.each_key(command, args, &mut |database, key, need, request| {
             let index = self.0.node.store.layout.shard_of(&key);
-            is_resident &= !shards.held().has(index) || shards.shard(index).database(database).is_resident(&key, need);
+            is_resident &=
+                !shards.held().has(index) || is_ready(shards.shard(index).database(database), &key, need, &request);
         });
         is_resident
     }
@@ -75,7 +90,7 @@ impl<'a> Residence<'a> {
             return &[];
         };
         let hinders_writes = engine.hinders_writes(&client.live.config);
-        let mut is_ready = |next: &Prepared, data: DataCommand| {
+        let mut may_run = |next: &Prepared, data: DataCommand| {
             let (command, args) = (Command::Data(data), incoming.args(next));
             if hinders_writes && data.spec().flags.contains(CommandFlags::WRITE) {
                 return false;
@@ -84,13 +99,15 @@ impl<'a> Residence<'a> {
                 Placement::Key(place) if data.spec().other_databases == OtherDatabases::None => {
                     let (key, shard) = (Key { bytes: args.at(1), hash: place.hash }, held.get(place.shard()));
                     let database = shard.database(client.session.database);
-                    database.is_resident(&key, Need::Value) || database.is_resident(&key, need_of(command, &args))
+                    let request =
+                        || PageRequest { command, args, word: 1, terms: page_terms(&client.live.config, false) };
+                    database.is_plainly_readable(&key) || is_ready(database, &key, need_of(command, &args), &request())
                 }
                 Placement::Key(_) | Placement::Shards(_) => self.is_resident(command, &args, &mut HeldShards(held)),
             }
         };
         let is_due =
-            |next: &&Prepared| next.placement.is_within(&set) && next.plain.is_some_and(|data| is_ready(next, data));
+            |next: &&Prepared| next.placement.is_within(&set) && next.plain.is_some_and(|data| may_run(next, data));
         &requests[..requests.iter().take_while(is_due).count()]
     }
 
@@ -109,9 +126,14 @@ impl<'a> Residence<'a> {
             || !self.is_resident(command, args, shards)
     }
 
-    /// Whether the data exceeds `engine-max-size`, and eviction does not help.
+    /// Whether the data exceeds `engine-max-size` and eviction does not help, or the disk is down to its reserve.
     pub(super) fn is_full(&self) -> bool {
-        self.0.node.store.engine.as_ref().is_some_and(|engine| engine.refuses_growth(&self.0.live.config))
+        self.0
+            .node
+            .store
+            .engine
+            .as_ref()
+            .is_some_and(|engine| engine.refuses_growth(&self.0.live.config) || engine.is_disk_short())
     }
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
@@ -120,28 +142,32 @@ impl<'a> Residence<'a> {
         if let Some(why) = engine.refusal(&self.0.live.config) {
             return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
         }
-        if grows && self.is_full() { Err(CommandError::Text(FULL)) } else { Ok(()) }
+        if grows && self.is_full() {
+            Err(CommandError::Text(if engine.is_disk_short() { DISK_SHORT } else { FULL }))
+        } else {
+            Ok(())
+        }
     }
 
-    /// The keys of the next request, and then those of the data commands behind it. Also returns the number of the former.
+    /// The keys of the next request, and then those of the data commands behind it.
     ///
     /// The later commands are not admitted yet, so their large values stay on the disk, and a restricted user gets none of their keys.
-    fn wanted_keys(&self, command: Command) -> (Vec<WantedKey<'a>>, usize) {
-        let (incoming, mut wanted) = (&self.0.incoming, Vec::new());
-        let Some((first, later)) = incoming.waiting().split_first() else { return (wanted, 0) };
-        self.each_key(command, &incoming.args(first), &mut |database, key, need| {
-            wanted.push(WantedKey { home: KeyHome::Number(database), key, need });
+    fn wanted_keys(&self, command: Command) -> WantedValues<'a> {
+        let (incoming, mut wanted) = (&self.0.incoming, WantedValues::default());
+        let Some((first, later)) = incoming.waiting().split_first() else { return wanted };
+        self.each_key(command, &incoming.args(first), &mut |database, key, need, request| {
+            wanted.add(WantedPages { database, key, request, is_due: true }, need);
         });
-        let own_keys = wanted.len();
+        wanted.own_keys = wanted.keys.len();
         let looks_ahead = matches!(command, Command::Data(_))
             && !self.0.special_cases().contains(SpecialCases::RESTRICTED)
             && !self.0.live.config.engine_drops_keys;
         for (next, data) in later.iter().map_while(|next| Some((next, next.plain.filter(|_| looks_ahead)?))) {
-            self.each_key(Command::Data(data), &incoming.args(next), &mut |database, key, _| {
-                wanted.push(WantedKey { home: KeyHome::Number(database), key, need: Need::Head });
+            self.each_key(Command::Data(data), &incoming.args(next), &mut |database, key, need, request| {
+                wanted.add(WantedPages { database, key, request, is_due: false }, need);
             });
         }
-        (wanted, own_keys)
+        wanted
     }
 
     /// Performs [`Wait::Residence`]. The request then runs, and reports a failed read itself.
@@ -150,19 +176,20 @@ impl<'a> Residence<'a> {
         let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
         let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return };
         let is_delayed = engine.delays_writes(&client.live.config) && Residence(client).may_write(command, &args);
-        let (wanted, own_keys) = Residence(client).wanted_keys(command);
+        let wanted = Residence(client).wanted_keys(command);
         if is_delayed {
             engine.catch_up(&node.store).await;
         }
         if client.live.config.engine_drops_keys {
             drop_everything(&node.store).await;
         }
-        let (unread, _) = fetch_small(&node.store, engine, &wanted, None).await;
-        let mut pins = Vec::new();
-        for place in unread.into_iter().take_while(|place| *place < own_keys) {
-            pins.extend(fetch_pinned(&node.store, engine, &wanted[place]).await);
+        let (unread, _) = fetch_small(&node.store, engine, &wanted.keys, None).await;
+        let mut loads = Loads::new(engine);
+        for place in unread.into_iter().take_while(|place| *place < wanted.own_keys) {
+            fetch_pinned(&node.store, engine, &wanted.keys[place], &mut loads).await;
         }
-        client.pending.fetched = Some(pins);
+        fetch_pages(&node.store, engine, &wanted.pages, &mut loads).await;
+        client.pending.fetched = Some(loads);
     }
 
     /// Begins that wait if the request needs it, and has not just had it. Returns whether it did.
@@ -181,11 +208,12 @@ impl<'a> Residence<'a> {
     #[inline(never)]
     pub fn load_transaction(&self, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
         let mut outcome = Ok(());
-        self.each_key(Command::EXEC, args, &mut |database, key, need| {
+        self.each_key(Command::EXEC, args, &mut |database, key, need, request| {
             let index = self.0.node.store.layout.shard_of(&key);
             if outcome.is_ok()
                 && shards.held().has(index)
-                && let Err(error @ LoadError::Engine(_)) = shards.shard(index).database_mut(database).load(&key, need)
+                && let Err(error @ LoadError::Engine(_)) =
+                    load_for(shards.shard(index).database_mut(database), &key, need, &request)
             {
                 outcome = Err(error.into());
             }
@@ -208,7 +236,7 @@ impl<'a> Residence<'a> {
         }
         // A command that is about to be refused, such as WATCH in a transaction, does not hold its keys.
         let (layout, held, mut are_held) = (&client.node.store.layout, shards.held(), true);
-        Residence(client).each_key(command, args, &mut |_, key, _| are_held &= held.has(layout.shard_of(&key)));
+        Residence(client).each_key(command, args, &mut |_, key, _, _| are_held &= held.has(layout.shard_of(&key)));
         if !are_held {
             return Ok(());
         }

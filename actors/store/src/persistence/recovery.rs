@@ -194,6 +194,15 @@ pub async fn load_checkpoint(
     shards: &mut Vec<Shard>,
 ) -> Result<SnapshotExtras, RecoveryError> {
     let manifest = read_manifest(store.disk.as_ref(), place).await?;
+    let snapshot = store.configuration.current().config.names.db_file_name.clone();
+    if store.loading.is_loading.load(Ordering::Acquire)
+        && matches!(length_of(store.disk.as_ref(), &snapshot).await, Ok(Some(_)))
+    {
+        tracing::info!(
+            "{snapshot} is not loaded, because the storage engine has the data. To start on that file, move {} away",
+            place.folder
+        );
+    }
     let mut loader = Loader::start(store, std::mem::take(shards)).await?;
     loader.load_all(&manifest, |name| place.path(name)).await?;
     let loaded = loader.finish().await?;

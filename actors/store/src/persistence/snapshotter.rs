@@ -240,7 +240,9 @@ pub(super) async fn write(
         core::give_way().await;
     }
     let cold = begun.cold.lock().take();
+    let losses = store.engine.as_ref().map(|engine| &engine.losses).filter(|losses| losses.lock().is_some());
     if let Some(mut cold) = cold {
+        losses.iter().for_each(|_| cold.skip_damage());
         let piece_bytes = Knob::SnapshotBytes.or(PIECE);
         // This thread serves no client, so it may wait for the disk.
         while !plan.is_cancelled()
@@ -252,12 +254,16 @@ pub(super) async fn write(
             linger(store, plan, &mut keys).await;
             core::give_way().await;
         }
+        losses.iter().for_each(|losses| *losses.lock() = Some(cold.take_losses()));
     }
     if plan.is_cancelled() {
         return Err(SnapshotError::Cancelled);
     }
     // The cut checks the same from the other side: it finds no shard still in a snapshot.
-    assert_eq!(plan.keys(), begun.active.keys_total, "a snapshot has each key of its cut exactly once");
+    assert!(
+        plan.keys() == begun.active.keys_total || losses.is_some(),
+        "a snapshot has each key of its cut exactly once"
+    );
     output.end(sums).await
 }
 

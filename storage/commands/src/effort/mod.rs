@@ -7,7 +7,7 @@
 
 mod array;
 mod list;
-mod request;
+pub(crate) mod request;
 mod size;
 mod sorted_set;
 mod stream;

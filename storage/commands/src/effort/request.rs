@@ -49,24 +49,28 @@ impl EstimatedRequest<'_, '_> {
         if size.steps < long_steps() {
             return None;
         }
-        estimate(T::of(&collection)?, size)
+        let (value, mut steps) = (T::of(&collection)?, None);
+        let Some(tree) = collection.pages() else { return estimate(value, size) };
+        // An estimate loads no page.
+        tree.plan(Vec::new(), || steps = estimate(value, size));
+        steps
     }
 }
 
-pub(super) fn integer_at(args: &Args<'_>, at: usize) -> Option<i64> {
+pub(crate) fn integer_at(args: &Args<'_>, at: usize) -> Option<i64> {
     parse_i64(args.get(at)?)
 }
 
-pub(super) fn count_at(args: &Args<'_>, at: usize) -> Option<usize> {
+pub(crate) fn count_at(args: &Args<'_>, at: usize) -> Option<usize> {
     integer_at(args, at)?.try_into().ok()
 }
 
 /// The number after the last option `name`, from argument `first` on.
-pub(super) fn count_after(args: &Args<'_>, first: usize, name: &str) -> Option<usize> {
+pub(crate) fn count_after(args: &Args<'_>, first: usize, name: &str) -> Option<usize> {
     (first..args.len()).rev().filter(|at| args.is(*at, name)).find_map(|at| count_at(args, at + 1))
 }
 
 /// For a limit where 0 means none.
-pub(super) fn all_if_zero(limit: usize) -> usize {
+pub(crate) fn all_if_zero(limit: usize) -> usize {
     if limit == 0 { usize::MAX } else { limit }
 }

@@ -23,7 +23,7 @@ fn steps_within(stream: &Stream, ids: RangeInclusive<StreamId>, limit: usize, en
         return None;
     }
     let mut entries = 0;
-    stream.entries.nodes().range(ids).find_map(|(_, packed)| {
+    stream.entries.nodes_between(*ids.start(), *ids.end()).find_map(|(_, packed)| {
         entries += node::counts(packed).valid as usize;
         Some(size.part(entries)).filter(|steps| *steps >= enough)
     })

@@ -23,8 +23,8 @@ mod tests;
 
 pub use add::geoadd;
 pub use read::{geodist, geohash, geopos};
-pub(super) use search::members_searched;
 pub use search::{georadius, georadius_ro, georadiusbymember, georadiusbymember_ro, geosearch, geosearchstore};
+pub(super) use search::{members_searched, touch_searched};
 
 use hash::Coordinates;
 use simurgh_protocol::number::parse_f64;
@@ -71,4 +71,9 @@ fn reply_place(reply: &mut Reply, place: Coordinates) {
     reply.array(2);
     reply.double(place.longitude);
     reply.double(place.latitude);
+}
+
+/// The score of the longitude at `index` and the latitude behind it.
+pub(crate) fn score_at(args: &Args<'_>, index: usize) -> Option<f64> {
+    Some(place(args, index).ok()?.score() as f64)
 }

@@ -48,9 +48,9 @@ fn find<'a>(set: &'a SortedSet, query: &GeoQuery) -> Vec<GeoMatch<'a>> {
     found
 }
 
-/// About how many members a valid search would look at.
+/// The query of a valid search.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other commands name no area")]
-pub(crate) fn members_searched(command: DataCommand, args: &Args<'_>, set: &SortedSet) -> Option<usize> {
+fn query_of(command: DataCommand, args: &Args<'_>, set: &SortedSet) -> Option<GeoQuery> {
     let grammar = match command {
         DataCommand::Geosearch => GeoGrammar::Search,
         DataCommand::Geosearchstore => GeoGrammar::SearchStore,
@@ -58,7 +58,17 @@ pub(crate) fn members_searched(command: DataCommand, args: &Args<'_>, set: &Sort
         DataCommand::Georadiusbymember | DataCommand::GeoradiusbymemberRo => GeoGrammar::RadiusByMember,
         _ => return None,
     };
-    let query = GeoQuery::parse(args, grammar, true, Some(set)).ok()?;
+    GeoQuery::parse(args, grammar, true, Some(set)).ok()
+}
+
+/// Uses the pages that a valid search reads.
+pub(crate) fn touch_searched(command: DataCommand, args: &Args<'_>, set: &SortedSet) -> Option<()> {
+    query_of(command, args, set).map(|query| drop(find(set, &query)))
+}
+
+/// About how many members a valid search would look at.
+pub(crate) fn members_searched(command: DataCommand, args: &Args<'_>, set: &SortedSet) -> Option<usize> {
+    let query = query_of(command, args, set)?;
     let mut members = 0;
     for hash in query.shape.as_ref()?.boxes(query.middle?) {
         let (from, to) = hash.range();

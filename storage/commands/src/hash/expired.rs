@@ -105,7 +105,7 @@ pub fn expire_fields(
         let Some(mut hash) = shard.database_mut(database).occupied(&key).and_then(Edit::<Hash>::new) else { break };
         let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(left).collect();
         drop(hash);
-        debug_assert!(!gone.is_empty(), "the index knows what is due");
+        // The page of the field cannot be read.
         if gone.is_empty() {
             break;
         }

@@ -3,7 +3,7 @@
 use super::expired::forget_some_expired;
 use super::field_clock;
 use crate::context::Context;
-use crate::pick::{Choice, REPEATED_MAX, parse_count_with};
+use crate::pick::{Choice, DRAWN_SHARE, REPEATED_MAX, parse_count_with};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::hash::{Hash, HashRow};
@@ -12,8 +12,6 @@ use std::collections::BTreeSet;
 
 /// How many picks may hit expired fields before the live ones are enumerated.
 const TRIES: usize = 64;
-/// Above 1/DENSE of the fields, a call eliminates fields instead of picking them.
-const DENSE: usize = 3;
 
 /// `HRANDFIELD key [count [WITHVALUES]]`: a field or null, or an array of some; a negative count allows repetition.
 pub fn hrandfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
@@ -108,7 +106,7 @@ fn pick_different(
     mut with: impl FnMut(HashRow<'_>),
 ) {
     let is_packed = hash.as_packed().is_some();
-    if is_packed || wanted.saturating_mul(DENSE) > live || hash.is_due(now_ms) {
+    if is_packed || wanted.saturating_mul(DRAWN_SHARE) > live || hash.is_due(now_ms) {
         let mut chosen = Choice { left: live, wanted };
         hash.each_live(now_ms, |row| {
             if chosen.takes(random) {

@@ -1,7 +1,8 @@
-//! LPOS: where an element is.
+//! LPOS, and the search for an element that it shares with LREM and LINSERT.
 
 use super::edit::OUT_OF_RANGE;
 use crate::context::Context;
+use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::list::{List, ListEnd};
@@ -91,4 +92,49 @@ fn find(list: &List, wanted: Item<'_>, options: &LposOptions) -> Vec<usize> {
         seen < length_max && found.len() < count_max
     });
     found
+}
+
+/// What LREM, LPOS or LINSERT looks for.
+pub(crate) struct ElementSearch<'a> {
+    wanted: Item<'a>,
+    from: ListEnd,
+    matches: usize,
+    pub visited_max: usize,
+}
+
+impl<'a> ElementSearch<'a> {
+    pub fn parse(command: DataCommand, args: &Args<'a>) -> Option<Self> {
+        if command == DataCommand::Lpos {
+            let options = LposOptions::parse(args).ok()?;
+            let answered = options.count.map_or(1, limit);
+            return Some(Self {
+                wanted: args.at(2).into(),
+                from: options.end,
+                matches: answered.saturating_add(options.rank as usize - 1),
+                visited_max: limit(options.length_max),
+            });
+        }
+        let count = if command == DataCommand::Lrem { parse_i64(args.at(2))? } else { 1 };
+        Some(Self {
+            wanted: args.get(3)?.into(),
+            from: if count < 0 { ListEnd::Back } else { ListEnd::Front },
+            matches: limit(count.unsigned_abs()),
+            visited_max: usize::MAX,
+        })
+    }
+
+    /// Whether the search ends within its first elements. `budget` is not 0.
+    pub fn ends_within(&self, list: &List, mut budget: usize) -> bool {
+        let mut missing = self.matches;
+        let (first, towards) = match self.from {
+            ListEnd::Front => (0, ListEnd::Back),
+            ListEnd::Back => (list.len() - 1, ListEnd::Front),
+        };
+        list.visit(first, towards, |item| {
+            missing -= usize::from(item.same(&self.wanted));
+            budget -= 1;
+            missing > 0 && budget > 0
+        });
+        missing == 0
+    }
 }

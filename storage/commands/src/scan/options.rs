@@ -5,7 +5,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
 /// Elements visited by a call that does not say how many.
-const COUNT: u64 = 10;
+pub(crate) const COUNT: u64 = 10;
 
 /// The options common to all scans.
 #[derive(Debug)]

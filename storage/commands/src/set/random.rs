@@ -5,7 +5,7 @@
 use super::limits_of;
 use super::read::write_all;
 use crate::context::Context;
-use crate::pick::{Choice, REPEATED_MAX, parse_count};
+use crate::pick::{Choice, DRAWN_SHARE, REPEATED_MAX, different_ranks, parse_count};
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::parse_i64;
@@ -17,8 +17,6 @@ use simurgh_values::primitives::random::Random;
 use simurgh_values::set::{Set, SetLimits, SetShape, SetShapeMut};
 use std::collections::BTreeSet;
 
-/// From 1/DRAWN_SHARE of the members on, picks are made in one pass over all; below that, by repeated draws.
-const DRAWN_SHARE: usize = 3;
 /// An SPOP that leaves at most one member for this many popped extracts the remaining ones instead.
 const LEFT_SHARE: usize = 5;
 /// From 1/POPPED_SHARE of the members on, SPOP picks in one pass, which misses the cache less than repeated draws.
@@ -59,7 +57,7 @@ fn draw(set: &Set, count: u64, random: &mut Random, reply: &mut Reply) {
     // A listpack is walked through for each; a few draws are worth no more.
     let positions = match set.shape() {
         SetShape::Packed(list) if count > 2 => Some((list, list.iter().collect::<Vec<_>>())),
-        SetShape::Packed(_) | SetShape::Ints(_) | SetShape::Table(_) => None,
+        SetShape::Packed(_) | SetShape::Ints(_) | SetShape::Table(_) | SetShape::Paged(_) => None,
     };
     for _ in 0..count {
         if reply.stops() {
@@ -89,6 +87,10 @@ fn pick(set: &Set, count: usize, random: &mut Random, reply: &mut Reply) {
             is_new
         });
         return;
+    }
+    if set.pages().is_some() && count < length / DRAWN_SHARE {
+        let members = different_ranks(count, length, random).into_iter().filter_map(|rank| set.paged_member(rank));
+        return members.for_each(|member| reply.bulk(member));
     }
     let mut chosen = Choice { left: length, wanted: count };
     set.iter().filter(|_| chosen.takes(random)).for_each(|item| item.write_to(reply));
@@ -189,7 +191,7 @@ fn take_several(set: &mut Set, count: usize, limits: &SetLimits<'_>, random: &mu
     }
     let mut out = match set.shape() {
         SetShape::Ints(_) => Set::default(),
-        SetShape::Packed(_) | SetShape::Table(_) => Set::of_listpack(Listpack::new()),
+        SetShape::Packed(_) | SetShape::Table(_) | SetShape::Paged(_) => Set::of_listpack(Listpack::new()),
     };
     for _ in 0..if few_stay { left } else { count } {
         let Some(member) = take_random(set, random) else { break };

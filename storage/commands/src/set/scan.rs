@@ -8,7 +8,7 @@ use crate::scan::options::ScanOptions;
 use crate::scan::parse_cursor;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::packed::listpack::Item;
-use simurgh_values::set::{Set, SetShape};
+use simurgh_values::set::Set;
 
 /// `SSCAN key cursor [MATCH pattern] [COUNT count]`: the next cursor, 0 at the end, and some members.
 pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
@@ -29,15 +29,12 @@ pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 
 /// Walks on from `cursor` until enough members were seen; the next cursor.
 fn walk(set: &Set, cursor: u64, options: &ScanOptions, found: &mut ScanResults) -> u64 {
-    fn meet(found: &mut ScanResults, member: &Item<'_>, options: &ScanOptions) {
-        found.meet(member, options, |reply| {
-            member.write_to(reply);
-            1
-        });
-    }
-    let SetShape::Table(table) = set.shape() else {
-        set.iter().for_each(|item| meet(found, &item, options));
-        return 0;
-    };
-    found.walk(cursor, options, |found, cursor| table.scan(cursor, |member| meet(found, &Item::Bytes(member), options)))
+    found.walk(cursor, options, |found, cursor| {
+        set.scan(cursor, |member| {
+            found.meet(&Item::Bytes(member), options, |reply| {
+                reply.bulk(member);
+                1
+            });
+        })
+    })
 }

@@ -59,7 +59,7 @@ fn intersection(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
     }
     let mut result = match smallest.shape() {
         SetShape::Packed(_) => Set::of_listpack(Listpack::new()),
-        SetShape::Ints(_) | SetShape::Table(_) => Set::default(),
+        SetShape::Ints(_) | SetShape::Table(_) | SetShape::Paged(_) => Set::default(),
     };
     intersect(sets, limits.hasher, &mut |item| {
         result.insert(item, limits);

@@ -28,7 +28,7 @@ pub(crate) struct ZaddOptions {
 
 impl ZaddOptions {
     /// The options from `index` on, and the index behind them.
-    fn parse(args: &Args<'_>, mut index: usize) -> (Self, usize) {
+    pub fn parse(args: &Args<'_>, mut index: usize) -> (Self, usize) {
         let mut options = Self::default();
         loop {
             match () {

@@ -2,13 +2,12 @@
 
 use super::reply_members;
 use crate::context::Context;
-use crate::pick::{REPEATED_MAX, parse_count_with};
+use crate::pick::{REPEATED_MAX, different_ranks, parse_count_with};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::packed::listpack::Item;
 use simurgh_values::packed::packed_or::PackedForm;
 use simurgh_values::primitives::random::Random;
 use simurgh_values::sorted_set::SortedSet;
-use std::collections::BTreeSet;
 
 /// `ZRANDMEMBER key [count [WITHSCORES]]`: a member, or `count` different ones; `-count` with repetitions.
 pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
@@ -45,26 +44,10 @@ pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
     Ok(())
 }
 
-/// `count` of `len` ranks, fewer than all, in random order: each draw is below a bound that rises to `len`, and one that has been drawn
-/// gives its place to the bound itself (Bentley and Floyd, CACM 30:9, 1987).
-fn different_ranks(count: usize, len: usize, random: &mut Random) -> Vec<usize> {
-    let (mut drawn, mut ranks) = (BTreeSet::new(), Vec::with_capacity(count));
-    for bound in len - count..len {
-        let rank = random.below(bound + 1);
-        let rank = if drawn.insert(rank) { rank } else { bound };
-        drawn.insert(rank);
-        ranks.push(rank);
-    }
-    for end in (1..count).rev() {
-        ranks.swap(end, random.below(end + 1));
-    }
-    ranks
-}
-
 /// The members of ranks below the length, with their scores.
 fn members_at<'a>(set: &'a SortedSet, ranks: &[usize]) -> Vec<(Item<'a>, f64)> {
     match set.0.get() {
-        PackedForm::Packed(_) => ranks.iter().filter_map(|rank| member_at(set, *rank)).collect(),
+        PackedForm::Packed(_) | PackedForm::Paged(_) => ranks.iter().filter_map(|rank| member_at(set, *rank)).collect(),
         PackedForm::Large(set) => {
             set.at_ranks(ranks).map(|found| (Item::Bytes(found.member()), found.score())).collect()
         }
@@ -74,20 +57,4 @@ fn members_at<'a>(set: &'a SortedSet, ranks: &[usize]) -> Vec<(Item<'a>, f64)> {
 /// The member of a rank, with its score.
 fn member_at(set: &SortedSet, rank: usize) -> Option<(Item<'_>, f64)> {
     set.members(rank..rank.saturating_add(1)).next()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn every_rank_is_as_likely_as_any_other() {
-        let (mut random, mut counts) = (Random::new(1), [0_u32; 10]);
-        for _ in 0..10_000 {
-            let ranks = different_ranks(3, 10, &mut random);
-            assert_eq!(ranks.iter().collect::<BTreeSet<_>>().len(), 3);
-            ranks.into_iter().for_each(|rank| counts[rank] += 1);
-        }
-        assert!(counts.iter().all(|count| (2_800..3_200).contains(count)), "{counts:?}");
-    }
 }

@@ -44,16 +44,20 @@ pub(crate) struct ZrangeQuery<'a> {
 }
 
 impl<'a> ZrangeQuery<'a> {
-    /// The range that a valid request reads, stores or removes.
+    /// The range that a valid request reads, counts, stores or removes.
     #[expect(clippy::wildcard_enum_match_arm, reason = "other commands name no range")]
     pub(crate) fn of_command(command: DataCommand, args: &Args<'a>) -> Option<Self> {
         let implied = match command {
             DataCommand::Zrange | DataCommand::Zremrangebyrank => ZRANGE,
             DataCommand::Zrangestore => ZRANGESTORE,
             DataCommand::Zrevrange => form(Measure::Rank, true),
-            DataCommand::Zrangebyscore | DataCommand::Zremrangebyscore => form(Measure::Score, false),
+            DataCommand::Zrangebyscore | DataCommand::Zremrangebyscore | DataCommand::Zcount => {
+                form(Measure::Score, false)
+            }
             DataCommand::Zrevrangebyscore => form(Measure::Score, true),
-            DataCommand::Zrangebylex | DataCommand::Zremrangebylex => form(Measure::Member, false),
+            DataCommand::Zrangebylex | DataCommand::Zremrangebylex | DataCommand::Zlexcount => {
+                form(Measure::Member, false)
+            }
             DataCommand::Zrevrangebylex => form(Measure::Member, true),
             _ => return None,
         };
@@ -100,6 +104,10 @@ impl<'a> ZrangeQuery<'a> {
         let (first, second) = (args.at(form.source + 1), args.at(form.source + 2));
         let interval = Interval::parse(measure, first, second, reverse)?;
         Ok(Self { measure, interval, reverse, offset, count, with_scores })
+    }
+
+    pub(crate) fn is_ambiguous_in(&self, set: &SortedSet) -> bool {
+        self.measure.is_ambiguous_in(set)
     }
 
     pub(crate) fn ranks(&self, set: &SortedSet) -> Range<usize> {

@@ -10,7 +10,6 @@ use crate::scan::parse_cursor;
 use simurgh_protocol::number::{format_f64, format_f64_17};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::packed::listpack::Item;
-use simurgh_values::packed::packed_or::PackedForm;
 use simurgh_values::sorted_set::SortedSet;
 
 /// The options of ZSCAN.
@@ -59,11 +58,11 @@ fn walk(set: &SortedSet, cursor: u64, options: &ZscanOptions, found: &mut ScanRe
             1 + usize::from(options.has_scores)
         });
     };
-    let PackedForm::Large(ranked) = set.0.get() else {
+    if set.as_listpack().is_some() {
         set.members(0..set.len()).for_each(|(member, score)| meet(found, member, &|| format_f64(score)));
         return 0;
-    };
+    }
     found.walk(cursor, &options.common, |found, cursor| {
-        ranked.scan(cursor, |member| meet(found, Item::Bytes(member.member()), &|| format_f64_17(member.score())))
+        set.scan(cursor, |member, score| meet(found, Item::Bytes(member), &|| format_f64_17(score)))
     })
 }

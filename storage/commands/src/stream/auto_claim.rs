@@ -20,15 +20,20 @@ const LOOKS: u64 = 10;
 const COUNT_MAX: i64 = i64::MAX / 16;
 
 /// XAUTOCLAIM's arguments.
-struct XautoclaimOptions {
-    min_idle: i64,
-    start: StreamId,
-    count: u64,
+pub(crate) struct XautoclaimOptions {
+    pub min_idle: i64,
+    pub start: StreamId,
+    pub count: u64,
     only_ids: bool,
 }
 
 impl XautoclaimOptions {
-    fn read(args: &Args<'_>) -> Result<Self, CommandError> {
+    /// The most pending entries that it looks at.
+    pub fn looks(&self) -> u64 {
+        self.count.saturating_mul(LOOKS)
+    }
+
+    pub fn read(args: &Args<'_>) -> Result<Self, CommandError> {
         let min_idle = read_min_idle(args.at(4), "ERR Invalid min-idle-time argument for XAUTOCLAIM")?;
         let start = StreamId::parse_start(args.at(5))?;
         let (mut options, mut at) = (Self { min_idle, start, count: 100, only_ids: false }, 6);
@@ -85,7 +90,7 @@ fn claim(
     reply: &mut Reply,
 ) -> XautoclaimResult {
     let (member, mut claims) = (see_consumer(group, name, now_ms), ClaimRecords::default());
-    let (mut looks, mut left) = (options.count.saturating_mul(LOOKS), options.count);
+    let (mut looks, mut left) = (options.looks(), options.count);
     let (mut claimed, mut gone, mut next) = (Vec::new(), Vec::new(), Some(options.start));
     while let Some(from) = next {
         let Some((id, before)) = group.pending_in(from..=StreamId::MAX).next() else {

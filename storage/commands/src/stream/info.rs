@@ -65,7 +65,7 @@ fn reply_counters(stream: &Stream, further: usize, reply: &mut Reply) {
     reply.map(if stream.producers.is_some() { 13 } else { 7 } + further);
     let entries = &stream.entries;
     reply_count(reply, "length", entries.len());
-    reply_count(reply, "radix-tree-keys", entries.nodes().len() as u64);
+    reply_count(reply, "radix-tree-keys", entries.node_count());
     reply_count(reply, "radix-tree-nodes", entries.radix_nodes());
     reply_id(reply, "last-generated-id", entries.last_id);
     reply_id(reply, "max-deleted-entry-id", entries.max_deleted_id);

@@ -20,6 +20,7 @@ mod trim;
 
 pub use acknowledge::{xack, xackdel};
 pub use add::xadd;
+pub(super) use auto_claim::XautoclaimOptions;
 pub use auto_claim::xautoclaim;
 pub use claim::xclaim;
 pub use delete::{xdel, xdelex, xsetid};
@@ -34,7 +35,7 @@ pub use read_group::{serve, xreadgroup};
 pub use read_limits::ReadLimits;
 pub use release::xnack;
 pub use trim::{References, Trim, TrimBound, xtrim};
-pub(super) use trim::{TrimCommand, TrimOptions};
+pub(super) use trim::{TrimCommand, TrimOptions, first_kept_rank, unreferenced_surplus};
 
 use crate::context::Context;
 use simurgh_protocol::{CommandError, Reply};

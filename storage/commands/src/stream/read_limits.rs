@@ -13,6 +13,16 @@ pub struct ReadLimits {
     pub bytes: Option<usize>,
 }
 
+impl ReadLimits {
+    /// The most entries that one stream can give.
+    pub(crate) fn entries_max(&self) -> usize {
+        /// No entry takes fewer bytes of a reply.
+        const ENTRY_BYTES_MIN: usize = 16;
+        let fitting = self.bytes.map(|bytes| bytes / ENTRY_BYTES_MIN + 1);
+        [self.count, self.total_count, fitting].into_iter().flatten().min().unwrap_or(usize::MAX)
+    }
+}
+
 /// What a reply has used of its limits.
 pub(super) struct ReadBudget {
     limits: ReadLimits,
@@ -41,9 +51,7 @@ impl ReadBudget {
 
     /// The most entries that the stream may still give, and that `MAXSIZE` can have room for. It bounds the search for entries.
     pub fn entries_that_may_fit(&self) -> usize {
-        /// No entry takes fewer bytes of a reply.
-        const ENTRY_BYTES_MIN: usize = 16;
-        self.entries_left().min(self.limits.bytes.map_or(usize::MAX, |bytes| bytes / ENTRY_BYTES_MIN + 1))
+        self.entries_left().min(self.limits.entries_max())
     }
 
     /// Counts one more entry if the reply has room for it. Returns whether it has.

@@ -358,7 +358,7 @@ proptest! {
         let mut loaded = Entries::default();
         for (id, node) in stream.entries.nodes() {
             let node = simurgh_values::packed::listpack::Listpack::from_bytes(node.as_bytes()).unwrap();
-            loaded.push_node(*id, node).unwrap();
+            loaded.push_node(id, node).unwrap();
         }
         check_against(&loaded, &model, StreamId::MIN, StreamId::MAX);
         prop_assert_eq!(loaded.len(), stream.entries.len());

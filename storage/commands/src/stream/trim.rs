@@ -171,18 +171,23 @@ impl TrimOptions {
 
     /// The trimming that the options ask for.
     pub(crate) fn trim(&self, cx: &Context<'_>) -> Result<Option<Trim>, CommandError> {
-        let limit = if cx.is_repeating() {
+        self.trim_with(cx.is_repeating(), cx.settings.packing.stream_node_entries)
+    }
+
+    /// The same without a context. `node_entries` is `stream-node-max-entries`.
+    pub(crate) fn trim_with(&self, is_replayed: bool, node_entries: u64) -> Result<Option<Trim>, CommandError> {
+        let limit = if is_replayed {
             // A replayed trim was within its limit when it first ran.
             0
         } else if self.is_approximate {
-            self.limit.unwrap_or_else(|| default_limit(cx.settings.packing.stream_node_entries))
+            self.limit.unwrap_or_else(|| default_limit(node_entries))
         } else if self.limit.is_some() {
             return Err(CommandError::Text("ERR syntax error, LIMIT cannot be used without the special ~ option"));
         } else {
             0
         };
         let references = self.references.unwrap_or_default();
-        let (is_approximate, is_replayed) = (self.is_approximate, cx.is_repeating());
+        let is_approximate = self.is_approximate;
         Ok(self.bound.map(|bound| Trim { bound, is_approximate, limit, references, is_replayed }))
     }
 
@@ -237,10 +242,23 @@ pub fn trim_stream(stream: &mut Stream, trim: &Trim) -> u64 {
     }
 }
 
+/// For pages: a rank in the first node of which a trim may keep entries. It is found without reading a node.
+pub(crate) fn first_kept_rank(entries: &Entries, trim: &Trim) -> Option<usize> {
+    entries.pages()?;
+    let rank = match trim.bound {
+        TrimBound::Length(_) => excess(entries, trim.bound),
+        TrimBound::Id(id) => entries.ranks_of_node(id)?.start as u64,
+    };
+    usize::try_from(if trim.limit > 0 { rank.min(trim.limit) } else { rank }).ok()
+}
+
 /// Removes nodes while all their entries go; then, if it is to be exact, entries of the next one.
 fn trim_nodes(stream: &mut Stream, trim: &Trim) -> u64 {
     let entries = &mut stream.entries;
-    let mut removed = 0;
+    let unread =
+        first_kept_rank(entries, trim).and_then(|rank| entries.ranks_of_node_at(rank)).map_or(0, |ranks| ranks.start);
+    entries.remove_first_nodes(unread);
+    let mut removed = unread as u64;
     while let Some((valid, last_ever)) = entries.first_node() {
         if trim.limit > 0 && removed + valid > trim.limit {
             return removed;
@@ -281,18 +299,18 @@ fn trim_entries(stream: &mut Stream, trim: &Trim) -> u64 {
 }
 
 /// The entries that no group refers to, from the front on until the bound is met.
-fn unreferenced_surplus(stream: &Stream, trim: &Trim) -> Vec<StreamId> {
+pub(crate) fn unreferenced_surplus(stream: &Stream, trim: &Trim) -> Vec<StreamId> {
     let (mut surplus, mut ids) = (excess(&stream.entries, trim.bound), Vec::new());
-    for (master, node) in stream.entries.nodes().range(..=stream.groups.delivered_up_to()) {
+    for (master, node) in stream.entries.nodes_between(StreamId::MIN, stream.groups.delivered_up_to()) {
         let (is_met, is_last) = match trim.bound {
             // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
             TrimBound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
-            TrimBound::Id(least) => (*master >= least, false),
+            TrimBound::Id(least) => (master >= least, false),
         };
         if is_met {
             break;
         }
-        let mut free: Vec<_> = NodeEntries::new(*master, node).map(|entry| entry.id).collect();
+        let mut free: Vec<_> = NodeEntries::new(master, node).map(|entry| entry.id).collect();
         stream.groups.retain_unreferenced(&mut free);
         ids.extend(free.into_iter().take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
         if is_last {

@@ -17,14 +17,13 @@ use folder::Folder;
 use std::path::Path;
 use std::sync::Arc;
 
-/// The most tables that an engine keeps open. It would otherwise use up the descriptors that clients need.
-pub const OPEN_TABLES_MAX: u16 = 256;
-
 /// Settings of an engine. They may differ from one opening of a folder to the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
     /// The size of the cache of blocks. LMDB has none, and relies on the system's page cache.
     pub cache_bytes: usize,
+    /// The most tables that are kept open. More would use up the descriptors that clients need.
+    pub open_files: usize,
     /// For LMDB only: the address space that it reserves, and so the most that it can store. It costs no memory or
     /// disk.
     pub map_bytes: usize,
@@ -32,7 +31,7 @@ pub struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        Self { cache_bytes: 32 << 20, map_bytes: 1 << 40 }
+        Self { cache_bytes: 32 << 20, open_files: 256, map_bytes: 1 << 40 }
     }
 }
 
@@ -49,6 +48,11 @@ fn adapter(kind: EngineKind) -> Result<Adapter> {
         #[allow(unreachable_patterns, clippy::wildcard_enum_match_arm, reason = "the features decide what is left")]
         _ => Err(Error::NotBuilt { feature: kind.name() }),
     }
+}
+
+/// Fails unless this build has the engine.
+pub fn check_built(kind: EngineKind) -> Result<()> {
+    adapter(kind).map(drop)
 }
 
 /// Opens the engine in `folder` and locks the folder. If there is no engine yet, it creates an empty one.

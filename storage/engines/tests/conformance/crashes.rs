@@ -82,7 +82,7 @@ fn limit_files_to(bytes: libc::rlim_t) {
 
 pub fn a_full_disk_is_named_and_loses_nothing(test: &Test) {
     let small = numbered_records(10, 0, 100);
-    let large = numbered_records(20, 1, 100_000);
+    let large = numbered_records(500, 1, 4000);
     if let Some(folder) = child::folder() {
         let engine = open(test.kind, &folder).unwrap();
         engine.apply(&puts(&small)).unwrap();

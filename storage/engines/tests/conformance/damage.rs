@@ -2,7 +2,8 @@
 
 use crate::child::{self, Test};
 use crate::subject::{Map, apply_to_map, contents, noise, numbered_key, open, scratch, seeded, setting};
-use simurgh_engines::{Batch, BatchBuilder, EngineKind, Error};
+use crate::subject::{numbered_records, puts, rest};
+use simurgh_engines::{Batch, BatchBuilder, EngineKind, Error, KeyRange, View};
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
@@ -38,14 +39,18 @@ fn read_files(root: &Path, below: &Path, files: &mut Files) {
 
 fn healthy_files(kind: EngineKind) -> Files {
     let folder = scratch();
-    // fjall begins with a journal of 64 MiB of zeros, and cuts it at the next opening.
-    drop(open(kind, folder.path()).unwrap());
     let engine = open(kind, folder.path()).unwrap();
     history().iter().for_each(|batch| engine.apply(batch).unwrap());
     drop(engine);
     let mut files = Files::new();
     read_files(folder.path(), Path::new(""), &mut files);
     files
+}
+
+/// Flips a bit in each copy of the value. Compression leaves its middle as it is.
+fn flip_value(bytes: &mut [u8], value: &[u8]) {
+    let places: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(&value[20..40])).collect();
+    places.into_iter().for_each(|at| bytes[at] ^= 1);
 }
 
 /// The child's part: reads everything, also after an error, and panics at a wrong answer.
@@ -98,11 +103,7 @@ pub fn a_flipped_byte_is_an_error_or_harmless(test: &Test) {
     assert!(!is_noticed(test, &healthy, "no damage"));
     // Flipping a byte of a live value makes sure that the test can notice anything.
     let mut files = healthy.clone();
-    let live = noise(KEYS + 1, 60);
-    for bytes in files.values_mut() {
-        let places: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(&live)).collect();
-        places.into_iter().for_each(|at| bytes[at] ^= 1);
-    }
+    files.values_mut().for_each(|bytes| flip_value(bytes, &noise(KEYS + 1, 60)));
     assert!(is_noticed(test, &files, "a flipped value"));
 
     let names: Vec<&PathBuf> = healthy.keys().filter(|name| !healthy[*name].is_empty()).collect();
@@ -140,4 +141,69 @@ pub fn a_lost_or_cut_file_is_an_error_or_harmless(test: &Test) {
         noticed += usize::from(is_noticed(test, &files, &format!("{} lost", name.display())));
     }
     assert!(noticed > 0);
+}
+
+const RECORDS: usize = 2000;
+const VICTIM: usize = 700;
+
+/// Stores two versions of all records, and damages the newer one of [`VICTIM`]. Returns the newer records.
+fn store_with_damage(kind: EngineKind, folder: &Path) -> Map {
+    let (engine, records) = (open(kind, folder).unwrap(), numbered_records(RECORDS, 1, 200));
+    engine.apply(&puts(&numbered_records(RECORDS, 0, 200))).unwrap();
+    engine.apply(&puts(&records)).unwrap();
+    drop(engine);
+    let mut files = Files::new();
+    read_files(folder, Path::new(""), &mut files);
+    for (name, mut bytes) in files {
+        flip_value(&mut bytes, &records[&numbered_key(VICTIM)]);
+        fs::write(folder.join(name), bytes).unwrap();
+    }
+    records
+}
+
+fn assert_salvages_most(view: &dyn View, expected: &Map) {
+    let (mut found, mut rest) = (0, Some(KeyRange::all()));
+    while let Some(range) = rest {
+        let step = view.salvage(&range, 16 << 10).unwrap();
+        assert!(step.records.iter().all(|record| expected.get(&record.key) == Some(&record.value)));
+        (found, rest) = (found + step.records.len(), step.rest);
+    }
+    assert!((RECORDS * 9 / 10..RECORDS).contains(&found), "{found} of {RECORDS} records are saved");
+}
+
+pub fn a_salvage_finds_the_records_around_a_damaged_block(test: &Test) {
+    let folder = scratch();
+    let records = store_with_damage(test.kind, folder.path());
+    assert_salvages_most(&*open(test.kind, folder.path()).unwrap().view().unwrap(), &records);
+}
+
+#[test]
+fn fjall_merges_around_a_damaged_block_and_its_keys_stay_an_error_until_they_are_written() {
+    let folder = scratch();
+    let records = store_with_damage(EngineKind::Fjall, folder.path());
+    let compacted = |batch: Batch| {
+        let engine = open(EngineKind::Fjall, folder.path()).unwrap();
+        engine.apply(&batch).unwrap();
+        engine.compact().unwrap();
+        assert_eq!(rest(&*engine).damaged_files.len(), 1);
+        engine.view().unwrap()
+    };
+    let view = compacted(Batch::default());
+    let is_lost = |number: &usize| match view.get(&numbered_key(*number)) {
+        Ok(value) => value.map(|value| assert!(value == records[&numbered_key(*number)])).is_none(),
+        Err(error) => matches!(error, Error::Damaged(_)),
+    };
+    let lost: Vec<usize> = (0..RECORDS).filter(is_lost).collect();
+    assert!(lost.contains(&VICTIM) && (2..=30).contains(&lost.len()), "{lost:?}");
+    assert!(lost.iter().all(|number| view.get(&numbered_key(*number)).is_err()));
+    assert!(contents(&*view).is_err());
+    assert_salvages_most(&*view, &records);
+    drop(view);
+
+    let (deleted, written) = (numbered_key(lost[0]), numbered_key(lost[1]));
+    let mut batch = BatchBuilder::default();
+    batch.delete(deleted.clone());
+    batch.put(written.clone(), "new");
+    let view = compacted(batch.finish().unwrap());
+    assert_eq!((view.get(&deleted), view.get(&written)), (Ok(None), Ok(Some("new".into()))));
 }

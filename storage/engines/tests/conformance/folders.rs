@@ -2,24 +2,16 @@
 
 use crate::child::{self, Test};
 use crate::subject::{Map, assert_holds, numbered_records, open, puts, scratch};
-use simurgh_engines::{EngineKind, Error};
+use simurgh_engines::{EngineKind, Error, check_built};
 use std::io::Read;
 use std::{fs, io};
-
-fn is_built(kind: EngineKind) -> bool {
-    match kind {
-        EngineKind::Fjall => true,
-        EngineKind::RocksDb => cfg!(feature = "rocksdb"),
-        EngineKind::Lmdb => cfg!(feature = "lmdb"),
-    }
-}
 
 pub fn a_folder_of_another_engine_is_refused(test: &Test) {
     let folder = scratch();
     let records = numbered_records(3, 0, 10);
     open(test.kind, folder.path()).unwrap().apply(&puts(&records)).unwrap();
     for wanted in EngineKind::ALL.into_iter().filter(|kind| *kind != test.kind) {
-        let expected = if is_built(wanted) {
+        let expected = if check_built(wanted).is_ok() {
             Error::OtherEngine { found: test.kind.to_string(), wanted }
         } else {
             Error::NotBuilt { feature: wanted.name() }

@@ -18,6 +18,7 @@ mod damage;
 mod folders;
 mod model_faults;
 mod random;
+mod space;
 mod subject;
 
 /// Declares the tests that need no files.
@@ -54,6 +55,11 @@ macro_rules! engine_tests {
             crashes::a_full_disk_is_named_and_loses_nothing,
             damage::a_flipped_byte_is_an_error_or_harmless,
             damage::a_lost_or_cut_file_is_an_error_or_harmless,
+            damage::a_salvage_finds_the_records_around_a_damaged_block,
+            space::overwrites_keep_the_files_bounded,
+            space::a_compaction_frees_the_space_of_deleted_records,
+            space::a_view_keeps_only_its_own_records,
+            space::text_is_compressed,
         );
     };
     ($engine:ident, $kind:ident; $($module:ident::$test:ident,)*) => {

@@ -2,7 +2,9 @@
 
 use bytes::Bytes;
 use fastrand::Rng;
-use simurgh_engines::{Batch, BatchBuilder, Engine, EngineKind, KeyRange, ModelDisk, Options, Result, View};
+use simurgh_engines::{
+    Batch, BatchBuilder, Engine, EngineKind, EngineStatus, KeyRange, ModelDisk, Options, Result, View,
+};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -121,5 +123,17 @@ pub fn remove_all(engine: &dyn Engine, range: &KeyRange, bytes_max: usize) {
     let mut rest = Some(range.clone());
     while let Some(range) = rest {
         rest = engine.remove_range(&range, bytes_max).unwrap();
+    }
+}
+
+/// Waits until the engine's merges have ended.
+pub fn rest(engine: &dyn Engine) -> EngineStatus {
+    loop {
+        let status = engine.status();
+        assert_eq!(status.merge_failure, None);
+        if !status.is_merging {
+            return status;
+        }
+        std::thread::sleep(std::time::Duration::from_millis(5));
     }
 }

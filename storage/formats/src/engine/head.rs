@@ -2,9 +2,12 @@
 //!
 //! ```text
 //! flags, type, RDB type, form, access field, bin of the histogram
-//! [expiry] [expiry inside the value] [long key] [name of the type] [parts]
-//! a string's bytes, or a collection in RDB form, unless there are parts
+//! [expiry] [expiry inside the value] [long key] [name of the type] [parts] [the length of a value that is elsewhere]
+//! a string's bytes, a collection in RDB form, or the root of a tree of pages; nothing if there are parts
 //! ```
+//!
+//! A value of middle size lies *apart*: a second record has the whole head with the value, and the first lacks the value. So
+//! listing keys reads no such value, and loading one still takes one read.
 
 use super::{damaged, keys, read_bytes, read_number, write_bytes};
 use simurgh_engines::{Error, Record};
@@ -15,6 +18,8 @@ use simurgh_values::codec::length::{read_length, write_length};
 pub const TYPE_NAMES: [&str; 6] = ["string", "list", "set", "zset", "hash", "stream"];
 /// What each key counts for in the size of the data, beside its own bytes and its value's.
 const KEY_OVERHEAD_BYTES: u64 = 32;
+/// A key that counts for this many bytes may have its value apart. This is part of the format.
+pub const APART_BYTES_MIN: u64 = 512;
 const NO_BIN: u8 = u8::MAX;
 
 const EXPIRES: u8 = 1;
@@ -22,6 +27,8 @@ const HAS_FIELD_EXPIRY: u8 = 1 << 1;
 const IS_NEWEST_STREAM: u8 = 1 << 2;
 const HAS_PARTS: u8 = 1 << 3;
 const HAS_LONG_KEY: u8 = 1 << 4;
+const IS_APART: u8 = 1 << 5;
+const IS_IN_PAGES: u8 = 1 << 6;
 
 /// What OBJECT ENCODING tells apart, and the RDB form does not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,6 +68,16 @@ pub struct Parts {
     pub live_bytes: u64,
 }
 
+/// Where a value without parts lies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ValuePlace {
+    InHead,
+    /// In the second record, with this length.
+    Apart(u64),
+    /// In pages with so many bytes. The head has their root.
+    Pages(u64),
+}
+
 /// What the counts and indexes of a database know of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KeyFacts {
@@ -97,13 +114,25 @@ pub struct Head<'a> {
     pub access: u32,
     pub facts: KeyFacts,
     pub parts: Option<Parts>,
-    /// Empty if there are parts.
+    pub place: ValuePlace,
+    /// Empty if there are parts, or if it lies apart.
     pub value: &'a [u8],
 }
 
 impl<'a> Head<'a> {
     pub fn data_bytes(&self) -> u64 {
-        data_bytes(self.key, self.parts.map_or(self.value.len() as u64, |parts| parts.live_bytes))
+        let bytes = match self.place {
+            ValuePlace::InHead => self.parts.map_or(self.value.len() as u64, |parts| parts.live_bytes),
+            ValuePlace::Apart(bytes) | ValuePlace::Pages(bytes) => bytes,
+        };
+        data_bytes(self.key, bytes)
+    }
+
+    /// The head without its value, if that is to lie apart.
+    pub fn without_value(&self) -> Option<Self> {
+        let is_apart =
+            self.place == ValuePlace::InHead && !self.value.is_empty() && self.data_bytes() >= APART_BYTES_MIN;
+        is_apart.then_some(Self { place: ValuePlace::Apart(self.value.len() as u64), value: &[], ..*self })
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -112,7 +141,13 @@ impl<'a> Head<'a> {
             InnerExpiry::Field(at) => (HAS_FIELD_EXPIRY, Some(at)),
             InnerExpiry::Producer(at) => (IS_NEWEST_STREAM, Some(at)),
         };
+        let (place_flag, bytes_elsewhere) = match self.place {
+            ValuePlace::InHead => (0, None),
+            ValuePlace::Apart(bytes) => (IS_APART, Some(bytes)),
+            ValuePlace::Pages(bytes) => (IS_IN_PAGES, Some(bytes)),
+        };
         let flags = inner_flag
+            | place_flag
             | (u8::from(self.facts.expires_at.is_some()) * EXPIRES)
             | (u8::from(self.parts.is_some()) * HAS_PARTS)
             | (u8::from(keys::is_long(self.key)) * HAS_LONG_KEY);
@@ -136,6 +171,7 @@ impl<'a> Head<'a> {
                 write_length(&mut out, live_bytes);
             }
         }
+        bytes_elsewhere.into_iter().for_each(|bytes| write_length(&mut out, bytes));
         out.extend_from_slice(self.value);
         out
     }
@@ -167,6 +203,11 @@ impl<'a> Head<'a> {
             None => std::str::from_utf8(read_bytes(cursor)?).map_err(|_| RdbFault::Packed)?,
         };
         let parts = has(HAS_PARTS).then(|| read_parts(cursor)).transpose()?;
+        let place = match (has(IS_APART), has(IS_IN_PAGES)) {
+            (false, false) => ValuePlace::InHead,
+            (true, _) => ValuePlace::Apart(read_length(cursor)?),
+            (false, true) => ValuePlace::Pages(read_length(cursor)?),
+        };
         let form = *[Form::Plain, Form::Packed, Form::Integers, Form::Expiring]
             .get(usize::from(form))
             .ok_or(RdbFault::Packed)?;
@@ -176,7 +217,7 @@ impl<'a> Head<'a> {
             return Err(RdbFault::Packed);
         }
         let (access, value) = (u32::from_le_bytes([low, middle, high, 0]), cursor.take(cursor.remaining())?);
-        Ok(Self { key, type_name, rdb_type, form, access, facts, parts, value })
+        Ok(Self { key, type_name, rdb_type, form, access, facts, parts, place, value })
     }
 }
 
@@ -199,12 +240,22 @@ mod tests {
         access: 0x03_0201,
         facts: KeyFacts { expires_at: Some(9), inner_expiry: InnerExpiry::None, bin: Some((0, 3)) },
         parts: None,
+        place: ValuePlace::InHead,
         value: b"value",
     };
 
     #[test]
     fn the_bytes_of_a_head_are_fixed() {
         assert_eq!(SMALL.encode(), b"\x01\x00\x00\x01\x00\x03\x01\x02\x03\x09\0\0\0\0\0\0\0value");
+    }
+
+    #[test]
+    fn a_value_of_middle_size_lies_apart_and_counts_the_same() {
+        let whole = Head { value: &[7; 600], ..SMALL };
+        let short = whole.without_value().unwrap();
+        assert_eq!((SMALL.without_value(), short.data_bytes()), (None, whole.data_bytes()));
+        assert_eq!(short.encode(), b"\x21\x00\x00\x01\x00\x03\x01\x02\x03\x09\0\0\0\0\0\0\0\x42\x58");
+        assert_eq!(Head::decode(b"key", &short.encode()), Ok(short));
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 use sha2::{Digest, Sha256};
 use simurgh_engines::KeyRange;
+use simurgh_values::paged::{PageRef, StoredSubtree};
 use simurgh_values::primitives::key_hash::Key;
 use std::ops::RangeInclusive;
 
@@ -14,9 +15,11 @@ const KEY_BYTES_MAX: usize = 128;
 
 const COUNTS: u8 = b'c';
 const DUE: u8 = b'd';
+const GARBAGE: u8 = b'g';
 const HEAD: u8 = b'h';
 const PART: u8 = b'p';
 const SUMMARY: u8 = b's';
+const VALUE: u8 = b'v';
 /// The bytes of the space and of the letter behind it.
 const PREFIX_BYTES: usize = 9;
 
@@ -66,6 +69,15 @@ pub fn head(space: u64, key: &Key<'_>) -> Vec<u8> {
     with_key(prefix(space, HEAD, &[key.hash]), key.bytes)
 }
 
+/// The record that has a head with a value that lies apart.
+pub fn value(space: u64, key: &Key<'_>) -> Vec<u8> {
+    with_key(prefix(space, VALUE, &[key.hash]), key.bytes)
+}
+
+pub fn values(space: u64) -> KeyRange {
+    KeyRange::prefix(&prefix(space, VALUE, &[]))
+}
+
 pub fn heads(space: u64, hashes: &RangeInclusive<u64>) -> KeyRange {
     let end = match hashes.end().checked_add(1) {
         Some(end) => prefix(space, HEAD, &[end]),
@@ -79,8 +91,29 @@ pub fn split_head(record_key: &[u8]) -> Option<(u64, &[u8])> {
     number_in(record_key.get(PREFIX_BYTES..)?)
 }
 
-pub fn part(space: u64, value: u64, number: u32) -> Vec<u8> {
-    prefix(space, PART, &[value, number.into()])
+/// A part of a large value, or a piece of a page.
+pub fn part(space: u64, value: u64, number: u64) -> Vec<u8> {
+    prefix(space, PART, &[value, number])
+}
+
+/// The record that notes a dead page whose records are not deleted yet.
+pub fn garbage(space: u64, value: u64, page: PageRef, height: u8) -> Vec<u8> {
+    prefix(space, GARBAGE, &[value, page.number, u64::from(page.pieces) << 8 | u64::from(height)])
+}
+
+pub fn all_garbage(space: u64) -> KeyRange {
+    KeyRange::prefix(&prefix(space, GARBAGE, &[]))
+}
+
+/// The value and the page in such a record.
+pub fn split_garbage(record_key: &[u8]) -> Option<(u64, StoredSubtree)> {
+    let (value, rest) = number_in(record_key.get(PREFIX_BYTES..)?)?;
+    let (number, rest) = number_in(rest)?;
+    let (shape, _) = number_in(rest)?;
+    Some((
+        value,
+        StoredSubtree { page: PageRef { number, pieces: (shape >> 8).try_into().ok()? }, height: shape as u8 },
+    ))
 }
 
 /// Orders times before 1970 first.

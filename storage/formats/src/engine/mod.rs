@@ -3,8 +3,10 @@
 //! | record | key | value | file |
 //! | --- | --- | --- | --- |
 //! | root | fixed | the spaces, the hash's seed, and where the append-only file goes on | `root` |
-//! | head | space, hash, key | type, expiry and access field, and a small value | `head` |
-//! | part | space, value id, number | a piece of a large value, or commands that have changed it since | `journal` |
+//! | head | space, hash, key | type, expiry and access field, and a small value or a root of pages | `head` |
+//! | value | space, hash, key | the head again, with a value of middle size | `head` |
+//! | part | space, value id, number | a piece of a page or of a large value, or commands that have changed the latter since | `journal` |
+//! | garbage | space, value id, page | nothing. The page and all below it are dead | `keys` |
 //! | due | space, time, hash, key | a long key | `keys` |
 //! | counts | space, group of slots | the numbers of keys | `counts` |
 //! | summary | space | the bytes of data, and the histogram of sizes | `counts` |

@@ -8,7 +8,8 @@ use simurgh_values::codec::length::{read_length, write_length};
 use simurgh_values::primitives::key_hash::KeyHasher;
 use std::collections::BTreeMap;
 
-const VERSION: u8 = 1;
+/// Version 1 has neither pages nor values that lie apart.
+const VERSION: u8 = 2;
 /// How the base of an append-only file begins if the data is in an engine. No server takes it for RDB or for a command.
 const MARKER: &str = "SIMURGH-ENGINE";
 
@@ -40,7 +41,7 @@ impl Root {
     pub fn read(view: &dyn View) -> Result<Option<Self>, Error> {
         let Some(bytes) = view.get(keys::ROOT)? else { return Ok(None) };
         let mut cursor = Cursor::new(&bytes);
-        if cursor.byte().is_ok_and(|version| version != VERSION) {
+        if cursor.byte().is_ok_and(|version| !(1..=VERSION).contains(&version)) {
             return Err(Error::Damaged("a later version of Simurgh has written it".to_owned()));
         }
         let (root, found) = Self::decode(&mut cursor).map_err(|_| damaged("the root"))?;

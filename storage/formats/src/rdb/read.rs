@@ -14,7 +14,8 @@ pub use error::ReadError;
 
 use super::missing::MissingKey;
 use super::module::{self, ModuleType};
-use super::skip::skip_value;
+use super::skip::{has_items, skip_value};
+use super::slice::{Slicer, ValueSlice};
 use super::value::{LoadOptions, LoadedValue, ValueRefusal, extension, kind, kind_in, read_value, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
@@ -133,6 +134,8 @@ pub struct RawKey<'a> {
     pub access: Access,
     /// Where the entry begins in the file.
     pub offset: u64,
+    /// Set if `value` is only a slice. See [`RdbReader::slice_values`].
+    pub slice: Option<ValueSlice>,
 }
 
 /// Builds the value that [`RdbReader::next_raw`] found: `bytes` behind the type byte `kind`, of the entry at `offset`.
@@ -187,6 +190,10 @@ struct RdbReaderState {
     expire_at_ms: Option<i64>,
     access: Access,
     ended: bool,
+    /// A collection with more bytes comes in slices.
+    whole_bytes_max: Option<usize>,
+    /// The key whose slices are being read.
+    sliced: Option<(RawKey<'static>, Slicer)>,
 }
 
 /// The result of one step.
@@ -205,6 +212,11 @@ impl RdbReader {
     /// Reads files of versions that are not known, too.
     pub fn take_any_version(&mut self) {
         self.state.any_version = true;
+    }
+
+    /// Lets [`RdbReader::next_raw`] return a collection of more than so many bytes in slices.
+    pub fn slice_values(&mut self, whole_bytes_max: usize) {
+        self.state.whole_bytes_max = Some(whole_bytes_max);
     }
 
     /// Takes the file's next bytes. Call [`RdbReader::next_item`] until it has no more before feeding again.
@@ -317,6 +329,12 @@ impl RdbReaderState {
         version: u16,
         string_bytes_max: usize,
     ) -> Result<RdbProgress<'a>, ValueRefusal> {
+        if let Some(((key, slicer), whole_bytes_max)) = self.sliced.as_mut().zip(self.whole_bytes_max) {
+            let (slice, value) = slicer.next(cursor, whole_bytes_max, string_bytes_max)?;
+            let raw = RawKey { value, unpacked_bytes: slice.changed_bytes, slice: Some(slice), ..key.clone() };
+            self.sliced.take_if(|(_, slicer)| slicer.is_done());
+            return Ok(RdbProgress::Item(RawItem::Key(raw)));
+        }
         match cursor.byte()? {
             opcode::DATABASE => {
                 self.database = u32::try_from(read_length(cursor)?).map_err(|_| RdbFault::Length)?;
@@ -375,7 +393,27 @@ impl RdbReaderState {
         let kind = kind_in(kind, self.version.unwrap_or(0));
         let key = read_string(cursor, bytes_max)?;
         let mut end = cursor.clone();
-        skip_value(kind, &mut end, bytes_max)?;
+        let skipped = skip_value(kind, &mut end, bytes_max);
+        let known_bytes = (end.consumed() - cursor.consumed()).saturating_add(end.saved_bytes);
+        if self.whole_bytes_max.is_some_and(|max| known_bytes > max) && has_items(kind) {
+            let slicer = Slicer::begin(kind, cursor)?;
+            let (database, key, expire_at_ms) = (self.database, Cow::Owned(key.into_owned()), self.expire_at_ms.take());
+            let access = std::mem::replace(&mut self.access, Access::Unknown);
+            let raw = RawKey {
+                database,
+                key,
+                kind,
+                value: &[],
+                unpacked_bytes: 0,
+                expire_at_ms,
+                access,
+                offset,
+                slice: None,
+            };
+            self.sliced = Some((raw, slicer));
+            return Ok(RdbProgress::Advanced);
+        }
+        skipped?;
         let value = cursor.take(end.consumed() - cursor.consumed())?;
         // Taken only now that the key is whole: a key that is read again after more bytes came still needs them.
         let expire_at_ms = self.expire_at_ms.take();
@@ -396,6 +434,7 @@ impl RdbReaderState {
             expire_at_ms,
             access,
             offset,
+            slice: None,
         })))
     }
 
@@ -412,7 +451,8 @@ fn other(item: RdbItem<'_>) -> RdbProgress<'_> {
     RdbProgress::Item(RawItem::Other(item))
 }
 
-fn refused(refusal: ValueRefusal, offset: u64) -> ReadError {
+/// The error for a value of the entry at `offset`.
+pub fn refused(refusal: ValueRefusal, offset: u64) -> ReadError {
     match refusal {
         ValueRefusal::Fault(fault) => ReadError::Damaged { offset, fault },
         ValueRefusal::Unsupported(name) => ReadError::Unsupported { name, offset },

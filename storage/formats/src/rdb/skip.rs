@@ -29,44 +29,56 @@ pub(super) fn skip_string(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(
     cursor.take(length).map(|_| ())
 }
 
+/// Whether a value of this type is a count and that many items, so that it can be read in slices. A stream's items are its nodes.
+pub(super) fn has_items(kind: u8) -> bool {
+    use kind::{
+        HASH, HASH_2, HASH_METADATA, HASH_METADATA_EARLY, LIST, LIST_QUICKLIST, LIST_QUICKLIST_2, SET, ZSET, ZSET_2,
+    };
+    is_stream(kind)
+        || matches!(kind, LIST | LIST_QUICKLIST | LIST_QUICKLIST_2 | SET | ZSET | ZSET_2)
+        || matches!(kind, HASH | HASH_2 | HASH_METADATA | HASH_METADATA_EARLY)
+}
+
+pub(super) fn is_stream(kind: u8) -> bool {
+    use kind::{STREAM_LISTPACKS, STREAM_LISTPACKS_2, STREAM_LISTPACKS_3, STREAM_LISTPACKS_4, STREAM_LISTPACKS_5};
+    matches!(kind, STREAM_LISTPACKS | STREAM_LISTPACKS_2 | STREAM_LISTPACKS_3 | STREAM_LISTPACKS_4 | STREAM_LISTPACKS_5)
+}
+
+/// The bytes before the count of such a value.
+pub(super) fn take_front<'a>(kind: u8, cursor: &mut Cursor<'a>) -> Result<&'a [u8], RdbFault> {
+    cursor.take(if kind == kind::HASH_METADATA { 8 } else { 0 })
+}
+
+/// Skips one item of such a value.
+#[inline]
+pub(super) fn skip_item(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
+    if matches!(kind, kind::LIST_QUICKLIST_2 | kind::HASH_METADATA | kind::HASH_METADATA_EARLY) {
+        read_length(cursor)?;
+    }
+    skip_string(cursor, bytes_max)?;
+    let rest_bytes = match kind {
+        kind::LIST | kind::SET | kind::LIST_QUICKLIST | kind::LIST_QUICKLIST_2 => 0,
+        kind::ZSET => Some(cursor.byte()?).filter(|length| *length <= SCORE_TEXT_MAX).map_or(0, usize::from),
+        kind::ZSET_2 => 8,
+        kind::HASH_2 => skip_string(cursor, bytes_max).map(|()| 8)?,
+        _ => skip_string(cursor, bytes_max).map(|()| 0)?,
+    };
+    cursor.take(rest_bytes).map(|_| ())
+}
+
 /// Skips the value behind the type byte `kind`, which must be one that can be read.
 pub(super) fn skip_value(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     let string = |cursor: &mut Cursor<'_>| skip_string(cursor, bytes_max);
     match kind {
-        kind::LIST | kind::SET | kind::LIST_QUICKLIST => repeat(cursor, string),
-        kind::LIST_QUICKLIST_2 => repeat(cursor, |cursor| {
-            read_length(cursor)?;
-            string(cursor)
-        }),
-        kind::HASH => repeat(cursor, |cursor| string(cursor).and_then(|()| string(cursor))),
-        kind::ZSET => repeat(cursor, |cursor| {
-            string(cursor)?;
-            let length = cursor.byte()?;
-            if length <= SCORE_TEXT_MAX { cursor.take(length.into()).map(|_| ()) } else { Ok(()) }
-        }),
-        kind::ZSET_2 => repeat(cursor, |cursor| string(cursor).and_then(|()| cursor.take(8).map(|_| ()))),
-        kind::HASH_2 => repeat(cursor, |cursor| {
-            string(cursor)?;
-            string(cursor)?;
-            cursor.take(8).map(|_| ())
-        }),
-        kind::HASH_METADATA | kind::HASH_METADATA_EARLY => {
-            cursor.take(if kind == kind::HASH_METADATA { 8 } else { 0 })?;
-            repeat(cursor, |cursor| {
-                read_length(cursor)?;
-                string(cursor)?;
-                string(cursor)
-            })
+        _ if has_items(kind) => {
+            take_front(kind, cursor)?;
+            repeat(cursor, |cursor| skip_item(kind, cursor, bytes_max))?;
+            if is_stream(kind) { skip_stream_tail(kind, cursor, bytes_max) } else { Ok(()) }
         }
         kind::HASH_LISTPACK_EX => {
             cursor.take(8)?;
             string(cursor)
         }
-        kind::STREAM_LISTPACKS
-        | kind::STREAM_LISTPACKS_2
-        | kind::STREAM_LISTPACKS_3
-        | kind::STREAM_LISTPACKS_4
-        | kind::STREAM_LISTPACKS_5 => skip_stream(kind, cursor, bytes_max),
         kind::MODULE_2 => read_length(cursor).and_then(|_| skip_pieces(cursor, bytes_max)),
         super::TYPE_STRING => string(cursor),
         _ => match extension::native_type(kind) {
@@ -92,14 +104,11 @@ fn skip_lengths(cursor: &mut Cursor<'_>, count: usize) -> Result<(), RdbFault> {
     (0..count).try_for_each(|_| read_length(cursor).map(|_| ()))
 }
 
-fn skip_stream(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
+/// Skips what follows a stream's nodes.
+pub(super) fn skip_stream_tail(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     let is_oldest = kind == kind::STREAM_LISTPACKS;
     let has_active = kind >= kind::STREAM_LISTPACKS_3;
     let ids = |cursor: &mut Cursor<'_>| repeat(cursor, |cursor| cursor.take(16).map(|_| ()));
-    repeat(cursor, |cursor| {
-        skip_string(cursor, bytes_max)?;
-        skip_string(cursor, bytes_max)
-    })?;
     // Entries and last id; first id, greatest deleted id and how many were ever added.
     skip_lengths(cursor, if is_oldest { 3 } else { 8 })?;
     repeat(cursor, |cursor| {

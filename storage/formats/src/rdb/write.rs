@@ -220,7 +220,13 @@ pub fn write_redis_7_stream(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Acce
     true
 }
 
-fn write_head<'a>(out: &'a mut Vec<u8>, entry: EntryRef<'_>, kind: u8, access: Access, compresses: bool) -> Sink<'a> {
+pub(super) fn write_head<'a>(
+    out: &'a mut Vec<u8>,
+    entry: EntryRef<'_>,
+    kind: u8,
+    access: Access,
+    compresses: bool,
+) -> Sink<'a> {
     if let Some(expire_at_ms) = entry.expires_at() {
         out.push(opcode::EXPIRE_MS);
         out.extend_from_slice(&expire_at_ms.to_le_bytes());

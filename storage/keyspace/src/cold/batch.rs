@@ -3,10 +3,12 @@
 use super::Tier;
 use super::changes::Before;
 use super::checkpoint::{EncodedChange, EncodedKey};
+use super::garbage::Garbage;
 use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
-use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
-use simurgh_formats::engine::keys;
+use simurgh_formats::engine::head::{APART_BYTES_MIN, Head, KeyFacts, Parts, ValuePlace};
+use simurgh_formats::engine::{damaged, keys};
+use simurgh_values::paged::StoredRoot;
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +23,7 @@ pub struct CheckpointBatch<'a> {
     /// The parts that the old heads named, with their spaces, and the values that the new ones name.
     old_parts: Vec<(u64, Parts)>,
     kept_values: BTreeSet<u64>,
+    garbage: Garbage,
 }
 
 impl std::fmt::Debug for CheckpointBatch<'_> {
@@ -31,13 +34,17 @@ impl std::fmt::Debug for CheckpointBatch<'_> {
 
 /// The sizes of spaces behind a batch.
 #[derive(Debug, Default)]
-pub struct SpaceSizes(BTreeMap<u64, u64>);
+pub struct SpaceSizes {
+    bytes: BTreeMap<u64, u64>,
+    /// The batch leaves dead pages to [`collect_garbage`](super::collect_garbage).
+    pub has_garbage: bool,
+}
 
 impl SpaceSizes {
     /// Tells the spaces, once the batch is stored.
     pub fn publish(&self, tier: &Tier) {
         for space in tier.used_spaces() {
-            self.0.get(&space.id).into_iter().for_each(|bytes| space.data_bytes.store(*bytes, Relaxed));
+            self.bytes.get(&space.id).into_iter().for_each(|bytes| space.data_bytes.store(*bytes, Relaxed));
         }
     }
 }
@@ -49,19 +56,24 @@ impl<'a> CheckpointBatch<'a> {
         batch: &'a mut BatchBuilder,
         changes: impl IntoIterator<Item = EncodedChange>,
     ) -> Result<SpaceSizes, Error> {
-        let (counts, summaries, old_parts, kept_values) = Default::default();
-        let mut builder = Self { view, batch, counts, summaries, old_parts, kept_values };
+        let (counts, summaries, old_parts, kept_values, garbage) = Default::default();
+        let mut builder = Self { view, batch, counts, summaries, old_parts, kept_values, garbage };
         changes.into_iter().try_for_each(|change| builder.add(change))?;
-        Ok(builder.finish())
+        builder.finish()
     }
 
     fn add(&mut self, EncodedChange { space, key, hash, before, after }: EncodedChange) -> Result<(), Error> {
         let key = Key { bytes: &key, hash };
         let old = match before {
-            Before::Absent => None,
+            Before::Absent | Before::Lost => None,
             Before::Text { facts, data_bytes } => Some((facts, data_bytes)),
-            Before::Stored => Some(self.read_old(space, &key)?),
+            Before::Stored => self.read_old(space, &key)?,
         };
+        let was_there = !matches!(before, Before::Absent);
+        let may_lie_apart = was_there && old.is_none_or(|(_, data_bytes)| data_bytes >= APART_BYTES_MIN);
+        if may_lie_apart && after.as_ref().is_none_or(|new| new.apart.is_none()) {
+            self.batch.delete(keys::value(space, &key));
+        }
         let (was_due, is_due) =
             (old.and_then(|(facts, _)| facts.due_at()), after.as_ref().and_then(|it| it.facts.due_at()));
         if was_due != is_due {
@@ -71,25 +83,41 @@ impl<'a> CheckpointBatch<'a> {
         self.count(space, key.slot(), old, after.as_ref().map(|new| (new.facts, new.data_bytes)))?;
         match after {
             Some(new) => self.put(space, &key, new),
-            None if old.is_some() => self.batch.delete(keys::head(space, &key)),
+            None if was_there => self.batch.delete(keys::head(space, &key)),
             None => {}
         }
         Ok(())
     }
 
-    fn read_old(&mut self, space: u64, key: &Key<'_>) -> Result<(KeyFacts, u64), Error> {
-        let record = self.view.get(&keys::head(space, key))?.ok_or_else(wrong_counts)?;
+    /// Returns `None` if the head has been damaged since its key was loaded. That must not stop all checkpoints.
+    fn read_old(&mut self, space: u64, key: &Key<'_>) -> Result<Option<(KeyFacts, u64)>, Error> {
+        let record = match self.view.get(&keys::head(space, key)) {
+            Err(Error::Damaged(_)) => self.view.get(&keys::value(space, key)).ok().flatten(),
+            found => Some(found?.ok_or_else(wrong_counts)?),
+        };
+        let Some(record) = record else { return Ok(None) };
         let head = Head::decode(key.bytes, &record)?;
         self.old_parts.extend(head.parts.map(|parts| (space, parts)));
-        Ok((head.facts, head.data_bytes()))
+        if let ValuePlace::Pages(_) = head.place {
+            self.garbage.add_old(space, &StoredRoot::decode(head.value).map_err(|_| damaged("the root of a value"))?);
+        }
+        Ok(Some((head.facts, head.data_bytes())))
     }
 
     fn put(&mut self, space: u64, key: &Key<'_>, new: EncodedKey) {
         self.batch.put(keys::head(space, key), new.head);
+        new.apart.into_iter().for_each(|record| self.batch.put(keys::value(space, key), record));
+        if let Some(pages) = new.pages {
+            self.garbage.keep(pages.value, &pages.kept);
+            pages
+                .pieces
+                .into_iter()
+                .for_each(|(number, piece)| self.batch.put(keys::part(space, pages.value, number), piece));
+        }
         let Some(parts) = new.parts else { return };
         self.kept_values.insert(parts.id);
         for (number, part) in (parts.count - new.new_parts.len() as u32..).zip(new.new_parts) {
-            self.batch.put(keys::part(space, parts.id, number), part);
+            self.batch.put(keys::part(space, parts.id, number.into()), part);
         }
     }
 
@@ -130,9 +158,10 @@ impl<'a> CheckpointBatch<'a> {
         Ok(())
     }
 
-    fn finish(self) -> SpaceSizes {
+    fn finish(self) -> Result<SpaceSizes, Error> {
+        let has_garbage = self.garbage.delete(self.view, self.batch)?;
         for (space, parts) in self.old_parts.iter().filter(|(_, parts)| !self.kept_values.contains(&parts.id)) {
-            (0..parts.count).for_each(|number| self.batch.delete(keys::part(*space, parts.id, number)));
+            (0..parts.count).for_each(|number| self.batch.delete(keys::part(*space, parts.id, number.into())));
         }
         for ((space, group), counts) in &self.counts {
             match (keys::counts(*space, *group), counts.encode()) {
@@ -146,7 +175,8 @@ impl<'a> CheckpointBatch<'a> {
                 _ => self.batch.put(keys::summary(*space), summary.encode()),
             }
         }
-        SpaceSizes(self.summaries.iter().map(|(space, summary)| (*space, summary.data_bytes)).collect())
+        let bytes = self.summaries.iter().map(|(space, summary)| (*space, summary.data_bytes)).collect();
+        Ok(SpaceSizes { bytes, has_garbage })
     }
 }
 

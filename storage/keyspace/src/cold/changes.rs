@@ -1,5 +1,6 @@
 //! The keys that have changed since a cut, in the order of their hashes.
 
+use super::paging::unpaged_memory;
 use super::values::facts_of;
 use super::{Backlog, ColdKeys, Stub};
 use simurgh_formats::engine::head::{KeyFacts, data_bytes};
@@ -25,6 +26,8 @@ pub(super) enum Before {
     },
     /// Anything else. The checkpoint reads its head.
     Stored,
+    /// The head is damaged. If there was one, the counts go on including it.
+    Lost,
 }
 
 pub(super) struct Change {
@@ -105,7 +108,7 @@ impl ColdKeys {
     /// Notes that an entry is about to change.
     pub fn note_change(&mut self, hash: u64, entry: EntryRef<'_>) {
         let key = Key { bytes: entry.key(), hash };
-        self.list(&key, Some(entry), entry.memory());
+        self.list(&key, Some(entry), unpaged_memory(entry));
         if !self.large.is_empty() && self.journaling != Some(hash) {
             planted!(JournalWithGap, return);
             self.large.remove(key.bytes);
@@ -115,6 +118,7 @@ impl ColdKeys {
     /// Notes that an entry has left its table, behind [`ColdKeys::note_change`].
     pub fn note_removal(&mut self, key: &[u8]) {
         self.large.remove(key);
+        self.paged.remove(key);
     }
 
     /// Notes that an entry is about to be added under a key that is known to be absent.
@@ -123,7 +127,8 @@ impl ColdKeys {
         self.has_stubs |= Stub::of(entry).is_some();
         self.absent.remove(&key.hash);
         self.fetching.remove(&key.hash);
-        self.list(key, None, entry.memory());
+        self.note_pages(entry);
+        self.list(key, None, unpaged_memory(entry));
     }
 
     fn assert_absent(&self, key: &Key<'_>) {

@@ -14,19 +14,22 @@ use crate::shard::{Layout, Shard, Shards};
 use bytes::Bytes;
 use simurgh_engines::Error;
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, Summary};
-use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
+use simurgh_formats::engine::head::{Head, KeyFacts, Parts, ValuePlace};
 use simurgh_formats::engine::keys;
+use simurgh_formats::rdb::paged::annex_of;
 use simurgh_formats::rdb::value::write_value;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_values::entry::EntryRef;
+use simurgh_values::paged::PageWrites;
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Relaxed, Release};
 
 /// A value of this many bytes is stored in parts of that size.
-const PART_BYTES: usize = 64 << 10;
+pub(super) const PART_BYTES: usize = 64 << 10;
 
 /// A changed key as it was at the cut.
 #[derive(Debug)]
@@ -47,15 +50,21 @@ pub(super) struct EncodedKey {
     pub parts: Option<Parts>,
     /// The last of the parts, which the engine lacks.
     pub new_parts: Vec<Bytes>,
+    /// The record of a value that lies apart.
+    pub apart: Option<Vec<u8>>,
+    pub pages: Option<Box<PageWrites>>,
 }
 
 impl EncodedKey {
     fn new(head: &Head<'_>, new_parts: Vec<Bytes>) -> Self {
-        Self { head: head.encode(), facts: head.facts, data_bytes: head.data_bytes(), parts: head.parts, new_parts }
+        let short = head.without_value();
+        let (facts, data_bytes, parts, apart) =
+            (head.facts, head.data_bytes(), head.parts, short.map(|_| head.encode()));
+        Self { head: short.as_ref().unwrap_or(head).encode(), facts, data_bytes, parts, new_parts, apart, pages: None }
     }
 
     fn bytes(&self) -> usize {
-        self.head.len() + self.new_parts.iter().map(Bytes::len).sum::<usize>()
+        self.head.len() + self.apart.as_ref().map_or(0, Vec::len) + self.new_parts.iter().map(Bytes::len).sum::<usize>()
     }
 }
 
@@ -77,18 +86,29 @@ impl ColdKeys {
         if head.parts.is_some() {
             return EncodedKey::new(&head, Vec::new());
         }
-        if let Some(encoded) = self.encode_journal(head, entry) {
+        if let Some(encoded) = self.encode_pages(head, entry).or_else(|| self.encode_journal(head, entry)) {
             return encoded;
         }
         self.large.remove(head.key);
         match entry.string() {
-            Ok(text) => text.with_text(|bytes| self.encode_whole(head, bytes, entry)),
+            Ok(text) => text.with_text(|bytes| self.encode_whole(head, Cow::Borrowed(bytes), entry)),
             Err(_) => {
                 let mut bytes = Vec::new();
                 write_value(&mut bytes, entry);
-                self.encode_whole(head, &bytes, entry)
+                self.encode_whole(head, Cow::Owned(bytes), entry)
             }
         }
+    }
+
+    /// Takes the changed pages of a collection. Returns `None` unless it is in pages.
+    fn encode_pages(&self, head: Head<'_>, entry: EntryRef<'_>) -> Option<EncodedKey> {
+        let collection = entry.collection()?;
+        let writes = collection.pages()?.store(self.space.as_ref()?.cuts(), annex_of(&collection));
+        let encoded = EncodedKey::new(
+            &Head { place: ValuePlace::Pages(writes.stored_bytes), value: &writes.root, ..head },
+            Vec::new(),
+        );
+        Some(EncodedKey { pages: Some(Box::new(writes)), ..encoded })
     }
 
     /// Adds a large value's journal to its parts. Returns `None` if the value must be written whole.
@@ -98,12 +118,13 @@ impl ColdKeys {
         Some(EncodedKey::new(&Head { rdb_type: large.rdb_type, parts: Some(large.parts), ..head }, new_parts))
     }
 
-    fn encode_whole(&mut self, head: Head<'_>, value: &[u8], entry: EntryRef<'_>) -> EncodedKey {
+    fn encode_whole(&mut self, head: Head<'_>, value: Cow<'_, [u8]>, entry: EntryRef<'_>) -> EncodedKey {
         let part_bytes = Knob::ValuePart.or(PART_BYTES);
         if value.len() < part_bytes {
-            return EncodedKey::new(&Head { value, ..head }, Vec::new());
+            return EncodedKey::new(&Head { value: &value, ..head }, Vec::new());
         }
-        let new_parts: Vec<Bytes> = value.chunks(part_bytes).map(Bytes::copy_from_slice).collect();
+        let value = Bytes::from(value.into_owned());
+        let new_parts: Vec<Bytes> = value.chunks(part_bytes).map(|part| value.slice_ref(part)).collect();
         let (count, bytes, memory_bytes) = (new_parts.len() as u32, value.len() as u64, entry.memory() as u64);
         let parts = Parts {
             id: self.tier.new_id(),
@@ -184,6 +205,7 @@ pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u6
     });
     let spaces: BTreeMap<_, _> =
         used.into_iter().map(|(number, space)| (number, space.unwrap_or_else(new_space))).collect();
+    spaces.values().for_each(|space| _ = space.begun_cuts.fetch_add(1, Relaxed));
     for index in 0..layout.shards {
         for (number, space) in &spaces {
             let Some(cold) = &mut shards.shard(index).database_mut(*number).cold else { continue };
@@ -245,6 +267,7 @@ impl Shard {
                 cold.thaw(frozen);
                 continue;
             }
+            cold.space.iter().for_each(|space| space.stored_cuts.store(space.cuts().begun, Release));
             planted!(ChangedMarkedClean, {
                 cold.changed.changes.retain(|place, _| !frozen.changes.contains_key(place));
                 cold.changed.unencoded = cold.changed.changes.len();

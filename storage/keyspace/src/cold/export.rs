@@ -3,6 +3,7 @@
 //! At the cut, memory has the keys that have changed since the last checkpoint, and the engine's view has all others. The visit of
 //! the tables writes only the former. This writes the latter afterwards, with no shard held, while checkpoints go on.
 
+use super::paged_export::{PageReader, PagedExport};
 use super::values::head_of_stub;
 use super::{ChangedKeys, ScanPlace, Stub, Tier};
 use crate::database::Database;
@@ -11,7 +12,11 @@ use crate::snapshot::{SnapshotPiece, SnapshotPlan, covers, write_entry};
 use simurgh_engines::{Error, KeyRange, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
+use simurgh_formats::rdb::paged::annex_of;
 use simurgh_protocol::planted;
+use simurgh_values::collection::Collection;
+use simurgh_values::entry::{Entry, EntryRef};
+use simurgh_values::paged::{ElementType, PageTree};
 use simurgh_values::primitives::key_hash::Key;
 use std::sync::Arc;
 
@@ -20,6 +25,37 @@ pub struct ColdExport {
     tier: Arc<Tier>,
     view: Arc<dyn View>,
     parts: Vec<ExportPart>,
+    /// The collection that is being written. A file has its elements in one piece.
+    open: Option<PagedExport>,
+    /// What damage has cost so far, if it is passed over.
+    losses: Option<Vec<Loss>>,
+}
+
+/// A key that damage has cost, or some of its elements.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loss {
+    pub database: u32,
+    pub key: Vec<u8>,
+    pub cause: String,
+}
+
+/// A changed collection in pages, as it was at the cut.
+struct FrozenKey {
+    key: Vec<u8>,
+    expires_at: Option<i64>,
+    access: u32,
+    of: ElementType,
+    tree: PageTree,
+    annex: Vec<u8>,
+}
+
+impl FrozenKey {
+    fn of(entry: EntryRef<'_>) -> Option<Self> {
+        let collection = entry.collection()?;
+        let (tree, of) = (collection.pages()?.freeze(), ElementType::named(collection.type_name())?);
+        let (key, expires_at, access) = (entry.key().to_vec(), entry.expires_at(), entry.access());
+        Some(Self { key, expires_at, access, of, tree, annex: annex_of(&collection) })
+    }
 }
 
 impl std::fmt::Debug for ColdExport {
@@ -36,6 +72,7 @@ struct ExportPart {
     changed: Arc<ChangedKeys>,
     /// The keys and heads of the stubs among the changed keys.
     stubs: Vec<(Vec<u8>, Vec<u8>)>,
+    paged: Vec<FrozenKey>,
 }
 
 impl ExportPart {
@@ -48,6 +85,9 @@ impl ExportPart {
             let entry = database.get(&key)?;
             Some((key.bytes.to_vec(), head_of_stub(entry, &Stub::of(entry)?).encode()))
         });
+        let paged = cold.paged.iter().map(|bytes| cold.tier.hasher.key(bytes));
+        let paged = paged.filter(|key| changed.contains(key) && covers(plan, key.slot()));
+        let paged = paged.filter_map(|key| FrozenKey::of(database.get(&key)?)).collect();
         let (stubs, slots) = (stubs.collect(), database.slots());
         let range = |first: usize, last: usize| keys::heads(space, &ScanPlace::of_slot(first).hashes_until(last));
         let ranges = if plan.slots.is_some() {
@@ -57,7 +97,7 @@ impl ExportPart {
             vec![range(slots.start, slots.end - 1)]
         };
         database.cut.iter_mut().for_each(|cut| cut.restrict_to(&changed));
-        Some(Self { database: number as u32, space, ranges, changed, stubs })
+        Some(Self { database: number as u32, space, ranges, changed, stubs, paged })
     }
 }
 
@@ -71,35 +111,57 @@ impl ColdExport {
                 parts.extend(ExportPart::begin(shard.database_mut(number), number, plan));
             }
         }
-        Some(Self { view: tier.view(), tier, parts })
+        Some(Self { view: tier.view(), tier, parts, open: None, losses: None })
+    }
+
+    /// From here on, damaged keys and pages are left out. Keys whose heads are lost cannot be named among the losses.
+    pub fn skip_damage(&mut self) {
+        self.losses = Some(Vec::new());
+    }
+
+    pub fn take_losses(&mut self) -> Vec<Loss> {
+        self.losses.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Writes keys of about `bytes_max`. Returns whether there are more. This may block.
     pub fn step(&mut self, plan: &SnapshotPlan, bytes_max: usize, piece: &mut SnapshotPiece) -> Result<bool, Error> {
+        let reader = PageReader { tier: &self.tier, view: &*self.view, skips_damage: self.losses.is_some() };
+        if let Some(open) = &mut self.open {
+            if !open.step(&reader, plan, bytes_max, &mut piece.bytes)? {
+                self.open = None;
+                plan.count(1);
+            }
+            return Ok(true);
+        }
         let Some(part) = self.parts.last_mut() else { return Ok(false) };
         let (database, space) = (part.database, part.space);
-        let mut write = |head: &Head<'_>| {
-            let entry = self.tier.build_entry(&*self.view, space, head)?;
-            piece.choose(plan.format, database);
-            write_entry(&mut piece.bytes, plan, entry.view());
-            entry.free();
-            plan.count(1);
-            Ok::<(), Error>(())
-        };
+        let mut writer = KeyWriter { reader, plan, database, piece, open: &mut self.open, losses: &mut self.losses };
+        let (tier, view) = (&self.tier, &*self.view);
         if let Some((key, head)) = part.stubs.pop() {
-            write(&Head::decode(&key, &head)?)?;
+            writer.write(&key, tier.build_entry(view, space, &Head::decode(&key, &head)?))?;
+        } else if let Some(FrozenKey { key, expires_at, access, of, tree, annex }) = part.paged.pop() {
+            let collection: Collection =
+                tier.collection_of(of, tree, &annex).expect("this process has written the annex");
+            writer.write(&key, Ok(Entry::of_collection(&key, collection, expires_at, access)))?;
         } else if let Some(range) = part.ranges.pop() {
-            let found = self.view.scan(&range, bytes_max)?;
+            // Heads that this step does not reach are read again, and most values lie apart from them.
+            let heads_bytes = bytes_max / 8;
+            let found = if writer.losses.is_some() {
+                view.salvage(&range, heads_bytes)
+            } else {
+                view.scan(&range, heads_bytes)
+            }?;
             let mut rest = found.rest;
             for (index, record) in found.records.iter().enumerate() {
                 let (hash, head) = Head::of_record(record)?;
                 if part.changed.contains(&Key { bytes: head.key, hash }) {
                     continue;
                 }
-                write(&head)?;
-                // One large value is enough for a step.
-                if let Some(next) = found.records.get(index + 1).filter(|_| head.parts.is_some()) {
-                    rest = Some(KeyRange::new(next.key.clone(), range.end().clone()));
+                writer.write(head.key, tier.build_entry(view, space, &head))?;
+                if writer.open.is_some() || writer.piece.bytes.len() >= bytes_max {
+                    let next =
+                        found.records.get(index + 1).map(|next| KeyRange::new(next.key.clone(), range.end().clone()));
+                    rest = next.or(rest);
                     break;
                 }
             }
@@ -108,5 +170,49 @@ impl ColdExport {
             self.parts.pop();
         }
         Ok(true)
+    }
+}
+
+/// Writes keys of one database.
+struct KeyWriter<'a> {
+    reader: PageReader<'a>,
+    plan: &'a SnapshotPlan,
+    database: u32,
+    piece: &'a mut SnapshotPiece,
+    open: &'a mut Option<PagedExport>,
+    losses: &'a mut Option<Vec<Loss>>,
+}
+
+impl KeyWriter<'_> {
+    fn write(&mut self, key: &[u8], built: Result<Entry, Error>) -> Result<(), Error> {
+        let outcome = built.and_then(|entry| {
+            let outcome = self.write_entry(entry.view());
+            entry.free();
+            outcome
+        });
+        match (outcome, self.losses.as_mut()) {
+            (Err(Error::Damaged(cause)), Some(losses)) => {
+                losses.push(Loss { database: self.database, key: key.to_vec(), cause })
+            }
+            (outcome, _) => outcome?,
+        }
+        Ok(())
+    }
+
+    /// Writes an entry, or begins to. If some of its pages are passed over, it does so and also fails.
+    fn write_entry(&mut self, entry: EntryRef<'_>) -> Result<(), Error> {
+        self.piece.choose(self.plan.format, self.database);
+        let Some((size, elements)) = self.reader.measure(entry)? else {
+            write_entry(&mut self.piece.bytes, self.plan, entry);
+            self.plan.count(1);
+            return Ok(());
+        };
+        if size.elements > 0 || elements == 0 {
+            *self.open = PagedExport::begin(entry, size, self.plan, &mut self.piece.bytes);
+        }
+        match elements.saturating_sub(size.elements) {
+            0 => Ok(()),
+            lost => Err(Error::Damaged(format!("{lost} of its {elements} elements were in damaged pages"))),
+        }
     }
 }

@@ -5,6 +5,7 @@ use crate::database::Database;
 use bytes::Bytes;
 use simurgh_formats::engine::head::Parts;
 use simurgh_values::entry::EntryRef;
+use simurgh_values::paged::PagePin;
 use std::sync::Arc;
 
 /// The most bytes in one part of a journal.
@@ -15,7 +16,8 @@ const JOURNAL_PARTS_MAX: u32 = 4096;
 /// Keeps a large value in memory from its load until its command runs.
 #[derive(Debug)]
 pub struct ValuePin {
-    _holders: Arc<()>,
+    _holders: Option<Arc<()>>,
+    _pages: Option<PagePin>,
     /// The memory that the value took at its load or its last checkpoint.
     pub memory_bytes: u64,
 }
@@ -81,10 +83,18 @@ impl Database {
         self.cold.as_ref().is_some_and(|cold| cold.large.contains_key(key))
     }
 
-    /// Pins the value of a key, if it is large and in memory.
+    /// Pins the value of a key, if it is large and in memory, or in pages.
     #[must_use]
     pub fn pin(&self, key: &[u8]) -> Option<ValuePin> {
-        let large = self.cold.as_ref()?.large.get(key)?;
-        Some(ValuePin { _holders: large.holders.clone(), memory_bytes: large.parts.memory_bytes })
+        let cold = self.cold.as_ref()?;
+        if let Some(large) = cold.large.get(key) {
+            return Some(ValuePin {
+                _holders: Some(large.holders.clone()),
+                _pages: None,
+                memory_bytes: large.parts.memory_bytes,
+            });
+        }
+        let pages = self.get(&cold.tier.hasher.key(key))?.collection()?.pages()?.pin();
+        Some(ValuePin { _holders: None, _pages: Some(pages), memory_bytes: 0 })
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! A step merges a range of heads with the changed keys of that range, and memory wins. It reads with its shard held.
 
-use super::{ColdKeys, LoadError, Stub};
+use super::{ColdKeys, LoadError, Stub, Tier};
 use crate::cold::values::head_of_stub;
 use crate::database::Database;
 use simurgh_engines::{Error, Record, View};
@@ -10,6 +10,7 @@ use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
 use simurgh_protocol::planted;
 use simurgh_values::entry::EntryRef;
+use simurgh_values::paged::PageTree;
 use simurgh_values::primitives::key_hash::{Key, SLOTS, slot_of};
 use std::ops::RangeInclusive;
 use std::sync::atomic::Ordering::Relaxed;
@@ -87,6 +88,15 @@ fn end_after(hashes: impl Iterator<Item = u64>, limit: usize) -> Option<u64> {
     let mut positions = hashes.map(|hash| hash >> POSITION_SHIFT << POSITION_SHIFT);
     let last = positions.nth(limit.max(1) - 1)?;
     positions.find(|position| *position != last)
+}
+
+/// Reads all pages of an entry, because a walk over its elements has no way to report an error.
+fn check_pages(tier: &Tier, view: &dyn View, entry: EntryRef<'_>) -> Result<(), Error> {
+    let Some(mut walk) = entry.collection().and_then(|collection| collection.pages().map(PageTree::walk)) else {
+        return Ok(());
+    };
+    while walk.next_leaf(|wanted| tier.read_page(view, wanted))?.is_some() {}
+    Ok(())
 }
 
 fn hash_of(record: &Record) -> u64 {
@@ -221,14 +231,13 @@ impl Database {
                     (Some((entry, Some(stub))), _) => head_of_stub(entry, &stub),
                     (None, Walked::Stored(_, head)) => head,
                     (Some((entry, None)), _) | (None, Walked::Changed(entry)) => {
-                        with(entry);
-                        return Ok(());
+                        return check_pages(&cold.tier, view, entry).map(|()| with(entry));
                     }
                 };
                 let entry = cold.tier.build_entry(view, space.id, &head)?;
-                with(entry.view());
+                let outcome = check_pages(&cold.tier, view, entry.view()).map(|()| with(entry.view()));
                 entry.free();
-                Ok(())
+                outcome
             })?;
         }
         Ok(())

@@ -1,4 +1,4 @@
-//! Cold keys: with a storage engine, a database's tables are a cache of whole values.
+//! Cold keys: with a storage engine, a database's tables are a cache of values, and of the pages of large collections.
 //!
 //! ```text
 //!            load                change                 cut                  release
@@ -17,10 +17,14 @@
 //! | `values`, `stub` | entries as records and back; the entry that stands for a large value on the disk |
 //! | `large`, `stream_notes` | a value in memory that the engine has in parts, and its journal |
 //! | `residence` | loading, fetching and dropping keys |
+//! | `paging` | collections that go over to pages; loading and dropping those |
+//! | `garbage` | deletes the pages that no tree has any more |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
 //! | `listing` | walks over all keys |
-//! | `export` | the cold keys of a snapshot |
+//! | `export`, `paged_export` | the cold keys of a snapshot; a collection in pages among them |
 //! | `sampling` | due keys, and keys to evict from the disk |
+//! | `recent_uses` | when keys were read that are on the disk |
+//! | `slices` | a huge collection that is loaded from a file |
 //! | `audit` | checks the records against each other |
 
 mod audit;
@@ -28,10 +32,15 @@ mod batch;
 mod changes;
 mod checkpoint;
 mod export;
+mod garbage;
 mod large;
 mod listing;
+mod paged_export;
+mod paging;
+mod recent_uses;
 mod residence;
 mod sampling;
+mod slices;
 pub mod stream_notes;
 mod stub;
 mod tier;
@@ -41,12 +50,14 @@ pub use audit::audit_space;
 pub use batch::{CheckpointBatch, SpaceSizes, next_space, range_of_space};
 pub(crate) use changes::ChangedKeys;
 pub use checkpoint::{EncodedChange, attach, cut};
-pub use export::ColdExport;
+pub use export::{ColdExport, Loss};
+pub use garbage::collect_garbage;
 pub use large::ValuePin;
 pub use listing::{ListedKey, ScanPlace};
 pub use residence::{Fetch, Fetched, LoadError, Need};
 pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
 pub use simurgh_formats::engine::root::{EngineMarker, Root};
+pub use simurgh_values::paged::{LoadedPage, WantedPage};
 pub(crate) use stub::Stub;
 pub use tier::{Backlog, Space, Tier, TierLimits};
 pub(crate) use values::stored_bytes_of;
@@ -56,7 +67,7 @@ use changes::ChangeSet;
 use large::LargeValue;
 use simurgh_formats::engine::counts::KeyCounts;
 use simurgh_values::primitives::key_hash::Key;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -78,10 +89,16 @@ pub struct ColdKeys {
     encoded: Vec<EncodedChange>,
     /// Keys that the engine is known to lack, by their hashes. Any of them may be forgotten.
     absent: BTreeMap<u64, Box<[u8]>>,
+    /// The memory of `absent`, or more.
+    absent_bytes: usize,
     /// Keys that are being read with no shard held, each with its ticket. A key that is loaded meanwhile loses the ticket.
     fetching: BTreeMap<u64, (Box<[u8]>, u64)>,
     /// The large values in memory that equal their parts and their journal.
     large: BTreeMap<Box<[u8]>, LargeValue>,
+    /// The keys in memory that are in pages, and some that were.
+    paged: BTreeSet<Box<[u8]>>,
+    /// The last of those that was asked to drop pages.
+    last_paged: Box<[u8]>,
     /// The hash of the key whose changes the running command will add to its journal.
     journaling: Option<u64>,
     /// There is or was a stub among the entries.
@@ -100,6 +117,9 @@ impl ColdKeys {
             frozen: ChangeSet::default(),
             encoded: Vec::new(),
             absent: BTreeMap::new(),
+            absent_bytes: 0,
+            paged: BTreeSet::new(),
+            last_paged: [].into(),
             fetching: BTreeMap::new(),
             large: BTreeMap::new(),
             journaling: None,

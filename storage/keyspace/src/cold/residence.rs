@@ -3,6 +3,9 @@
 //! A [`Fetch`] is begun and installed with its shard held, and read in between on any thread. [`Database::load`] does all three at
 //! once, so its shard waits for the disk.
 
+use super::changes::Before;
+use super::paging::unpaged_memory;
+use super::stub::lost_parts;
 use super::values::{Value, facts_of, head_of_stub};
 use super::{ColdKeys, LargeValue, Stub, Tier};
 use crate::database::Database;
@@ -13,17 +16,25 @@ use crate::shard::Shard;
 use bytes::Bytes;
 use simurgh_engines::{Error, View};
 use simurgh_formats::engine::counts::{KeyCounts, wrong_counts};
-use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
+use simurgh_formats::engine::head::{Head, KeyFacts, Parts, ValuePlace};
 use simurgh_formats::engine::{damaged, keys};
 use simurgh_protocol::{CommandError, planted};
+use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, EntryRef};
-use simurgh_values::primitives::key_hash::Key;
+use simurgh_values::paged::PageTree;
+use simurgh_values::primitives::key_hash::{Key, SLOTS};
 use simurgh_values::primitives::random::Random;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A database forgets its absent keys when it has this many.
 const ABSENT_KEYS_MAX: usize = 2048;
+/// It also forgets them when they take this share of `maxmemory` in all shards together.
+const ABSENT_SHARE: usize = 64;
+/// The memory of an absent key beside its bytes.
+const ABSENT_KEY_BYTES: usize = 64;
+/// An error names so much of a key.
+const NAMED_BYTES_MAX: usize = 128;
 /// The entries that one step drops.
 const DROPPED_PER_STEP: usize = 4;
 /// The most entries that a step looks at, if few are clean.
@@ -48,9 +59,17 @@ pub enum LoadError {
     /// The read has failed.
     #[error("IOERR cannot read a key from the disk: {0}")]
     Engine(#[from] Error),
-    /// The value needs this many bytes.
-    #[error("OOM the value needs {0} bytes of memory, which is more than 'maxmemory'. Raise that, or delete the key")]
-    TooLarge(u64),
+    /// The command needs this many bytes of the key.
+    #[error(
+        "OOM the value needs {bytes} bytes of memory, which is more than 'maxmemory'. Raise that, or use a part of the key '{key}'"
+    )]
+    TooLarge { key: String, bytes: u64 },
+}
+
+impl LoadError {
+    pub(super) fn too_large(key: &[u8], bytes: u64) -> Self {
+        Self::TooLarge { key: key[..key.len().min(NAMED_BYTES_MAX)].escape_ascii().to_string(), bytes }
+    }
 }
 
 impl From<LoadError> for CommandError {
@@ -117,7 +136,26 @@ impl Fetch {
     fn read_head(&self, view: &dyn View) -> Result<Option<Bytes>, Error> {
         match &self.source {
             Source::Stub { head, .. } => Ok(Some(head.clone())),
-            Source::Key { .. } => view.get(&keys::head(self.space, &Key { bytes: &self.key, hash: self.hash })),
+            Source::Key { .. } => self.read_records(view),
+        }
+    }
+
+    /// The record of a value that lies apart has the head too, so it is tried first.
+    fn read_records(&self, view: &dyn View) -> Result<Option<Bytes>, Error> {
+        let key = Key { bytes: &self.key, hash: self.hash };
+        let damage = match view.get(&keys::value(self.space, &key)) {
+            Ok(None) => None,
+            Err(error @ Error::Damaged(_)) => Some(error),
+            whole => return whole,
+        };
+        let Some(record) = view.get(&keys::head(self.space, &key))? else { return Ok(None) };
+        let head = Head::decode(&self.key, &record)?;
+        match (head.place, damage) {
+            (ValuePlace::Apart(bytes), Some(_)) if self.need == Need::Head => {
+                Ok(Some(Head { parts: Some(lost_parts(bytes)), place: ValuePlace::InHead, ..head }.encode().into()))
+            }
+            (ValuePlace::Apart(_), Some(error)) => Err(error),
+            _ => Ok(Some(record)),
         }
     }
 
@@ -152,7 +190,7 @@ impl Fetch {
         if let Some(Parts { memory_bytes, .. }) = head.parts.filter(|_| self.need == Need::Value)
             && (1..memory_bytes).contains(&self.tier.limits().memory_max)
         {
-            return Err(LoadError::TooLarge(memory_bytes));
+            return Err(LoadError::too_large(&self.key, memory_bytes));
         }
         let value = self.tier.build(view, self.space, &head)?;
         Ok(Found { value, access, facts, large: head.parts.map(|parts| (parts, head.rdb_type)) })
@@ -192,8 +230,9 @@ impl ColdKeys {
         is_awaited
     }
 
-    fn is_pinned(&self, key: &[u8]) -> bool {
-        self.large.get(key).is_some_and(LargeValue::is_pinned)
+    fn is_pinned(&self, entry: EntryRef<'_>) -> bool {
+        self.large.get(entry.key()).is_some_and(LargeValue::is_pinned)
+            || entry.collection().is_some_and(|collection| collection.pages().is_some_and(PageTree::is_pinned))
     }
 
     pub(super) fn count_cold(&mut self, slot: usize, more: KeyCounts) -> Result<(), Error> {
@@ -229,17 +268,23 @@ impl Database {
         }
     }
 
-    /// Whether a read of the key needs neither a load nor a journal: its value is small and in memory, or known to be absent.
+    /// Whether a read of the key needs neither a load nor a journal: all of its value is in memory, or it is known to be absent.
     #[must_use]
     #[inline]
     pub fn is_plainly_readable(&self, key: &Key<'_>) -> bool {
-        self.is_resident(key, Need::Value) && !self.is_large(key.bytes)
+        self.is_resident(key, Need::Value)
+            && !self.is_large(key.bytes)
+            && self.with_pages(key, |_, tree| tree.is_whole()) != Some(false)
     }
 
     /// Keeps the list of absent keys short. A command that runs must not lose those that it has looked up.
     pub fn trim_absent_keys(&mut self) {
-        if let Some(cold) = self.cold.as_mut().filter(|cold| cold.absent.len() >= ABSENT_KEYS_MAX) {
-            cold.absent.clear();
+        let Some(cold) = self.cold.as_mut().filter(|cold| !cold.absent.is_empty()) else { return };
+        let own_memory =
+            usize::try_from(cold.tier.limits().memory_max).unwrap_or(usize::MAX) / SLOTS * cold.slots.len();
+        let bytes_max = (own_memory / ABSENT_SHARE).max(ABSENT_KEYS_MAX);
+        if cold.absent.len() >= ABSENT_KEYS_MAX || (own_memory > 0 && cold.absent_bytes > bytes_max) {
+            (cold.absent, cold.absent_bytes) = Default::default();
         }
     }
 
@@ -263,9 +308,34 @@ impl Database {
         Some(Fetch { tier, space, key: key.bytes.into(), hash: key.hash, need, source })
     }
 
-    /// Makes the key resident now.
+    /// What loading the key whole takes, if a stub tells: the value, and its parts while it is built.
+    #[must_use]
+    pub fn bytes_to_load(&self, key: &Key<'_>) -> Option<u64> {
+        Stub::of(self.get(key)?).map(|stub| stub.parts.memory_bytes + stub.parts.bytes)
+    }
+
+    /// Makes the key resident now. Unless its head is enough, all of its pages are loaded too.
     #[inline]
     pub fn load(&mut self, key: &Key<'_>, need: Need) -> Result<(), LoadError> {
+        self.load_without_pages(key, need)?;
+        let all = |collection: &Collection| collection.pages().into_iter().for_each(PageTree::touch_all);
+        if need == Need::Head { Ok(()) } else { self.load_pages(key, need == Need::ValueAtAnySize, &all) }
+    }
+
+    /// Puts a stub in the place of a key whose head is damaged, for a command that deletes or replaces it.
+    pub fn give_up(&mut self, key: &Key<'_>) {
+        if self.get(key).is_none() {
+            self.cold.iter_mut().for_each(|cold| _ = cold.absent.insert(key.hash, key.bytes.into()));
+            self.insert_entry(key, Entry::of_collection(key.bytes, Stub::for_lost_key().into(), None, 0));
+            let Some(cold) = &mut self.cold else { return };
+            let change = cold.changed.find(key).ok().and_then(|place| cold.changed.changes.get_mut(&place));
+            change.into_iter().for_each(|change| change.before = Before::Lost);
+        }
+    }
+
+    /// Makes the key resident now. The caller loads the pages that it needs.
+    #[inline]
+    pub fn load_without_pages(&mut self, key: &Key<'_>, need: Need) -> Result<(), LoadError> {
         let Some(fetch) = self.cold.is_some().then(|| self.begin_fetch(key, need)).flatten() else { return Ok(()) };
         fetch.tier.stalling_reads.fetch_add(1, Relaxed);
         let view = fetch.tier.view();
@@ -276,7 +346,7 @@ impl Database {
     #[cold]
     pub(crate) fn load_missed(&mut self, key: &Key<'_>) {
         planted!(UndeclaredKeySkipped, return);
-        if let Err(error) = self.load(key, Need::ValueAtAnySize) {
+        if let Err(error) = self.load_without_pages(key, Need::ValueAtAnySize) {
             panic!("the server stops in the middle of a command, which must not take a key for absent: {error}");
         }
     }
@@ -299,13 +369,16 @@ impl Database {
             (Source::Key { .. } | Source::Stub { .. }, _) => return Ok(()),
         };
         let Some(found) = found? else {
+            cold.absent_bytes += fetch.key.len() + ABSENT_KEY_BYTES;
             cold.absent.insert(key.hash, fetch.key);
             return Ok(());
         };
         if stub_state.is_none() {
             cold.count_loaded(key.slot(), &found.facts)?;
         }
-        let (expires_at, access) = stub_state.unwrap_or((found.facts.expires_at, found.access));
+        let (expires_at, access) = stub_state.unwrap_or_else(|| {
+            (found.facts.expires_at, cold.tier.recent_uses.note_load(fetch.space, key.hash, found.access))
+        });
         let entry = found.value.into_entry(key.bytes, expires_at, access);
         if let Some((parts, rdb_type)) = found.large {
             // A value that was built anew may take another amount of memory.
@@ -313,6 +386,7 @@ impl Database {
             cold.large.insert(fetch.key.clone(), LargeValue::new(parts, rdb_type));
         }
         cold.has_stubs |= Stub::of(entry.view()).is_some();
+        cold.note_pages(entry.view());
         self.unlisted(|database| {
             stub_state.and_then(|_| database.occupied(&key)).into_iter().for_each(Occupied::remove);
             database.insert_entry(&key, entry);
@@ -330,15 +404,14 @@ impl Database {
 
     /// Takes a clean entry out of memory, unless it is pinned. Returns `None` for any other key.
     fn drop_entry(&mut self, key: &Key<'_>) -> Option<Entry> {
-        let facts = facts_of(self.get(key)?);
+        let entry = self.get(key).filter(|entry| self.cold.as_ref().is_some_and(|cold| !cold.is_pinned(*entry)))?;
+        let (facts, access) = (facts_of(entry), entry.access());
         let cold = self.cold.as_mut().filter(|cold| !cold.is_dirty(key))?;
-        if cold.is_pinned(key.bytes) {
-            return None;
-        }
         let space = cold.space.clone()?;
         cold.count_cold(key.slot(), KeyCounts::of_key(&facts)).ok()?;
-        cold.large.remove(key.bytes);
+        cold.note_removal(key.bytes);
         cold.tier.dropped_keys.fetch_add(1, Relaxed);
+        cold.tier.recent_uses.note_drop(space.id, key.hash, access);
         space.count_size(facts.bin, 1);
         facts.due_at().into_iter().for_each(|at| _ = space.due_from.fetch_min(at, Relaxed));
         self.unlisted(|database| database.occupied(key).map(Occupied::take))
@@ -360,7 +433,9 @@ impl Database {
                 looked += 1;
                 let is_listed = !(cold.changed.is_empty() && cold.frozen.is_empty());
                 let is_dirty = is_listed && cold.is_dirty(&cold.tier.hasher.key(entry.key()));
-                if !is_dirty && !cold.is_pinned(entry.key()) {
+                // A collection with many pages in memory gives those up one by one.
+                let has_pages = entry.memory() - unpaged_memory(entry) > FREED_IN_PLACE_BYTES_MAX;
+                if !is_dirty && !has_pages && !cold.is_pinned(entry) {
                     sample.push((rank(entry), entry.key().to_vec()));
                 }
             });
@@ -385,7 +460,7 @@ impl Shard {
         databases.find(|(_, database)| has_it(database)).map(|(number, _)| number)
     }
 
-    /// Drops a few clean entries, each the one with the highest `rank` among `samples`. Returns their number.
+    /// Drops a few pages, or a few clean entries, each the one with the highest `rank` among `samples`. Returns their number.
     pub fn drop_some(
         &mut self,
         samples: usize,
@@ -393,18 +468,25 @@ impl Shard {
         random: &mut Random,
         discarded: &mut Vec<Discarded>,
     ) -> usize {
-        let total: usize = self.used_databases().map(|(_, database)| database.len).sum();
+        let total: usize = self.used_databases().map(|(_, database)| database.content_bytes()).sum();
         let mut left = random.below(total.max(1));
-        let is_drawn =
-            |(_, database): &(usize, &Database)| left.checked_sub(database.len).map(|rest| left = rest).is_none();
+        let is_drawn = |(_, database): &(usize, &Database)| {
+            left.checked_sub(database.content_bytes()).map(|rest| left = rest).is_none()
+        };
         let Some((number, _)) = self.used_databases().find(is_drawn) else { return 0 };
+        if let dropped @ 1.. = self.database_mut(number).drop_some_pages(false, random) {
+            return dropped;
+        }
         let count = samples.max(1) * DROPPED_PER_STEP;
         // Idle times count whole seconds, so in a busy cache most are equal. A large value then stays, because its load is dear.
         let order = |entry: EntryRef<'_>| (std::cmp::Reverse(rank(entry.access())), entry.memory());
         let mut sample = self.databases.get(number).clean_sample(&mut self.drop_place, count, order);
         sample.sort_unstable_by_key(|(order, _)| *order);
         let keys = sample.iter().take(sample.len().div_ceil(samples.max(1))).map(|(_, key)| key.as_slice());
-        self.drop_keys(number, keys, discarded)
+        match self.drop_keys(number, keys, discarded) {
+            0 => self.database_mut(number).drop_some_pages(true, random),
+            dropped => dropped,
+        }
     }
 
     /// Drops every clean entry. Returns whether the shard has no entry left.
@@ -417,6 +499,7 @@ impl Shard {
                 slot = occupied + 1;
             }
             self.drop_keys(number, keys.iter().map(Vec::as_slice), discarded);
+            self.database_mut(number).drop_all_pages();
         }
         self.resident_keys() == 0
     }

@@ -3,6 +3,7 @@
 //! The engine may be outdated, so the caller fetches each key and judges its entry before it removes it.
 
 use super::{Space, Tier};
+use crate::database::Database;
 use simurgh_engines::{Error, KeyRange, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::{damaged, keys};
@@ -58,7 +59,7 @@ type DueKey = (i64, NamedKey);
 
 /// The first keys of the index in `range`, each with its time, and the range behind them.
 fn read_due(view: &dyn View, range: &KeyRange) -> Result<(Vec<DueKey>, Option<KeyRange>), Error> {
-    let found = view.scan(range, Knob::DueBytes.or(DUE_BYTES))?;
+    let found = view.salvage(range, Knob::DueBytes.or(DUE_BYTES))?;
     let keys = found.records.iter().map(|record| {
         let (at, key) = keys::split_due(&record.key, &record.value).ok_or_else(|| damaged("the index of expiries"))?;
         Ok((at, NamedKey { bytes: key.bytes.to_vec(), hash: key.hash }))
@@ -113,9 +114,9 @@ impl Drop for DueKeys {
 impl Space {
     /// Keys from a random hash on, with about `bytes_max` of heads. This may block.
     pub fn sample(&self, view: &dyn View, hash: u64, bytes_max: usize) -> Result<Vec<SampledKey>, Error> {
-        let mut records = view.scan(&keys::heads(self.id, &(hash..=u64::MAX)), bytes_max)?.records;
+        let mut records = view.salvage(&keys::heads(self.id, &(hash..=u64::MAX)), bytes_max)?.records;
         if records.is_empty() {
-            records = view.scan(&keys::heads(self.id, &(0..=hash)), bytes_max)?.records;
+            records = view.salvage(&keys::heads(self.id, &(0..=hash)), bytes_max)?.records;
         }
         records
             .iter()
@@ -137,5 +138,14 @@ impl Space {
             }
         }
         Ok((sampled, rest))
+    }
+}
+
+impl Database {
+    /// The use of a key that is on the disk, with the reads since it was stored.
+    pub(crate) fn use_of(&self, sampled: &SampledKey) -> KeyUse {
+        let known = self.cold.as_ref().zip(self.space());
+        let access = known.and_then(|(cold, space)| cold.tier.recent_uses.access_of(space.id, sampled.name.hash));
+        KeyUse { access: access.unwrap_or(sampled.stored.access), ..sampled.stored }
     }
 }

@@ -17,6 +17,11 @@ static TYPES: [ExtensionType; TYPE_NAMES.len()] = {
     [named(0), named(1), named(2), named(3), named(4), named(5)]
 };
 
+/// Parts that no engine has. They stand for a damaged value, so that its key can be deleted, replaced or given an expiry.
+pub(super) fn lost_parts(bytes: u64) -> Parts {
+    Parts { id: 0, base_count: 1, count: 1, base_bytes: bytes, bytes, memory_bytes: 0, live_bytes: bytes }
+}
+
 /// What a head says of its value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stub {
@@ -33,6 +38,11 @@ impl Stub {
         let parts = head.parts.filter(|_| head.facts.inner_expiry == InnerExpiry::None)?;
         let type_index = TYPE_NAMES.iter().position(|name| *name == head.type_name)?;
         Some(Self { type_index, rdb_type: head.rdb_type, form: head.form, parts, bin: head.facts.bin })
+    }
+
+    /// Stands for a string whose head is damaged.
+    pub(super) fn for_lost_key() -> Self {
+        Self { type_index: 0, rdb_type: 0, form: Form::Plain, parts: lost_parts(1), bin: None }
     }
 
     #[inline]

@@ -1,13 +1,15 @@
 //! What all shards share with a storage engine.
 
+use super::recent_uses::RecentUses;
 use super::values::JournalReplay;
 use crate::key_sizes::{Bin, KeySizes};
 use simurgh_engines::View;
 use simurgh_formats::engine::keys::FIRST_SPACE;
 use simurgh_protocol::config::Packing;
+use simurgh_values::paged::Cuts;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
@@ -18,6 +20,10 @@ pub struct TierLimits {
     pub packing: Packing,
     /// `maxmemory`, or 0.
     pub memory_max: u64,
+    /// `engine-drop-keys`: every collection that is not packed goes over to the smallest pages.
+    pub has_smallest_pages: bool,
+    /// `engine-max-size` is set, so that keys on the disk may be ranked for eviction.
+    pub ranks_cold_keys: bool,
 }
 
 /// What the next checkpoint has to write.
@@ -39,6 +45,7 @@ pub struct Tier {
     pub(super) hasher: KeyHasher,
     limits: RwLock<Arc<TierLimits>>,
     pub(super) replay: JournalReplay,
+    pub(super) recent_uses: RecentUses,
     next_id: AtomicU64,
     spaces: Mutex<Vec<Weak<Space>>>,
     changed_keys: AtomicU64,
@@ -47,7 +54,9 @@ pub struct Tier {
     written_bytes: AtomicU64,
     /// Keys that were looked up in the engine.
     pub cold_reads: AtomicU64,
-    /// Those of them, and the steps of walks, that were read while a shard was held.
+    /// Pages that were read.
+    pub page_reads: AtomicU64,
+    /// The keys, pages and steps of walks that were read while a shard was held.
     pub stalling_reads: AtomicU64,
     /// Reads that have failed.
     pub read_errors: AtomicU64,
@@ -65,7 +74,12 @@ impl Tier {
     /// `random` seeds the numbers of spaces and large values, so that no run needs to know those of another.
     #[must_use]
     pub fn new(view: Arc<dyn View>, hasher: KeyHasher, limits: TierLimits, replay: JournalReplay, random: u64) -> Self {
+        let recent_uses = RecentUses::default();
+        if limits.ranks_cold_keys {
+            recent_uses.enable(limits.memory_max);
+        }
         Self {
+            recent_uses,
             view: RwLock::new(view),
             hasher,
             limits: RwLock::new(Arc::new(limits)),
@@ -77,6 +91,7 @@ impl Tier {
             largest_bytes: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
             cold_reads: AtomicU64::new(0),
+            page_reads: AtomicU64::new(0),
             stalling_reads: AtomicU64::new(0),
             read_errors: AtomicU64::new(0),
             dropped_keys: AtomicU64::new(0),
@@ -102,6 +117,9 @@ impl Tier {
 
     /// Follows a change of the configuration.
     pub fn set_limits(&self, limits: TierLimits) {
+        if limits.ranks_cold_keys {
+            self.recent_uses.enable(limits.memory_max);
+        }
         *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(limits);
     }
 
@@ -115,6 +133,8 @@ impl Tier {
             id,
             due_from: AtomicI64::new(i64::MIN),
             data_bytes: AtomicU64::new(0),
+            begun_cuts: AtomicU64::new(0),
+            stored_cuts: AtomicU64::new(0),
             is_flushed: AtomicBool::new(false),
             cold_sizes: Mutex::default(),
         });
@@ -181,6 +201,8 @@ pub struct Space {
     /// No cold key is due before this time.
     pub(super) due_from: AtomicI64,
     pub(super) data_bytes: AtomicU64,
+    pub(super) begun_cuts: AtomicU64,
+    pub(super) stored_cuts: AtomicU64,
     is_flushed: AtomicBool,
     cold_sizes: Mutex<KeySizes>,
 }
@@ -190,6 +212,11 @@ impl Space {
     #[must_use]
     pub fn data_bytes(&self) -> u64 {
         if self.is_flushed.load(Relaxed) { 0 } else { self.data_bytes.load(Relaxed) }
+    }
+
+    /// A shard that has this space is held.
+    pub(super) fn cuts(&self) -> Cuts {
+        Cuts { space: self.id, begun: self.begun_cuts.load(Relaxed), stored: self.stored_cuts.load(Acquire) }
     }
 
     /// Notes a flush. The space lives on while its database is freed, or while a checkpoint writes to it.

@@ -1,24 +1,25 @@
 //! Turns entries into heads, and heads with their parts into values.
 
+use super::paging::read_pieces;
 use super::{Stub, Tier};
 use crate::key_sizes::bin_of;
 use bytes::Bytes;
-use simurgh_engines::{Error, KeyRange, View};
-use simurgh_formats::engine::head::{Form, Head, InnerExpiry, KeyFacts, Parts, data_bytes};
+use simurgh_engines::{Error, View};
+use simurgh_formats::engine::head::{Form, Head, InnerExpiry, KeyFacts, Parts, ValuePlace, data_bytes};
 use simurgh_formats::engine::{damaged, keys};
 use simurgh_formats::rdb::TYPE_STRING;
+use simurgh_formats::rdb::paged::stream_of;
 use simurgh_formats::rdb::value::{LoadOptions, LoadedValue, kind_of, read_packed_set, read_value, write_value};
 use simurgh_protocol::config::Packing;
 use simurgh_values::codec::cursor::Cursor;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Encoding, Entry, EntryRef, LENGTH_MAX};
 use simurgh_values::list::ListLimit;
+use simurgh_values::paged::{ElementType, PageHome, PageRef, PageSource, PageTree, StoredRoot};
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::string::StringValue;
 use std::borrow::Cow;
-
-/// The bytes of parts in one scan.
-const SCAN_BYTES: usize = 1 << 20;
+use std::sync::Arc;
 
 /// A value outside any table.
 #[derive(Debug)]
@@ -66,8 +67,9 @@ pub(super) fn facts_of(entry: EntryRef<'_>) -> KeyFacts {
 /// About what an entry adds to the size of the data in an engine.
 pub(crate) fn stored_bytes_of(entry: EntryRef<'_>) -> u64 {
     let of_stub = Stub::of(entry).map(|stub| stub.parts.live_bytes);
+    let of_pages = || entry.collection()?.pages().map(PageTree::stored_bytes);
     let of_text = || entry.string().ok().map(|text| text.text_length() as u64);
-    data_bytes(entry.key(), of_stub.or_else(of_text).unwrap_or(entry.memory() as u64))
+    data_bytes(entry.key(), of_stub.or_else(of_text).or_else(of_pages).unwrap_or(entry.memory() as u64))
 }
 
 fn form_named(encoding: &str) -> Form {
@@ -95,7 +97,7 @@ pub(super) fn with_head<R>(entry: EntryRef<'_>, with: impl FnOnce(Head<'_>) -> R
     let (key, access, facts) = (entry.key(), entry.access(), facts_of(entry));
     let (rdb_type, form) = (kind_of(entry), form_named(entry.encoding_name()));
     entry.with_shown_type(|type_name| {
-        with(Head { key, type_name, rdb_type, form, access, facts, parts: None, value: &[] })
+        with(Head { key, type_name, rdb_type, form, access, facts, parts: None, place: ValuePlace::InHead, value: &[] })
     })
 }
 
@@ -108,6 +110,7 @@ pub(super) fn head_of_stub<'a>(entry: EntryRef<'a>, stub: &Stub) -> Head<'a> {
         access: entry.access(),
         facts: facts_of(entry),
         parts: Some(stub.parts),
+        place: ValuePlace::InHead,
         value: &[],
     }
 }
@@ -133,7 +136,16 @@ fn packing_for(form: Form, configured: &Packing) -> Packing {
 
 impl Tier {
     /// Builds the value of a head. This reads the parts of a large one, and takes as long as loading it from a file.
-    pub(super) fn build(&self, view: &dyn View, space: u64, head: &Head<'_>) -> Result<Value, Error> {
+    pub(super) fn build(self: &Arc<Self>, view: &dyn View, space: u64, head: &Head<'_>) -> Result<Value, Error> {
+        match head.place {
+            ValuePlace::InHead => {}
+            ValuePlace::Apart(_) => {
+                let record = view.get(&keys::value(space, &self.hasher.key(head.key)))?.unwrap_or_default();
+                let whole = Head::decode(head.key, &record)?;
+                return self.decode(&whole, Cow::Borrowed(whole.value));
+            }
+            ValuePlace::Pages(_) => return self.build_root(view, space, head).map(Value::Collection),
+        }
         let Some(parts) = head.parts else { return self.decode(head, Cow::Borrowed(head.value)) };
         let (base, journal) = read_parts(view, space, &parts)?;
         let value = self.decode(head, Cow::Owned(base))?;
@@ -149,6 +161,26 @@ impl Tier {
         }
     }
 
+    /// A collection in pages, with none of them in memory.
+    fn build_root(self: &Arc<Self>, view: &dyn View, space: u64, head: &Head<'_>) -> Result<Collection, Error> {
+        let malformed = || damaged("the root of a value");
+        let (mut root, of) =
+            StoredRoot::decode(head.value).ok().zip(ElementType::named(head.type_name)).ok_or_else(malformed)?;
+        let annex = match root.annex_page {
+            Some(page) => read_pieces(view, root.home(space), page)?,
+            None => std::mem::take(&mut root.inline_annex),
+        };
+        let source: Arc<dyn PageSource> = self.clone();
+        self.collection_of(of, root.into_tree(of.tree_kind(), space, &source), &annex).ok_or_else(malformed)
+    }
+
+    pub(super) fn collection_of(&self, of: ElementType, tree: PageTree, annex: &[u8]) -> Option<Collection> {
+        if of != ElementType::Stream {
+            return Collection::of_pages(of, tree).filter(|collection| !collection.is_empty());
+        }
+        Some(Collection::Stream(Box::new(stream_of(tree, annex, &self.load_options(&self.limits().packing))?)))
+    }
+
     /// Gives a collection the form in its head. A journal leads to another one if the limits of packing have changed.
     fn reform(&self, head: &Head<'_>, collection: Collection) -> Result<Value, Error> {
         let (entry, mut bytes) = (Entry::of_collection(head.key, collection, None, 0), Vec::new());
@@ -159,7 +191,7 @@ impl Tier {
     }
 
     /// The same as an entry, which the caller frees.
-    pub(super) fn build_entry(&self, view: &dyn View, space: u64, head: &Head<'_>) -> Result<Entry, Error> {
+    pub(super) fn build_entry(self: &Arc<Self>, view: &dyn View, space: u64, head: &Head<'_>) -> Result<Entry, Error> {
         Ok(self.build(view, space, head)?.into_entry(head.key, head.facts.expires_at, head.access))
     }
 
@@ -196,22 +228,12 @@ impl Tier {
 
 /// The value as it was written whole, and the parts of its journal.
 fn read_parts(view: &dyn View, space: u64, parts: &Parts) -> Result<(Vec<u8>, Vec<Bytes>), Error> {
-    let (mut base, mut journal, mut count) = (Vec::new(), Vec::new(), 0);
-    let mut rest = Some(KeyRange::new(keys::part(space, parts.id, 0), keys::part(space, parts.id, parts.count)));
-    while let Some(range) = rest {
-        let found = view.scan(&range, SCAN_BYTES)?;
-        for record in found.records {
-            if count < parts.base_count {
-                base.extend_from_slice(&record.value)
-            } else {
-                journal.push(record.value)
-            }
-            count += 1;
-        }
-        rest = found.rest;
+    let home = PageHome { space, value: parts.id };
+    let base = read_pieces(view, home, PageRef { number: 0, pieces: parts.base_count })?;
+    if base.len() as u64 != parts.base_bytes {
+        return Err(damaged("a large value"));
     }
-    if count != parts.count || base.len() as u64 != parts.base_bytes {
-        return Err(Error::Damaged("a part of a large value is missing".to_owned()));
-    }
-    Ok((base, journal))
+    let read_part =
+        |number: u32| read_pieces(view, home, PageRef { number: number.into(), pieces: 1 }).map(Bytes::from);
+    Ok((base, (parts.base_count..parts.count).map(read_part).collect::<Result<_, _>>()?))
 }

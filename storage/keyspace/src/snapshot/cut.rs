@@ -45,14 +45,15 @@ impl DatabaseCut {
         }
     }
 
-    /// Leaves all other keys, and stubs, to a `ColdExport`.
+    /// Leaves all other keys, stubs and collections in pages to a `ColdExport`.
     pub(crate) fn restrict_to(&mut self, keys: &Arc<ChangedKeys>) {
         self.only = Some(keys.clone());
     }
 
     fn leaves_out(&self, entry: EntryRef<'_>) -> bool {
         let lacks = |only: &Arc<ChangedKeys>| !only.contains(&self.plan.hasher.key(entry.key()));
-        self.only.as_ref().is_some_and(|only| lacks(only) || Stub::of(entry).is_some())
+        let is_in_pages = || entry.collection().is_some_and(|collection| collection.pages().is_some());
+        self.only.as_ref().is_some_and(|only| lacks(only) || Stub::of(entry).is_some() || is_in_pages())
     }
 
     /// The number of entries that the snapshot has not seen.
@@ -248,6 +249,7 @@ impl Database {
     /// Adds an entry from elsewhere whose key is not there. If a snapshot sees its collection in steps, it goes on here.
     pub fn receive(&mut self, key: &Key<'_>, mut entry: Entry) {
         let mut going_on = None;
+        self.adopt_pages(&mut entry);
         if let Some(mut collection) = entry.take_collection() {
             let record = collection.as_stepwise().and_then(|large| large.record());
             going_on = record.map(|record| (record.plan().clone(), record.is_writing()));

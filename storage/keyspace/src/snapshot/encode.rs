@@ -52,7 +52,7 @@ fn write_in_dialect(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>,
     }
 }
 
-fn access_of(plan: &SnapshotPlan, entry: EntryRef<'_>) -> Access {
+pub(crate) fn access_of(plan: &SnapshotPlan, entry: EntryRef<'_>) -> Access {
     match plan.access {
         None => Access::Unknown,
         Some((AccessPolicy::Lru, now_ms)) => Access::IdleSeconds(idle_seconds(entry.access(), now_ms).into()),

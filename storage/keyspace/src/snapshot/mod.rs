@@ -24,7 +24,7 @@ mod large;
 
 pub use cursor::{Stop, Tour};
 pub(crate) use cut::{DatabaseCut, covers};
-pub(crate) use encode::entry as write_entry;
+pub(crate) use encode::{access_of, entry as write_entry};
 pub use file::{DatabaseSizeHint, SnapshotFile, SnapshotHeader};
 pub use simurgh_values::handover::{RdbDialect, SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
 

@@ -6,8 +6,8 @@ mod piece;
 mod plan;
 mod record;
 
-pub(crate) use piece::write_command;
 pub use piece::{SnapshotFormat, SnapshotPiece, StepBudget};
+pub(crate) use piece::{write_command, write_field_expiry};
 pub(crate) use plan::SnapshotMemory;
 pub use plan::{RdbDialect, SnapshotPlan};
 pub use record::{ElementFormat, SnapshotElement};

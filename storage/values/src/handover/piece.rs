@@ -64,7 +64,7 @@ pub(crate) fn write_command(out: &mut Vec<u8>, words: &[Vec<u8>]) {
 }
 
 /// Appends the command that gives a field its expiry.
-pub(super) fn write_field_expiry(out: &mut Vec<u8>, key: &[u8], field: &[u8], at: i64) {
+pub(crate) fn write_field_expiry(out: &mut Vec<u8>, key: &[u8], field: &[u8], at: i64) {
     let at = at.to_string();
     encode_command(out, [&b"HPEXPIREAT"[..], key, at.as_bytes(), b"FIELDS", b"1", field].into_iter());
 }

@@ -246,7 +246,7 @@ impl Drop for Handover {
 }
 
 impl Collection {
-    /// Whether a snapshot writes the collection in steps: it is not packed and has at least `bytes_min` bytes.
+    /// Whether a snapshot writes the collection in steps: it is neither packed nor in pages, and has at least `bytes_min` bytes.
     pub fn is_stepwise(&self, bytes_min: usize) -> bool {
         let is_structure = match self {
             Self::Hash(hash) => hash.as_packed().is_none(),
@@ -255,7 +255,7 @@ impl Collection {
             Self::List(list) => list.is_large(),
             Self::Stream(_) | Self::Extension(_) => true,
         };
-        is_structure && self.bytes() >= bytes_min
+        is_structure && self.pages().is_none() && self.bytes() >= bytes_min
     }
 
     pub fn begin_handover(&mut self, record: Handover) {

@@ -2,13 +2,14 @@
 //!
 //! Three representations. A packed list of pairs; a packed list of rows with expiries, soonest first (`packed.rs`); a table with an index of
 //! expiries (`table.rs`). A hash that has once outgrown its packed form stays a table, and one that has once had an expiry keeps the
-//! room for them, as in Redis.
+//! room for them, as in Redis. With a storage engine, a large table goes over to pages (`paged.rs`).
 //!
 //! An expired field is invisible at once, even before its removal: reads take `now_ms` and return live fields only. A
 //! command that names the field, or the timer, removes it and records `HDEL` (`storage/commands/src/hash/expired.rs`). HLEN counts
 //! it until then, as in Redis. A replay treats all fields as live, because removals are recorded.
 
 pub mod packed;
+pub(crate) mod paged;
 pub(crate) mod table;
 #[cfg(test)]
 mod tests;
@@ -17,6 +18,7 @@ use crate::entry::Expiry;
 use crate::handover::Handover;
 use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
+use crate::paged::PageTree;
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use packed::{PAIR, TRIPLE};
@@ -39,6 +41,7 @@ enum BoxedHash {
 enum HashShape<'a> {
     Packed(&'a Listpack, usize),
     Table(&'a FieldTable),
+    Paged(&'a PageTree),
 }
 
 /// A field with what belongs to it.
@@ -94,6 +97,7 @@ impl Hash {
             PackedForm::Packed(list) => HashShape::Packed(list, PAIR),
             PackedForm::Large(BoxedHash::Expiring(list)) => HashShape::Packed(list, TRIPLE),
             PackedForm::Large(BoxedHash::Table(table)) => HashShape::Table(table),
+            PackedForm::Paged(tree) => HashShape::Paged(tree),
         }
     }
 
@@ -110,6 +114,7 @@ impl Hash {
         match self.shape() {
             HashShape::Packed(list, stride) => packed::len(list, stride),
             HashShape::Table(table) => table.len(),
+            HashShape::Paged(tree) => tree.len(),
         }
     }
 
@@ -130,6 +135,7 @@ impl Hash {
             PackedForm::Large(BoxedHash::Table(table)) => {
                 simurgh_extension::size_class(size_of::<BoxedHash>()) + table.bytes()
             }
+            PackedForm::Paged(tree) => tree.bytes(),
         }
     }
 
@@ -139,20 +145,24 @@ impl Hash {
         match self.shape() {
             HashShape::Packed(_, PAIR) => "listpack",
             HashShape::Packed(..) => "listpackex",
-            HashShape::Table(_) => "hashtable",
+            HashShape::Table(_) | HashShape::Paged(_) => "hashtable",
         }
     }
 
     /// Calls `with` for each field: name, value and, where it has one, expiry.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
-        self.each_row(|row| {
+        let mut of_row = |row: HashRow<'_>| {
             row.field.with_text(|field| {
                 row.value.with_text(|value| match row.expires_at {
                     None => with(&[field, value]),
                     Some(at) => Item::Int(at).with_text(|at| with(&[field, value, at])),
                 });
             });
-        });
+        };
+        match self.pages() {
+            Some(tree) => tree.for_each_leaf(|_, leaf| leaf.records().iter().map(paged::row_of).for_each(&mut of_row)),
+            None => self.each_row(of_row),
+        }
     }
 
     /// How many allocations there are, about.
@@ -161,6 +171,7 @@ impl Hash {
         match self.shape() {
             HashShape::Packed(..) => 1,
             HashShape::Table(table) => table.len(),
+            HashShape::Paged(tree) => tree.free_effort(),
         }
     }
 
@@ -171,6 +182,7 @@ impl Hash {
             HashShape::Packed(_, PAIR) => None,
             HashShape::Packed(list, stride) => packed::nth(list, 0, stride).and_then(|row| row.expires_at),
             HashShape::Table(table) => table.next_expiry(),
+            HashShape::Paged(tree) => tree.soonest(),
         }
     }
 
@@ -184,6 +196,7 @@ impl Hash {
         match self.shape() {
             HashShape::Packed(list, stride) => packed::rows(list, stride).for_each(with),
             HashShape::Table(table) => table.rows().for_each(&mut with),
+            HashShape::Paged(tree) => paged::rows(tree).for_each(with),
         }
     }
 
@@ -213,6 +226,7 @@ impl Hash {
         match self.shape() {
             HashShape::Packed(list, stride) => packed::find(list, field, stride),
             HashShape::Table(table) => table.find(field),
+            HashShape::Paged(tree) => tree.get_named(field).map(paged::row_of),
         }
     }
 
@@ -231,13 +245,14 @@ impl Hash {
                 (len > 0).then(|| random.below(len)).and_then(|rank| packed::nth(list, rank, stride))
             }
             HashShape::Table(table) => table.random(random),
+            HashShape::Paged(tree) => tree.nth(random.below(tree.len().max(1))).map(paged::row_of),
         }
     }
 
     /// Offers random fields, expired ones too, until `accept` has taken `count`.
     pub fn draw<'a>(&'a self, count: usize, random: &mut Random, mut accept: impl FnMut(HashRow<'a>) -> bool) {
         match self.shape() {
-            HashShape::Packed(..) => {
+            HashShape::Packed(..) | HashShape::Paged(_) => {
                 std::iter::from_fn(|| self.random(random)).filter(|row| accept(*row)).take(count).for_each(drop)
             }
             HashShape::Table(table) => table.draw(count, random, accept),
@@ -249,17 +264,19 @@ impl Hash {
         match self.shape() {
             HashShape::Packed(list, stride) => packed::rows(list, stride).filter(|row| row.is_live(now_ms)).nth(rank),
             HashShape::Table(table) => table.rows().filter(|row| row.is_live(now_ms)).nth(rank),
+            HashShape::Paged(tree) => paged::rows(tree).filter(|row| row.is_live(now_ms)).nth(rank),
         }
     }
 
     /// One step of a scan, which gives all of a packed hash at once.
-    pub fn scan(&self, cursor: u64, with: impl FnMut(HashRow<'_>)) -> u64 {
+    pub fn scan(&self, cursor: u64, mut with: impl FnMut(HashRow<'_>)) -> u64 {
         match self.shape() {
             HashShape::Packed(list, stride) => {
                 packed::rows(list, stride).for_each(with);
                 0
             }
             HashShape::Table(table) => table.scan(cursor, with),
+            HashShape::Paged(tree) => tree.scan(cursor, |record| with(paged::row_of(record))),
         }
     }
 
@@ -274,6 +291,7 @@ impl Hash {
             PackedForm::Packed(list) => packed::set(list, field, Item::from(value), expiry, PAIR),
             PackedForm::Large(BoxedHash::Expiring(list)) => packed::set(list, field, Item::from(value), expiry, TRIPLE),
             PackedForm::Large(BoxedHash::Table(table)) => table.set(field, value, expiry),
+            PackedForm::Paged(tree) => paged::set(tree, field, value, expiry),
         };
         if is_new {
             self.keep_within(limits);
@@ -287,7 +305,7 @@ impl Hash {
         const FRAMES: usize = 64;
         match self.shape() {
             HashShape::Packed(list, _) => list.fits(field.len().saturating_add(value.len()).saturating_add(FRAMES)),
-            HashShape::Table(_) => true,
+            HashShape::Table(_) | HashShape::Paged(_) => true,
         }
     }
 
@@ -300,6 +318,7 @@ impl Hash {
             PackedForm::Packed(_) => {}
             PackedForm::Large(BoxedHash::Expiring(list)) => packed::set_expiry(list, field, expires_at),
             PackedForm::Large(BoxedHash::Table(table)) => table.set_expiry(field, expires_at),
+            PackedForm::Paged(tree) => paged::set_expiry(tree, field, expires_at),
         }
     }
 
@@ -309,16 +328,18 @@ impl Hash {
             PackedForm::Packed(list) => packed::remove(list, field, PAIR),
             PackedForm::Large(BoxedHash::Expiring(list)) => packed::remove(list, field, TRIPLE),
             PackedForm::Large(BoxedHash::Table(table)) => table.remove(field),
+            PackedForm::Paged(tree) => tree.remove_named(field),
         }
     }
 
-    /// Takes out the field that expires first, if it has expired.
+    /// Takes out the field that expires first, if it has expired. One whose page cannot be read stays.
     pub fn take_due(&mut self, now_ms: i64) -> Option<Vec<u8>> {
         let due = match self.shape() {
             HashShape::Packed(list, stride) => {
                 packed::nth(list, 0, stride).filter(|row| !row.is_live(now_ms)).map(|row| row.field.to_vec())
             }
             HashShape::Table(table) => table.due(now_ms),
+            HashShape::Paged(tree) => paged::due(tree, now_ms),
         }?;
         self.remove(&due);
         Some(due)
@@ -364,7 +385,7 @@ impl Hash {
     pub fn as_stepwise(&mut self) -> Option<&mut dyn crate::handover::Stepwise> {
         match self.0.get_mut() {
             PackedForm::Large(BoxedHash::Table(table)) => table.as_stepwise(),
-            PackedForm::Packed(_) | PackedForm::Large(BoxedHash::Expiring(_)) => None,
+            PackedForm::Packed(_) | PackedForm::Large(BoxedHash::Expiring(_)) | PackedForm::Paged(_) => None,
         }
     }
 
@@ -373,7 +394,7 @@ impl Hash {
     pub fn as_packed(&self) -> Option<(&Listpack, bool)> {
         match self.shape() {
             HashShape::Packed(list, stride) => Some((list, stride == TRIPLE)),
-            HashShape::Table(_) => None,
+            HashShape::Table(_) | HashShape::Paged(_) => None,
         }
     }
 }

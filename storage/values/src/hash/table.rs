@@ -73,6 +73,10 @@ impl FieldTable {
         self.fields.iter().map(HashRow::from)
     }
 
+    pub fn fields(&self) -> impl Iterator<Item = FieldRef<'_>> {
+        self.fields.iter()
+    }
+
     pub fn random(&self, random: &mut Random) -> Option<HashRow<'_>> {
         self.fields.random(random).map(HashRow::from)
     }

@@ -1,10 +1,12 @@
 //! Lists: a packed list while it is small, a sequence of packed nodes (`quicklist.rs`) when it has outgrown one.
+//! With a storage engine, a long list is in pages (`paged.rs`).
 
 mod compression;
 pub mod encode;
 mod handover;
 pub(crate) mod limit;
 pub mod node;
+mod paged;
 pub(crate) mod quicklist;
 #[cfg(test)]
 mod tests;
@@ -17,6 +19,7 @@ use crate::handover::{Handover, Stepwise};
 use crate::list::encode::count_in_file;
 use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
+use crate::paged::PageTree;
 use node::{NodeIter, position};
 use quicklist::{ListPosition, Quicklist};
 
@@ -71,6 +74,9 @@ impl List {
         match self.0.get() {
             PackedForm::Packed(list) => with(NodeRef::Packed(list)),
             PackedForm::Large(list) => list.nodes.iter().for_each(|node| node.read(&mut with)),
+            PackedForm::Paged(tree) => {
+                paged::in_nodes(tree, ListLimit::default()).for_each_node(&mut with as &mut dyn FnMut(NodeRef<'_>))
+            }
         }
     }
 
@@ -80,6 +86,7 @@ impl List {
         match self.0.get() {
             PackedForm::Packed(list) => list.len(),
             PackedForm::Large(list) => list.len(),
+            PackedForm::Paged(tree) => tree.len(),
         }
     }
 
@@ -89,6 +96,7 @@ impl List {
         match self.0.get() {
             PackedForm::Packed(list) => list.is_empty(),
             PackedForm::Large(list) => list.len() == 0,
+            PackedForm::Paged(tree) => tree.is_empty(),
         }
     }
 
@@ -98,6 +106,7 @@ impl List {
         match self.0.get() {
             PackedForm::Packed(list) => list.bytes(),
             PackedForm::Large(list) => list.bytes(),
+            PackedForm::Paged(tree) => tree.bytes(),
         }
     }
 
@@ -106,7 +115,7 @@ impl List {
     pub fn encoding_name(&self) -> &'static str {
         match self.0.get() {
             PackedForm::Packed(_) => "listpack",
-            PackedForm::Large(_) => "quicklist",
+            PackedForm::Large(_) | PackedForm::Paged(_) => "quicklist",
         }
     }
 
@@ -117,11 +126,15 @@ impl List {
             PackedForm::Packed(_) => 1,
             // 2,000 nodes are freed in a quarter of a millisecond. On another thread, their memory would leave this core's cache.
             PackedForm::Large(list) => list.node_count() / 32 + 2,
+            PackedForm::Paged(tree) => tree.free_effort() / 32 + 2,
         }
     }
 
     /// Calls `with` for each element.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        if let Some(tree) = self.pages() {
+            return tree.for_each_leaf(|_, leaf| leaf.records().iter().for_each(|record| with(&[record.value])));
+        }
         self.for_each_from(0, ListEnd::Back, usize::MAX, |item| item.with_text(|text| with(&[text])));
     }
 
@@ -148,11 +161,13 @@ impl List {
             }
             PackedForm::Packed(_) => {}
             PackedForm::Large(list) => list.visit(index, is_forward, with),
+            PackedForm::Paged(tree) => paged::visit(tree, index, end, with),
         }
     }
 
     /// The number of the element that an index means, negative ones counting from the back.
-    fn number(&self, index: i64) -> Option<usize> {
+    #[must_use]
+    pub fn number(&self, index: i64) -> Option<usize> {
         let length = self.len();
         let number = match usize::try_from(index) {
             Ok(number) => number,
@@ -170,6 +185,7 @@ impl List {
                 let place = list.locate(number)?;
                 Some(list.nodes[place.node].read(|node| with(node.get(place.offset))))
             }
+            PackedForm::Paged(tree) => tree.nth(number).map(|record| with(record.value.into())),
         }
     }
 
@@ -185,8 +201,10 @@ impl List {
 
     /// Packs a large list that has become small, after elements went.
     pub fn shrink(&mut self, limit: ListLimit) {
-        if let PackedForm::Large(list) = self.0.get_mut() {
-            list.expand_ends(limit);
+        match self.0.get_mut() {
+            PackedForm::Packed(_) => {}
+            PackedForm::Large(list) => list.expand_ends(limit),
+            PackedForm::Paged(tree) => paged::packed_if_small(tree, limit).into_iter().for_each(|small| *self = small),
         }
         self.pack(limit, true);
     }
@@ -218,6 +236,7 @@ impl List {
         match self.0.get_mut() {
             PackedForm::Packed(list) => quicklist::push(list, end, item),
             PackedForm::Large(list) => list.push(end, item, limit),
+            PackedForm::Paged(tree) => paged::push(tree, end, item),
         }
     }
 
@@ -226,20 +245,25 @@ impl List {
         match self.0.get_mut() {
             PackedForm::Packed(list) => quicklist::pop(list, end, with),
             PackedForm::Large(list) => list.pop(end, with),
+            PackedForm::Paged(tree) => paged::pop(tree, end, with),
         }
+    }
+
+    /// The number of the first element that is `wanted`.
+    #[must_use]
+    pub fn find(&self, wanted: Item<'_>) -> Option<usize> {
+        let mut number = 0;
+        self.visit(0, ListEnd::Back, |element| {
+            let is_other = !element.same(&wanted);
+            number += usize::from(is_other);
+            is_other
+        });
+        (number < self.len()).then_some(number)
     }
 
     /// Puts an element beside the first that is `pivot`, seen from the front; whether there is one. Call [`List::make_room`] before.
     pub fn insert(&mut self, pivot: Item<'_>, side: InsertSide, item: Item<'_>, limit: ListLimit) -> bool {
-        let mut number = 0;
-        self.visit(0, ListEnd::Back, |element| {
-            let is_other = !element.same(&pivot);
-            number += usize::from(is_other);
-            is_other
-        });
-        if number == self.len() {
-            return false;
-        }
+        let Some(number) = self.find(pivot) else { return false };
         match self.0.get_mut() {
             PackedForm::Packed(list) => quicklist::insert(list, number + usize::from(side == InsertSide::After), item),
             PackedForm::Large(list) => {
@@ -247,6 +271,7 @@ impl List {
                     list.insert(place, side, item, limit);
                 }
             }
+            PackedForm::Paged(tree) => paged::insert(tree, number, side, item),
         }
         true
     }
@@ -263,6 +288,7 @@ impl List {
                 let place: Option<ListPosition> = list.locate(number);
                 list.replace(place.expect("there is an element with this number"), item, limit);
             }
+            PackedForm::Paged(tree) => paged::replace(tree, number, item),
         }
         true
     }
@@ -276,6 +302,7 @@ impl List {
                 }
             }
             PackedForm::Large(list) => list.remove_run(start, count),
+            PackedForm::Paged(tree) => tree.remove_ranks(start..start.saturating_add(count).min(tree.len())),
         }
     }
 
@@ -284,11 +311,18 @@ impl List {
         matches!(self.0.get(), PackedForm::Large(_))
     }
 
+    /// Its pages, if that is its form.
+    #[must_use]
+    pub fn pages(&self) -> Option<&PageTree> {
+        self.0.pages()
+    }
+
     /// How many nodes it has in a file.
     pub fn nodes_in_file(&self) -> usize {
         match self.0.get() {
             PackedForm::Packed(list) => count_in_file(NodeRef::Packed(list)),
             PackedForm::Large(list) => list.nodes_in_file(),
+            PackedForm::Paged(tree) => paged::in_nodes(tree, ListLimit::default()).nodes_in_file(),
         }
     }
 
@@ -303,7 +337,7 @@ impl List {
     pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.0.get_mut() {
             PackedForm::Large(list) => list.as_stepwise(),
-            PackedForm::Packed(_) => None,
+            PackedForm::Packed(_) | PackedForm::Paged(_) => None,
         }
     }
 
@@ -312,6 +346,7 @@ impl List {
         match self.0.get_mut() {
             PackedForm::Packed(list) => quicklist::remove_equal(list, wanted, end, count),
             PackedForm::Large(list) => list.remove_equal(wanted, end, count, limit),
+            PackedForm::Paged(tree) => paged::remove_equal(tree, wanted, end, count),
         }
     }
 }

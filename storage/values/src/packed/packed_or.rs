@@ -1,15 +1,16 @@
-//! One word that holds either a small collection's packed block or a large collection's box.
+//! One word that holds either a small collection's packed block, a large collection's box, or a box of its pages.
 //!
 //! A collection in its entry is a type and one word (`collection.rs`). A packed value is a pointer to a block aligned to four
-//! bytes, a box of a structure one to eight; so the lowest bit tells them apart, and neither costs an allocation for saying
+//! bytes, a box of a structure one to eight; so the lowest two bits tell them apart, and none costs an allocation for saying
 //! which it is.
 //!
 //! All `unsafe` code is here. The invariant behind it: with the lowest bit clear, the word is the bytes of a live `P` owned by
-//! this value; with it set, the word is one byte behind a `Box<L>` owned by this value.
+//! this value. With the bits 01 it is one byte behind a `Box<L>`, and with 11 three bytes behind a `Box<PageTree>`, owned likewise.
 #![allow(unsafe_code)]
 
 use crate::packed::intset::Intset;
 use crate::packed::listpack::Listpack;
+use crate::paged::PageTree;
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
@@ -26,20 +27,22 @@ unsafe impl Thin for Listpack {}
 // SAFETY: `repr(transparent)` over a `Block`, whose pointer is aligned to four bytes.
 unsafe impl Thin for Intset {}
 
-/// One of two forms.
+/// One of three forms.
 #[derive(Debug)]
-pub enum PackedForm<P, L> {
+pub enum PackedForm<P, L, T> {
     /// The packed one.
     Packed(P),
     /// The large one.
     Large(L),
+    /// The one in pages.
+    Paged(T),
 }
 
 /// A packed `P` or a large `L`. See the file's head.
 #[repr(transparent)]
 pub struct PackedOr<P: Thin, L> {
     word: NonNull<u8>,
-    owns: PhantomData<(P, Box<L>)>,
+    owns: PhantomData<(P, Box<L>, Box<PageTree>)>,
 }
 
 // SAFETY: it owns what a `P` or a `Box<L>` owns, and nothing else.
@@ -48,9 +51,15 @@ unsafe impl<P: Thin + Send, L: Send> Send for PackedOr<P, L> {}
 unsafe impl<P: Thin + Sync, L: Sync> Sync for PackedOr<P, L> {}
 
 const LARGE: usize = 1;
+const PAGED: usize = 3;
+
+const fn is_shareable<T: Send + Sync>() {}
+const _: () = is_shareable::<PageTree>();
 
 impl<P: Thin, L> PackedOr<P, L> {
-    const FIT: () = assert!(size_of::<P>() == size_of::<NonNull<u8>>() && align_of::<L>() > LARGE);
+    const FIT: () = assert!(
+        size_of::<P>() == size_of::<NonNull<u8>>() && align_of::<L>() > PAGED && align_of::<PageTree>() > PAGED
+    );
 
     /// The packed form.
     pub fn packed(value: P) -> Self {
@@ -70,8 +79,35 @@ impl<P: Thin, L> PackedOr<P, L> {
         Self { word: unsafe { NonNull::new_unchecked(word.as_ptr().wrapping_add(LARGE)) }, owns: PhantomData }
     }
 
+    /// The form in pages.
+    pub fn paged(tree: PageTree) -> Self {
+        let () = Self::FIT;
+        let word = NonNull::from(Box::leak(Box::new(tree))).cast::<u8>();
+        // SAFETY: a tree has more than three bytes, so the pointer stays within its box.
+        Self { word: unsafe { word.add(PAGED) }, owns: PhantomData }
+    }
+
     fn is_large(&self) -> bool {
-        self.word.addr().get() & LARGE != 0
+        self.word.addr().get() & PAGED == LARGE
+    }
+
+    fn is_paged(&self) -> bool {
+        self.word.addr().get() & PAGED == PAGED
+    }
+
+    fn tree_pointer(&self) -> *mut PageTree {
+        self.word.as_ptr().wrapping_sub(PAGED).cast()
+    }
+
+    /// The pages, if that is its form.
+    #[inline]
+    pub fn pages(&self) -> Option<&PageTree> {
+        if let PackedForm::Paged(tree) = self.get() { Some(tree) } else { None }
+    }
+
+    /// The same, to be changed.
+    pub fn pages_mut(&mut self) -> Option<&mut PageTree> {
+        if let PackedForm::Paged(tree) = self.get_mut() { Some(tree) } else { None }
     }
 
     fn large_pointer(&self) -> *mut L {
@@ -80,10 +116,13 @@ impl<P: Thin, L> PackedOr<P, L> {
 
     /// The form that it has.
     #[inline]
-    pub fn get(&self) -> PackedForm<&P, &L> {
+    pub fn get(&self) -> PackedForm<&P, &L, &PageTree> {
         if self.is_large() {
             // SAFETY: with the bit set, the word is the box from `large`, which lives as long as `self` is borrowed.
             PackedForm::Large(unsafe { &*self.large_pointer() })
+        } else if self.is_paged() {
+            // SAFETY: with both bits set, the word is the box from `paged`, which lives as long as `self` is borrowed.
+            PackedForm::Paged(unsafe { &*self.tree_pointer() })
         } else {
             // SAFETY: with the bit clear, the word is the `P` from `packed`.
             PackedForm::Packed(unsafe { &*std::ptr::from_ref(&self.word).cast::<P>() })
@@ -92,10 +131,13 @@ impl<P: Thin, L> PackedOr<P, L> {
 
     /// The form that it has, to be changed.
     #[inline]
-    pub fn get_mut(&mut self) -> PackedForm<&mut P, &mut L> {
+    pub fn get_mut(&mut self) -> PackedForm<&mut P, &mut L, &mut PageTree> {
         if self.is_large() {
             // SAFETY: with the bit set, the word is the box from `large`, and `&mut self` is exclusive.
             PackedForm::Large(unsafe { &mut *self.large_pointer() })
+        } else if self.is_paged() {
+            // SAFETY: with both bits set, the word is the box from `paged`, and `&mut self` is exclusive.
+            PackedForm::Paged(unsafe { &mut *self.tree_pointer() })
         } else {
             // SAFETY: with the bit clear, the word is a `P`, and `Thin` keeps the bit clear in any `P` written there.
             PackedForm::Packed(unsafe { &mut *std::ptr::from_mut(&mut self.word).cast::<P>() })
@@ -103,11 +145,14 @@ impl<P: Thin, L> PackedOr<P, L> {
     }
 
     /// Takes it apart.
-    pub fn into_form(self) -> PackedForm<P, Box<L>> {
+    pub fn into_form(self) -> PackedForm<P, Box<L>, Box<PageTree>> {
         let this = ManuallyDrop::new(self);
         if this.is_large() {
             // SAFETY: with the bit set, the word is the box from `large`; `this` is not dropped, so that the box has one owner.
             PackedForm::Large(unsafe { Box::from_raw(this.large_pointer()) })
+        } else if this.is_paged() {
+            // SAFETY: with both bits set, the word is the box from `paged`; `this` is not dropped, so that the box has one owner.
+            PackedForm::Paged(unsafe { Box::from_raw(this.tree_pointer()) })
         } else {
             // SAFETY: with the bit clear, the word is the `P` from `packed`; `this` is not dropped, so that has one owner.
             PackedForm::Packed(unsafe { std::ptr::from_ref(&this.word).cast::<P>().read() })
@@ -127,6 +172,7 @@ impl<P: Thin + Clone, L: Clone> Clone for PackedOr<P, L> {
         match self.get() {
             PackedForm::Packed(value) => Self::packed(value.clone()),
             PackedForm::Large(value) => Self::large(Box::new(value.clone())),
+            PackedForm::Paged(tree) => Self::paged(tree.clone()),
         }
     }
 }
@@ -142,6 +188,7 @@ impl<P: Thin + std::fmt::Debug, L: std::fmt::Debug> std::fmt::Debug for PackedOr
         match self.get() {
             PackedForm::Packed(value) => value.fmt(formatter),
             PackedForm::Large(value) => value.fmt(formatter),
+            PackedForm::Paged(tree) => tree.fmt(formatter),
         }
     }
 }

@@ -3,6 +3,7 @@
 use super::SetShape;
 use crate::packed::intset::Intset;
 use crate::packed::listpack::{self, Item};
+use crate::paged::{PageRecords, hashed};
 use crate::tables::dict;
 use crate::tables::member::Member;
 
@@ -13,6 +14,7 @@ enum MemberIter<'a> {
     Ints { set: &'a Intset, index: usize },
     Packed(listpack::ListpackIter<'a>),
     Table(dict::DictIter<'a, Member>),
+    Paged(Box<PageRecords<'a>>),
 }
 
 impl<'a> Members<'a> {
@@ -21,6 +23,7 @@ impl<'a> Members<'a> {
             SetShape::Ints(set) => MemberIter::Ints { set, index: 0 },
             SetShape::Packed(list) => MemberIter::Packed(list.iter()),
             SetShape::Table(table) => MemberIter::Table(table.iter()),
+            SetShape::Paged(tree) => MemberIter::Paged(Box::new(tree.records(0..tree.len()))),
         })
     }
 }
@@ -37,6 +40,7 @@ impl<'a> Iterator for Members<'a> {
             }
             MemberIter::Packed(items) => items.next(),
             MemberIter::Table(members) => members.next().map(Item::Bytes),
+            MemberIter::Paged(records) => records.next().map(|record| Item::Bytes(hashed::name_in(&record))),
         }
     }
 }

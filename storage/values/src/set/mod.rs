@@ -2,10 +2,12 @@
 //!
 //! Three representations: an intset while all members are integers and few, a listpack while they are few and short, a
 //! hash table beyond. A set converts to the next when it outgrows one (`insert`), and back only where a command builds
-//! a new set, as in Redis. Packed sets are iterated in stored order.
+//! a new set, as in Redis. Packed sets are iterated in stored order. With a storage engine, a large table goes over to pages
+//! (`paged.rs`).
 
 pub(crate) mod members;
 pub mod packed;
+mod paged;
 pub mod probe;
 
 pub use members::Members;
@@ -14,6 +16,7 @@ use crate::handover::{Handover, Stepwise};
 use crate::packed::intset::Intset;
 use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
+use crate::paged::{PageTree, hashed};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::tables::dict::Dict;
@@ -35,6 +38,8 @@ pub enum SetShape<'a> {
     Packed(&'a Listpack),
     /// `hashtable`.
     Table(&'a Dict<Member>),
+    /// `hashtable` too.
+    Paged(&'a PageTree),
 }
 
 /// A set's representation, to be changed.
@@ -42,6 +47,7 @@ pub enum SetShapeMut<'a> {
     Ints(&'a mut Intset),
     Packed(&'a mut Listpack),
     Table(&'a mut Dict<Member>),
+    Paged(&'a mut PageTree),
 }
 
 /// The size limits of a packed set, and the hasher for a larger one.
@@ -114,6 +120,7 @@ impl Set {
                 PackedSetForm::List(list) => SetShape::Packed(list),
             },
             PackedForm::Large(table) => SetShape::Table(table),
+            PackedForm::Paged(tree) => SetShape::Paged(tree),
         }
     }
 
@@ -124,6 +131,7 @@ impl Set {
                 PackedSetForm::List(list) => SetShapeMut::Packed(list),
             },
             PackedForm::Large(table) => SetShapeMut::Table(table),
+            PackedForm::Paged(tree) => SetShapeMut::Paged(tree),
         }
     }
 
@@ -141,6 +149,7 @@ impl Set {
             SetShape::Ints(set) => set.len(),
             SetShape::Packed(list) => list.len(),
             SetShape::Table(table) => table.len(),
+            SetShape::Paged(tree) => tree.len(),
         }
     }
 
@@ -157,6 +166,7 @@ impl Set {
             SetShape::Ints(set) => set.bytes(),
             SetShape::Packed(list) => list.bytes(),
             SetShape::Table(table) => table.bytes(),
+            SetShape::Paged(tree) => tree.bytes(),
         }
     }
 
@@ -166,7 +176,7 @@ impl Set {
         match self.shape() {
             SetShape::Ints(_) => "intset",
             SetShape::Packed(_) => "listpack",
-            SetShape::Table(_) => "hashtable",
+            SetShape::Table(_) | SetShape::Paged(_) => "hashtable",
         }
     }
 
@@ -176,6 +186,7 @@ impl Set {
         match self.shape() {
             SetShape::Ints(_) | SetShape::Packed(_) => 1,
             SetShape::Table(table) => table.len(),
+            SetShape::Paged(tree) => tree.free_effort(),
         }
     }
 
@@ -187,6 +198,10 @@ impl Set {
 
     /// Calls `with` for each member.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        if let Some(tree) = self.pages() {
+            return tree
+                .for_each_leaf(|_, leaf| leaf.records().iter().for_each(|record| with(&[hashed::name_in(&record)])));
+        }
         for item in self.iter() {
             item.with_text(|text| with(&[text]));
         }
@@ -199,6 +214,7 @@ impl Set {
             SetShape::Ints(set) => item.to_i64().is_some_and(|number| set.contains(number)),
             SetShape::Packed(list) => item.with_text(|text| list.find(text, 1)).is_some(),
             SetShape::Table(table) => item.with_text(|text| table.contains(text)),
+            SetShape::Paged(tree) => item.with_text(|text| tree.get_named(text).is_some()),
         }
     }
 
@@ -228,6 +244,9 @@ impl Set {
                 self.insert(item, limits)
             }
             SetShapeMut::Table(table) => item.with_text(|text| table.insert_with(text, || Member::new(text))),
+            SetShapeMut::Paged(tree) => {
+                item.with_text(|text| tree.get_named(text).is_none() && tree.insert_named(text, b"", None))
+            }
         }
     }
 
@@ -257,6 +276,7 @@ impl Set {
                 true
             }
             SetShapeMut::Table(table) => item.with_text(|text| table.remove(text)).is_some(),
+            SetShapeMut::Paged(tree) => item.with_text(|text| tree.remove_named(text)),
         }
     }
 
@@ -273,6 +293,7 @@ impl Set {
                 list.seek(isize::try_from(index).ok()?).map(|at| list.get(at))
             }
             SetShape::Table(table) => table.random(random).map(Item::Bytes),
+            SetShape::Paged(tree) => self.paged_member(random.below(tree.len().max(1))).map(Item::Bytes),
         }
     }
 
@@ -281,7 +302,7 @@ impl Set {
         let max = match self.shape() {
             SetShape::Ints(_) => limits.integers,
             SetShape::Packed(_) => limits.entries,
-            SetShape::Table(_) => return,
+            SetShape::Table(_) | SetShape::Paged(_) => return,
         };
         if count as u64 > max {
             self.become_table(limits);
@@ -313,7 +334,7 @@ impl Set {
     pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.shape_mut() {
             SetShapeMut::Table(table) => table.as_stepwise(),
-            SetShapeMut::Ints(_) | SetShapeMut::Packed(_) => None,
+            SetShapeMut::Ints(_) | SetShapeMut::Packed(_) | SetShapeMut::Paged(_) => None,
         }
     }
 

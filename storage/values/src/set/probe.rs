@@ -23,6 +23,7 @@ impl<'a> Probe<'a> {
                 number.is_some_and(|number| ints.contains(number))
             }
             SetShape::Packed(list) => self.item.with_text(|text| list.find(text, 1)).is_some(),
+            SetShape::Paged(_) => set.contains(&self.item),
             // All tables of a process have one hasher.
             SetShape::Table(table) => self.item.with_text(|text| {
                 let hash = *self.hash.get_or_insert_with(|| table.hash(text));

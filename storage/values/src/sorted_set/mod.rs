@@ -3,13 +3,14 @@
 //!
 //! Two representations: a listpack while members are few and short, and beyond that a hash table and a counted tree over the same
 //! elements (`scored.rs`). A set that has outgrown the first keeps the second; only where a command builds a new set does it choose
-//! again, as in Redis.
+//! again, as in Redis. With a storage engine, a large one goes over to pages (`paged.rs`).
 //!
 //! ```text
 //! listpack:  [ member | score | member | score ... ]     ordered; a score is an integer if it is whole, else its shortest text
 //! ```
 
 pub mod packed;
+pub(crate) mod paged;
 #[cfg(test)]
 mod tests;
 
@@ -52,7 +53,7 @@ impl<'a> SortedSetLimits<'a> {
     }
 }
 
-/// An iterator over either representation.
+/// An iterator over one of two representations.
 enum Either<P, R> {
     Packed(P),
     Ranked(R),
@@ -128,7 +129,7 @@ impl SortedSet {
     pub fn as_listpack(&self) -> Option<&Listpack> {
         match self.0.get() {
             PackedForm::Packed(list) => Some(list),
-            PackedForm::Large(_) => None,
+            PackedForm::Large(_) | PackedForm::Paged(_) => None,
         }
     }
 
@@ -145,6 +146,7 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => list.len() / 2,
             PackedForm::Large(ranked) => ranked.len(),
+            PackedForm::Paged(tree) => paged::len(tree),
         }
     }
 
@@ -160,6 +162,7 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => list.bytes(),
             PackedForm::Large(ranked) => ranked.bytes(),
+            PackedForm::Paged(tree) => tree.bytes(),
         }
     }
 
@@ -168,7 +171,7 @@ impl SortedSet {
     pub fn encoding_name(&self) -> &'static str {
         match self.0.get() {
             PackedForm::Packed(_) => "listpack",
-            PackedForm::Large(_) => "skiplist",
+            PackedForm::Large(_) | PackedForm::Paged(_) => "skiplist",
         }
     }
 
@@ -178,11 +181,17 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(_) => 1,
             PackedForm::Large(ranked) => ranked.len(),
+            PackedForm::Paged(tree) => tree.free_effort(),
         }
     }
 
     /// Calls `with` for each member and the text of its score, by rising score.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        if let Some(tree) = self.pages() {
+            return tree.for_each_leaf(|_, leaf| {
+                paged::members_in(leaf).for_each(|(member, score)| with(&[member, format_f64(score).as_bytes()]));
+            });
+        }
         for (member, score) in self.members(0..self.len()) {
             member.with_text(|member| with(&[member, format_f64(score).as_bytes()]));
         }
@@ -197,8 +206,10 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => Either::Packed(Pairs::new(list, ranks)),
             PackedForm::Large(ranked) => {
-                Either::Ranked(ranked.range(ranks).map(|found| (Item::Bytes(found.member()), found.score())))
+                let members = ranked.range(ranks).map(|found| (Item::Bytes(found.member()), found.score()));
+                Either::Ranked(Either::Ranked(members))
             }
+            PackedForm::Paged(tree) => Either::Ranked(Either::Packed(Box::new(paged::members(tree, ranks)))),
         }
     }
 
@@ -208,6 +219,7 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => packed::find(list, member).map(|(_, score)| score),
             PackedForm::Large(ranked) => ranked.score_of(member),
+            PackedForm::Paged(tree) => paged::score_of(tree, member),
         }
     }
 
@@ -217,6 +229,7 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => packed::rank_of(list, member),
             PackedForm::Large(ranked) => ranked.rank_of(member).zip(ranked.score_of(member)),
+            PackedForm::Paged(tree) => paged::rank_of(tree, member),
         }
     }
 
@@ -225,6 +238,7 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => packed::count_while(list, |other| other < score),
             PackedForm::Large(ranked) => ranked.count_below(score),
+            PackedForm::Paged(tree) => paged::count_before(tree, score, false),
         }
     }
 
@@ -233,17 +247,31 @@ impl SortedSet {
         match self.0.get() {
             PackedForm::Packed(list) => packed::count_while(list, |other| other <= score),
             PackedForm::Large(ranked) => ranked.count_up_to(score),
+            PackedForm::Paged(tree) => paged::count_before(tree, score, true),
         }
     }
 
     /// How many members `is_before` holds for. It must hold for all up to some rank, and for none from there on.
-    pub fn partition_point(&self, mut is_before: impl FnMut(&[u8]) -> bool) -> usize {
+    pub fn partition_point(&self, is_before: impl Fn(&[u8]) -> bool) -> usize {
         match self.0.get() {
             PackedForm::Packed(list) => {
-                let is_before = |(member, _): &(Item<'_>, f64)| member.with_text(&mut is_before);
+                let is_before = |(member, _): &(Item<'_>, f64)| member.with_text(&is_before);
                 Pairs::new(list, 0..usize::MAX).take_while(is_before).count()
             }
             PackedForm::Large(ranked) => ranked.partition_point(|_, member| is_before(member)),
+            PackedForm::Paged(tree) => paged::partition_point(tree, &is_before),
+        }
+    }
+
+    /// One step of a scan, which gives all of a packed set at once. Returns the next cursor, or 0 at the end.
+    pub fn scan(&self, cursor: u64, mut with: impl FnMut(&[u8], f64)) -> u64 {
+        match self.0.get() {
+            PackedForm::Packed(_) => {
+                self.members(0..self.len()).for_each(|(member, score)| member.with_text(|member| with(member, score)));
+                0
+            }
+            PackedForm::Large(ranked) => ranked.scan(cursor, |found| with(found.member(), found.score())),
+            PackedForm::Paged(tree) => paged::scan(tree, cursor, with),
         }
     }
 
@@ -267,6 +295,7 @@ impl SortedSet {
         match self.0.get_mut() {
             PackedForm::Packed(_) => unreachable!("it has just become large"),
             PackedForm::Large(ranked) => ranked.insert(member, score),
+            PackedForm::Paged(tree) => paged::insert(tree, member, score),
         }
     }
 
@@ -279,6 +308,7 @@ impl SortedSet {
                 Some(score)
             }
             PackedForm::Large(ranked) => ranked.remove(member),
+            PackedForm::Paged(tree) => paged::remove(tree, member),
         }
     }
 
@@ -289,6 +319,7 @@ impl SortedSet {
             PackedForm::Large(ranked) => {
                 ranked.remove_range(ranks.start, ranks.len(), |_| {});
             }
+            PackedForm::Paged(tree) => paged::remove_ranks(tree, ranks),
         }
     }
 
@@ -311,7 +342,7 @@ impl SortedSet {
     pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.0.get_mut() {
             PackedForm::Large(ranked) => ranked.as_stepwise(),
-            PackedForm::Packed(_) => None,
+            PackedForm::Packed(_) | PackedForm::Paged(_) => None,
         }
     }
 

@@ -45,7 +45,12 @@ pub fn write_node(out: &mut Sink<'_>, id: StreamId, node: &Listpack) {
 
 /// Writes the counters between the nodes and the groups.
 pub fn write_counters(out: &mut Sink<'_>, entries: &Entries) {
-    write_length(out, entries.len());
+    write_counters_after(out, entries.len(), entries);
+}
+
+/// The same behind nodes that have only `length` of the entries.
+pub fn write_counters_after(out: &mut Sink<'_>, length: u64, entries: &Entries) {
+    write_length(out, length);
     write_id(out, entries.last_id);
     write_id(out, entries.first_id());
     write_id(out, entries.max_deleted_id);

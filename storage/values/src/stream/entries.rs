@@ -1,17 +1,19 @@
 //! The entries of a stream: nodes in the order of their ids, and the counters that Redis keeps beside them.
 //!
 //! A node's key is the id of its original first entry. Entries are only appended, so only the last node grows. A node
-//! is removed when XDEL or XTRIM deletes its last entry.
+//! is removed when XDEL or XTRIM deletes its last entry. With a storage engine, the nodes of a long stream are pages.
 
 use super::handover::EntriesHandover;
 use super::id::StreamId;
 use super::node::{self, EntryCounts, NodeEntries, StreamEntry};
+use super::paged::Nodes;
 use super::radix;
 use crate::handover::HandoverSlot;
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
+use crate::paged::{PageTree, Place};
 use simurgh_protocol::config::Packing;
-use std::collections::{BTreeMap, btree_map};
+use std::collections::BTreeMap;
 
 /// The most bytes that an entry or a node may have, whatever the settings say.
 const NODE_BYTES_MAX: usize = 1 << 30;
@@ -57,9 +59,11 @@ fn packed_length<'a>(texts: impl Iterator<Item = &'a [u8]>) -> usize {
 /// A stream's entries, and the counters that outlive deleted ones.
 #[derive(Clone, Debug, Default)]
 pub struct Entries {
+    /// Empty if there are `pages`.
     pub(super) nodes: BTreeMap<StreamId, Listpack>,
-    length: u64,
-    first_id: StreamId,
+    pub(super) pages: Option<Box<PageTree>>,
+    pub(super) length: u64,
+    pub(super) first_id: StreamId,
     /// The greatest id that was ever given.
     pub last_id: StreamId,
     /// The greatest id that was deleted by name.
@@ -96,16 +100,20 @@ impl Entries {
     /// Approximate allocated bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.bytes + self.nodes.len() * NODE_OVERHEAD
+        self.bytes + self.nodes.len() * NODE_OVERHEAD + self.pages().map_or(0, PageTree::bytes)
     }
 
     /// `radix-tree-nodes` of XINFO STREAM.
     #[must_use]
     pub fn radix_nodes(&self) -> u64 {
-        1 + self.radix_nodes
+        1 + self.pages().map_or(self.radix_nodes, super::paged::radix_nodes)
     }
 
     fn insert_node(&mut self, id: StreamId, node: Listpack) {
+        if let Some(tree) = &mut self.pages {
+            return tree.push_node(&id.to_bytes(), node);
+        }
+        self.bytes += node.bytes();
         if !self.nodes.contains_key(&id) {
             self.radix_nodes += radix::nodes_added_by(id, &self.nodes);
         }
@@ -114,14 +122,46 @@ impl Entries {
 
     /// The nodes, as DUMP and RDB have them: each under its id.
     #[must_use]
-    pub fn nodes(&self) -> &BTreeMap<StreamId, Listpack> {
-        &self.nodes
+    pub fn nodes(&self) -> Nodes<'_> {
+        self.nodes_between(StreamId::MIN, StreamId::MAX)
+    }
+
+    /// The nodes that may have entries between two ids.
+    #[must_use]
+    pub fn nodes_between(&self, from: StreamId, to: StreamId) -> Nodes<'_> {
+        match self.pages() {
+            _ if from > to => Nodes::in_memory(self.nodes.range(StreamId::MAX..StreamId::MAX)),
+            Some(tree) => Nodes::of_pages(tree, from, to),
+            None => Nodes::in_memory(
+                self.nodes.range(self.nodes.range(..=from).next_back().map_or(from, |(id, _)| *id)..=to),
+            ),
+        }
+    }
+
+    #[must_use]
+    pub fn node_count(&self) -> u64 {
+        self.pages().map_or(self.nodes.len() as u64, PageTree::leaf_count)
+    }
+
+    /// Changes a node. One that has no entry left goes.
+    fn change_node(&mut self, master: StreamId, edit: impl FnOnce(&mut Listpack)) {
+        if let Some(tree) = &mut self.pages {
+            return tree.change_leaf(Place::Key(&master.to_bytes()), |leaf, _| edit(leaf.node_mut()));
+        }
+        self.hand_over(master);
+        let node = self.nodes.get_mut(&master).expect("it was just found");
+        let before = node.bytes();
+        edit(node);
+        self.bytes = self.bytes - before + node.bytes();
+        if node::counts(node).valid == 0 {
+            self.drop_node(master);
+        }
     }
 
     /// Takes a node from elsewhere, of which every byte is checked; it must lie behind those that are there.
     pub fn push_node(&mut self, id: StreamId, node: Listpack) -> Result<(), Malformed> {
         let EntryCounts { valid, .. } = node::check(id, &node)?;
-        let last = self.nodes.last_key_value().and_then(|(id, node)| NodeEntries::new(*id, node).last_ever());
+        let last = self.nodes().next_back().and_then(|(id, node)| NodeEntries::new(id, node).last_ever());
         if last.is_some_and(|last| id <= last) {
             return Err(Malformed);
         }
@@ -130,7 +170,6 @@ impl Entries {
             return Ok(());
         }
         self.length += valid;
-        self.bytes += node.bytes();
         self.insert_node(id, node);
         if self.first_id.is_zero() {
             self.find_first();
@@ -155,17 +194,19 @@ impl Entries {
         let text = pairs.clone().map(<[u8]>::len).fold(0_usize, usize::saturating_add);
         let packed = packed_length(pairs.clone());
         self.hand_over_last();
-        match self.nodes.last_entry() {
-            Some(mut last) if limits.has_room(last.get(), text) && last.get().fits(packed + HEADS_MAX) => {
+        let has_room = |node: &Listpack| limits.has_room(node, text) && node.fits(packed + HEADS_MAX);
+        let last_page = self.pages.as_ref().and_then(|_| self.nodes().next_back()).filter(|(_, node)| has_room(node));
+        match (last_page.map(|(master, _)| master), self.nodes.last_entry()) {
+            (Some(master), _) => self.change_node(master, |node| node::append(node, master, id, pairs)),
+            (None, Some(mut last)) if has_room(last.get()) => {
                 let (master, node) = (*last.key(), last.get_mut());
                 let before = node.bytes();
                 node::append(node, master, id, pairs);
                 self.bytes = self.bytes - before + node.bytes();
             }
-            _ => {
+            (None, _) => {
                 let mut node = node::new(pairs.clone());
                 node::append(&mut node, id, id, pairs);
-                self.bytes += node.bytes();
                 self.insert_node(id, node);
             }
         }
@@ -180,17 +221,7 @@ impl Entries {
     /// The entries between two ids, both of them included.
     #[must_use]
     pub fn range(&self, from: StreamId, to: StreamId) -> EntryRange<'_> {
-        if from > to {
-            return EntryRange {
-                nodes: self.nodes.range(StreamId::MAX..StreamId::MAX),
-                front: None,
-                back: None,
-                from,
-                to,
-            };
-        }
-        let start = self.nodes.range(..=from).next_back().map_or(from, |(id, _)| *id);
-        EntryRange { nodes: self.nodes.range(start..=to), front: None, back: None, from, to }
+        EntryRange { nodes: self.nodes_between(from, to), front: None, back: None, from, to }
     }
 
     /// All entries.
@@ -214,34 +245,27 @@ impl Entries {
     /// Removes an entry. Whether it was there.
     pub fn remove(&mut self, id: StreamId) -> bool {
         let Some(at) = self.get(id).map(|entry| entry.at) else { return false };
-        let (master, _) = self.nodes.range(..=id).next_back().expect("the entry was found in this node");
-        self.remove_from_node(*master, &[at]);
+        let (master, _) = self.nodes_between(id, id).next().expect("the entry was found in this node");
+        self.remove_from_node(master, &[at]);
         true
     }
 
     /// Removes the entries with these ascending ids, all of which are there, in one pass over each node.
     pub fn remove_all(&mut self, mut ids: &[StreamId]) {
-        while let Some((master, node)) = ids.first().and_then(|first| self.nodes.range(..=first).next_back()) {
-            let mut entries = NodeEntries::new(*master, node);
+        while let Some((master, node)) = ids.first().and_then(|first| self.nodes_between(*first, *first).next()) {
+            let mut entries = NodeEntries::new(master, node);
             let places: Vec<usize> =
                 ids.iter().map_while(|id| Some(entries.find(|entry| entry.id == *id)?.at)).collect();
             assert!(!places.is_empty(), "the ids are those of entries");
             ids = &ids[places.len()..];
-            self.remove_from_node(*master, &places);
+            self.remove_from_node(master, &places);
         }
     }
 
     /// Removes entries of one node.
     fn remove_from_node(&mut self, master: StreamId, places: &[usize]) {
-        self.hand_over(master);
-        let node = self.nodes.get_mut(&master).expect("its entries were found");
-        let before = node.bytes();
-        let is_left = node::delete(node, places);
-        self.bytes = self.bytes - before + node.bytes();
+        self.change_node(master, |node| _ = node::delete(node, places));
         self.length -= places.len() as u64;
-        if !is_left {
-            self.drop_node(master);
-        }
         if master <= self.first_id {
             self.find_first();
         }
@@ -249,11 +273,11 @@ impl Entries {
 
     /// Removes entries of the first node from the front on for as long as `wanted` says so. How many those were.
     pub fn remove_from_first_node(&mut self, mut wanted: impl FnMut(StreamId) -> bool) -> u64 {
-        let Some((master, node)) = self.nodes.first_key_value() else { return 0 };
-        let entries = NodeEntries::new(*master, node);
+        let Some((master, node)) = self.nodes().next() else { return 0 };
+        let entries = NodeEntries::new(master, node);
         let places: Vec<usize> = entries.take_while(|entry| wanted(entry.id)).map(|entry| entry.at).collect();
         if !places.is_empty() {
-            self.remove_from_node(*master, &places);
+            self.remove_from_node(master, &places);
         }
         places.len() as u64
     }
@@ -269,17 +293,20 @@ impl Entries {
 
     /// The first node: how many entries it has, and the last id that ever was in it.
     pub fn first_node(&self) -> Option<(u64, StreamId)> {
-        let (master, node) = self.nodes.first_key_value()?;
-        let last = NodeEntries::new(*master, node).last_ever().unwrap_or(*master);
+        let (master, node) = self.nodes().next()?;
+        let last = NodeEntries::new(master, node).last_ever().unwrap_or(master);
         Some((node::counts(node).valid, last))
     }
 
     /// Removes the first node with all its entries. How many those were.
     pub fn remove_first_node(&mut self) -> u64 {
-        let Some((master, node)) = self.nodes.first_key_value() else { return 0 };
-        let (master, valid) = (*master, node::counts(node).valid);
+        let Some((master, node)) = self.nodes().next() else { return 0 };
+        let valid = node::counts(node).valid;
         self.length -= valid;
-        self.drop_node(master);
+        match &mut self.pages {
+            Some(tree) => tree.remove_ranks(0..valid as usize),
+            None => self.drop_node(master),
+        }
         self.find_first();
         valid
     }
@@ -294,7 +321,7 @@ impl Entries {
         }
     }
 
-    fn find_first(&mut self) {
+    pub(super) fn find_first(&mut self) {
         self.first_id = self.iter().next().map_or(StreamId::MIN, |entry| entry.id);
     }
 }
@@ -302,7 +329,7 @@ impl Entries {
 /// The entries between two ids, from either end.
 #[derive(Clone)]
 pub struct EntryRange<'a> {
-    nodes: btree_map::Range<'a, StreamId, Listpack>,
+    nodes: Nodes<'a>,
     front: Option<NodeEntries<'a>>,
     back: Option<NodeEntries<'a>>,
     from: StreamId,
@@ -315,7 +342,7 @@ impl<'a> Iterator for EntryRange<'a> {
     fn next(&mut self) -> Option<StreamEntry<'a>> {
         loop {
             if self.front.is_none() {
-                self.front = self.nodes.next().map(|(master, node)| NodeEntries::new(*master, node));
+                self.front = self.nodes.next().map(|(master, node)| NodeEntries::new(master, node));
             }
             // Once the nodes are used up, the walker from the other end has the rest.
             let node = self.front.as_mut().or(self.back.as_mut())?;
@@ -333,7 +360,7 @@ impl<'a> DoubleEndedIterator for EntryRange<'a> {
     fn next_back(&mut self) -> Option<StreamEntry<'a>> {
         loop {
             if self.back.is_none() {
-                self.back = self.nodes.next_back().map(|(master, node)| NodeEntries::new(*master, node));
+                self.back = self.nodes.next_back().map(|(master, node)| NodeEntries::new(master, node));
             }
             let node = self.back.as_mut().or(self.front.as_mut())?;
             match node.rfind(|entry| entry.id <= self.to) {

@@ -135,6 +135,14 @@ impl ConsumerGroup {
         self.released.iter().chain(by_delivery.iter().map(|(_, id)| *id)).map(move |id| (id, pending[&id]))
     }
 
+    /// The ids of [`ConsumerGroup::claim_order`]. This sorts them unless that order has been used before.
+    pub fn ids_in_claim_order(&self) -> impl Iterator<Item = StreamId> {
+        let held = self.by_delivery.is_none().then_some(&self.pending).into_iter().flatten();
+        let held = held.filter(|(_, pending)| pending.consumer.is_some());
+        let sorted: BTreeSet<_> = held.map(|(id, pending)| (pending.delivered_ms, *id)).collect();
+        self.released.iter().chain(self.by_delivery.iter().flatten().copied().chain(sorted).map(|(_, id)| id))
+    }
+
     /// The consumers, by name.
     pub fn consumers(&self) -> impl ExactSizeIterator<Item = &StreamConsumer> {
         self.names.values().map(|id| self.consumer(*id))

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `id`, `node`, `entries` | ids, the packed nodes, the entries as a whole |
 //! | `group`, `groups`, `group_index`, `lag` | consumer groups, their pending entries and their lag |
+//! | `paged` | the nodes as pages of a storage engine |
 //! | `released` | pending entries without a consumer (XNACK) |
 //! | `producers` | the records by which `XADD IDMP` finds duplicates |
 
@@ -17,6 +18,7 @@ mod handover;
 pub mod id;
 pub(crate) mod lag;
 pub mod node;
+mod paged;
 mod producer_handover;
 pub(crate) mod producers;
 mod radix;
@@ -27,8 +29,11 @@ pub use group::{ConsumerGroup, ConsumerId, PendingEntry, StreamConsumer};
 pub use groups::Groups;
 pub use id::{NewId, StreamId};
 pub use node::StreamEntry;
+pub use paged::{Nodes, id_of};
 pub use producers::{Producer, ProducerLimits, Producers};
 pub use released::Released;
+
+use crate::paged::PageTree;
 
 /// A value that is a stream.
 #[derive(Clone, Debug, Default)]
@@ -77,17 +82,24 @@ impl Stream {
 
     /// Calls `with` for each entry: its id, then names and values in turn.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
-        for entry in self.entries.iter() {
+        let mut of_entry = |entry: StreamEntry<'_>| {
             let texts: Vec<Vec<u8>> =
                 std::iter::once(entry.id.to_text()).chain(entry.items().map(|item| item.to_vec())).collect();
             let parts: Vec<&[u8]> = texts.iter().map(Vec::as_slice).collect();
             with(&parts);
+        };
+        match self.entries.pages() {
+            Some(tree) => tree.for_each_leaf(|key, leaf| {
+                node::NodeEntries::new(paged::id_of(key), leaf.node()).for_each(&mut of_entry)
+            }),
+            None => self.entries.iter().for_each(of_entry),
         }
     }
 
     /// How many allocations there are, about.
     #[must_use]
     pub fn free_effort(&self) -> usize {
-        self.entries.nodes().len() + self.groups.pending() / 4 + self.producers.as_deref().map_or(0, Producers::records)
+        let nodes = self.entries.pages().map_or(self.entries.nodes.len(), PageTree::free_effort);
+        nodes + self.groups.pending() / 4 + self.producers.as_deref().map_or(0, Producers::records)
     }
 }

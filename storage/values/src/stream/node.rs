@@ -236,7 +236,7 @@ impl<'a> DoubleEndedIterator for NodeEntries<'a> {
 
 /// Validates an untrusted node, so that later reads need no checks: its parts fit together, its counts are those of its
 /// entries, and their ids rise from the node's own on.
-pub(super) fn check(master: StreamId, node: &Listpack) -> Result<EntryCounts, Malformed> {
+pub(crate) fn check(master: StreamId, node: &Listpack) -> Result<EntryCounts, Malformed> {
     let mut iter = node.iter();
     // Numbers are kept as such, not as texts: they are changed where they lie.
     let size = |number: Option<i64>| number.and_then(|number| usize::try_from(number).ok()).ok_or(Malformed);

@@ -1,5 +1,6 @@
 //! The checkpointer task. It has a thread of its own, so that checkpoints go on during a long snapshot or full sync.
 
+use super::disk_space::DiskSpace;
 use super::{StorageEngine, checkpoint};
 use crate::persistence::{SnapshotJob, Store};
 use crate::shards::{HeldShards, hold_all};
@@ -8,7 +9,7 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{blocking, time};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::Acquire;
 use std::time::Duration;
 
 /// How often the schedule is checked.
@@ -29,6 +30,7 @@ pub struct CheckpointerState {
     store: Arc<Store>,
     measure_at_ns: u64,
     sweep_at_ns: u64,
+    space: DiskSpace,
 }
 
 impl Actor for Checkpointer {
@@ -42,7 +44,7 @@ impl Actor for Checkpointer {
         store: Arc<Store>,
     ) -> Result<CheckpointerState, ActorProcessingErr> {
         myself.cast(CheckpointTurn)?;
-        Ok(CheckpointerState { store, measure_at_ns: 0, sweep_at_ns: 0 })
+        Ok(CheckpointerState { store, measure_at_ns: 0, sweep_at_ns: 0, space: DiskSpace::default() })
     }
 
     async fn handle(
@@ -58,13 +60,17 @@ impl Actor for Checkpointer {
             let (_running, ended) = oneshot::channel();
             core::spawn(trim_memory_until(store.clone(), ended));
             checkpoint::perform(&store, engine, begun).await;
+            state.measure_at_ns = 0;
         } else if may_begin(&store) && engine.is_checkpoint_due(&store) {
             let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
             if may_begin(&store) {
                 engine.begin_checkpoint(&store, &mut HeldShards(&mut held));
             }
-        } else if !state.sweep(engine).await {
+        } else if state.sweep(engine).await {
+            state.space.note_sweep();
+        } else {
+            state.space.compact_if_due(engine).await;
             let _ = time::timeout(TICK, engine.wake.notified()).await;
         }
         trim_memory(&store);
@@ -107,20 +113,17 @@ impl CheckpointerState {
             return false;
         }
         engine.writer.lock().await.sweep(engine).await.unwrap_or_else(|error| {
-            tracing::warn!("The records of a flushed database cannot be deleted yet: {error}");
+            tracing::warn!("The records of flushed or deleted keys cannot be deleted yet: {error}");
             self.sweep_at_ns = time::monotonic_ns() + 10 * SLOW_TICK_NS;
             false
         })
     }
 
     async fn measure(&mut self, engine: &StorageEngine) {
+        self.space.follow_engine(engine).await;
         if time::monotonic_ns() >= self.measure_at_ns {
             self.measure_at_ns = time::monotonic_ns() + SLOW_TICK_NS;
-            let disk = engine.disk();
-            if let Ok(bytes) = blocking::run(move || disk.disk_bytes()).await {
-                engine.figures.disk_bytes.store(bytes, Relaxed);
-            }
-            engine.review_grace(&self.store).await;
+            self.space.measure(&self.store, engine).await;
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Small values are read together. Large ones are read one by one, so that the caller can bound the memory that they take.
 
-use super::StorageEngine;
+use super::{Loads, StorageEngine};
 use crate::persistence::Store;
 use crate::shards::ShardHold;
 use crate::shards::stint::Stint;
@@ -11,7 +11,7 @@ use simurgh_kernel::blocking;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::cold::{Fetch, Fetched, LoadError, Need, ValuePin};
+use simurgh_storage::cold::{Fetch, Fetched, LoadError, Need};
 use simurgh_storage::{Key, Shard};
 use std::collections::BTreeMap;
 
@@ -86,16 +86,20 @@ pub async fn fetch_one(
     fetch_by(store, engine, std::slice::from_ref(wanted), read_whole, Some(then)).await.1
 }
 
-/// As [`fetch_one`], for a command. Returns the pin of a large value. After a failure, the command reads its key again and
+/// As [`fetch_one`], for a command: a large value joins its `loads`. After a failure, the command reads its key again and
 /// reports the error.
-pub async fn fetch_pinned(store: &Store, engine: &StorageEngine, wanted: &WantedKey<'_>) -> Option<ValuePin> {
-    let mut pin = None;
+pub async fn fetch_pinned(store: &Store, engine: &StorageEngine, wanted: &WantedKey<'_>, loads: &mut Loads) {
+    let (index, mut stint, mut pin) = (store.layout.shard_of(&wanted.key), Stint::new(&store.shards), None);
+    let shard = stint.hold(index).await.get(index);
+    let bytes = wanted.home.number_in(shard).and_then(|number| shard.database(number).bytes_to_load(&wanted.key));
+    stint.end();
+    loads.reserve(bytes.unwrap_or(0)).await;
     let mut take_pin = |held: &mut ShardHold<'_>, index: usize| {
         let shard = held.get(index);
         pin = wanted.home.number_in(shard).and_then(|number| shard.database(number).pin(wanted.key.bytes));
     };
     let _ = fetch_one(store, engine, wanted, &mut take_pin).await;
-    pin
+    loads.keep(pin);
 }
 
 /// Returns the ascending indexes of the keys that were left unread, and the first error.

@@ -2,13 +2,15 @@
 //! ends that. So for a while, neither the flush nor a save point begins one. New writes and operators still do.
 
 use super::StorageEngine;
-use crate::persistence::{AofLocation, Store};
+use crate::persistence::Store;
 use crate::stream::log::AofStage;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use std::sync::atomic::Ordering::Relaxed;
 
-const GRACE_MS: u64 = 300_000;
+/// Files up to this size cost so little that they stay for this long, unless `engine-flush-grace` is longer or 0.
+const SMALL_BYTES: u64 = 64 << 20;
+const SMALL_GRACE_SECONDS: u64 = 300;
 
 /// What flushes since the last cut mean for the next checkpoint.
 pub(super) enum FlushGrace {
@@ -31,17 +33,19 @@ impl StorageEngine {
         }
         let Some(flushed_ns) = self.state().flushed_ns else { return FlushGrace::NoFlush };
         let is_logged = store.log.stage() == AofStage::On && !store.log.refuses();
-        let is_recent = time::monotonic_ns().saturating_sub(flushed_ns) / 1_000_000 < Knob::FlushGrace.or(GRACE_MS);
+        let seconds = store.configuration.current().config.engine_flush_grace_seconds;
+        let is_small = seconds > 0 && self.figures.disk_bytes.load(Relaxed) <= SMALL_BYTES;
+        let grace_ms = 1000 * if is_small { seconds.max(SMALL_GRACE_SECONDS) } else { seconds };
+        let is_recent = time::monotonic_ns().saturating_sub(flushed_ns) / 1_000_000 < Knob::FlushGrace.or(grace_ms);
         if is_logged && is_recent && !self.is_failing() { FlushGrace::Lasts } else { FlushGrace::Over }
     }
 
     /// Ends the grace if the disk has less room than the engine takes, because the flush may be meant to make room.
-    pub(super) async fn review_grace(&self, store: &Store) {
+    pub(super) fn review_grace(&self, store: &Store, free_bytes: u64) {
         if self.state().flushed_ns.is_none() || store.commitment.may_be_cut() {
             return;
         }
-        let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;
-        if free.unwrap_or(u64::MAX) < self.figures.disk_bytes.load(Relaxed) {
+        if free_bytes < self.figures.disk_bytes.load(Relaxed) || self.is_disk_short() {
             self.want_checkpoint();
         }
     }

@@ -10,13 +10,19 @@
 //! | `pace` | when a checkpoint is due, and when writes wait for it |
 //! | `grace` | puts a checkpoint off after a flush, so that the flush can be undone |
 //! | `fetch` | reads cold keys with no shard held |
+//! | `fetch_pages` | the same for the pages of collections |
+//! | `loads` | what a request has loaded, and the budget for that |
+//! | `disk_space` | compactions, and the reserve of the disk |
 //! | `spill` | moves keys to the engine while a file is loaded |
 
 mod checkpoint;
 mod checkpointer;
 mod closing;
+mod disk_space;
 mod fetch;
+mod fetch_pages;
 mod grace;
+mod loads;
 mod opening;
 mod pace;
 mod spill;
@@ -25,18 +31,21 @@ mod writer;
 pub(super) use checkpoint::Checkpoint;
 pub use checkpointer::Checkpointer;
 pub use fetch::{AfterFetch, KeyHome, WantedKey, fetch_one, fetch_pinned, fetch_small};
+pub use fetch_pages::{WantedPages, WantedValues, fetch_pages, page_terms};
+pub use loads::Loads;
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub use opening::{OpenedEngine, check_without_engine, open_engine};
 pub use pace::evicts_alike;
-pub(crate) use spill::{spill, spill_bytes};
+pub(crate) use spill::{spill, spill_bytes, whole_bytes_max};
 
 use checkpoint::PendingCheckpoint;
 use fetch::LoadTurns;
+use loads::LoadBudget;
 use simurgh_engines::{Engine, EngineKind};
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::config::Config;
-use simurgh_storage::cold::{Backlog, Root, Tier, TierLimits};
+use simurgh_storage::cold::{Backlog, Loss, Root, Tier, TierLimits};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -51,6 +60,13 @@ pub struct StorageEngine {
     writer: simurgh_kernel::sync::Mutex<EngineWriter>,
     state: Lock<EngineState>,
     load_turns: LoadTurns,
+    load_budget: Arc<LoadBudget>,
+    /// COMPACT has been sent, and the compaction has not begun.
+    wants_compaction: AtomicBool,
+    /// The disk has less room than the reserve.
+    is_disk_short: AtomicBool,
+    /// Set by a tool whose snapshot leaves damaged keys out, and collects them here.
+    pub(in crate::persistence) losses: Lock<Option<Vec<Loss>>>,
     /// Wakes the checkpointer.
     wake: Notify,
     /// A checkpoint has begun or ended.
@@ -86,11 +102,20 @@ struct EngineState {
     failure: String,
 }
 
+impl EngineState {
+    /// Whether no checkpoint is awaited that would free space.
+    fn is_settled(&self) -> bool {
+        self.begun.is_none() && !self.is_wanted && self.flushed_ns.is_none()
+    }
+}
+
 /// Counters for INFO and the metrics.
 #[derive(Debug, Default)]
 pub struct EngineFigures {
     /// What the engine's files took when that was last asked.
     pub disk_bytes: AtomicU64,
+    /// The room on the disk below which writes that add data are refused.
+    pub reserve_bytes: AtomicU64,
     /// The bytes of all batches.
     pub written_bytes: AtomicU64,
     pub last_checkpoint_keys: AtomicU64,
@@ -101,7 +126,12 @@ pub struct EngineFigures {
 }
 
 fn limits_of(config: &Config) -> TierLimits {
-    TierLimits { packing: config.packing.clone(), memory_max: config.max_memory_bytes }
+    TierLimits {
+        packing: config.packing.clone(),
+        memory_max: config.max_memory_bytes,
+        has_smallest_pages: config.engine_drops_keys,
+        ranks_cold_keys: config.engine_max_bytes > 0,
+    }
 }
 
 impl StorageEngine {

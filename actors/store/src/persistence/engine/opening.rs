@@ -5,7 +5,7 @@ use super::{EngineState, StorageEngine, limits_of};
 use crate::persistence::loading::{RecoveryError, disk_error};
 use crate::persistence::recovery::read_manifest;
 use crate::persistence::{AofLocation, ManifestInstalled, announce_manifest, install_manifest, write_new};
-use simurgh_engines::{Engine, EngineKind, Error, View};
+use simurgh_engines::{Engine, EngineKind, Error, Options, View};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
@@ -21,8 +21,8 @@ use std::sync::Arc;
 pub const ENGINE_FOLDER: &str = "engine";
 const CACHE_BYTES_DEFAULT: u64 = 32 << 20;
 
-/// Opens an engine, given its kind, its folder below the data folder, and the bytes of its cache. It may block.
-pub type EngineOpener = Arc<dyn Fn(EngineKind, &str, usize) -> Result<Arc<dyn Engine>, Error> + Send + Sync>;
+/// Opens an engine, given its kind, its folder below the data folder, and its options. It may block.
+pub type EngineOpener = Arc<dyn Fn(EngineKind, &str, &Options) -> Result<Arc<dyn Engine>, Error> + Send + Sync>;
 
 /// An engine that no store has yet.
 pub struct OpenedEngine {
@@ -51,6 +51,10 @@ impl OpenedEngine {
             is_starved: false.into(),
             drops_rest_until_ns: 0.into(),
             load_turns: Default::default(),
+            load_budget: Arc::default(),
+            wants_compaction: false.into(),
+            is_disk_short: false.into(),
+            losses: Default::default(),
             is_evicting: false.into(),
             is_far_too_large: false.into(),
             is_full: false.into(),
@@ -112,8 +116,9 @@ pub async fn open_engine(
     }
     disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
     let (path, cache_bytes) = (folder.clone(), usize::try_from(cache_bytes(config)).unwrap_or(usize::MAX));
+    let options = Options { cache_bytes, open_files: config.engine_open_files, map_bytes: config.engine_map_bytes };
     let opened = blocking::run(move || {
-        let engine = opener(kind, &path, cache_bytes)?;
+        let engine = opener(kind, &path, &options)?;
         let view = engine.view()?;
         Ok(OpenedEngine { kind, engine, root: Root::read(&*view)?, view })
     });

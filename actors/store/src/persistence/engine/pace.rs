@@ -34,6 +34,15 @@ enum Cache {
     Starved,
 }
 
+fn paced_memory(config: &Config) -> u64 {
+    if config.max_memory_bytes == 0 { u64::MAX } else { config.max_memory_bytes.max(MEMORY_MIN) }
+}
+
+/// The written bytes that make a checkpoint due.
+pub(super) fn written_bytes_max(config: &Config) -> u64 {
+    WRITTEN_BYTES_MAX.min(paced_memory(config) / MEMORY_PER_WRITTEN_BYTE)
+}
+
 /// Whether the backlog has reached `times` its limits.
 #[inline]
 fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool {
@@ -45,9 +54,9 @@ fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool 
         Cache::Starved => bytes + backlog.largest_bytes,
     };
     let exceeds_share = |bytes: u64, limit: u64, share: u64| limit > 0 && bytes > limit / share * times;
-    let memory = if config.max_memory_bytes == 0 { u64::MAX } else { config.max_memory_bytes.max(MEMORY_MIN) };
+    let memory = paced_memory(config);
     backlog.keys >= Knob::CheckpointKeys.or(CHANGED_KEYS_MAX.min(memory / MEMORY_PER_CHANGED_KEY)) * times
-        || backlog.written_bytes >= WRITTEN_BYTES_MAX.min(memory / MEMORY_PER_WRITTEN_BYTE) * times
+        || backlog.written_bytes >= written_bytes_max(config) * times
         || exceeds_share(needed_bytes, config.max_memory_bytes, 8)
         || exceeds_share(bytes, config.engine_max_bytes, 16)
 }
@@ -142,7 +151,7 @@ impl StorageEngine {
     /// Whether a write may have to wait or be refused.
     #[inline]
     pub fn hinders_writes(&self, config: &Config) -> bool {
-        self.is_full.load(Relaxed) || self.delays_writes(config)
+        self.is_full.load(Relaxed) || self.is_disk_short() || self.delays_writes(config)
     }
 
     /// Why writes are refused, if checkpoints fail and no more changes can be kept in memory.
@@ -174,7 +183,8 @@ impl StorageEngine {
         let grace = self.flush_grace(store);
         let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
         let cache = if is_memory_short { Cache::Short } else { Cache::Roomy };
-        let is_needed = backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed));
+        let is_needed =
+            backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed) || self.is_disk_short());
         let state = store.persistence.state();
         let pause_ms =
             state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));

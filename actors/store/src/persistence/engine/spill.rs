@@ -19,8 +19,15 @@ pub(crate) fn spill_bytes(config: &Config) -> usize {
     Knob::CheckpointBytes.or(share.unwrap_or(BYTES_MAX).clamp(BYTES_MIN, BYTES_MAX))
 }
 
+/// A larger collection is loaded in slices. `None` without `maxmemory`.
+pub(crate) fn whole_bytes_max(config: &Config) -> Option<usize> {
+    let share = usize::try_from(config.max_memory_bytes / 4).ok().filter(|_| config.storage_engine.is_some())?;
+    (share > 0).then(|| Knob::CheckpointBytes.or(share.max(BYTES_MIN)))
+}
+
 /// Stores all keys of shards that no client sees yet. With `maxmemory` it drops them too.
 pub(crate) async fn spill(store: &Store, engine: &StorageEngine, shards: &mut Vec<Shard>) -> Result<(), Error> {
+    shards.iter_mut().for_each(Shard::page_changed_keys);
     cold::cut(shards, &store.layout, &BTreeMap::new());
     let mut changes = Vec::new();
     for shard in shards.iter_mut() {

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use simurgh_engines::KeyRange;
 use simurgh_engines::{Batch, BatchBuilder, Change, Error, View};
 use simurgh_kernel::blocking;
-use simurgh_storage::cold::{CheckpointBatch, EncodedChange, Root, SpaceSizes, next_space, range_of_space};
+use simurgh_storage::cold::{
+    CheckpointBatch, EncodedChange, Root, SpaceSizes, collect_garbage, next_space, range_of_space,
+};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -25,6 +27,8 @@ pub(super) struct EngineWriter {
     spaces: Option<BTreeSet<u64>>,
     /// The dead space that is being deleted, and its rest.
     sweeping: Option<(u64, KeyRange)>,
+    /// No space has notes of dead pages.
+    is_free_of_garbage: bool,
 }
 
 /// A batch that the engine has synced.
@@ -78,9 +82,48 @@ impl EngineWriter {
         self.in_doubt = Arc::default();
         engine.tier.publish(stored.view);
         stored.sizes.publish(&engine.tier);
+        self.is_free_of_garbage &= !stored.sizes.has_garbage;
     }
 
-    /// Deletes a part of a space that neither the root nor a database has. Returns whether there may be more.
+    /// Publishes a new view of the same records, so that the old one lets go of its files. Does nothing if the engine has the
+    /// batch that is in doubt.
+    pub async fn renew_view(&mut self, engine: &StorageEngine) -> Result<(), Error> {
+        let (disk, old, in_doubt, tier) =
+            (engine.disk(), engine.tier.view(), self.in_doubt.clone(), engine.tier.clone());
+        // Dropping the old view deletes files.
+        blocking::run(move || {
+            let new = disk.view()?;
+            for Change { key, .. } in in_doubt.changes() {
+                if old.get(key)? != new.get(key)? {
+                    return Ok(());
+                }
+            }
+            tier.publish(new);
+            Ok(())
+        })
+        .await
+    }
+
+    /// Deletes some of the pages that a deleted collection has left. Returns whether there may be more.
+    async fn collect_garbage(&mut self, engine: &StorageEngine) -> Result<bool, Error> {
+        let Some(root) = engine.root().filter(|_| !self.is_free_of_garbage) else { return Ok(false) };
+        let (disk, view) = (engine.disk(), engine.tier.view());
+        let collect = move || {
+            for space in root.spaces.values() {
+                let mut batch = BatchBuilder::default();
+                if collect_garbage(&*view, *space, &mut batch)? {
+                    return disk.apply(&batch.finish()?).and_then(|()| disk.view()).map(Some);
+                }
+            }
+            Ok(None)
+        };
+        let new_view = blocking::run(collect).await?;
+        self.is_free_of_garbage = new_view.is_none();
+        new_view.into_iter().for_each(|view| engine.tier.publish(view));
+        Ok(!self.is_free_of_garbage)
+    }
+
+    /// Deletes a part of a space that neither the root nor a database has, or else dead pages. Returns whether there may be more.
     pub async fn sweep(&mut self, engine: &StorageEngine) -> Result<bool, Error> {
         // The root that is in doubt may name other spaces.
         if !self.in_doubt.is_empty() {
@@ -94,7 +137,7 @@ impl EngineWriter {
         let is_named = |space: &u64| root.iter().any(|root| root.spaces.values().any(|named| named == space));
         let dead = || spaces.iter().copied().find(|space| !used.contains(space) && !is_named(space));
         let Some((space, range)) = self.sweeping.take().or_else(|| dead().map(|it| (it, range_of_space(it)))) else {
-            return Ok(false);
+            return self.collect_garbage(engine).await;
         };
         let disk = engine.disk();
         let (rest, view) =

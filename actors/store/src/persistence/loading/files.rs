@@ -7,7 +7,7 @@ use super::origin::StreamOrigin;
 use super::scripts::ReplayedScripts;
 use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
 use crate::persistence::Store;
-use crate::persistence::engine::{spill, spill_bytes};
+use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
 use crate::scripting::replay::replay_function;
 use crate::shards::transient::CopyGuard;
 use simurgh_cluster::replication::IncrementPlace;
@@ -246,6 +246,9 @@ impl<'a> Loader<'a> {
         if self.context.live.config.rdb_any_version {
             reader.take_any_version();
         }
+        if let Some(bytes) = whole_bytes_max(&self.context.live.config).filter(|_| self.unspilled_bytes.is_some()) {
+            reader.slice_values(bytes);
+        }
         Ok(reader)
     }
 
@@ -266,12 +269,21 @@ impl<'a> Loader<'a> {
         reader.feed(piece);
         while let Some(item) = reader.next_raw(simurgh_storage::LENGTH_MAX).map_err(failed)? {
             match item {
-                RawItem::Key(raw) if self.is_expired(raw.expire_at_ms) => expired += 1,
                 RawItem::Key(raw) => {
-                    keys += 1;
-                    self.pool.insert(&raw, path).await?;
+                    let is_new_key = raw.slice.as_ref().is_none_or(|slice| slice.is_first);
+                    if self.is_expired(raw.expire_at_ms) {
+                        expired += u64::from(is_new_key);
+                        continue;
+                    }
+                    match &raw.slice {
+                        Some(slice) => self.pool.insert_slice(&raw, slice, path).await?,
+                        None => self.pool.insert(&raw, path).await?,
+                    }
                     self.spill_after(raw.key.len().saturating_add(raw.unpacked_bytes)).await?;
-                    self.delay.linger(self.store).await;
+                    if is_new_key {
+                        keys += 1;
+                        self.delay.linger(self.store).await;
+                    }
                 }
                 RawItem::Missing { expire_at_ms, .. } if self.is_expired(expire_at_ms) => expired += 1,
                 RawItem::Missing { database, key, offset, .. } => self.leave_out(database, key, path, offset)?,

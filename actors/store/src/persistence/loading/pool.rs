@@ -16,6 +16,7 @@ use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, ShardSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::rdb::read::RawKey;
+use simurgh_storage::rdb::slice::ValueSlice;
 use std::sync::Arc;
 
 /// A batch is sent when it reaches this many bytes or items.
@@ -169,6 +170,17 @@ impl WorkerPool {
             self.send_batch(index).await?;
         }
         Ok(())
+    }
+
+    /// Adds a slice of a huge collection, once everything sent before is done.
+    pub async fn insert_slice(
+        &mut self,
+        raw: &RawKey<'_>,
+        slice: &ValueSlice,
+        path: &str,
+    ) -> Result<(), RecoveryError> {
+        self.all_shards().await?.insert_slice(raw, slice, path)?;
+        self.resume().await
     }
 
     /// Queues or runs a record.

@@ -9,10 +9,12 @@ use simurgh_protocol::command::{DataCommand, Origin};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::cold::Need;
-use simurgh_storage::rdb::read::build_value;
-use simurgh_storage::rdb::value::LoadOptions;
+use simurgh_storage::rdb::read::{RawKey, build_value, refused};
+use simurgh_storage::rdb::slice::ValueSlice;
+use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
-use simurgh_storage::{Context, Effects, Key, Random, Shard, Shards};
+use simurgh_storage::values::codec::cursor::RdbFault;
+use simurgh_storage::{Context, Edit, Effects, Key, Random, Shard, Shards};
 use std::sync::Arc;
 
 /// The prefetch distance, in keys.
@@ -197,6 +199,36 @@ impl LoadWorker {
         let access = entry.access.field(self.context.storage.access, now_ms);
         database.insert_loaded(&key, value, entry.expire_at_ms, access);
         Ok(())
+    }
+
+    /// Adds a slice of a huge collection to its key. The worker has all shards.
+    pub fn insert_slice(&mut self, raw: &RawKey<'_>, slice: &ValueSlice, path: &str) -> Result<(), RecoveryError> {
+        let (context, offset, path) = (&self.context, raw.offset, || path.to_owned());
+        if raw.database as usize >= context.layout.databases {
+            return Err(RecoveryError::Databases { path: path(), offset, databases: context.layout.databases });
+        }
+        let (packing, hasher) = (&context.live.storage.packing, &context.layout.hasher);
+        let loading = LoadOptions { packing, hasher, string_bytes_max: simurgh_storage::LENGTH_MAX };
+        let malformed = |refusal| RecoveryError::Base { path: path(), error: refused(refusal, offset) };
+        let (key, failed) = (hasher.key(&raw.key), |error| RecoveryError::ColdKey { path: path(), offset, error });
+        let database = self.share.shard(context.layout.shard_of(&key)).database_mut(raw.database as usize);
+        database.load(&key, Need::Head).map_err(failed)?;
+        if slice.is_first && database.get(&key).is_some() {
+            return Err(RecoveryError::Repeated { path: path(), offset });
+        }
+        let Some(elements) = slice.elements(raw.kind, raw.value, &loading).map_err(malformed)? else { return Ok(()) };
+        if database.get(&key).is_none() {
+            let access = raw.access.field(context.storage.access, time::wall_ms());
+            database.insert_loaded(&key, LoadedValue::Collection(elements), raw.expire_at_ms, access);
+        } else if !database.append_slice(&key, &elements, &loading).map_err(failed)? {
+            return Err(malformed(RdbFault::Repeated.into()));
+        }
+        match database.occupied(&key).filter(|_| slice.is_tail()).and_then(Edit::new) {
+            Some(mut stream) => {
+                ValueSlice::finish_stream(raw.kind, raw.value, &loading, &mut stream).map_err(malformed)
+            }
+            None => Ok(()),
+        }
     }
 
     /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read.

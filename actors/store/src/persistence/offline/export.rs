@@ -11,12 +11,33 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::sync::mpsc;
 use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_storage::Shard;
+use simurgh_storage::cold::Loss;
 use simurgh_storage::snapshot::RdbDialect;
 use std::io;
 use std::sync::Arc;
 
+/// What an export does about damage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OnDamage {
+    /// It ends with an error.
+    Fail,
+    /// It leaves the damaged keys and elements out.
+    Skip,
+}
+
+/// The outcome of an export.
+#[derive(Debug)]
+pub struct Exported {
+    /// The keys that were written.
+    pub keys: u64,
+    /// The keys that were left out, with or without a name among the `losses`.
+    pub missing_keys: u64,
+    /// The keys that were left out, or that lack elements.
+    pub losses: Vec<Loss>,
+}
+
 /// Passes the pieces of a snapshot to `write`: the engine's last checkpoint, with the increments behind it. The disk's root is the
-/// folder of the append-only file `prefix`. Returns the number of keys.
+/// folder of the append-only file `prefix`.
 ///
 /// # Errors
 /// [`RecoveryError`].
@@ -24,8 +45,9 @@ pub async fn export_engine(
     disk: Arc<dyn Disk>,
     prefix: &str,
     engine: (EngineKind, EngineOpener),
+    on_damage: OnDamage,
     mut write: impl FnMut(&[u8]) -> io::Result<()>,
-) -> Result<u64, RecoveryError> {
+) -> Result<Exported, RecoveryError> {
     let (settings, place) =
         (ConfigValues::default(), AofLocation { folder: ".".to_owned(), prefix: prefix.to_owned() });
     let opened = open_engine(engine, &settings.config(), disk.as_ref(), &place).await?;
@@ -41,6 +63,9 @@ pub async fn export_engine(
 
     let ((sender, mut pieces), mut held) = (mpsc::channel(2), hold_all(&store.shards).await);
     shards.into_iter().enumerate().for_each(|(index, shard)| *held.get(index) = shard);
+    let engine = store.engine.as_ref().expect("it was set above");
+    *engine.losses.lock() = (on_damage == OnDamage::Skip).then(Vec::new);
+    let all_keys: usize = (0..store.layout.shards).map(|index| held.get(index).keys()).sum();
     let (target, head) = (SnapshotTarget::Links(vec![sender]), store.stream.head());
     let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: None };
     let (plan, ended) =
@@ -51,5 +76,7 @@ pub async fn export_engine(
         write(&piece).map_err(|error| RecoveryError::Save(error.to_string()))?;
     }
     let outcome = ended.await.map_err(|error| RecoveryError::Save(error.to_string()))?;
-    outcome.map(|()| plan.keys()).map_err(|error| RecoveryError::Save(error.to_string()))
+    outcome.map_err(|error| RecoveryError::Save(error.to_string()))?;
+    let losses = engine.losses.lock().take().unwrap_or_default();
+    Ok(Exported { keys: plan.keys(), missing_keys: (all_keys as u64).saturating_sub(plan.keys()), losses })
 }

@@ -4,15 +4,19 @@ use super::exposition::Exposition;
 use super::info_fields::InfoFields;
 
 /// Field of INFO, metric and help.
-const GAUGES: [(&str, &str, &str); 5] = [
+const GAUGES: [(&str, &str, &str); 8] = [
     ("engine_data_bytes", "simurgh_engine_data_bytes", "Keys and values at the last checkpoint."),
     ("engine_disk_bytes", "simurgh_engine_disk_bytes", "The engine's files."),
     ("engine_max_size", "simurgh_engine_max_size_bytes", "engine-max-size; 0 for no limit."),
     ("engine_changed_keys", "simurgh_engine_changed_keys", "Keys that wait for the next checkpoint."),
     ("engine_last_checkpoint_bytes", "simurgh_engine_last_checkpoint_bytes", "The last checkpoint's batch."),
+    ("engine_disk_short", "simurgh_engine_disk_short", "1 while the disk has less room than engine-disk-reserve."),
+    ("engine_merge_failing", "simurgh_engine_merge_failing", "1 while the engine cannot merge its files."),
+    ("engine_damaged_files", "simurgh_engine_damaged_files", "Files in which a merge has met damage."),
 ];
 
-const COUNTERS: [(&str, &str, &str); 7] = [
+const COUNTERS: [(&str, &str, &str); 8] = [
+    ("engine_page_reads", "simurgh_engine_page_reads_total", "Pages of collections that were read."),
     ("engine_cold_reads", "simurgh_engine_cold_reads_total", "Keys that were looked up in the engine."),
     ("engine_stalling_reads", "simurgh_engine_stalling_reads_total", "Reads during which a shard was held."),
     ("engine_read_errors", "simurgh_engine_read_errors_total", "Reads that have failed."),

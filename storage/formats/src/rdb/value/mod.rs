@@ -245,7 +245,7 @@ pub fn write_front(out: &mut Vec<u8>, collection: &Collection) {
         Collection::Hash(hash) => hash::write_front(out, hash),
         Collection::Set(_) | Collection::SortedSet(_) => write_length(out, collection.len() as u64),
         Collection::List(list) => write_length(out, list.nodes_in_file() as u64),
-        Collection::Stream(stream) => write_length(out, stream.entries.nodes().len() as u64),
+        Collection::Stream(stream) => write_length(out, stream.entries.node_count()),
         Collection::Extension(value) => extension::write_front(out, value),
     }
 }

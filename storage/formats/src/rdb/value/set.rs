@@ -48,7 +48,7 @@ fn read_into(mut set: Set, kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOpti
 pub(super) fn kind_of(set: &Set) -> u8 {
     match set.shape() {
         SetShape::Ints(_) => kind::SET_INTSET,
-        SetShape::Packed(_) | SetShape::Table(_) => kind::SET,
+        SetShape::Packed(_) | SetShape::Table(_) | SetShape::Paged(_) => kind::SET,
     }
 }
 
@@ -57,5 +57,5 @@ pub(super) fn write(out: &mut Sink<'_>, set: &Set) {
         return out.string(set.as_bytes());
     }
     write_length(out, set.len() as u64);
-    set.for_each(&mut |parts| out.string(parts[0]));
+    set.iter().for_each(|member| member.with_text(|text| out.string(text)));
 }

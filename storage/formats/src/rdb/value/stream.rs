@@ -27,7 +27,11 @@ use simurgh_values::stream::{
 use std::collections::BTreeMap;
 
 pub(super) fn kind_of(stream: &Stream) -> u8 {
-    match StreamForm::of(stream) {
+    kind_of_form(StreamForm::of(stream))
+}
+
+pub(crate) fn kind_of_form(form: StreamForm) -> u8 {
+    match form {
         StreamForm::Plain => kind::STREAM_LISTPACKS_2,
         StreamForm::Active => kind::STREAM_LISTPACKS_3,
         StreamForm::Newest => kind::STREAM_LISTPACKS_5,
@@ -39,12 +43,17 @@ pub(super) fn write(out: &mut Sink<'_>, stream: &Stream) {
 }
 
 pub(crate) fn write_as(out: &mut Sink<'_>, stream: &Stream, form: StreamForm) {
-    let (entries, groups) = (&stream.entries, &stream.groups);
-    write_length(out, entries.nodes().len() as u64);
-    entries.nodes().iter().for_each(|(id, node)| write_node(out, *id, node));
+    let entries = &stream.entries;
+    write_length(out, entries.node_count());
+    entries.nodes().for_each(|(id, node)| write_node(out, id, node));
     write_counters(out, entries);
-    write_length(out, groups.len() as u64);
-    groups.iter().for_each(|(name, group)| write_group(out, name, group, form));
+    write_groups(out, stream, form);
+}
+
+/// Writes all that follows the counters.
+pub(crate) fn write_groups(out: &mut Sink<'_>, stream: &Stream, form: StreamForm) {
+    write_length(out, stream.groups.len() as u64);
+    stream.groups.iter().for_each(|(name, group)| write_group(out, name, group, form));
     if form == StreamForm::Newest {
         write_producers(out, stream.producers.as_deref().unwrap_or(&Producers::default()));
     }
@@ -59,8 +68,8 @@ fn write_producers(out: &mut Sink<'_>, producers: &Producers) {
 /// The form of Redis 5 and 6, which has no place for the counters behind a group's lag, or for producers.
 pub(super) fn write_oldest(out: &mut Sink<'_>, stream: &Stream) {
     let (entries, groups) = (&stream.entries, &stream.groups);
-    write_length(out, entries.nodes().len() as u64);
-    entries.nodes().iter().for_each(|(id, node)| write_node(out, *id, node));
+    write_length(out, entries.node_count());
+    entries.nodes().for_each(|(id, node)| write_node(out, id, node));
     write_length(out, entries.len());
     write_id(out, entries.last_id);
     write_length(out, groups.len() as u64);
@@ -104,7 +113,7 @@ fn prefetch_later_nodes<T>(item: &T) {
     prefetch(std::ptr::from_ref(item).cast::<u8>().wrapping_add(BYTES_AHEAD));
 }
 
-fn read_id(cursor: &mut Cursor<'_>) -> Result<StreamId, RdbFault> {
+pub(crate) fn read_id(cursor: &mut Cursor<'_>) -> Result<StreamId, RdbFault> {
     Ok(StreamId::new(read_length(cursor)?, read_length(cursor)?))
 }
 
@@ -113,6 +122,12 @@ fn read_moment(cursor: &mut Cursor<'_>) -> Result<i64, RdbFault> {
 }
 
 pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Stream, ValueRefusal> {
+    let stream = read_nodes(cursor, loading)?;
+    read_tail(kind, cursor, loading, stream)
+}
+
+/// A stream that has only the nodes at the cursor.
+pub(crate) fn read_nodes(cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Stream, ValueRefusal> {
     let mut stream = Stream::default();
     let entries = &mut stream.entries;
     for _ in 0..read_length(cursor)? {
@@ -120,6 +135,17 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>)
             (&*read_string(cursor, loading.string_bytes_max)?).try_into().map_err(|_| RdbFault::Packed)?;
         entries.push_node(StreamId::from_bytes(id), read_listpack(cursor, loading)?)?;
     }
+    Ok(stream)
+}
+
+/// Reads all that follows the nodes.
+pub(crate) fn read_tail(
+    kind: u8,
+    cursor: &mut Cursor<'_>,
+    loading: &LoadOptions<'_>,
+    mut stream: Stream,
+) -> Result<Stream, ValueRefusal> {
+    let entries = &mut stream.entries;
     let length = read_length(cursor)?;
     entries.last_id = read_id(cursor)?;
     entries.added = length;
@@ -132,6 +158,16 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>)
     if length != entries.len() || entries.greatest_id() > entries.last_id {
         return Err(RdbFault::Packed.into());
     }
+    read_groups(kind, cursor, loading, stream)
+}
+
+/// Reads all that follows the counters.
+pub(crate) fn read_groups(
+    kind: u8,
+    cursor: &mut Cursor<'_>,
+    loading: &LoadOptions<'_>,
+    mut stream: Stream,
+) -> Result<Stream, ValueRefusal> {
     for _ in 0..read_length(cursor)? {
         let name = read_string(cursor, loading.string_bytes_max)?;
         let group = read_group(kind, cursor, loading, &stream.entries)?;

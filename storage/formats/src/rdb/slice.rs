@@ -1,0 +1,121 @@
+//! Reads a huge collection in slices, so that it can go to a storage engine piece by piece.
+//!
+//! A slice has some of the value's items. A stream ends with a slice that has its counters and groups.
+
+use super::skip::{is_stream, skip_item, skip_stream_tail, take_front};
+use super::value::stream::{read_nodes, read_tail};
+use super::value::{LoadOptions, LoadedValue, ValueRefusal, kind, read_value};
+use simurgh_values::codec::cursor::{Cursor, RdbFault};
+use simurgh_values::codec::length::{read_length, write_length};
+use simurgh_values::codec::string::Sink;
+use simurgh_values::collection::Collection;
+use simurgh_values::stream::Stream;
+
+/// Adding one element to a hash or a set in pages may change so many bytes of pages.
+const BYTES_PER_HASHED_ITEM: usize = 8 << 10;
+/// The slices of lists and streams have this share of the bytes at which slicing begins.
+const SLICE_SHARE: usize = 8;
+
+/// How some bytes of a file belong to their value.
+#[derive(Clone, Debug)]
+pub struct ValueSlice {
+    /// It begins the value.
+    pub is_first: bool,
+    /// The bytes of pages that adding it may change.
+    pub changed_bytes: usize,
+    /// What makes a value of its items. `None` for the tail of a stream.
+    head: Option<Vec<u8>>,
+}
+
+/// A value that is being read in slices.
+#[derive(Debug)]
+pub(super) struct Slicer {
+    kind: u8,
+    front: Vec<u8>,
+    items_left: u64,
+    is_first: bool,
+    lacks_tail: bool,
+}
+
+impl Slicer {
+    /// Reads what stands before the items.
+    pub fn begin(kind: u8, cursor: &mut Cursor<'_>) -> Result<Self, RdbFault> {
+        let front = take_front(kind, cursor)?.to_vec();
+        Ok(Self { kind, front, items_left: read_length(cursor)?, is_first: true, lacks_tail: is_stream(kind) })
+    }
+
+    pub fn is_done(&self) -> bool {
+        self.items_left == 0 && !self.lacks_tail
+    }
+
+    /// Takes the next slice, and changes nothing if its bytes are not all there. `whole_bytes_max` is where slicing begins.
+    pub fn next<'a>(
+        &mut self,
+        cursor: &mut Cursor<'a>,
+        whole_bytes_max: usize,
+        string_bytes_max: usize,
+    ) -> Result<(ValueSlice, &'a [u8]), RdbFault> {
+        let is_ordered =
+            is_stream(self.kind) || matches!(self.kind, kind::LIST | kind::LIST_QUICKLIST | kind::LIST_QUICKLIST_2);
+        let (mut end, mut count) = (cursor.clone(), 0);
+        let bytes = |end: &Cursor<'_>| end.consumed() - cursor.consumed() + end.saved_bytes - cursor.saved_bytes;
+        let page_bytes = |count: usize| if is_ordered { 0 } else { count * BYTES_PER_HASHED_ITEM };
+        let has_room = |end: &Cursor<'_>, count| {
+            bytes(end) <= whole_bytes_max / SLICE_SHARE && page_bytes(count) <= whole_bytes_max
+        };
+        while (count as u64) < self.items_left && has_room(&end, count) {
+            skip_item(self.kind, &mut end, string_bytes_max)?;
+            count += 1;
+        }
+        let is_tail = count == 0 && self.lacks_tail;
+        if is_tail {
+            skip_stream_tail(self.kind, &mut end, string_bytes_max)?;
+        }
+        let mut head = self.front.clone();
+        write_length(&mut Sink::new(&mut head, false), count as u64);
+        let changed_bytes = bytes(&end).saturating_add(page_bytes(count));
+        let slice = ValueSlice { is_first: self.is_first, changed_bytes, head: (!is_tail).then_some(head) };
+        (self.items_left, self.is_first) = (self.items_left - count as u64, false);
+        self.lacks_tail &= !is_tail;
+        Ok((slice, cursor.take(end.consumed() - cursor.consumed())?))
+    }
+}
+
+impl ValueSlice {
+    /// Whether it has a stream's counters and groups, and no elements.
+    #[must_use]
+    pub fn is_tail(&self) -> bool {
+        self.head.is_none()
+    }
+
+    /// A collection of the slice's elements. Returns `None` if it has none.
+    pub fn elements(
+        &self,
+        kind: u8,
+        bytes: &[u8],
+        loading: &LoadOptions<'_>,
+    ) -> Result<Option<Collection>, ValueRefusal> {
+        let Some(head) = &self.head else { return Ok(Some(Collection::Stream(Box::default()))) };
+        let payload = [head, bytes].concat();
+        let cursor = &mut Cursor::new(&payload);
+        if is_stream(kind) {
+            return Ok(Some(Collection::Stream(Box::new(read_nodes(cursor, loading)?))));
+        }
+        match read_value(kind, cursor, loading) {
+            Ok(LoadedValue::Collection(collection)) => Ok(Some(collection)),
+            Ok(LoadedValue::String(_)) | Err(ValueRefusal::Fault(RdbFault::Empty)) => Ok(None),
+            Err(refusal) => Err(refusal),
+        }
+    }
+
+    /// Gives a stream the counters and groups in its tail. Its last node is in memory.
+    pub fn finish_stream(
+        kind: u8,
+        bytes: &[u8],
+        loading: &LoadOptions<'_>,
+        stream: &mut Stream,
+    ) -> Result<(), ValueRefusal> {
+        *stream = read_tail(kind, &mut Cursor::new(bytes), loading, std::mem::take(stream))?;
+        Ok(())
+    }
+}

@@ -1,0 +1,85 @@
+//! Writes a collection in pages to a snapshot, leaf by leaf.
+
+use super::Tier;
+use crate::snapshot::{SnapshotFormat, SnapshotPlan, access_of};
+use simurgh_engines::{Error, View};
+use simurgh_formats::rdb::paged::{PagedSize, write_first_commands, write_front};
+use simurgh_values::codec::string::Sink;
+use simurgh_values::entry::EntryRef;
+use simurgh_values::handover::{ElementFormat, RdbDialect};
+use simurgh_values::paged::{ElementType, PageWalk, WalkedLeaf, write_elements};
+
+/// The pages of a collection, and where to read them.
+pub(super) struct PageReader<'a> {
+    pub tier: &'a Tier,
+    pub view: &'a dyn View,
+    pub skips_damage: bool,
+}
+
+impl PageReader<'_> {
+    fn next_leaf(&self, walk: &mut PageWalk) -> Result<Option<WalkedLeaf>, Error> {
+        loop {
+            match walk.next_leaf(|wanted| self.tier.read_page(self.view, wanted)) {
+                Err(Error::Damaged(_)) if self.skips_damage => {}
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// How much of an entry will be written, and how many elements it has. `None` unless it is in pages.
+    pub fn measure(&self, entry: EntryRef<'_>) -> Result<Option<(PagedSize, u64)>, Error> {
+        let collection = entry.collection();
+        let tree = collection.as_deref().and_then(|collection| Some((collection, collection.pages()?)));
+        let Some(((collection, tree), of)) = tree.zip(ElementType::named(entry.type_name())) else { return Ok(None) };
+        let elements = collection.len() as u64;
+        if !self.skips_damage {
+            return Ok(Some((PagedSize { elements, leaves: tree.leaf_count() }, elements)));
+        }
+        let (mut sound, mut walk) = (PagedSize::default(), tree.walk());
+        while let Some((_, leaf)) = self.next_leaf(&mut walk)? {
+            sound = PagedSize { elements: sound.elements + of.count_in(&leaf) as u64, leaves: sound.leaves + 1 };
+        }
+        Ok(Some((sound, elements)))
+    }
+}
+
+pub(super) struct PagedExport {
+    walk: PageWalk,
+    of: ElementType,
+    form: ElementFormat,
+    tail: Vec<u8>,
+}
+
+impl PagedExport {
+    /// Writes what stands before the elements. Returns `None` unless the entry is in pages.
+    pub fn begin(entry: EntryRef<'_>, size: PagedSize, plan: &SnapshotPlan, out: &mut Vec<u8>) -> Option<Self> {
+        let (collection, of) = (entry.collection()?, ElementType::named(entry.type_name())?);
+        let walk = collection.pages()?.walk();
+        let (key, tail) = match plan.format {
+            SnapshotFormat::Rdb => (None, write_front(out, entry, access_of(plan, entry), plan.dialect, size)),
+            SnapshotFormat::Commands => (Some(entry.key().into()), write_first_commands(out, entry)),
+        };
+        let (soonest, is_for_valkey) = (collection.next_field_expiry(), plan.dialect == RdbDialect::Valkey);
+        Some(Self { walk, of, form: ElementFormat { key, soonest, is_for_valkey, passed: None }, tail })
+    }
+
+    /// Writes leaves until `out` has about `bytes_max`. Returns whether there are more. This may block.
+    pub fn step(
+        &mut self,
+        reader: &PageReader<'_>,
+        plan: &SnapshotPlan,
+        bytes_max: usize,
+        out: &mut Vec<u8>,
+    ) -> Result<bool, Error> {
+        while let Some((key, leaf)) = reader.next_leaf(&mut self.walk)? {
+            if !write_elements(&mut Sink::new(out, plan.compresses), self.of, (&key, &leaf), &self.form) {
+                break;
+            }
+            if out.len() >= bytes_max {
+                return Ok(true);
+            }
+        }
+        out.append(&mut self.tail);
+        Ok(false)
+    }
+}

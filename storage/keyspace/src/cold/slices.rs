@@ -1,0 +1,83 @@
+//! Adds the slices of a huge collection in a file to its key, one after the other.
+
+use super::{LoadError, Need};
+use crate::database::Database;
+use crate::edit::Edit;
+use simurgh_formats::rdb::value::LoadOptions;
+use simurgh_values::collection::Collection;
+use simurgh_values::entry::Expiry;
+use simurgh_values::hash::{Hash, HashLimits};
+use simurgh_values::list::{List, ListEnd, ListLimit};
+use simurgh_values::primitives::key_hash::Key;
+use simurgh_values::set::{Set, SetLimits};
+use simurgh_values::sorted_set::{SortedSet, SortedSetLimits};
+use simurgh_values::stream::Stream;
+
+/// Uses the pages of `value` that the elements of `slice` go to.
+fn touch(value: &Collection, slice: &Collection) {
+    match (value, slice) {
+        (Collection::Hash(hash), Collection::Hash(slice)) => {
+            slice.each_row(|row| row.field.with_text(|field| _ = hash.find(field)));
+        }
+        (Collection::Set(set), Collection::Set(slice)) => slice.iter().for_each(|member| _ = set.contains(&member)),
+        (Collection::SortedSet(set), Collection::SortedSet(slice)) => {
+            for (member, score) in slice.members(0..slice.len()) {
+                member.with_text(|member| set.touch_member(member, |_| Some(score)));
+            }
+        }
+        _ => value.pages().into_iter().for_each(|tree| tree.touch(tree.len().saturating_sub(1)..tree.len())),
+    }
+}
+
+impl Database {
+    /// Adds elements to a key of their type. Returns false if it has one of them already, or they are out of order.
+    pub fn append_slice(
+        &mut self,
+        key: &Key<'_>,
+        slice: &Collection,
+        loading: &LoadOptions<'_>,
+    ) -> Result<bool, LoadError> {
+        self.load_without_pages(key, Need::ValueAtAnySize)?;
+        self.page_if_large(key);
+        self.load_pages(key, true, &|value| touch(value, slice))?;
+        Ok(self.append_resident(key, slice, loading) == Some(true))
+    }
+
+    fn append_resident(&mut self, key: &Key<'_>, slice: &Collection, loading: &LoadOptions<'_>) -> Option<bool> {
+        let (entry, LoadOptions { packing, hasher, .. }, mut are_new) = (self.occupied(key)?, loading, true);
+        match slice {
+            Collection::List(slice) => {
+                let (mut list, limit) = (Edit::<List>::new(entry)?, ListLimit::new(packing));
+                slice.for_each_from(0, ListEnd::Back, slice.len(), |item| {
+                    list.make_room(item.with_text(<[u8]>::len), 1, limit);
+                    list.push(ListEnd::Back, item, limit);
+                });
+            }
+            Collection::Hash(slice) => {
+                let (mut hash, limits) = (Edit::<Hash>::new(entry)?, HashLimits::new(packing, hasher));
+                slice.each_row(|row| {
+                    let expiry = row.expires_at.map_or(Expiry::Clear, Expiry::At);
+                    are_new &= row
+                        .field
+                        .with_text(|field| row.value.with_text(|value| hash.set(field, value, expiry, &limits)));
+                });
+            }
+            Collection::Set(slice) => {
+                let (mut set, limits) = (Edit::<Set>::new(entry)?, SetLimits::new(packing, hasher));
+                are_new = slice.iter().all(|member| set.insert(member, &limits));
+            }
+            Collection::SortedSet(slice) => {
+                let (mut set, limits) = (Edit::<SortedSet>::new(entry)?, SortedSetLimits::new(packing, hasher));
+                let mut members = slice.members(0..slice.len());
+                are_new = members
+                    .all(|(member, score)| member.with_text(|member| set.insert(member, score, &limits)).is_none());
+            }
+            Collection::Stream(slice) => {
+                let mut stream = Edit::<Stream>::new(entry)?;
+                are_new = slice.entries.nodes().all(|(id, node)| stream.entries.push_node(id, node.clone()).is_ok());
+            }
+            Collection::Extension(_) => return None,
+        }
+        Some(are_new)
+    }
+}

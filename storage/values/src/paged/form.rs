@@ -1,0 +1,72 @@
+//! A collection that goes over to pages, or comes from them.
+
+use super::{ElementType, PageSource, PageTree};
+use crate::collection::Collection;
+use crate::hash::Hash;
+use crate::list::List;
+use crate::set::Set;
+use crate::sorted_set::SortedSet;
+use crate::stream::Stream;
+use std::sync::Arc;
+
+impl Collection {
+    /// Its pages, if that is its form.
+    #[must_use]
+    #[inline]
+    pub fn pages(&self) -> Option<&PageTree> {
+        match self {
+            Self::List(list) => list.pages(),
+            Self::Hash(hash) => hash.pages(),
+            Self::Set(set) => set.pages(),
+            Self::SortedSet(set) => set.pages(),
+            Self::Stream(stream) => stream.entries.pages(),
+            Self::Extension(_) => None,
+        }
+    }
+
+    /// The same, to load or drop some.
+    pub fn pages_mut(&mut self) -> Option<&mut PageTree> {
+        match self {
+            Self::List(list) => list.pages_mut(),
+            Self::Hash(hash) => hash.pages_mut(),
+            Self::Set(set) => set.pages_mut(),
+            Self::SortedSet(set) => set.0.pages_mut(),
+            Self::Stream(stream) => stream.entries.pages_mut(),
+            Self::Extension(_) => None,
+        }
+    }
+
+    /// Whether it could go over to pages. A packed collection keeps its form, because OBJECT ENCODING shows that.
+    #[must_use]
+    pub fn may_be_paged(&self) -> bool {
+        !matches!(self, Self::Extension(_)) && self.is_stepwise(0)
+    }
+
+    /// The same elements in pages, if it [may be paged](Self::may_be_paged).
+    #[must_use]
+    pub fn to_pages(&self, source: &Arc<dyn PageSource>) -> Option<Self> {
+        Some(match self {
+            Self::List(list) => Self::List(List::of_pages(list.to_pages(source))),
+            Self::Hash(hash) => Self::Hash(Hash::of_pages(hash.to_pages(source)?)),
+            Self::Set(set) => Self::Set(Set::of_pages(set.to_pages(source)?)),
+            Self::SortedSet(set) => Self::SortedSet(SortedSet::of_pages(set.to_pages(source)?)),
+            Self::Stream(stream) => {
+                let (groups, producers) = (stream.groups.clone(), stream.producers.clone());
+                Self::Stream(Box::new(Stream { entries: stream.entries.to_pages(source), groups, producers }))
+            }
+            Self::Extension(_) => return None,
+        })
+    }
+
+    /// The collection that a tree holds. `None` for a stream, which has more than its tree.
+    #[must_use]
+    pub fn of_pages(element_type: ElementType, tree: PageTree) -> Option<Self> {
+        match element_type {
+            ElementType::List => Some(Self::List(List::of_pages(tree))),
+            ElementType::Hash => Some(Self::Hash(Hash::of_pages(tree))),
+            ElementType::Set => Some(Self::Set(Set::of_pages(tree))),
+            ElementType::SortedSet => Some(Self::SortedSet(SortedSet::of_pages(tree))),
+            ElementType::Stream => None,
+        }
+    }
+}

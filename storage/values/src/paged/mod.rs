@@ -1,0 +1,97 @@
+//! Collections in pages. With a storage engine, a large collection is a tree of pages, and any page may be on the disk only.
+//!
+//! ```text
+//! root       [ child | child | child ]        in the key's head. A child knows its lowest key and how many elements it has
+//! branches   [ child | child ]  ...           pages of up to 64 children
+//! leaves     [ record | record | record ]     pages of a few KiB; for a stream, one node
+//! ```
+//!
+//! A stored page never changes. A change gives it a new number at the next checkpoint, and so it does the pages above it. So a
+//! page that was read is right for as long as a child names its number, and an old view of the engine has a whole old tree.
+//!
+//! Each type has a `paged.rs` that keeps its elements in such a tree, behind the methods that its other forms have.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `leaf`, `child` | the two kinds of page |
+//! | `tree` | finds leaves, and notes the pages that are missing |
+//! | `change` | changes leaves, and splits and merges pages |
+//! | `records` | the tree as an ordered map, or as a sequence |
+//! | `release` | drops pages from memory |
+//! | `stored` | a tree as the engine has it |
+//! | `walk` | reads all leaves without keeping them |
+//! | `form` | a collection that goes over to pages, or comes from them |
+//! | `elements` | the elements of a leaf, as a snapshot writes them |
+//! | `hashed` | the keys of elements that lie in the order of their hashes |
+
+mod change;
+mod child;
+mod elements;
+mod form;
+pub(crate) mod hashed;
+mod leaf;
+mod records;
+mod release;
+mod stored;
+#[cfg(test)]
+mod tests;
+mod tree;
+mod walk;
+
+pub use child::{LoadedPage, PageRef, WantedPage};
+pub use elements::{ElementType, write_elements};
+pub use leaf::{Leaf, PageRecord};
+pub use records::PageRecords;
+pub use stored::{Cuts, PageWrites, StoredRoot, StoredSubtree};
+pub(crate) use tree::{Leaves, Place};
+pub use tree::{PagePin, PageTree};
+pub use walk::{PageWalk, WalkedLeaf};
+
+use crate::primitives::key_hash::KeyHasher;
+
+/// How a tree's elements are found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TreeKind {
+    /// By their ranks alone, as in a list.
+    Sequence,
+    /// By their keys or their ranks.
+    Map,
+    /// Each leaf is a node of a stream, and its key is that node's id.
+    Nodes,
+}
+
+/// How large pages get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageSizes {
+    /// The bytes of a map's leaf. Those of a sequence have twice as many.
+    pub leaf_bytes: usize,
+    pub leaf_records: usize,
+    pub children: usize,
+    /// A longer page is stored in pieces.
+    pub piece_bytes: usize,
+}
+
+impl PageSizes {
+    pub const USUAL: Self = Self { leaf_bytes: 4096, leaf_records: usize::MAX, children: 64, piece_bytes: 64 << 10 };
+    /// For tests, in which a few elements must make a deep tree.
+    pub const SMALLEST: Self = Self { leaf_records: 2, children: 3, ..Self::USUAL };
+}
+
+/// Where the engine has a tree's pages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PageHome {
+    pub space: u64,
+    pub value: u64,
+}
+
+/// What a tree needs of the storage engine.
+pub trait PageSource: Send + Sync {
+    /// Reads a page while the shard is held. Returns `None` if that fails.
+    fn read(&self, wanted: &WantedPage) -> Option<LoadedPage>;
+    /// The next checkpoint has so many more bytes to write.
+    fn note_changed(&self, bytes: u64);
+    /// A number that nothing else in the engine has.
+    fn new_id(&self) -> u64;
+    fn sizes(&self) -> PageSizes;
+    fn hasher(&self) -> &KeyHasher;
+}

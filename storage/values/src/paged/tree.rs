@@ -1,0 +1,417 @@
+//! The tree, and the ways to its leaves.
+//!
+//! A command's pages are in memory before its handler runs. [`PageTree::plan`] finds them: it runs the same lookups, which note a
+//! missing page and give up there. Outside a plan a missing page is read at once, and a failure of that read ends the process.
+
+use super::child::{Child, LoadedPage, Page, Summary, WantedPage, Weight};
+use super::leaf::Leaf;
+use super::stored::Ledger;
+use super::{PageHome, PageSizes, PageSource, TreeKind};
+use crate::primitives::key_hash::KeyHasher;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicU64, AtomicUsize};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+pub struct PageTree {
+    pub(super) root: Vec<Child>,
+    /// The levels of pages below the root's children.
+    pub(super) height: u8,
+    pub(super) summary: Summary,
+    pub(super) pager: Pager,
+    /// The memory as the entry has counted it. It follows [`Pager::memory`] whenever the tree is changed or settled.
+    pub(super) counted_bytes: usize,
+    /// The rank from which the next look for pages to drop goes on.
+    pub(super) hand: usize,
+    pub(super) pins: Arc<()>,
+    /// Seeds the next command that draws elements at random, so that its plan draws the same ones.
+    draws: AtomicU64,
+}
+
+/// Brings the pages of one tree into memory, and counts them.
+pub(super) struct Pager {
+    pub source: Arc<dyn PageSource>,
+    pub kind: TreeKind,
+    pub sizes: PageSizes,
+    pub id: u64,
+    pub ledger: Mutex<Ledger>,
+    plan: Mutex<Option<Plan>>,
+    pub memory: AtomicUsize,
+    pub missing: AtomicUsize,
+}
+
+#[derive(Default)]
+struct Plan {
+    arrived: BTreeMap<u64, Page>,
+    wanted: BTreeMap<u64, WantedPage>,
+}
+
+/// Keeps all pages of a tree in memory.
+#[derive(Debug)]
+pub struct PagePin {
+    _holders: Arc<()>,
+}
+
+/// Names a leaf.
+#[derive(Clone, Copy)]
+pub(crate) enum Place<'a> {
+    /// The one with the element of this rank, or the last.
+    Rank(usize),
+    /// The one in which this key would be.
+    Key(&'a [u8]),
+    /// The last whose lowest key this holds for, or the first.
+    Behind(&'a dyn Fn(&[u8]) -> bool),
+    /// One with the element that expires first.
+    Soonest,
+}
+
+impl Place<'_> {
+    /// The index of the child that leads there, and the elements before that child. `children` is not empty.
+    #[inline]
+    pub(super) fn among(self, children: &[Child]) -> (usize, usize) {
+        let later = &children[1..];
+        let index = match self {
+            Self::Rank(rank) => {
+                let mut before = 0;
+                for (index, child) in children[..later.len()].iter().enumerate() {
+                    if rank < before + child.summary.count {
+                        return (index, before);
+                    }
+                    before += child.summary.count;
+                }
+                return (later.len(), before);
+            }
+            Self::Key(key) => later.partition_point(|child| *child.key <= *key),
+            Self::Behind(is_before) => later.partition_point(|child| is_before(&child.key)),
+            Self::Soonest => {
+                let times =
+                    children.iter().enumerate().filter_map(|(index, child)| Some((child.summary.soonest?, index)));
+                times.min().map_or(0, |(_, index)| index)
+            }
+        };
+        (index, children[..index].iter().map(|child| child.summary.count).sum())
+    }
+
+    /// The same place within a child that has so many elements `before` it.
+    pub(super) fn below(self, before: usize) -> Self {
+        if let Self::Rank(rank) = self { Self::Rank(rank - before) } else { self }
+    }
+}
+
+/// A leaf with its place in the tree.
+#[derive(Clone, Copy)]
+pub(crate) struct FoundLeaf<'a> {
+    pub first_rank: usize,
+    pub count: usize,
+    pub key: &'a [u8],
+    pub leaf: &'a Leaf,
+}
+
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Pager {
+    pub fn reweigh(&self, before: Weight, after: Weight) {
+        if before.bytes != after.bytes {
+            self.memory.fetch_add(after.bytes.wrapping_sub(before.bytes), Relaxed);
+        }
+        if before.missing != after.missing {
+            self.missing.fetch_add(after.missing.wrapping_sub(before.missing), Relaxed);
+        }
+    }
+
+    pub fn home(&self) -> Option<PageHome> {
+        Some(PageHome { space: lock(&self.ledger).space?, value: self.id })
+    }
+
+    pub fn wanted(&self, child: &Child, height: u8) -> WantedPage {
+        let (home, page) = self.home().zip(child.stored.get()).expect("only a stored page leaves memory");
+        let (key, summary) = (child.key.clone(), child.summary);
+        let wanted_bytes = if height == 0 { summary.bytes } else { 0 };
+        WantedPage { home, page: *page, wanted_bytes, kind: self.kind, height, key, summary }
+    }
+
+    /// The page of a child. Returns `None` only within a plan.
+    #[inline]
+    pub fn open<'a>(&self, child: &'a Child, height: u8) -> Option<&'a Page> {
+        child.is_used.store(true, Relaxed);
+        child.page.get().or_else(|| self.open_missing(child, height, false))
+    }
+
+    #[cold]
+    fn open_missing<'a>(&self, child: &'a Child, height: u8, is_all_wanted: bool) -> Option<&'a Page> {
+        let mut wanted = self.wanted(child, height);
+        let page = if let Some(plan) = &mut *lock(&self.plan) {
+            let arrived = plan.arrived.remove(&wanted.page.number);
+            if arrived.is_none() {
+                wanted.wanted_bytes = if is_all_wanted { child.summary.bytes } else { wanted.wanted_bytes };
+                plan.wanted.insert(wanted.page.number, wanted);
+            }
+            arrived?
+        } else {
+            debug_assert!(false, "a command uses a page that its plan has missed");
+            let loaded = self.source.read(&wanted);
+            loaded.expect("the server stops in the middle of a command, because a page cannot be read").page
+        };
+        let before = child.weight();
+        let page = child.page.get_or_init(|| page);
+        self.reweigh(before, Child::weight_of_all(std::slice::from_ref(child)));
+        Some(page)
+    }
+
+    fn touch(&self, children: &[Child], height: u8, ranks: Range<usize>) {
+        let mut before = 0;
+        for child in children {
+            let own = before..before + child.summary.count;
+            before = own.end;
+            if own.start >= ranks.end {
+                return;
+            }
+            let wanted = ranks.start.max(own.start)..ranks.end.min(own.end);
+            if wanted.is_empty() {
+                continue;
+            }
+            child.is_used.store(true, Relaxed);
+            if let Some(Page::Branch(below)) =
+                child.page.get().or_else(|| self.open_missing(child, height, wanted == own))
+            {
+                self.touch(below, height - 1, wanted.start - own.start..wanted.end - own.start);
+            }
+        }
+    }
+}
+
+impl PageTree {
+    /// An empty tree.
+    #[must_use]
+    pub fn new(kind: TreeKind, source: &Arc<dyn PageSource>) -> Self {
+        Self::of_root(kind, source, source.new_id(), Ledger::default(), (Vec::new(), 0))
+    }
+
+    pub(super) fn of_root(
+        kind: TreeKind,
+        source: &Arc<dyn PageSource>,
+        id: u64,
+        ledger: Ledger,
+        (root, height): (Vec<Child>, u8),
+    ) -> Self {
+        let (usual, weight) = (source.sizes(), Child::weight_of_all(&root));
+        let pager = Pager {
+            source: source.clone(),
+            kind,
+            sizes: PageSizes { leaf_bytes: usual.leaf_bytes << u32::from(kind == TreeKind::Sequence), ..usual },
+            id,
+            ledger: Mutex::new(ledger),
+            plan: Mutex::default(),
+            memory: weight.bytes.into(),
+            missing: weight.missing.into(),
+        };
+        let (summary, draws) = (Summary::of(&root), source.new_id().into());
+        Self { root, height, summary, pager, counted_bytes: weight.bytes, hand: 0, pins: Arc::default(), draws }
+    }
+
+    /// The number of records, or of a stream's entries.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.summary.count
+    }
+
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// The bytes of all leaves, in memory or not.
+    #[must_use]
+    pub fn stored_bytes(&self) -> u64 {
+        self.summary.bytes
+    }
+
+    #[must_use]
+    pub fn leaf_count(&self) -> u64 {
+        self.summary.leaves
+    }
+
+    /// When the next record expires.
+    #[must_use]
+    pub fn soonest(&self) -> Option<i64> {
+        self.summary.soonest
+    }
+
+    /// The bytes in memory, as they were when the tree was last changed or settled.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        size_of::<Self>() + self.counted_bytes
+    }
+
+    /// How many allocations there are, about.
+    #[must_use]
+    pub fn free_effort(&self) -> usize {
+        self.counted_bytes / PageSizes::USUAL.leaf_bytes + 2
+    }
+
+    /// Counts the pages that have been loaded since.
+    pub fn settle(&mut self) {
+        self.counted_bytes = *self.pager.memory.get_mut();
+    }
+
+    /// Whether every page is in memory.
+    #[must_use]
+    #[inline]
+    pub fn is_whole(&self) -> bool {
+        self.pager.missing.load(Relaxed) == 0
+    }
+
+    /// `None` before the first checkpoint.
+    #[must_use]
+    pub fn home(&self) -> Option<PageHome> {
+        self.pager.home()
+    }
+
+    pub(crate) fn hasher(&self) -> &KeyHasher {
+        self.pager.source.hasher()
+    }
+
+    #[must_use]
+    pub fn pin(&self) -> PagePin {
+        PagePin { _holders: self.pins.clone() }
+    }
+
+    #[must_use]
+    pub fn is_pinned(&self) -> bool {
+        Arc::strong_count(&self.pins) > 1
+    }
+
+    /// The seed of the next command that draws elements.
+    #[must_use]
+    pub fn draw_seed(&self) -> u64 {
+        self.draws.load(Relaxed)
+    }
+
+    /// Returns that seed, and makes another.
+    pub fn take_draw_seed(&self) -> u64 {
+        self.draws.fetch_add(1, Relaxed)
+    }
+
+    /// Runs `look`, and returns the pages that it has missed. It gets those that have `arrived`, and the others of them are dropped.
+    /// A page that it finds may lead it to more, so the caller repeats this until none is missed.
+    pub fn plan(&self, arrived: Vec<LoadedPage>, look: impl FnOnce()) -> Vec<WantedPage> {
+        let own = arrived.into_iter().filter(|loaded| loaded.value == self.pager.id);
+        let arrived = own.map(|loaded| (loaded.number, loaded.page)).collect();
+        let outer = lock(&self.pager.plan).replace(Plan { arrived, ..Plan::default() });
+        look();
+        let plan = std::mem::replace(&mut *lock(&self.pager.plan), outer);
+        plan.map(|plan| plan.wanted.into_values().collect()).unwrap_or_default()
+    }
+
+    /// Whether the running plan has missed a page, so that a rank which it has found may be wrong.
+    #[must_use]
+    pub fn is_blocked(&self) -> bool {
+        lock(&self.pager.plan).as_ref().is_some_and(|plan| !plan.wanted.is_empty())
+    }
+
+    /// Reads the pages that `look` needs, while the shard is held. Returns false if one cannot be read.
+    #[must_use]
+    pub(crate) fn load(&self, look: impl Fn()) -> bool {
+        let mut wanted = self.plan(Vec::new(), &look);
+        while !wanted.is_empty() {
+            let Some(arrived) = wanted.iter().map(|page| self.pager.source.read(page)).collect() else { return false };
+            wanted = self.plan(arrived, &look);
+        }
+        true
+    }
+
+    /// Uses the leaves with these ranks.
+    pub fn touch(&self, ranks: Range<usize>) {
+        self.pager.touch(&self.root, self.height, ranks);
+    }
+
+    pub fn touch_all(&self) {
+        self.touch(0..usize::MAX);
+    }
+
+    /// The child of a leaf, and the rank of its first element. The leaf itself need not be in memory.
+    #[inline]
+    fn child_at(&self, mut place: Place<'_>) -> Option<(&Child, usize)> {
+        let (mut children, mut first_rank) = (Some(&self.root).filter(|root| !root.is_empty())?, 0);
+        for height in (0..=self.height).rev() {
+            let (index, before) = place.among(children);
+            (first_rank, place) = (first_rank + before, place.below(before));
+            if height == 0 {
+                return Some((&children[index], first_rank));
+            }
+            let Page::Branch(below) = self.pager.open(&children[index], height)? else { break };
+            children = below;
+        }
+        unreachable!("all leaves have the same depth")
+    }
+
+    /// The ranks of a leaf's elements.
+    pub(crate) fn ranks_at(&self, place: Place<'_>) -> Option<Range<usize>> {
+        self.child_at(place).map(|(child, first_rank)| first_rank..first_rank + child.summary.count)
+    }
+
+    /// Returns `None` for an empty tree, and within a plan for a missing page.
+    #[inline]
+    pub(crate) fn leaf(&self, place: Place<'_>) -> Option<FoundLeaf<'_>> {
+        let (child, first_rank) = self.child_at(place)?;
+        let Page::Leaf(leaf) = self.pager.open(child, 0)? else { unreachable!("all leaves have the same depth") };
+        Some(FoundLeaf { first_rank, count: child.summary.count, key: &child.key, leaf })
+    }
+
+    /// The leaves that have these ranks.
+    pub(crate) fn leaves(&self, ranks: Range<usize>) -> Leaves<'_> {
+        Leaves { tree: self, ranks: ranks.start..ranks.end.min(self.len()), passed: 0 }
+    }
+}
+
+impl std::fmt::Debug for PageTree {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("PageTree").field("summary", &self.summary).finish_non_exhaustive()
+    }
+}
+
+/// Leaves from either end. Within a plan it ends at a missing one, and wants as much again as it has passed. So a long search
+/// takes few rounds.
+#[derive(Clone)]
+pub(crate) struct Leaves<'a> {
+    tree: &'a PageTree,
+    ranks: Range<usize>,
+    passed: usize,
+}
+
+impl<'a> Leaves<'a> {
+    fn leaf_at(&mut self, rank: usize, ahead: Range<usize>) -> Option<FoundLeaf<'a>> {
+        let found = self.tree.leaf(Place::Rank(rank));
+        match found {
+            Some(found) => self.passed += found.count,
+            None => {
+                self.tree.touch(ahead.start.max(self.ranks.start)..ahead.end.min(self.ranks.end));
+                self.ranks = 0..0;
+            }
+        }
+        found
+    }
+}
+
+impl<'a> Iterator for Leaves<'a> {
+    type Item = FoundLeaf<'a>;
+
+    fn next(&mut self) -> Option<FoundLeaf<'a>> {
+        let rank = self.ranks.clone().next()?;
+        let found = self.leaf_at(rank, rank..rank + self.passed)?;
+        self.ranks.start = found.first_rank + found.count;
+        Some(found)
+    }
+}
+
+impl DoubleEndedIterator for Leaves<'_> {
+    fn next_back(&mut self) -> Option<Self::Item> {
+        let rank = self.ranks.clone().next_back()?;
+        let found = self.leaf_at(rank, rank.saturating_sub(self.passed)..rank)?;
+        self.ranks.end = found.first_rank;
+        Some(found)
+    }
+}

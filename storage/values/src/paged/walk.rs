@@ -1,0 +1,83 @@
+//! Reads the leaves of a tree as they were at one moment, and keeps none of them.
+
+use super::child::{Child, LoadedPage, Page, WantedPage};
+use super::leaf::Leaf;
+use super::tree::{PageTree, lock};
+use std::sync::Arc;
+
+#[derive(Debug)]
+pub struct PageWalk {
+    /// The next page comes last.
+    ahead: Vec<Ahead>,
+    tree: Box<PageTree>,
+}
+
+#[derive(Debug)]
+struct Ahead {
+    child: Child,
+    height: u8,
+}
+
+/// A leaf with its lowest key, which for a stream is its node's id.
+pub type WalkedLeaf = (Box<[u8]>, Arc<Leaf>);
+
+/// Shares the leaves that the engine lacks, and names the other pages.
+fn freeze(children: &[Child], durable_below: u64) -> Vec<Child> {
+    let frozen = children.iter().filter_map(|child| {
+        let key = child.key.clone();
+        Some(match child.page.get().filter(|_| !child.is_below(durable_below)) {
+            Some(Page::Leaf(leaf)) => Child::new(key, Page::Leaf(leaf.clone())),
+            Some(Page::Branch(below)) => Child::new(key, Page::Branch(freeze(below, durable_below))),
+            None => Child::on_disk(key, child.summary, *child.stored.get()?),
+        })
+    });
+    frozen.filter(|child| child.summary.count > 0).collect()
+}
+
+impl PageTree {
+    /// The tree as it is now, to be read. Its missing pages are those of the engine's newest view, so it must not outlive that view.
+    #[must_use]
+    pub fn freeze(&self) -> Self {
+        let ledger = *lock(&self.pager.ledger);
+        let root = (freeze(&self.root, ledger.known_durable_below), self.height);
+        Self::of_root(self.pager.kind, &self.pager.source, self.pager.id, ledger, root)
+    }
+
+    /// A walk over the leaves that it has now.
+    #[must_use]
+    pub fn walk(&self) -> PageWalk {
+        let mut tree = self.freeze();
+        let ahead = std::mem::take(&mut tree.root).into_iter().rev().map(|child| Ahead { child, height: self.height });
+        PageWalk { ahead: ahead.collect(), tree: Box::new(tree) }
+    }
+
+    /// Calls `with` for each leaf. The caller has made sure that all can be read.
+    pub(crate) fn for_each_leaf(&self, mut with: impl FnMut(&[u8], &Leaf)) {
+        let mut walk = self.walk();
+        let read = |wanted: &WantedPage| self.pager.source.read(wanted).ok_or(());
+        while let Some((key, leaf)) = walk.next_leaf(read).expect("the pages were read a moment ago") {
+            with(&key, &leaf);
+        }
+    }
+}
+
+impl PageWalk {
+    pub fn next_leaf<E>(
+        &mut self,
+        read: impl Fn(&WantedPage) -> Result<LoadedPage, E>,
+    ) -> Result<Option<WalkedLeaf>, E> {
+        while let Some(Ahead { mut child, height }) = self.ahead.pop() {
+            let page = child
+                .page
+                .take()
+                .map_or_else(|| read(&self.tree.pager.wanted(&child, height)).map(|it| it.page), Ok)?;
+            match page {
+                Page::Leaf(leaf) => return Ok(Some((child.key, leaf))),
+                Page::Branch(below) => {
+                    self.ahead.extend(below.into_iter().rev().map(|child| Ahead { child, height: height - 1 }))
+                }
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,48 @@
+//! A set in pages: a record without a value for each member, in the order of the members' hashes.
+
+use super::{Set, SetShape};
+use crate::packed::packed_or::PackedOr;
+use crate::paged::{PageRecord, PageSource, PageTree, TreeKind, hashed};
+use std::sync::Arc;
+
+impl Set {
+    pub(crate) fn of_pages(tree: PageTree) -> Self {
+        Self(PackedOr::paged(tree))
+    }
+
+    /// Its pages, if that is its form.
+    #[must_use]
+    pub fn pages(&self) -> Option<&PageTree> {
+        self.0.pages()
+    }
+
+    pub(crate) fn pages_mut(&mut self) -> Option<&mut PageTree> {
+        self.0.pages_mut()
+    }
+
+    /// `None` unless it is a table.
+    pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Option<PageTree> {
+        let SetShape::Table(table) = self.shape() else { return None };
+        let mut tree = PageTree::new(TreeKind::Map, source);
+        tree.push_named(table.iter().map(|member| PageRecord::new(member, b"")));
+        Some(tree)
+    }
+
+    /// For pages: the member of this rank.
+    #[must_use]
+    pub fn paged_member(&self, rank: usize) -> Option<&[u8]> {
+        self.pages()?.nth(rank).map(|record| hashed::name_in(&record))
+    }
+
+    /// One step of a scan, which gives all of a packed set at once. Returns the next cursor, or 0 at the end.
+    pub fn scan(&self, cursor: u64, mut with: impl FnMut(&[u8])) -> u64 {
+        match self.shape() {
+            SetShape::Table(table) => table.scan(cursor, with),
+            SetShape::Paged(tree) => tree.scan(cursor, |record| with(hashed::name_in(&record))),
+            SetShape::Ints(_) | SetShape::Packed(_) => {
+                self.iter().for_each(|item| item.with_text(&mut with));
+                0
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Collections that an engine holds in pages.
+
+use crate::kit::{checkpoint, cool, follow, for_each, restart, start_engine, value_of};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_info};
+
+const ELEMENTS: usize = 12_000;
+const KEYS: [&str; 5] = ["list", "hash", "set", "scores", "events"];
+
+fn element(number: usize) -> String {
+    value_of(number, 1000)
+}
+
+/// Each of the keys gets 12 MB or more.
+fn write_collections(client: &mut TestClient) {
+    let replies = for_each(client, ELEMENTS * KEYS.len(), |step| {
+        let (number, text) = (step % ELEMENTS, element(step % ELEMENTS));
+        match KEYS[step / ELEMENTS] {
+            "list" => format!("RPUSH list {text}"),
+            "hash" => format!("HSET hash f{number} {text}"),
+            "set" => format!("SADD set {text}"),
+            "scores" => format!("ZADD scores {number} {text}"),
+            _ => format!("XADD events {number}-1 n {text}"),
+        }
+    });
+    assert_eq!(replies.iter().find(|reply| reply.starts_with("OOM")), None);
+}
+
+fn assert_collections(client: &mut TestClient) {
+    for command in ["LLEN list", "HLEN hash", "SCARD set", "ZCARD scores", "XLEN events"] {
+        assert_eq!(ask(client, command), ELEMENTS.to_string(), "{command}");
+    }
+    for number in (0..ELEMENTS).step_by(997) {
+        let text = element(number);
+        for (command, reply) in [
+            (format!("LINDEX list {number}"), text.clone()),
+            (format!("HGET hash f{number}"), text.clone()),
+            (format!("SISMEMBER set {text}"), "1".to_owned()),
+            (format!("ZRANK scores {text}"), number.to_string()),
+            (format!("XRANGE events {number} + COUNT 1"), format!("{number}-1 n {text}")),
+        ] {
+            assert_eq!(ask(client, &command), reply, "{number}");
+        }
+    }
+}
+
+#[test]
+fn collections_beyond_memory_fill_replicate_restart_and_drain() {
+    let options = ["--maxmemory", "8mb", "--repl-diskless-sync-delay", "0"];
+    let ((mut server, mut client), (_replica, mut reader)) = (start_engine(&options), start_engine(&options));
+    write_collections(&mut client);
+    ask_ok(&mut client, "XGROUP CREATE events readers 0");
+    ask_ok(&mut client, "XREADGROUP GROUP readers first COUNT 2 STREAMS events >");
+    follow(&mut reader, &server);
+    assert_collections(&mut reader);
+    assert_eq!(ask(&mut reader, "XPENDING events readers"), "2 0-1 1-1 first 2");
+    for node in [&mut client, &mut reader] {
+        let peak = info_number(node, "used_memory_peak");
+        assert!(peak < 32 << 20, "{peak} bytes");
+    }
+    ask_ok(&mut reader, "REPLICAOF NO ONE");
+    client = restart(&mut server);
+    assert_collections(&mut client);
+    assert_has(&ask(&mut client, "HGETALL hash"), "use a part of the key 'hash'");
+    assert_eq!(for_each(&mut client, ELEMENTS, |_| "LPOP list".to_owned()), Vec::from_iter((0..ELEMENTS).map(element)));
+    for_each(&mut client, ELEMENTS / 100, |_| "ZPOPMIN scores 100".to_owned());
+    assert_eq!(ask(&mut client, "XTRIM events MAXLEN 0"), ELEMENTS.to_string());
+    assert_eq!(ask(&mut client, &format!("DEL {}", KEYS.join(" "))), "3");
+    checkpoint(&mut client);
+    wait_for_info(&mut client, "engine_data_bytes", "0");
+}
+
+#[test]
+fn a_command_reads_only_its_pages_and_holds_no_shard_meanwhile() {
+    let (_server, mut client) = start_engine(&[]);
+    for_each(&mut client, 60_000, |step| {
+        let number = step / 3;
+        let start = ["RPUSH list".to_owned(), format!("HSET hash f{number}"), format!("ZADD scores {number}")];
+        format!("{} {}", start[step % 3], value_of(number, 100))
+    });
+    for (command, pages_max) in [
+        ("HLEN hash", 0),
+        ("HGET hash f7", 2),
+        ("HRANDFIELD hash", 2),
+        ("HSCAN hash 0", 3),
+        ("LINDEX list 10000", 2),
+        ("LMOVE list list LEFT RIGHT", 5),
+        ("LTRIM list 100 -100", 4),
+        ("ZRANGE scores 5000 +inf BYSCORE LIMIT 0 2", 5),
+        ("ZPOPMAX scores", 6),
+    ] {
+        cool(&mut client);
+        let mut figures = |name| info_number(&mut client, name);
+        let (pages, stalls) = (figures("engine_page_reads"), figures("engine_stalling_reads"));
+        ask_ok(&mut client, command);
+        assert!(info_number(&mut client, "engine_page_reads") - pages <= pages_max, "{command}");
+        assert_eq!(info_number(&mut client, "engine_stalling_reads"), stalls, "{command}");
+    }
+}
