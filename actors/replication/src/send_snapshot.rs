@@ -362,8 +362,10 @@ fn unreadable_key(node: &Node, shards: &mut dyn Shards, support: FieldExpirySupp
     let mut places =
         (0..node.store.layout.shards).flat_map(|shard| (0..node.store.layout.databases).map(move |at| (shard, at)));
     places.find_map(|(shard, database)| {
-        let key =
-            Some(shards.shard(shard).database(database)).filter(|it| it.hashes_expiring() > 0)?.field_due(i64::MAX);
+        let key = Some(shards.shard(shard).database(database))
+            .filter(|it| it.hashes_expiring() > 0)?
+            .fields_due(i64::MAX)
+            .next();
         Some(format!(
             "the hash {} in database {database} has expiring fields, which this replica is not known to read. \
              Use Redis 8 with repl-rdb-channel yes or Valkey 9, or remove the expiry with HPERSIST",

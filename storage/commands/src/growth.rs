@@ -2,14 +2,20 @@
 
 use super::residence::{each_needed_key, need_of};
 use crate::context::Context;
+use crate::stream::{StreamReadCommand, XreadArguments};
 use simurgh_keyspace::cold::Need;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, each_key};
 use simurgh_protocol::{Args, CommandError};
+use simurgh_values::collection::CollectionKind;
+use simurgh_values::stream::Stream;
 
 /// A value or a word below this size is never refused, however small `maxmemory` is.
 const REFUSED_BYTES_MIN: u64 = 64 << 10;
 const TOO_LARGE: CommandError =
     CommandError::Text("OOM the value takes half of 'maxmemory', which is the most that one key may take");
+
+const TOO_MANY_PENDING: CommandError =
+    CommandError::Text("OOM the stream's pending entries take half of 'maxmemory'. Acknowledge some, or raise that");
 
 /// Whether the command may add more than its words bring, as SETBIT and SUNIONSTORE do.
 pub(super) fn may_amplify(command: DataCommand, args: &Args<'_>) -> bool {
@@ -45,6 +51,9 @@ pub(super) fn check_growth(
     if cx.settings.memory_max == 0 || !spec.flags.contains(CommandFlags::WRITE) || cx.is_repeating() {
         return Ok(());
     }
+    if command == DataCommand::Xreadgroup {
+        return check_pending(cx, args, limit);
+    }
     let adds = spec.flags.contains(CommandFlags::DENYOOM);
     let mut is_refused = adds && args.from(2).any(|word| word.len() as u64 > limit);
     if memory > limit && spec.takes_one_key() {
@@ -56,4 +65,23 @@ pub(super) fn check_growth(
         });
     }
     if is_refused { Err(TOO_LARGE) } else { Ok(()) }
+}
+
+/// A stream's groups are not in pages. Beyond the limit they would fill the cache, and each change would wait for a checkpoint.
+fn check_pending(cx: &mut Context<'_>, args: &Args<'_>, limit: u64) -> Result<(), CommandError> {
+    // The handler reports a malformed request.
+    let Ok(options) = XreadArguments::read(args, StreamReadCommand::Xreadgroup, cx.now_ms) else { return Ok(()) };
+    let words = options.streams.filter(|_| !options.is_unacknowledged).unwrap_or_default();
+    let streams = words.len() / 2;
+    let is_full = |at: usize| {
+        let key = cx.key(args.at(at));
+        let groups =
+            cx.database_of(&key).get(&key).and_then(|entry| Some(Stream::of(&*entry.collection()?)?.groups.bytes()));
+        groups.is_some_and(|bytes| bytes as u64 > limit)
+    };
+    if words.take(streams).filter(|at| args.at(at + streams) == b">").any(is_full) {
+        Err(TOO_MANY_PENDING)
+    } else {
+        Ok(())
+    }
 }

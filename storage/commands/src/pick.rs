@@ -10,6 +10,9 @@ pub(crate) const DRAWN_SHARE: usize = 3;
 /// The most elements that a call may ask for with repetition: a reply that could still be sent.
 pub(crate) const REPEATED_MAX: usize = 1 << 28;
 
+/// How many picks may hit expired fields before the live ones are enumerated.
+pub(crate) const DRAWS_IN_VAIN_MAX: usize = 64;
+
 /// How many to pick; a negative count allows repetition.
 pub(crate) fn parse_count(text: &[u8]) -> Result<i64, CommandError> {
     match parse_i64(text).ok_or(CommandError::NotAnInteger)? {

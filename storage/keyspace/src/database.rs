@@ -368,13 +368,15 @@ impl Database {
         self.field_expiries.first().is_some_and(|(at, _)| *at <= now_ms)
     }
 
-    /// The key of a hash with an expired field.
-    #[must_use]
-    pub fn field_due(&self, now_ms: i64) -> Option<Vec<u8>> {
-        let (at, hash) = *self.field_expiries.first()?;
-        if at > now_ms {
-            return None;
-        }
+    /// The keys of the hashes with an expired field, the earliest first.
+    pub fn fields_due(&self, now_ms: i64) -> impl Iterator<Item = Vec<u8>> {
+        self.field_expiries
+            .iter()
+            .take_while(move |(at, _)| *at <= now_ms)
+            .filter_map(|(at, hash)| self.key_due_at(*at, *hash))
+    }
+
+    fn key_due_at(&self, at: i64, hash: u64) -> Option<Vec<u8>> {
         let mut found = None;
         self.table(hash)?.scan_hash(hash, |entry| {
             if entry.collection().and_then(|collection| collection.next_field_expiry()) == Some(at) {

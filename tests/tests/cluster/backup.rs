@@ -90,3 +90,24 @@ fn a_backup_fails_if_slots_move_meanwhile() {
     assert_has(&backup.end().1, "slots have changed their owner meanwhile");
     assert!(!Path::new(&folder).exists());
 }
+
+#[test]
+fn libraries_that_clash_are_named_and_keep_no_key_from_being_restored() {
+    let source = LocalCluster::start_with(2, 2, "");
+    let library = |name: &str, number: u16| {
+        format!("#!lua name={name}\nredis.register_function('of_{}', function() return {number} end)", &name[..3])
+    };
+    for node in 1..=2 {
+        for name in [format!("app_{node}"), "lib".to_owned()] {
+            ask_ok(&mut source.client(node), &["FUNCTION", "LOAD", &library(&name, node)]);
+        }
+    }
+    assert_has(&tool(&["cluster", "status", &source.address(1)]), "different versions of the library lib");
+    let (folder, keys) = (source.path("backup"), keys_below(16384, 20));
+    source.router().fill(&keys, 2000);
+    tool(&["cluster", "backup", &source.address(1), &folder]);
+    let target = LocalCluster::start_with(1, 1, "");
+    let output = tool(&["cluster", "restore", &folder, &target.address(1)]);
+    assert_has(&output, "the library app_2 is left out");
+    assert_has(&output, "20 keys and 2 libraries");
+}

@@ -22,6 +22,7 @@ const OWN: &[(&str, &str)] = &[
     ("cluster|inventory", "the tools judge a node's data, also outside any cluster"),
     ("cluster|recover", "a cluster of Redis has no majority of voters that it could lose"),
     ("cluster|overview", "the console and the tools read the whole cluster from one node"),
+    ("compact", "gives back the space of a storage engine"),
     ("group", "operating a group"),
     ("sentinel", "the oracles have it only as Sentinels"),
 ];

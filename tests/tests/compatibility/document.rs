@@ -247,8 +247,8 @@ fn every_command_of_the_table_is_known_to_redis_or_valkey() {
     let unknown: Vec<&str> = top_level()
         .iter()
         .map(|spec| spec.name)
-        // The first two are our own, and Redis has the last only in a Sentinel.
-        .filter(|name| !["plugin.patch", "group", "sentinel"].contains(name))
+        // The first three are our own, and Redis has the last only in a Sentinel.
+        .filter(|name| !["plugin.patch", "compact", "group", "sentinel"].contains(name))
         .filter(|name| {
             !groups.iter().any(|group| group.commands.iter().any(|known| known.name.eq_ignore_ascii_case(name)))
         })

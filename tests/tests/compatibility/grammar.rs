@@ -18,6 +18,7 @@ const USERS: &str = "changes who may connect; the tests of access compare it wit
 const LEFT_OUT: &[(&str, &str)] = &[
     ("bgrewriteaof", FILES),
     ("bgsave", FILES),
+    ("compact", FILES),
     ("save", FILES),
     ("lastsave", OWN_PROCESS),
     ("info", OWN_PROCESS),

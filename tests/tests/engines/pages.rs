@@ -97,3 +97,34 @@ fn a_command_reads_only_its_pages_and_holds_no_shard_meanwhile() {
         assert_eq!(info_number(&mut client, "engine_stalling_reads"), stalls, "{command}");
     }
 }
+
+#[test]
+fn draws_do_not_repeat_after_a_load_and_need_few_pages_while_fields_expire() {
+    let (_server, mut client) = start_engine(&[]);
+    for_each(&mut client, 5000, |number| format!("HSET hash f{number} {}", element(number)));
+    let draws = [(); 2].map(|()| {
+        cool(&mut client);
+        for_each(&mut client, 100, |_| "HRANDFIELD hash".to_owned())
+    });
+    assert!(draws[0].iter().filter(|field| draws[1].contains(field)).count() < 30);
+    ask_ok(&mut client, "DEBUG SET-ACTIVE-EXPIRE 0");
+    ask_ok(&mut client, "HPEXPIRE hash 1 FIELDS 2 f1 f2");
+    cool(&mut client);
+    let before = info_number(&mut client, "engine_page_reads");
+    for command in ["HLEN hash", "HRANDFIELD hash", "HRANDFIELD hash 3", "HRANDFIELD hash -3"] {
+        ask_ok(&mut client, command);
+    }
+    assert!(info_number(&mut client, "engine_page_reads") - before < 40);
+}
+
+#[test]
+fn pending_entries_stop_growing_before_they_fill_the_cache() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "4mb"]);
+    for_each(&mut client, 50_000, |number| format!("XADD events {number}-1 n 1"));
+    ask_ok(&mut client, "XGROUP CREATE events readers 0");
+    let read = "XREADGROUP GROUP readers first COUNT 2000 STREAMS events >";
+    assert_has(&for_each(&mut client, 25, |_| read.to_owned())[24], "OOM the stream's pending entries");
+    ask_ok(&mut client, "XREADGROUP GROUP readers first COUNT 1 STREAMS events 0");
+    assert_eq!(for_each(&mut client, 4000, |number| format!("XACK events readers {number}-1")), ["1"; 4000]);
+    ask_ok(&mut client, read);
+}

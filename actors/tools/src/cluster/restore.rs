@@ -68,11 +68,13 @@ pub async fn restore(
     let (survey, mut receivers, contents) =
         prepare(access, folder, &manifest, is_refill, out).await.context("nothing was restored")?;
     let libraries = distinct_libraries(&contents.libraries, out)?;
+    let mut loaded = libraries.len();
     let restored = async {
         // The values of a plug-in's types need their library.
         let conflicts = together(receivers.iter_mut().map(|receiver| load_libraries(receiver, &libraries))).await?;
         for conflict in conflicts.into_iter().flatten().collect::<BTreeSet<_>>() {
             writeln!(out, "warning: the library {conflict}")?;
+            loaded = loaded.saturating_sub(1);
         }
         send_keys(folder, &manifest, contents.keys, &mut receivers, Progress::new(&mut *out)).await?;
         let lagging = together(receivers.iter_mut().map(|receiver| receiver.finish(access.timeout))).await?;
@@ -95,8 +97,7 @@ pub async fn restore(
     }
     let owners = receivers.iter().filter(|receiver| !receiver.group.slots.is_empty()).count();
     let (keys, groups) = (counted(contents.keys - existing, "key"), counted(owners, "group"));
-    let libraries =
-        if libraries.len() == 1 { "1 library".to_owned() } else { format!("{} libraries", libraries.len()) };
+    let libraries = if loaded == 1 { "1 library".to_owned() } else { format!("{loaded} libraries") };
     Ok(writeln!(
         out,
         "Restored {keys} and {libraries} into {groups}. Keys whose time has passed since the backup are gone."

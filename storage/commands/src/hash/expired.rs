@@ -46,7 +46,8 @@ pub(crate) fn forget_read<'f>(cx: &mut Context<'_>, key: &Key<'_>, fields: impl 
 /// As [`forget_read`], for a command that names no fields: removes the earliest expired ones.
 pub(super) fn forget_some_expired(cx: &mut Context<'_>, key: &Key<'_>) {
     let now_ms = cx.now_ms;
-    if cx.effects.keeps_expired {
+    // A removal would move the ranks for which the pages have been loaded.
+    if cx.effects.keeps_expired || cx.database_of(key).with_pages(key, |_, _| ()).is_some() {
         return;
     }
     let Some(mut hash) = with_due(cx, key) else { return };
@@ -93,9 +94,8 @@ pub fn expire_fields(
     events: Class,
     effects: &mut Effects,
 ) -> bool {
-    let mut left = limit;
-    while let Some((_, database)) = shard.databases.next_field_expiry()
-        && let Some(bytes) = shard.database(database).field_due(now_ms)
+    let (mut left, mut unreadable) = (limit, Vec::new());
+    while let Some((database, bytes)) = next_due(shard, now_ms, &unreadable)
         && !shard.hidden.has_key(&bytes)
     {
         if left == 0 {
@@ -105,15 +105,26 @@ pub fn expire_fields(
         let Some(mut hash) = shard.database_mut(database).occupied(&key).and_then(Edit::<Hash>::new) else { break };
         let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(left).collect();
         drop(hash);
-        // The page of the field cannot be read.
         if gone.is_empty() {
-            break;
+            unreadable.push((database, bytes));
+            continue;
         }
         left -= gone.len();
         shard.stats.expired_fields += gone.len() as u64;
         tell(shard, database, &key, &gone, events, effects);
     }
     false
+}
+
+/// The database and the key of a hash with an expired field. It is none of those whose page is `unreadable`.
+fn next_due(shard: &Shard, now_ms: i64, unreadable: &[(usize, Vec<u8>)]) -> Option<(usize, Vec<u8>)> {
+    if unreadable.is_empty() {
+        let (_, number) = shard.databases.next_field_expiry()?;
+        return shard.database(number).fields_due(now_ms).next().map(|key| (number, key));
+    }
+    let mut due =
+        shard.used_databases().flat_map(|(number, database)| database.fields_due(now_ms).map(move |key| (number, key)));
+    due.find(|found| !unreadable.contains(found))
 }
 
 /// Records the removal of fields, and tells watchers and subscribers.

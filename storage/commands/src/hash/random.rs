@@ -3,15 +3,12 @@
 use super::expired::forget_some_expired;
 use super::field_clock;
 use crate::context::Context;
-use crate::pick::{Choice, DRAWN_SHARE, REPEATED_MAX, parse_count_with};
+use crate::pick::{Choice, DRAWN_SHARE, DRAWS_IN_VAIN_MAX, REPEATED_MAX, parse_count_with};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::hash::{Hash, HashRow};
 use simurgh_values::primitives::random::Random;
 use std::collections::BTreeSet;
-
-/// How many picks may hit expired fields before the live ones are enumerated.
-const TRIES: usize = 64;
 
 /// `HRANDFIELD key [count [WITHVALUES]]`: a field or null, or an array of some; a negative count allows repetition.
 pub fn hrandfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
@@ -87,7 +84,7 @@ impl FieldWriter<'_> {
 
 /// A live field, each as likely as any other.
 fn pick<'a>(hash: &'a Hash, now_ms: i64, random: &mut Random) -> Option<HashRow<'a>> {
-    let tries = if hash.is_due(now_ms) { TRIES } else { 1 };
+    let tries = if hash.is_due(now_ms) { DRAWS_IN_VAIN_MAX } else { 1 };
     let picked = (0..tries).find_map(|_| hash.random(random).filter(|row| row.is_live(now_ms)));
     picked.or_else(|| {
         let live = hash.live_len(now_ms);
@@ -106,7 +103,7 @@ fn pick_different(
     mut with: impl FnMut(HashRow<'_>),
 ) {
     let is_packed = hash.as_packed().is_some();
-    if is_packed || wanted.saturating_mul(DRAWN_SHARE) > live || hash.is_due(now_ms) {
+    if is_packed || wanted.saturating_mul(DRAWN_SHARE) > live || (hash.is_due(now_ms) && hash.pages().is_none()) {
         let mut chosen = Choice { left: live, wanted };
         hash.each_live(now_ms, |row| {
             if chosen.takes(random) {
@@ -117,7 +114,7 @@ fn pick_different(
     }
     let mut taken = BTreeSet::new();
     hash.draw(wanted, random, |row| {
-        let is_new = taken.insert(row.field.to_vec());
+        let is_new = row.is_live(now_ms) && taken.insert(row.field.to_vec());
         if is_new {
             with(row);
         }

@@ -2,9 +2,10 @@
 
 use super::PageRequest;
 use crate::effort::request::integer_at;
-use crate::pick::{DRAWN_SHARE, different_ranks};
+use crate::pick::{DRAWN_SHARE, DRAWS_IN_VAIN_MAX, different_ranks};
 use simurgh_protocol::command::DataCommand;
 use simurgh_values::collection::Collection;
+use simurgh_values::hash::{Hash, HashRow};
 use simurgh_values::paged::PageTree;
 use simurgh_values::primitives::random::Random;
 use std::collections::BTreeSet;
@@ -25,24 +26,39 @@ pub(super) fn touch(
     if matches!(command, DataCommand::Hrandfield | DataCommand::Zrandmember) {
         random = Random::new(random.next_u64());
     }
-    let is_due = matches!(collection, Collection::Hash(hash) if hash.is_due(request.terms.now_ms));
+    if let Collection::Hash(hash) = collection {
+        touch_fields(hash, tree, count, request.terms.now_ms, &mut random);
+        return Some(());
+    }
     let is_many_popped = command == DataCommand::Spop && wanted > POPPED_MAX.min(length / POPPED_SHARE);
-    let needs_all = is_due || is_many_popped || wanted >= length / DRAWN_SHARE;
+    if is_many_popped || wanted >= length / DRAWN_SHARE {
+        tree.touch(0..length);
+        return Some(());
+    }
     #[expect(clippy::wildcard_enum_match_arm, reason = "SRANDMEMBER and ZRANDMEMBER draw alike")]
     let ranks = match command {
-        _ if needs_all => return Some(tree.touch(0..length)),
         _ if count < 0 => (0..wanted).map(|_| random.below(length)).collect(),
         DataCommand::Spop => popped_ranks(wanted, length, &mut random),
-        DataCommand::Hrandfield => {
-            let mut drawn = BTreeSet::new();
-            while drawn.len() < wanted {
-                drawn.insert(random.below(length));
-            }
-            drawn.into_iter().collect()
-        }
         _ => different_ranks(wanted, length, &mut random),
     };
-    Some(ranks.into_iter().for_each(|rank: usize| tree.touch(rank..rank + 1)))
+    ranks.into_iter().for_each(|rank: usize| tree.touch(rank..rank + 1));
+    Some(())
+}
+
+/// The handler draws on when it meets a field that has expired. A field whose page is missing counts as a live one.
+fn touch_fields(hash: &Hash, tree: &PageTree, count: i64, now_ms: i64, random: &mut Random) {
+    let (wanted, live) = (usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX), hash.live_len(now_ms));
+    if wanted >= live / DRAWN_SHARE || live < hash.len() / 2 {
+        return tree.touch_all();
+    }
+    let (mut taken, mut found, mut in_vain) = (BTreeSet::new(), 0, 0);
+    while found < wanted {
+        let counts = |row: HashRow<'_>| row.is_live(now_ms) && (count < 0 || taken.insert(row.field.to_vec()));
+        (found, in_vain) = if hash.random(random).is_none_or(counts) { (found + 1, 0) } else { (found, in_vain + 1) };
+        if in_vain == DRAWS_IN_VAIN_MAX {
+            return tree.touch_all();
+        }
+    }
 }
 
 /// The ranks that members have now, if each is drawn from those that the earlier ones leave.

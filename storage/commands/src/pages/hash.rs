@@ -9,7 +9,7 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, hash: &Hash
     use DataCommand::{Hdel, Hexists, Hget, Hincrby, Hincrbyfloat, Hlen, Hmget, Hmset, Hset, Hsetex, Hsetnx, Hstrlen};
     let args = &request.args;
     let (first, step) = match command {
-        Hlen => return Some(_ = hash.live_len(request.terms.now_ms)),
+        Hlen => return None,
         Hdel | Hmget => (2, 1),
         Hexists | Hget | Hincrby | Hincrbyfloat | Hmset | Hset | Hsetnx | Hstrlen => (2, 2),
         _ => ((2..args.len()).find(|at| args.is(*at, "FIELDS"))? + 2, 1 + usize::from(command == Hsetex)),

@@ -37,17 +37,18 @@ impl PageRequest<'_> {
         }
         let Command::Data(command) = self.command else { return None };
         match (needs, collection) {
-            (ValueNeed::Cursor, _) => Some(
-                tree.touch_scan(parse_cursor(args.at(2))?, count_after(args, 3, "COUNT").unwrap_or(COUNT as usize)),
-            ),
-            (ValueNeed::Draws, _) => draws::touch(self, command, collection, tree),
-            (ValueNeed::NamedElements, Collection::Set(set)) => Some(self.touch_members(command, set)),
-            (_, Collection::List(list)) => list::touch(self, command, list, tree),
-            (_, Collection::Hash(hash)) => hash::touch(self, command, hash),
-            (_, Collection::SortedSet(set)) => sorted_set::touch(self, command, set, tree),
-            (_, Collection::Stream(stream)) => stream::touch(self, command, stream, tree),
-            (_, Collection::Set(_) | Collection::Extension(_)) => None,
+            (ValueNeed::Cursor, _) => {
+                tree.touch_scan(parse_cursor(args.at(2))?, count_after(args, 3, "COUNT").unwrap_or(COUNT as usize))
+            }
+            (ValueNeed::Draws, _) => draws::touch(self, command, collection, tree)?,
+            (ValueNeed::NamedElements, Collection::Set(set)) => self.touch_members(command, set),
+            (_, Collection::List(list)) => list::touch(self, command, list, tree)?,
+            (_, Collection::Hash(hash)) => hash::touch(self, command, hash)?,
+            (_, Collection::SortedSet(set)) => sorted_set::touch(self, command, set, tree)?,
+            (_, Collection::Stream(stream)) => stream::touch(self, command, stream, tree)?,
+            (_, Collection::Set(_) | Collection::Extension(_)) => {}
         }
+        Some(())
     }
 
     fn touch_members(&self, command: DataCommand, set: &Set) {

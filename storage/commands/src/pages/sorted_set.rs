@@ -20,7 +20,8 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, set: &Sorte
             let (length, count) = (set.len(), count.min(set.len()));
             let ranks = if is_lowest { 0..count } else { length - count..length };
             tree.touch(ranks.clone());
-            Some(set.touch_removal(ranks))
+            set.touch_removal(ranks);
+            Some(())
         }
         ValueNeed::Range if request.overwrites_key() => None,
         ValueNeed::Range if command.spec().docs.group == "geo" => {
@@ -37,19 +38,23 @@ fn touch_members(command: DataCommand, args: &Args<'_>, set: &SortedSet) -> Opti
     let (options, first) = ZaddOptions::parse(args, 2);
     let add = |at, is_increment: bool| {
         let (score, member) = (parse_f64(args.get(at)?)?, args.get(at + 1)?);
-        Some(set.touch_member(member, |old| Some(old.filter(|_| is_increment).map_or(score, |old| old + score))))
+        set.touch_member(member, |old| Some(old.filter(|_| is_increment).map_or(score, |old| old + score)));
+        Some(())
     };
     match command {
-        DataCommand::Zadd => (first..args.len()).step_by(2).try_for_each(|at| add(at, options.increment)),
-        DataCommand::Zincrby => add(2, true),
-        DataCommand::Geoadd => (first..args.len()).step_by(3).try_for_each(|at| {
-            let (member, score) = (args.get(at + 2)?, geo::score_at(args, at)?);
-            Some(set.touch_member(member, |_| Some(score)))
-        }),
-        DataCommand::Zrem => Some(args.from(2).for_each(|member| set.touch_member(member, |_| None))),
-        DataCommand::Zrank | DataCommand::Zrevrank => set.rank_of(args.at(2)).map(drop),
-        _ => Some(args.from(2).for_each(|member| _ = set.score_of(member))),
+        DataCommand::Zadd => (first..args.len()).step_by(2).try_for_each(|at| add(at, options.increment))?,
+        DataCommand::Zincrby => add(2, true)?,
+        DataCommand::Geoadd => {
+            for at in (first..args.len()).step_by(3) {
+                let (member, score) = (args.get(at + 2)?, geo::score_at(args, at)?);
+                set.touch_member(member, |_| Some(score));
+            }
+        }
+        DataCommand::Zrem => args.from(2).for_each(|member| set.touch_member(member, |_| None)),
+        DataCommand::Zrank | DataCommand::Zrevrank => _ = set.rank_of(args.at(2)),
+        _ => args.from(2).for_each(|member| _ = set.score_of(member)),
     }
+    Some(())
 }
 
 /// Whether the command takes the lowest members, and how many.
@@ -76,5 +81,10 @@ fn touch_range(command: DataCommand, args: &Args<'_>, set: &SortedSet, tree: &Pa
     if writes {
         query.is_ambiguous_in(set);
     }
-    Some(if writes && command != DataCommand::Zrangestore { set.touch_removal(ranks) } else { tree.touch(ranks) })
+    if writes && command != DataCommand::Zrangestore {
+        set.touch_removal(ranks)
+    } else {
+        tree.touch(ranks)
+    }
+    Some(())
 }

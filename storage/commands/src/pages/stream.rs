@@ -121,7 +121,8 @@ impl PlannedEntries<'_> {
         let group = stream.groups.get(group)?;
         if let Some(first) = StreamId::parse(id, 0).ok().and_then(StreamId::next) {
             let held = group.held_in(group.consumer_named(consumer)?, first..=StreamId::MAX);
-            return Some(held.take(limit).for_each(|(id, _)| _ = self.entries.get(id)));
+            held.take(limit).for_each(|(id, _)| _ = self.entries.get(id));
+            return Some(());
         }
         if let Some(min_idle) = options.min_idle {
             let is_idle = |id| group.pending_in(id..=id).any(|(_, pending)| pending.is_idle_for(min_idle, now_ms));
@@ -141,6 +142,7 @@ impl PlannedEntries<'_> {
         let looked_at = group.pending_in(options.start..=StreamId::MAX).take(usize::try_from(options.looks()).ok()?);
         let counted = looked_at
             .filter(|(id, pending)| !self.may_have(*id) || pending.is_idle_for(options.min_idle, request.terms.now_ms));
-        Some(counted.take(usize::try_from(options.count).ok()?).for_each(drop))
+        counted.take(usize::try_from(options.count).ok()?).for_each(drop);
+        Some(())
     }
 }

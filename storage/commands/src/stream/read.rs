@@ -73,7 +73,7 @@ pub(crate) struct XreadArguments<'a> {
     waits: bool,
     deadline_ms: Option<i64>,
     pub(crate) group: Option<(&'a [u8], &'a [u8])>,
-    is_unacknowledged: bool,
+    pub(crate) is_unacknowledged: bool,
     /// The arguments behind `STREAMS`: first keys, then as many ids.
     pub(crate) streams: Option<Range<usize>>,
 }

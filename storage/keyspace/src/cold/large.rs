@@ -18,8 +18,6 @@ const JOURNAL_PARTS_MAX: u32 = 4096;
 pub struct ValuePin {
     _holders: Option<Arc<()>>,
     _pages: Option<PagePin>,
-    /// The memory that the value took at its load or its last checkpoint.
-    pub memory_bytes: u64,
 }
 
 pub(super) struct LargeValue {
@@ -88,13 +86,9 @@ impl Database {
     pub fn pin(&self, key: &[u8]) -> Option<ValuePin> {
         let cold = self.cold.as_ref()?;
         if let Some(large) = cold.large.get(key) {
-            return Some(ValuePin {
-                _holders: Some(large.holders.clone()),
-                _pages: None,
-                memory_bytes: large.parts.memory_bytes,
-            });
+            return Some(ValuePin { _holders: Some(large.holders.clone()), _pages: None });
         }
         let pages = self.get(&cold.tier.hasher.key(key))?.collection()?.pages()?.pin();
-        Some(ValuePin { _holders: None, _pages: Some(pages), memory_bytes: 0 })
+        Some(ValuePin { _holders: None, _pages: Some(pages) })
     }
 }

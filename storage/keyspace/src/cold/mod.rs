@@ -16,7 +16,7 @@
 //! | `changes` | the lists of changed keys |
 //! | `values`, `stub` | entries as records and back; the entry that stands for a large value on the disk |
 //! | `large`, `stream_notes` | a value in memory that the engine has in parts, and its journal |
-//! | `residence` | loading, fetching and dropping keys |
+//! | `residence`, `dropping` | keys that come into memory; keys that leave it |
 //! | `paging` | collections that go over to pages; loading and dropping those |
 //! | `garbage` | deletes the pages that no tree has any more |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
@@ -31,6 +31,7 @@ mod audit;
 mod batch;
 mod changes;
 mod checkpoint;
+mod dropping;
 mod export;
 mod garbage;
 mod large;

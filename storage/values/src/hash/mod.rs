@@ -215,6 +215,9 @@ impl Hash {
         if !self.is_due(now_ms) {
             return self.len();
         }
+        if let Some(tree) = self.pages() {
+            return tree.len() - tree.count_due(now_ms);
+        }
         let mut count = 0;
         self.each_live(now_ms, |_| count += 1);
         count

@@ -52,10 +52,13 @@ impl PageSource for Disk {
     }
 }
 
+/// A value, and when it expires.
+type Stored = (u8, Option<i64>);
+
 #[derive(Clone, Debug)]
 enum Step {
     /// One command that sets or removes several keys.
-    Change(Vec<(u8, Option<(u8, Option<i64>)>)>),
+    Change(Vec<(u8, Option<Stored>)>),
     RemoveRanks(usize, usize),
     Checkpoint {
         is_stored: bool,

@@ -8,6 +8,7 @@ use super::leaf::Leaf;
 use super::stored::Ledger;
 use super::{PageHome, PageSizes, PageSource, TreeKind};
 use crate::primitives::key_hash::KeyHasher;
+use crate::primitives::random::Random;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
@@ -161,6 +162,21 @@ impl Pager {
         Some(page)
     }
 
+    /// Opens only the pages that have a record which has expired.
+    fn count_due(&self, children: &[Child], height: u8, now_ms: i64) -> usize {
+        let is_due = |at: Option<i64>| at.is_some_and(|at| at <= now_ms);
+        let count = |page: &Page| match page {
+            Page::Branch(below) => self.count_due(below, height - 1, now_ms),
+            Page::Leaf(leaf) => leaf.records().iter().filter(|record| is_due(record.expires_at)).count(),
+        };
+        children
+            .iter()
+            .filter(|child| is_due(child.summary.soonest))
+            .filter_map(|child| self.open(child, height))
+            .map(count)
+            .sum()
+    }
+
     fn touch(&self, children: &[Child], height: u8, ranks: Range<usize>) {
         let mut before = 0;
         for child in children {
@@ -208,7 +224,7 @@ impl PageTree {
             memory: weight.bytes.into(),
             missing: weight.missing.into(),
         };
-        let (summary, draws) = (Summary::of(&root), source.new_id().into());
+        let (summary, draws) = (Summary::of(&root), Random::new(source.new_id()).next_u64().into());
         Self { root, height, summary, pager, counted_bytes: weight.bytes, hand: 0, pins: Arc::default(), draws }
     }
 
@@ -238,6 +254,11 @@ impl PageTree {
     #[must_use]
     pub fn soonest(&self) -> Option<i64> {
         self.summary.soonest
+    }
+
+    /// How many records have expired.
+    pub(crate) fn count_due(&self, now_ms: i64) -> usize {
+        self.pager.count_due(&self.root, self.height, now_ms)
     }
 
     /// The bytes in memory, as they were when the tree was last changed or settled.
