@@ -49,6 +49,8 @@ fn settings(options: &Options, creates: bool, compression: DBCompressionType) ->
     settings.set_block_based_table_factory(&tables);
     settings.create_if_missing(creates);
     settings.set_compression_type(compression);
+    // The default reserves 4 MiB for the list of files.
+    settings.set_manifest_preallocation_size(64 << 10);
     settings.set_max_open_files(i32::try_from(options.open_files).unwrap_or(i32::MAX));
     // The first level is merged once it has four batches. With the default of 256 MiB, small data would wait there in many versions.
     settings.set_max_bytes_for_level_base(32 << 20);
