@@ -215,7 +215,7 @@ impl PageTree {
         }
     }
 
-    /// Uses the leaves that [`PageTree::remove_ranks`] reads.
+    /// Uses the leaves that removing these ranks reads.
     pub fn touch_edges(&self, ranks: Range<usize>) {
         let edges =
             [ranks.start, ranks.end].into_iter().filter(|rank| !ranks.is_empty() && (1..self.len()).contains(rank));
