@@ -56,7 +56,7 @@ struct Search<'a> {
     is_pinned: bool,
 }
 
-/// What the pages of a request depend on that is about to run.
+/// The time and the settings for a request that is about to run.
 pub fn page_terms(config: &Config, is_repeating: bool) -> PageTerms {
     PageTerms {
         now_ms: simurgh_kernel::time::wall_ms(),
