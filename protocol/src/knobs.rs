@@ -106,6 +106,8 @@ knobs! {
     FlushGrace = 0..=500,
     /// Rounds after which a migration raises its fence in any case.
     CatchUpRounds = 1..=2,
+    /// Bytes from which `string-compression` compresses a string even if that saves nothing. It must exceed the longest `embstr`.
+    CompressedString = 45..=64,
 }
 
 #[cfg(not(madsim))]

@@ -108,6 +108,7 @@ marks! {
     ContinuationRefused = "a replica could not continue its stream",
     TakeoverInDoubt = "the target of a FAILOVER did not answer",
     BatchPutOff = "a replica put off a batch as if its disk were behind",
+    BatchParsedAhead = "a replica applied a batch that another core had parsed",
     HandshakeBroken = "a link broke between a request of the handshake and its answer",
     BatchAbandoned = "a member took back a batch that had failed",
     RaftSnapshot = "a node got the map as a snapshot of Raft",

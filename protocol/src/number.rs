@@ -1,6 +1,7 @@
 //! Numbers as Redis reads and writes them.
 
 mod grisu;
+mod quick;
 
 use grisu::Decimal;
 use std::fmt::Write;
@@ -46,16 +47,30 @@ pub fn parse_u64(bytes: &[u8]) -> Option<u64> {
 /// blanks, not `nan`. Numbers too large, or so small that they would become zero, are refused.
 #[must_use]
 pub fn parse_f64(bytes: &[u8]) -> Option<f64> {
+    quick::parse(bytes).or_else(|| parse_any_f64(bytes))
+}
+
+fn parse_any_f64(bytes: &[u8]) -> Option<f64> {
     let text = std::str::from_utf8(bytes).ok()?;
     let digits = text.trim_start_matches(['+', '-']);
     if digits.starts_with("0x") || digits.starts_with("0X") {
         return crate::long_double::LongDouble::parse(bytes)?.to_f64();
     }
     let value: f64 = text.parse().ok()?;
+    if value.is_normal() {
+        return Some(value);
+    }
     let named = digits.starts_with(['i', 'I']);
     let mantissa = digits.split(['e', 'E']).next().unwrap_or_default();
     let vanished = value == 0.0 && mantissa.bytes().any(|digit| matches!(digit, b'1'..=b'9'));
     (!value.is_nan() && (named || value.is_finite()) && !vanished).then_some(value)
+}
+
+/// As [`parse_f64`], but a decimal number that is too large is infinite, and one that is too small is zero.
+#[must_use]
+pub fn parse_f64_of_any_size(bytes: &[u8]) -> Option<f64> {
+    let decimal = std::str::from_utf8(bytes).ok()?.parse().ok();
+    decimal.or_else(|| parse_f64(bytes)).filter(|value: &f64| !value.is_nan())
 }
 
 /// The integer that [`format_f64`] writes for `value`, if it writes one. Minus zero is none.
@@ -94,7 +109,7 @@ pub fn format_f64(value: f64) -> String {
     if value < 0.0 {
         digits.insert(0, b'-');
     }
-    let mut text = String::from_utf8_lossy(&digits).into_owned();
+    let mut text = String::from_utf8(digits).expect("digits and signs are ASCII");
     if !plain {
         let _ = write!(text, "e{exponent:+}");
     }

@@ -22,8 +22,9 @@ use crate::tally::TimelineTally;
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
-/// A timeline takes seconds at most. A task that spins stops the simulated clock, so only real time can end it.
-const SEED_TIME_MAX: Duration = Duration::from_secs(120);
+/// A task that spins stops the simulated clock, so only real time can end it. The longest timelines take 15 seconds of CPU, and beside
+/// other stages of the gate they get a tenth of a processor.
+const SEED_TIME_MAX: Duration = Duration::from_secs(600);
 
 /// The settings of a campaign.
 #[derive(Debug, Clone)]

@@ -33,6 +33,7 @@ impl ClockedKeyspace {
             lazy_flush: true,
             packing: config.packing.clone(),
             events: Class::of_letters(b""),
+            filters: Default::default(),
             trust: simurgh_storage::rdb::dump::Trust::default(),
         };
         let shards = Shard::all(&layout);

@@ -1,6 +1,5 @@
 """The messages that tell an operator of a cluster what to do. Each function brings one about, and does what it says."""
 
-import time
 from collections.abc import Callable
 
 from clusters import REDIS
@@ -24,6 +23,11 @@ def await_advice(node: Node, text: str) -> None:
 
 def expect(outcome: tuple[int, str], status: int, text: str) -> None:
     assert (outcome[0], text in outcome[1]) == (status, True), f"no {text!r} with status {status}: {outcome}"
+
+
+def await_status(cluster: HostedCluster, node: Node, status: int, text: str) -> None:
+    """Nodes learn of a change one after another, and a new replica first makes a full sync."""
+    wait_for(lambda: expect(cluster.tool("status", node), status, text) or True, "the status", seconds=30, pause=0.5)
 
 
 def recover(cluster: HostedCluster, planned: str) -> None:
@@ -55,7 +59,7 @@ def a_forgotten_primary_returns_after_its_slots_were_given_away(cluster: HostedC
     former = last.id
     last.stop()
     forget(cluster, former)
-    expect(cluster.tool("status", first), 1, f"{RECOVER} gives them one")
+    await_status(cluster, first, 1, f"{RECOVER} gives them one")
     recover(cluster, "have no owner that runs")
     last.start()
     await_advice(last, "GROUP RECOVER FORCE and then CLUSTER MEET")
@@ -63,7 +67,7 @@ def a_forgotten_primary_returns_after_its_slots_were_given_away(cluster: HostedC
     assert "Take it from one with CLUSTER DELSLOTS" in last.meet(first)
     last.order("CLUSTER DELSLOTSRANGE 10922 16383")
     assert last.meet(first) == "OK"
-    expect(cluster.tool("status", first), 1, f"{RECOVER} moves them")
+    await_status(cluster, first, 1, f"{RECOVER} moves them")
     recover(cluster, "20 keys")
 
 
@@ -85,7 +89,7 @@ def the_replicas_go_on_without_a_majority_and_the_primaries_return(cluster: Host
     for node in nodes[:3] + nodes[5:]:
         node.kill()
     await_advice(nodes[3], RECOVER)
-    expect(cluster.tool("status", nodes[3]), 1, RECOVER)
+    await_status(cluster, nodes[3], 1, RECOVER)
     recover(cluster, "Later writes are lost")
     assert cluster.served() == 40
     for node in nodes[:3] + nodes[5:]:
@@ -180,15 +184,14 @@ def a_drain_that_does_not_fit_gets_more_memory_and_takes_the_library_along(clust
     for number in range(14):
         for node, tag in zip(nodes, "bca", strict=True):
             node.order(f"SET {{{tag}}}large{number}", "x" * 1_000_000, "EX", 9000)
-    expect(cluster.tool("status", nodes[0]), 0, "lacks the library app")
+    await_status(cluster, nodes[0], 0, "lacks the library app")
     drain = ["rebalance", nodes[0], "--drain", nodes[2], "--yes"]
     expect(cluster.tool(*drain), 1, "Raise maxmemory")
     for node in nodes:
         node.order("CONFIG SET maxmemory 100mb")
     expect(cluster.tool(*drain), 0, "balanced")
-    time.sleep(1)
+    await_status(cluster, nodes[0], 0, "102 keys")
     assert cluster.route(nodes[0], "FCALL", "one", 1, "{a}") == 1
-    expect(cluster.tool("status", nodes[0]), 0, "102 keys")
 
 
 @advice

@@ -56,6 +56,7 @@ def release_builds(plan: Plan) -> Iterator[Stage]:
     yield step("build-packages", package, Lane.RELEASE, ("build", "package-tools"), FULL)
     long = partial(Stage, lane=Lane.RELEASE, needs=("build", "oracles", "build-tests"), since=CAMPAIGN)
     yield long("five-hundred-nodes", "cargo test --release -p simurgh-cluster --lib five_hundred -- --ignored")
+    yield long("instructions", "tests/bench/instructions")
     yield long("cargo-install", "tests/packages/cargo_install")
     yield long("plugin-sources", "plugins/build --check")
     yield long("stress-finds-faults", "tests/stress/planted", niceness=0)
@@ -221,6 +222,7 @@ def comparisons(plan: Plan) -> Iterator[Stage]:
     in_dialect = f"{compare} {plan.amount(10_000, 30_000, 5_000_000)} --dialect"
     yield harness("differential-valkey-9.1", f"{in_dialect} valkey-9.1")
     yield harness("differential-redis-8.8", f"{in_dialect} redis-8.8")
+    yield harness("differential-redis-8.2-on-8.8", f"{in_dialect} redis-8.2-on-8.8")
     yield harness("differential-redis-bloom", f"{in_dialect} redis-bloom-2.8")
     yield harness("differential-redis-8.10", f"{in_dialect} redis-8.10", since=CAMPAIGN)
     yield harness("cold-differential", f"{COLD} {compare} {plan.amount(2000, 10_000, 1_000_000)}")

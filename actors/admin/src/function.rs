@@ -1,7 +1,7 @@
 //! FUNCTION: the node's libraries, and FCALL, which runs their functions as EVAL runs a script
 //! (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
 //!
-//! A command that changes libraries holds every shard and is logged verbatim.
+//! A command that changes libraries holds every shard and is logged as it came, but for the version of a payload.
 
 use super::cluster::shared_libraries;
 use simurgh_node::client::Client;
@@ -12,10 +12,11 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply, planted};
 use simurgh_scripting::{Callable, Function, Library};
 use simurgh_storage::Shards;
+use simurgh_storage::rdb::functions;
+use simurgh_store::scripting::engines::tidy_engines;
 use simurgh_store::scripting::functions::{Libraries, LoadRules, LoadTimeLimit, register};
 use simurgh_store::scripting::replay::{collision, policy};
 use simurgh_store::scripting::running::{NotKilled, ScriptKind};
-use std::sync::atomic::Ordering::Relaxed;
 
 const HELP: [&str; 36] = [
     "LOAD [REPLACE] <FUNCTION CODE>",
@@ -99,12 +100,16 @@ fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bo
 
 /// Notes a change of the libraries, which is logged as it was sent.
 fn changed(client: &mut Client, args: &Args<'_>) {
+    log_change(client, args.from(0));
+}
+
+fn log_change<'a>(client: &mut Client, words: impl ExactSizeIterator<Item = &'a [u8]> + Clone) {
     planted!(UnloggedLibrary, return);
     let database = client.session.database;
     let effects = &mut client.effects;
     effects.begin();
     effects.change();
-    effects.finish(database, None, args.from(0));
+    effects.finish(database, None, words);
 }
 
 /// A library that the primary has loaded must load here too, however slow this machine is.
@@ -147,7 +152,7 @@ pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
     Ok(())
 }
 
-/// FUNCTION FLUSH \[ASYNC | SYNC\]: removes the libraries. Each engine drops its copies at its next use.
+/// FUNCTION FLUSH \[ASYNC | SYNC\]: removes the libraries. The engines of other cores drop their copies within a second.
 pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if args.len() > 3 {
         return Err(super::wrong_subcommand(args, "FUNCTION"));
@@ -159,8 +164,8 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         return shared_libraries::replace(client, &Libraries::default());
     }
     client.node.scripting.libraries().flush();
-    client.node.scripting.function_engine_bytes.store(0, Relaxed);
     changed(client, args);
+    tidy_engines(&client.node.scripting);
     client.reply.ok();
     Ok(())
 }
@@ -186,7 +191,10 @@ pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
         return shared_libraries::replace(client, &restored.map_err(|error| error.reply())?);
     }
     *node.scripting.libraries() = restored.map_err(|error| error.reply())?;
-    changed(client, args);
+    // The payload may have a version that a replica refuses, as Redis does with Valkey's.
+    let sources = functions::restore(args.at(2)).map_err(|error| CommandError::Owned(error.to_string()))?;
+    let payload = functions::dump(sources.iter().map(|source| &**source));
+    log_change(client, args.from(0).enumerate().map(|(index, word)| if index == 2 { &payload[..] } else { word }));
     client.reply.ok();
     Ok(())
 }

@@ -11,6 +11,7 @@ use simurgh_node::client::wait::{OrderReply, OrderWait, Wait};
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_store::control::group::OrderOutcome;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::Arc;
@@ -44,7 +45,21 @@ pub(super) fn order_with_reply(client: &mut Client, order: Order, reply: OrderRe
     Ok(())
 }
 
-/// The same, but holds writes back until the order is done, also if the client leaves. All shards are held.
+/// The same for a task that has further steps. It goes on if the client leaves.
+pub(super) fn order_by_task(
+    client: &mut Client,
+    task: impl Future<Output = OrderOutcome> + Send + 'static,
+    reply: OrderReply,
+) -> Result<(), CommandError> {
+    check_may_wait(client)?;
+    let (answer, outcome) = oneshot::channel();
+    core::spawn(async move { drop(answer.send(task.await)) });
+    client.pending.order = Some(Box::new(OrderWait { outcome, reply }));
+    client.pending.wait = Some(Wait::Order);
+    Ok(())
+}
+
+/// Gives an order, and holds writes back until the order is done, also if the client leaves. All shards are held.
 pub(super) fn order_behind_fence(client: &mut Client, order: Order, fence: WriteFence) -> Result<(), CommandError> {
     view(client)?;
     check_may_wait(client)?;

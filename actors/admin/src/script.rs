@@ -70,6 +70,7 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         return Err(CommandError::Text("ERR SCRIPT FLUSH only support SYNC|ASYNC option"));
     }
     client.node.scripting.cache().flush();
+    simurgh_store::scripting::engines::tidy_engines(&client.node.scripting);
     client.reply.ok();
     Ok(())
 }

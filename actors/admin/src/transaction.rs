@@ -10,7 +10,7 @@ use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
 use simurgh_node::client::wait::OrderReply;
 use simurgh_node::execution::residence::Residence;
-use simurgh_protocol::command::Lookup;
+use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
 use simurgh_storage::cold::Need;
@@ -94,6 +94,13 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     end_watch(client, shards);
     if transaction.is_aborted {
         return Err(CommandError::Text("EXECABORT Transaction discarded because of previous errors."));
+    }
+    let is_gone =
+        |command| matches!(command, Command::Plugin(it) if client.node.scripting.plugins().table.get(it).is_none());
+    if transaction.commands().any(|(command, _)| is_gone(command)) {
+        return Err(CommandError::Text(
+            "EXECABORT Transaction discarded because a plug-in was deleted or has changed since its command was queued.",
+        ));
     }
     super::sentinel::check_transaction(client, &transaction)?;
     if failed {

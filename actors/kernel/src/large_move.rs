@@ -16,10 +16,19 @@ pub fn move_bytes(source: &mut [MaybeUninit<u8>], target: &mut [MaybeUninit<u8>]
     target[..unaligned].copy_from_slice(&source[..unaligned]);
     for (from, to) in source[unaligned..].chunks_mut(STEP_BYTES).zip(target[unaligned..].chunks_mut(STEP_BYTES)) {
         to.copy_from_slice(from);
-        if from.len() == STEP_BYTES {
-            // SAFETY: these are whole pages of an exclusive slice that may hold any bytes, and they stay mapped.
-            // If the system refuses, only time is lost.
-            let _ = unsafe { madvise(from.as_mut_ptr().cast(), STEP_BYTES, Advice::LinuxDontNeed) };
-        }
+        discard(from);
     }
+}
+
+/// Gives the pages of `bytes` back to the system, but for those at its edges. The contents are lost.
+pub fn discard(bytes: &mut [MaybeUninit<u8>]) {
+    // A multiple of every size of ordinary pages.
+    const PAGE_BYTES_MAX: usize = 64 << 10;
+    let unaligned = bytes.as_ptr().align_offset(PAGE_BYTES_MAX).min(bytes.len());
+    let pages = &mut bytes[unaligned..];
+    // SAFETY: these are whole pages of an exclusive slice that may hold any bytes, and they stay mapped.
+    // If the system refuses, only time is lost.
+    let _ = unsafe {
+        madvise(pages.as_mut_ptr().cast(), pages.len() / PAGE_BYTES_MAX * PAGE_BYTES_MAX, Advice::LinuxDontNeed)
+    };
 }

@@ -16,6 +16,11 @@ pub fn monotonic_ns() -> u64 {
     source::monotonic_ns()
 }
 
+/// The processor time of the calling thread in nanoseconds. Reading it is a system call.
+pub fn thread_cpu_ns() -> u64 {
+    source::thread_cpu_ns()
+}
+
 /// What [`monotonic_ns`] will read in `milliseconds`; its present reading for a negative number.
 pub fn monotonic_in(milliseconds: i64) -> u64 {
     monotonic_ns().saturating_add(u64::try_from(milliseconds).unwrap_or(0).saturating_mul(1_000_000))
@@ -126,6 +131,11 @@ mod source {
         now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
     }
 
+    pub fn thread_cpu_ns() -> u64 {
+        let now = read_clock(libc::CLOCK_THREAD_CPUTIME_ID);
+        now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
+    }
+
     pub fn wall_us() -> i64 {
         let now = read_clock(libc::CLOCK_REALTIME);
         now.tv_sec.saturating_mul(1_000_000).saturating_add(now.tv_nsec / 1000).max(0)
@@ -181,6 +191,11 @@ mod source {
 
     pub fn monotonic_ns() -> u64 {
         u64::try_from(TimeHandle::current().elapsed().as_nanos()).expect("a simulation is short")
+    }
+
+    /// Simulated work takes no time.
+    pub fn thread_cpu_ns() -> u64 {
+        0
     }
 
     pub fn wall_us() -> i64 {

@@ -4,6 +4,7 @@
 
 use super::LinkError;
 use super::engine_batch::EngineBatch;
+use super::parse_ahead::BatchLookups;
 use crate::primary_link::check_epoch;
 use crate::role::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
@@ -52,12 +53,11 @@ fn not_exact() -> LinkError {
 }
 
 /// The whole batch is refused, so that the data stays at an offset from which the stream can go on.
-fn refuse_missing_types(commands: StreamCommands<'_>) -> Result<(), LinkError> {
-    let Some(key) = commands.iter().find_map(|(args, _)| MissingKey::of_command(&args)) else { return Ok(()) };
-    Err(LinkError::Refused(format!(
+fn missing_type(key: &MissingKey) -> LinkError {
+    LinkError::Refused(format!(
         "in the primary's stream, {key}. Either delete such keys there and make a full sync, or set \
          `skip-missing-types yes` to follow without them"
-    )))
+    ))
 }
 
 /// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
@@ -93,11 +93,11 @@ impl StreamApplier {
 
     /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
     /// takes no more. With a storage engine, it may apply only the first commands.
-    pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<usize, LinkError> {
+    pub async fn apply(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
         session.begin_batch();
-        if !session.live().config.skips_missing_types {
-            refuse_missing_types(commands)?;
+        if let Some(key) = lookups.missing_key.as_ref().filter(|_| !session.live().config.skips_missing_types) {
+            return Err(missing_type(key));
         }
         let mut engine_batch = None;
         if let Some(engine) = &node.store.engine {
@@ -108,24 +108,23 @@ impl StreamApplier {
         }
         let mut held = hold_all(&node.store.shards).await;
         check_epoch(node, self.epoch)?;
-        if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {
+        if node.store.puts_off_changes() {
             return Ok(0);
         }
         rarely!(BatchPutOff, return Ok(0));
         let _guard = AbortOnUnwind::new();
         session.begin_hold();
-        let mut later = commands.iter();
+        let mut later =
+            commands.iter().zip(&lookups.commands).map(|((args, raw), &lookup)| PrimaryCommand { args, raw, lookup });
         let (mut group, mut hashes) = (Vec::new(), [0; PREFETCHED_TOGETHER]);
         let mut applied = commands.bytes;
         'batch: loop {
             group.clear();
-            group.extend(
-                later.by_ref().take(PREFETCHED_TOGETHER).map(|(args, raw)| PrimaryCommand::new(node, args, raw)),
-            );
+            group.extend(later.by_ref().take(PREFETCHED_TOGETHER));
             if group.is_empty() {
                 break;
             }
-            hashes.iter_mut().zip(&group).for_each(|(hash, command)| *hash = command.first_hash);
+            hashes.iter_mut().zip(&group).for_each(|(hash, command)| *hash = command.lookup.first_hash);
             session.prefetch(&hashes[..group.len()], &mut held);
             let mut rest = &group[..];
             while let Some(first) = rest.first() {
@@ -149,7 +148,7 @@ impl StreamApplier {
                 }
                 rest = &rest[count..];
                 if engine_batch.as_mut().is_some_and(EngineBatch::ends_after_next) {
-                    let left = rest.iter().map(|command| command.raw).chain(later.map(|(_, raw)| raw));
+                    let left = rest.iter().map(|command| command.raw).chain(later.map(|command| command.raw));
                     applied = &applied[..applied.len() - left.map(<[u8]>::len).sum::<usize>()];
                     break 'batch;
                 }

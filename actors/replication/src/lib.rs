@@ -7,6 +7,7 @@
 //! | `slots` | the slots that a cluster assigns, and their migration |
 //! | `member_feed`, `member_link` | the two ends of the link to a member of a group |
 //! | `replica_link`, `replica_actor` | a primary's connection to one replica, and its actor |
+//! | `link_pace` | how that connection slows writers down |
 //! | `send_snapshot` | a full sync on that connection |
 //! | `version_probe` | which snapshots a Redis replica reads |
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
@@ -16,6 +17,7 @@
 //! | `cut_back` | how a member drops the end of its log |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
+//! | `parse_ahead` | another core prepares the next batches |
 //! | `engine_batch` | where such a batch ends with a storage engine |
 //! | `switchover` | a FAILOVER before a promotion by Sentinel |
 //! | `lag_probe` | how old a replica's data is |
@@ -35,10 +37,12 @@ mod file_backlog;
 mod following;
 mod heartbeat;
 mod lag_probe;
+mod link_pace;
 mod member_feed;
 mod member_link;
 mod migration;
 pub mod outgoing;
+mod parse_ahead;
 mod primary_link;
 mod receive_snapshot;
 mod replica_actor;
@@ -55,6 +59,7 @@ pub use migration::Migration;
 pub use outgoing::{admits_members, password_of};
 pub use replica_actor::{ReplicaConnection, adopt_replica};
 pub use role_actor::RoleActor;
+pub use slots::check_vacancy;
 pub use switchover::switch_over;
 
 use simurgh_cluster::replication::PeerError;

@@ -3,6 +3,7 @@
 use super::apply::StreamApplier;
 use super::cut_back::{CutBack, ask_for_fork};
 use super::outgoing::{password_of, timeout_of, user_of};
+use super::parse_ahead::{BatchLookups, ParseAhead};
 use super::{LinkError, unless};
 use crate::outgoing::connect_to;
 use crate::role::change_role;
@@ -18,7 +19,7 @@ use simurgh_node::client::Dispatch;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::{planted, rarely};
+use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::ancestry::Ancestry;
@@ -32,6 +33,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const READ_BYTES: usize = 128 << 10;
+/// A link that is behind reads so many times more at once, so that another core can parse ahead.
+const READ_FACTOR_BEHIND: usize = 8;
 /// The longest wait for bytes before the link checks its timers.
 const TICK: Duration = Duration::from_millis(100);
 /// The same while the link also waits for the disk or the end of a pause.
@@ -92,6 +95,8 @@ pub(super) struct PrimaryLink<'a> {
     /// In a group, the epoch that this link follows.
     pub member: Option<MemberClaim>,
     pub input: Vec<u8>,
+    /// The room for the next read.
+    read_bytes: usize,
     /// When something was last sent to the primary.
     pub sent_ns: u64,
     /// The earlier ids that the primary has named.
@@ -185,6 +190,7 @@ impl<'a> PrimaryLink<'a> {
             epoch,
             member,
             input: Vec::new(),
+            read_bytes: Knob::PrimaryRead.or(READ_BYTES),
             sent_ns: now_ns,
             ancestry: Ancestry::default(),
             asks_for_fork: false,
@@ -335,28 +341,44 @@ impl<'a> PrimaryLink<'a> {
         splitter: &mut CommandSplitter,
         applier: &mut StreamApplier,
     ) -> Result<Applied, LinkError> {
+        let (input, mut ahead) = (Arc::new(std::mem::take(&mut self.input)), None::<ParseAhead>);
         let (mut applied, began_ns) = (0, time::monotonic_ns());
         let outcome = loop {
-            // The same bytes would come again, so only a full sync gets past them.
-            let split = splitter.split(&self.input[applied..]).inspect_err(|_| match self.member {
-                Some(_) => self.node.store.commitment.set_needs_full_sync(true),
-                None => self.node.store.stream.forget_history(),
-            });
-            let Some(commands) = split? else { break Applied::All };
-            match applier.apply(commands).await? {
-                0 => break Applied::UntilStall,
-                bytes => applied += bytes,
+            let rest = &input[applied..];
+            let bytes = if let Some(batch) = ahead.as_mut().and_then(|ahead| ahead.take(applied)) {
+                sometimes!(BatchParsedAhead);
+                applier.apply(batch.outline.commands(rest), &batch.lookups).await?
+            } else {
+                let Some(commands) = splitter.split(rest).inspect_err(|_| self.give_up_stream())? else {
+                    break Applied::All;
+                };
+                let batch_bytes = commands.bytes.len();
+                ahead = ahead.or_else(|| ParseAhead::begin(self.node, &input, applied + batch_bytes, batch_bytes));
+                applier.apply(commands, &BatchLookups::of(self.node, commands)).await?
+            };
+            if bytes == 0 {
+                break Applied::UntilStall;
             }
+            applied += bytes;
             core::yield_now().await;
             if time::monotonic_ns() - began_ns >= APPLY_NS_MAX {
                 break Applied::UntilReportIsDue;
             }
         };
+        self.input = Arc::unwrap_or_clone(input);
         self.input.drain(..applied);
         if applied > 0 {
-            self.input.shrink_to(4 * Knob::PrimaryRead.or(READ_BYTES));
+            self.input.shrink_to(4 * self.read_bytes);
         }
         Ok(outcome)
+    }
+
+    /// The same malformed bytes would come again, so only a full sync gets past them.
+    fn give_up_stream(&self) {
+        match self.member {
+            Some(_) => self.node.store.commitment.set_needs_full_sync(true),
+            None => self.node.store.stream.forget_history(),
+        }
     }
 
     pub fn set_stage(&self, stage: UpstreamStage) {
@@ -374,12 +396,15 @@ impl<'a> PrimaryLink<'a> {
 
     /// Adds to the input what arrives within `patience`.
     pub async fn receive(&mut self, patience: Duration) -> Result<(), LinkError> {
-        self.input.reserve(Knob::PrimaryRead.or(READ_BYTES));
+        self.input.reserve(self.read_bytes);
         let Ok(read) = time::timeout(patience, self.socket.read_into(&mut self.input)).await else {
             let is_late = seconds_since(self.heard_ns) > self.patience().as_secs();
             return if is_late { Err(LinkError::Timeout) } else { Ok(()) };
         };
         let count = Some(read?).filter(|&count| count > 0).ok_or(LinkError::Closed)?;
+        let usual_bytes = Knob::PrimaryRead.or(READ_BYTES);
+        let is_behind = count >= usual_bytes && !self.node.store.replication.peers().is_receiving_snapshot();
+        self.read_bytes = if is_behind { usual_bytes * READ_FACTOR_BEHIND } else { usual_bytes };
         self.note_heard();
         self.node.stats.total_net_input_bytes.add(count as u64);
         self.node.stats.total_net_repl_input_bytes.add(count as u64);

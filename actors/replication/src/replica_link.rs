@@ -4,6 +4,7 @@
 //! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
 
 use super::file_backlog::{FileBacklog, WINDOW_BYTES};
+use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
 use super::{LinkError, unless};
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
@@ -48,6 +49,7 @@ pub(super) struct ReplicaLink<'a> {
     /// Takes the place of the subscription while the replica is further behind than memory reaches.
     files: Option<FileBacklog<'a>>,
     pub is_streaming: bool,
+    pace: LinkPace<'a>,
     socket: &'a mut NetStream,
     input: Vec<u8>,
     tick: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -76,6 +78,7 @@ pub(super) async fn serve_replica(
         feed: MemberFeed::default(),
         files: None,
         is_streaming: false,
+        pace: LinkPace::new(&node.store.stream, client.id),
         socket,
         input,
         tick: Box::pin(time::sleep(TICK)),
@@ -222,6 +225,7 @@ impl ReplicaLink<'_> {
                 };
             }
             let bytes = self.wait(files.read()).await??;
+            self.pace.tell(self.throttles().then_some(files.offset));
             self.write_from_files(&bytes).await?;
         }
     }
@@ -262,11 +266,19 @@ impl ReplicaLink<'_> {
                 link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)
             });
             let position = read.await??;
+            let subscription = self.subscription.as_ref().filter(|_| self.throttles());
+            self.pace.tell(subscription.and_then(|subscription| subscription.offset().ok()));
             self.wait(node.store.log.until_promised(self.client.core(), self.promise(), position)).await?;
             self.write(&bytes).await?;
             // Lets this core's clients run, so that one write carries all their changes.
             core::yield_now().await;
         }
+    }
+
+    /// Whether writers wait for this replica. In a group they wait for the majority.
+    fn throttles(&self) -> bool {
+        let is_replica = self.request != SyncRequest::Legacy && self.profile.member.is_none();
+        is_replica && self.node.configuration.current().config.replication.throttle_bytes > 0
     }
 
     pub fn set_stage(&self, stage: ReplicaStage) {
@@ -319,6 +331,7 @@ impl ReplicaLink<'_> {
                 self.check_timeout()?;
                 self.check_ticket()?;
                 self.check_limits()?;
+                self.pace.check_stall(self.writing_since_ns);
             }
             poll(self, cx).map(Ok)
         })
@@ -340,10 +353,15 @@ impl ReplicaLink<'_> {
     fn take_reports(&mut self) -> Result<(), PeerError> {
         while let Some(report) = ReplicaReport::take(&mut self.input)? {
             self.has_acknowledged |= report.applied.is_some();
+            let mut has_applied_more = false;
             self.update(|replica| {
+                has_applied_more = report.applied > Some(replica.applied);
                 replica.applied = replica.applied.max(report.applied.unwrap_or(0));
                 replica.synced = replica.synced.max(report.synced);
             });
+            if has_applied_more {
+                self.pace.note_applied();
+            }
             let store = &self.node.store;
             if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
                 self.feed.answered_round = round;

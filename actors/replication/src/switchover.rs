@@ -17,6 +17,7 @@ use std::time::Duration;
 /// A primary that is silent for this part of the timeout counts as dead, so an automatic failover is hardly delayed.
 const GREETING_SHARE: u32 = 4;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const NOT_ONLINE: &str = "replica is not online";
 /// Sentinel sees a promotion within one second, and tells the other Sentinels within two more.
 const ANNOUNCEMENT: Duration = Duration::from_secs(3);
 
@@ -63,7 +64,13 @@ async fn request_failover(node: &Node, primary: &HostPort, timeout: Duration) ->
         (None, Address::Unix(path)) => path,
     };
     let (port, ms) = (live.config.replication.announced_port.to_string(), timeout.as_millis().to_string());
-    ask(node, &mut socket, &["FAILOVER", "TO", &host, &port, "TIMEOUT", &ms], b"+").await?;
+    while let Err(error) = ask(node, &mut socket, &["FAILOVER", "TO", &host, &port, "TIMEOUT", &ms], b"+").await {
+        // Redis counts a replica that has just loaded its snapshot as online only once the child that sent it has ended.
+        if !matches!(&error, LinkError::Refused(why) if why.contains(NOT_ONLINE)) {
+            return Err(error);
+        }
+        time::sleep(POLL_INTERVAL).await;
+    }
     // The own promotion comes too early as a signal: Sentinel's CLIENT KILL could still cut the old primary's handshake.
     while ask(node, &mut socket, &["INFO", "replication"], b"master_failover_state:").await? != b"no-failover" {
         time::sleep(POLL_INTERVAL).await;

@@ -36,7 +36,7 @@ use std::rc::Rc;
 /// Whether this build runs WebAssembly.
 pub const HAS_WASM: bool = cfg!(feature = "wasm");
 
-/// The most bytes of a script's reply, of a command's arguments and of an encoded document, and the default of [`Host::memory_max`].
+/// The default of [`Host::memory_max`]. A script's reply, a command's arguments and an encoded document have the lower of the two.
 /// (Less in this crate's own tests, which would take minutes to fill so much.)
 pub const MEMORY_MAX: usize = if cfg!(test) { 32 << 20 } else { 256 << 20 };
 
@@ -103,6 +103,11 @@ pub trait Host {
 pub trait Watchdog {
     /// Whether the script must stop. Polled at a fixed interval of instructions.
     fn is_killed(&self) -> bool;
+
+    /// The same for work that is no instruction, such as matching a pattern. A step takes about as long as an instruction.
+    fn spend(&self, _steps: u64) -> bool {
+        self.is_killed()
+    }
 
     /// The engine begins or ends loading the library of the function that is to run.
     fn note_loading(&self, _is_loading: bool) {}

@@ -3,15 +3,16 @@
 //! arenas however many threads there are; most allocations come from a thread's own cache.
 #![allow(unsafe_code)]
 
-use simurgh_kernel::large_move::move_bytes;
+use simurgh_kernel::large_move::{discard, move_bytes};
 use simurgh_system::{Allocator, AllocatorFigures};
 use std::alloc::{GlobalAlloc, Layout};
 use std::slice;
+use std::sync::LazyLock;
 use tikv_jemalloc_ctl::{background_thread, epoch, stats};
 use tikv_jemallocator::Jemalloc;
 
-/// From this size on, an allocation that moves gives its old pages back while it is copied.
-const LARGE_MOVE_BYTES_MIN: usize = 32 << 20;
+/// From this size on, an allocation that moves gives its old pages back while it is copied, and one that shrinks gives its end back at once.
+const LARGE_MOVE_BYTES_MIN: usize = 8 << 20;
 
 #[global_allocator]
 static ALLOCATOR: FineJemalloc = FineJemalloc;
@@ -45,8 +46,13 @@ unsafe impl GlobalAlloc for FineJemalloc {
         // SAFETY: the caller passes the layout of the allocation, and a size that is valid when it is rounded up.
         unsafe {
             let size = Layout::from_size_align_unchecked(size, layout.align()).pad_to_align().size();
-            if layout.size() >= LARGE_MOVE_BYTES_MIN && size > layout.pad_to_align().size() {
-                return checked(grow_large(pointer, layout.pad_to_align(), size));
+            if layout.size() >= LARGE_MOVE_BYTES_MIN {
+                if size > layout.pad_to_align().size() {
+                    return checked(grow_large(pointer, layout.pad_to_align(), size));
+                }
+                // A failed shrink ends the process, so nobody reads the end again.
+                let end = layout.size().saturating_sub(size);
+                discard(slice::from_raw_parts_mut(pointer.add(layout.size() - end).cast(), end));
             }
             checked(Jemalloc.realloc(pointer, layout.pad_to_align(), size))
         }
@@ -114,7 +120,7 @@ fn allocated() -> usize {
 }
 
 /// The allocator as the node uses it.
-pub const HOOKS: Allocator = Allocator { allocated, page_bytes, figures, report, purge };
+pub const HOOKS: Allocator = Allocator { allocated, page_bytes, figures, report, purge, is_sparse, use_thread_cache };
 
 fn page_bytes() -> usize {
     // SAFETY: this control has the type `size_t`.
@@ -155,6 +161,69 @@ fn purge() {
             0,
         )
     };
+}
+
+/// What jemalloc says of the slab around an address, and of all slabs of its size class.
+#[derive(Default)]
+#[repr(C)]
+struct Utilization {
+    /// The slab that the next allocations come from.
+    current: usize,
+    free: usize,
+    regions: usize,
+    slab_bytes: usize,
+    free_of_class: usize,
+    regions_of_class: usize,
+}
+
+/// The numbers of a control's name, which save looking it up each time.
+struct Control([usize; 3], usize);
+
+impl Control {
+    fn named(name: &std::ffi::CStr) -> Self {
+        let mut control = Self([0; 3], 3);
+        // SAFETY: the array has as many places as the length says.
+        unsafe { tikv_jemalloc_sys::mallctlnametomib(name.as_ptr(), control.0.as_mut_ptr(), &raw mut control.1) };
+        control
+    }
+
+    /// # Safety
+    /// The control answers this address with a `T`.
+    unsafe fn ask<T: Default>(&self, mut address: *const u8) -> Option<T> {
+        let (mut answer, mut length) = (T::default(), size_of::<T>());
+        let (question, into) = ((&raw mut address).cast(), (&raw mut answer).cast());
+        // SAFETY: both pointers have the lengths that go with them.
+        let status = unsafe {
+            tikv_jemalloc_sys::mallctlbymib(
+                self.0.as_ptr(),
+                self.1,
+                into,
+                &raw mut length,
+                question,
+                size_of::<usize>(),
+            )
+        };
+        (status == 0).then_some(answer)
+    }
+}
+
+/// A slab is emptied unless it is clearly fuller than the average of its class, or is the one that is being filled.
+fn is_sparse(address: *const u8) -> bool {
+    static CONTROLS: LazyLock<[Control; 2]> =
+        LazyLock::new(|| [c"arenas.lookup", c"experimental.utilization.query"].map(Control::named));
+    let [arena, utilization] = &*CONTROLS;
+    // SAFETY: the first control takes any address, and fails for one that is not jemalloc's. The second needs one that is.
+    let found = unsafe { arena.ask::<u32>(address).and_then(|_| utilization.ask::<Utilization>(address)) };
+    found.is_some_and(|it| {
+        let is_current = (it.current..it.current + it.slab_bytes).contains(&address.addr());
+        let (used, used_of_class) = (it.regions - it.free, it.regions_of_class.saturating_sub(it.free_of_class));
+        it.free > 0 && !is_current && 8 * used * it.regions_of_class <= 9 * used_of_class * it.regions
+    })
+}
+
+fn use_thread_cache(is_used: bool) {
+    // SAFETY: this control has the type `bool`.
+    let _ = unsafe { tikv_jemalloc_ctl::raw::write(b"thread.tcache.enabled\0", is_used) };
 }
 
 #[cfg(test)]

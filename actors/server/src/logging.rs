@@ -8,7 +8,7 @@ use simurgh_tools::sources::path_of;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tracing::{Level, Metadata};
@@ -86,13 +86,26 @@ impl MakeWriter<'_> for QueueWriter {
 
 impl Write for QueueWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        self.0.push(self.1, line);
+        if self.1 > Level::WARN || !repeats_damage(line) {
+            self.0.push(self.1, line);
+        }
         Ok(line.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
+}
+
+/// fjall reports a damaged block at each read of it. One such line in ten seconds is enough.
+fn repeats_damage(line: &[u8]) -> bool {
+    const PAUSE_NS: u64 = 10_000_000_000;
+    static NEXT_AT_NS: AtomicU64 = AtomicU64::new(0);
+    if !String::from_utf8_lossy(line).contains("Checksum mismatch for block") {
+        return false;
+    }
+    let now_ns = simurgh_kernel::time::monotonic_ns();
+    NEXT_AT_NS.fetch_update(Relaxed, Relaxed, |at_ns| (now_ns >= at_ns).then_some(now_ns + PAUSE_NS)).is_err()
 }
 
 /// Whether the log goes to a file or to syslog. Errors for standard error are then logged too: a daemon has no standard error.

@@ -6,6 +6,7 @@ mod check_config;
 mod data_folder;
 mod engine_export;
 mod logging;
+mod memory_room;
 mod open_files;
 mod preflight;
 mod secrets;

@@ -27,6 +27,7 @@ pub fn enter_and_check(settings: &mut ConfigValues) -> Result<(PathBuf, Prefligh
         });
     }
     found.errors.extend(crate::address_space::refusal(&config));
+    found.warnings.extend(crate::memory_room::warnings(&config));
     let engine = config.storage_engine.and_then(|name| name.parse().ok());
     found
         .errors

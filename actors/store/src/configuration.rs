@@ -51,6 +51,7 @@ impl Live {
             expires_nested: settings.on(ConfigKey::LazyexpireNestedArbitraryKeys),
             packing: config.packing.clone(),
             events: Class::of_letters(&config.notify_keyspace_events),
+            filters: settings.filter_defaults(),
             trust: Trust { any_sum: debugged.any_sum, any_version: config.rdb_any_version },
         };
         // Another node has accepted these commands, whatever `proto-max-bulk-len` is here.
@@ -93,6 +94,9 @@ fn access_policy(config: &Config) -> AccessPolicy {
 /// Gets each new version during the probation of an upgrade.
 pub trait SettingsMirror: Send + Sync + std::fmt::Debug {
     fn settings(&self, settings: &ConfigValues);
+
+    /// The files are about to get a format that the other process cannot read.
+    fn format_changes(&self);
 }
 
 /// The configuration of a node.
@@ -157,6 +161,11 @@ impl Configuration {
 
     pub fn set_mirror(&self, mirror: Option<Arc<dyn SettingsMirror>>) {
         *self.mirror.lock() = mirror;
+    }
+
+    /// The other process of an upgrade.
+    pub fn mirror(&self) -> Option<Arc<dyn SettingsMirror>> {
+        self.mirror.lock().clone()
     }
 
     /// Changes the DEBUG settings.

@@ -9,6 +9,12 @@ pub struct ProtocolVersion(pub u8);
 impl ProtocolVersion {
     pub(super) const V3: Self = Self(3);
     pub(super) const V4: Self = Self(4);
+
+    /// Whether the map notes that the target of a migration has found the slots empty.
+    #[must_use]
+    pub fn notes_acceptance(self) -> bool {
+        self >= Self::V4
+    }
 }
 
 impl fmt::Display for ProtocolVersion {

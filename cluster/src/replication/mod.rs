@@ -26,7 +26,7 @@ pub use insertions::StreamInsertions;
 pub use payload::{EOF_MARK_BYTES, PayloadFrame};
 pub use profile::{FieldExpirySupport, MemberClaim, ReplicaProfile, SnapshotFilter};
 pub use report::ReplicaReport;
-pub use splitter::{CommandSplitter, StreamCommands};
+pub use splitter::{BatchOutline, CommandSplitter, StreamCommands};
 
 /// The longest reply line that a peer may send.
 const LINE_BYTES_MAX: usize = 4096;

@@ -43,7 +43,29 @@ pub struct StreamCommands<'a> {
     ends: &'a [CommandEnd],
 }
 
+/// A batch without its bytes, which can move to another thread.
+#[derive(Debug)]
+pub struct BatchOutline {
+    ranges: Vec<Range>,
+    ends: Vec<CommandEnd>,
+}
+
+impl BatchOutline {
+    /// The batch, given the input that it was split from.
+    #[must_use]
+    pub fn commands<'a>(&'a self, input: &'a [u8]) -> StreamCommands<'a> {
+        let length = self.ends.last().map_or(0, |last| last.byte);
+        StreamCommands { bytes: &input[..length], ranges: &self.ranges, ends: &self.ends }
+    }
+}
+
 impl<'a> StreamCommands<'a> {
+    /// Copies all but the bytes.
+    #[must_use]
+    pub fn outline(self) -> BatchOutline {
+        BatchOutline { ranges: self.ranges.to_vec(), ends: self.ends.to_vec() }
+    }
+
     /// The arguments and the bytes of each command.
     pub fn iter(self) -> impl Iterator<Item = (Args<'a>, &'a [u8])> {
         self.ends.iter().scan(CommandEnd::default(), move |previous, end| {
@@ -108,7 +130,7 @@ impl CommandSplitter {
 }
 
 /// The number in the line at `at`, which begins with `kind`, and where the line ends.
-#[inline]
+#[inline(always)]
 fn header(input: &[u8], at: usize, kind: u8) -> Result<Option<(u64, usize)>, PeerError> {
     let digit = |byte: u8| u64::from(byte - b'0');
     match input[at..] {

@@ -196,6 +196,12 @@ impl UserLimits {
         self.usage.bytes.charge(bytes, self.values[UserLimit::Bandwidth as usize], now_ns);
     }
 
+    /// `maxreply`, if it is set.
+    #[must_use]
+    pub fn reply_bytes_max(&self) -> Option<u64> {
+        Some(self.values[UserLimit::Reply as usize]).filter(|most| *most > 0)
+    }
+
     /// Refuses a reply that is too long.
     pub fn check_reply(&self, bytes: u64) -> Result<(), CommandError> {
         let most = self.values[UserLimit::Reply as usize];

@@ -35,6 +35,10 @@ pub enum Effort {
     StringGrowth,
     /// The product of the lengths of two strings.
     StringProduct,
+    /// With `string-compression`: the compressed strings under its arguments.
+    Decompression,
+    /// With `string-compression`: the bytes of its arguments.
+    Compression,
     /// The bytes before the wanted bit.
     BitSearch,
     /// The registers of a HyperLogLog for each argument.

@@ -50,6 +50,10 @@ fn keys_of(catalog: Catalog<'_>, request: &Args<'_>) -> Result<Vec<KeyPosition>,
         Some(Command::Data(DataCommand::Georadius | DataCommand::Georadiusbymember)) => {
             keys(spec, request).unwrap_or_else(|_| radius_keys(request))
         }
+        // Its sources are optional.
+        Some(Command::Data(DataCommand::Pfmerge)) if request.len() == 2 => {
+            vec![KeyPosition { index: 1, flags: spec.keys[0].flags }]
+        }
         _ => keys(spec, request).unwrap_or_default(),
     };
     if keys.is_empty() && !spec.flags.contains(CommandFlags::NO_MANDATORY_KEYS) {

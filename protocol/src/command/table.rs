@@ -64,6 +64,13 @@ impl Command {
         self.spec().traits.contains(traits)
     }
 
+    /// Whether it may give its core to others in the middle, and so runs in a fiber.
+    #[inline]
+    #[must_use]
+    pub fn may_suspend(self) -> bool {
+        self.spec().traits.intersects(CommandTraits::SUSPENDING) || matches!(self, Self::Plugin(_))
+    }
+
     /// Whether its row lets `sender` send it.
     #[inline]
     pub fn may_come_from(self, sender: Senders) -> bool {

@@ -17,6 +17,7 @@ mod cluster;
 mod document;
 mod encoding;
 mod events;
+mod filters;
 mod memory;
 mod names;
 mod packing;
@@ -37,9 +38,10 @@ mod tests;
 
 pub use choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
 pub use cluster::ClusterConfig;
+pub use filters::FilterDefaults;
 pub use memory::memory_of;
 pub use names::ConfigNames;
-pub use packing::Packing;
+pub use packing::{Packing, StringCodec};
 pub use redis_conf::{
     Applied, ConfigLine, ConfigReader, INCLUDE_DEPTH_MAX, LINES_MAX, LineError, ReadFiles, VARIABLE_PREFIX, read_lines,
 };

@@ -3,9 +3,20 @@
 use super::ConfigValues;
 use super::table::ConfigKey;
 
+/// How `string-compression` compresses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StringCodec {
+    /// `lz4`, the faster one.
+    Lz4,
+    /// `deflate`, the denser one.
+    Deflate,
+}
+
 /// The limits, by type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Packing {
+    /// `string-compression`.
+    pub string_codec: Option<StringCodec>,
     /// `hash-max-listpack-entries`.
     pub hash_entries: u64,
     /// `hash-max-listpack-value`, in bytes.
@@ -48,6 +59,11 @@ impl ConfigValues {
     /// The limits as the settings have them.
     pub(super) fn packing(&self) -> Packing {
         Packing {
+            string_codec: match self.choice(ConfigKey::StringCompression) {
+                "lz4" => Some(StringCodec::Lz4),
+                "deflate" => Some(StringCodec::Deflate),
+                _ => None,
+            },
             hash_entries: self.number(ConfigKey::HashMaxListpackEntries),
             hash_value: self.number(ConfigKey::HashMaxListpackValue),
             list_size: self.number(ConfigKey::ListMaxListpackSize),

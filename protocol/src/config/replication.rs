@@ -97,6 +97,8 @@ pub struct ReplicationConfig {
     pub ignores_max_memory: bool,
     /// `replica-max-lag-ms`; 0 for no bound.
     pub read_lag_ms_max: i64,
+    /// `repl-throttle-bytes`.
+    pub throttle_bytes: u64,
     /// `replica-priority`.
     pub priority: u64,
     /// `replica-read-only`.
@@ -119,6 +121,7 @@ impl ConfigValues {
             lag_seconds_max: self.number(ConfigKey::MinReplicasMaxLag),
             stops_on_error: self.choice(ConfigKey::PropagationErrorBehavior) != "ignore",
             backlog_bytes: self.number(ConfigKey::ReplBacklogSize),
+            throttle_bytes: self.number(ConfigKey::ReplThrottleBytes),
             backlog_seconds: self.number(ConfigKey::ReplBacklogTtl),
             gathers_packets: self.on(ConfigKey::ReplDisableTcpNodelay),
             is_diskless: self.on(ConfigKey::ReplDisklessSync),

@@ -164,6 +164,8 @@ pub enum TextRule {
     EventClasses,
     /// Letters, digits, hyphens and dots.
     HostName,
+    /// A number above 0 and below 1.
+    Rate,
 }
 
 /// The least and the largest value, both included.

@@ -29,7 +29,6 @@ const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 const NO_CLUSTER: &str = "see docs/cluster.md for what a cluster does instead";
 const NO_GOSSIP: &str = "nodes agree by Raft and have no gossip; see the group-* directives";
 const NO_TYPE: &str = "this data type is not built yet";
-const NO_DEFRAG: &str = "memory is not defragmented";
 const NO_RDMA: &str = "RDMA is not supported";
 const NO_MPTCP: &str = "connections use ordinary TCP";
 const NO_FORK: &str = "there is no child process";
@@ -302,8 +301,8 @@ rows! {
     EngineMaxSize => memory("engine-max-size", "0", SIZE);
     /// The storage engine's own cache of blocks, which is part of `maxmemory`; 0 means a sixteenth of that, or 32 MiB without it.
     EngineCacheSize => memory("engine-cache-size", "0", SIZE).own_start_only();
-    /// Writes that add data are refused while the engine's disk has less room than this, so that deleting still works. 0 means an
-    /// eighth of the engine's files, at most 4 GiB, plus room for two checkpoints.
+    /// Writes that add data are refused while the engine's disk has less room than this, so that deleting still works. 0 means
+    /// half of the engine's files up to 64 MiB, or an eighth up to 4 GiB if that is more, plus room for two checkpoints.
     EngineDiskReserve => memory("engine-disk-reserve", "0", SIZE);
     /// The seconds for which `simurgh restore` can undo a flush, unless a checkpoint is needed earlier. Up to 64 MiB of files stay
     /// for at least five minutes, unless this is 0.
@@ -336,22 +335,22 @@ rows! {
     ActiveRehashing => switch("activerehashing", "yes").no_meaning("tables are small and grow on their own");
     /// Let the allocator return memory in the background.
     JemallocBgThread => switch("jemalloc-bg-thread", "yes").no_meaning("the allocator's background thread always runs");
-    /// Defragment memory.
-    ActiveDefrag => switch("activedefrag", "no").no_meaning(NO_DEFRAG);
-    /// When defragmentation starts.
-    ActiveDefragIgnoreBytes => memory("active-defrag-ignore-bytes", "100mb", Bounds::new(1, i64::MAX)).no_meaning(NO_DEFRAG);
-    /// The fragmentation at which it starts.
-    ActiveDefragThresholdLower => integer("active-defrag-threshold-lower", "10", Bounds::new(0, 1000)).no_meaning(NO_DEFRAG);
-    /// The fragmentation at which it works hardest.
-    ActiveDefragThresholdUpper => integer("active-defrag-threshold-upper", "100", Bounds::new(0, 1000)).no_meaning(NO_DEFRAG);
-    /// Its least share of a core.
-    ActiveDefragCycleMin => integer("active-defrag-cycle-min", "1", Bounds::new(1, 99)).no_meaning(NO_DEFRAG);
-    /// Its largest share of a core.
-    ActiveDefragCycleMax => integer("active-defrag-cycle-max", "25", Bounds::new(1, 99)).no_meaning(NO_DEFRAG);
-    /// How long it works at once.
-    ActiveDefragCycleUs => integer("active-defrag-cycle-us", "500", Bounds::new(0, 100_000)).no_meaning(NO_DEFRAG);
-    /// How large a value it handles at once.
-    ActiveDefragMaxScanFields => integer("active-defrag-max-scan-fields", "1000", Bounds::new(1, i64::MAX)).no_meaning(NO_DEFRAG);
+    /// Move values out of sparsely used pages, so that the allocator can give those back.
+    ActiveDefrag => switch("activedefrag", "no");
+    /// The wasted bytes below which nothing is defragmented.
+    ActiveDefragIgnoreBytes => memory("active-defrag-ignore-bytes", "100mb", Bounds::new(1, i64::MAX));
+    /// The waste, in percent of the memory in use, at which defragmentation starts.
+    ActiveDefragThresholdLower => integer("active-defrag-threshold-lower", "10", Bounds::new(0, 1000));
+    /// The waste in percent at which defragmentation works hardest.
+    ActiveDefragThresholdUpper => integer("active-defrag-threshold-upper", "100", Bounds::new(0, 1000));
+    /// The least share of one processor for defragmentation, in percent.
+    ActiveDefragCycleMin => integer("active-defrag-cycle-min", "1", Bounds::new(1, 99));
+    /// The largest such share.
+    ActiveDefragCycleMax => integer("active-defrag-cycle-max", "25", Bounds::new(1, 99));
+    /// For how many microseconds defragmentation holds a shard at once.
+    ActiveDefragCycleUs => integer("active-defrag-cycle-us", "500", Bounds::new(0, 100_000));
+    /// How many elements of a collection defragmentation handles between two looks at the clock.
+    ActiveDefragMaxScanFields => integer("active-defrag-max-scan-fields", "1000", Bounds::new(1, i64::MAX));
 
     // The append-only file and snapshots.
 
@@ -447,6 +446,9 @@ rows! {
 
     // Data types.
 
+    /// Compresses strings of 128 bytes to 64 KiB in memory. `lz4` is faster, and `deflate` saves more. A new value applies to strings
+    /// that are written or loaded later.
+    StringCompression => choice("string-compression", "no", &["no", "lz4", "deflate"]);
     /// How many fields a compact hash has.
     HashMaxListpackEntries => integer("hash-max-listpack-entries", "512", SIZE).aliases(&["hash-max-ziplist-entries"]);
     /// How long a value in a compact hash is.
@@ -520,6 +522,9 @@ rows! {
     ReplPingReplicaPeriod => integer("repl-ping-replica-period", "10", POSITIVE).aliases(&["repl-ping-slave-period"]);
     /// Send the snapshot beside the stream.
     ReplRdbChannel => switch("repl-rdb-channel", "yes").hidden().no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
+    /// A primary slows writing clients down while a replica lacks more than this; 0 means never. Keep it below the replicas'
+    /// `client-output-buffer-limit`.
+    ReplThrottleBytes => memory("repl-throttle-bytes", "0", LONG).effect(ConfigEffect::LimitClients);
     /// After how many seconds a silent link is given up.
     ReplTimeout => integer("repl-timeout", "60", POSITIVE);
     /// The address that a replica announces.
@@ -672,6 +677,25 @@ rows! {
     StreamIdmpDuration => integer("stream-idmp-duration", "100", Bounds::new(1, 86_400)).hidden();
     /// How many idempotent ids XADD remembers of each producer, unless XCFGSET has set that for the stream.
     StreamIdmpMaxsize => integer("stream-idmp-maxsize", "100", Bounds::new(1, 10_000)).hidden();
+
+    // Redis's module `bf`.
+
+    /// The rate of false positives of a Bloom filter that its first item creates: above 0 and below 1.
+    BfErrorRate => special("bf-error-rate", "0.01", ConfigKind::Text(TextRule::Rate));
+    /// The capacity of such a Bloom filter.
+    BfInitialSize => integer("bf-initial-size", "100", Bounds::new(1, 1 << 30));
+    /// By which factor a new Bloom filter grows. With 0 it does not.
+    BfExpansionFactor => integer("bf-expansion-factor", "2", Bounds::new(0, 32_768));
+    /// The capacity of a cuckoo filter that its first item creates. It is at least twice the bucket size.
+    CfInitialSize => integer("cf-initial-size", "1024", Bounds::new(1, 1 << 30));
+    /// The items in a bucket of a new cuckoo filter.
+    CfBucketSize => integer("cf-bucket-size", "2", Bounds::new(1, 255));
+    /// How often a new cuckoo filter moves items to make room before it grows.
+    CfMaxIterations => integer("cf-max-iterations", "20", Bounds::new(1, 65_535));
+    /// By which factor a new cuckoo filter grows. With 0 it does not.
+    CfExpansionFactor => integer("cf-expansion-factor", "1", Bounds::new(0, 32_768));
+    /// With so many layers, a cuckoo filter takes no more items.
+    CfMaxExpansions => integer("cf-max-expansions", "32", Bounds::new(1, 65_536));
 
     // TLS.
 

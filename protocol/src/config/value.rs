@@ -244,6 +244,8 @@ const UNKNOWN_EVENT_CLASS: &str = "Invalid event class character. Use 'Ag$lshzxe
 fn check_text(name: &'static str, rule: TextRule, word: &[u8]) -> Result<(), ValueError> {
     match rule {
         TextRule::Any | TextRule::EventClasses => Ok(()),
+        TextRule::Rate if crate::number::parse_f64(word).is_some_and(|rate| rate > 0.0 && rate < 1.0) => Ok(()),
+        TextRule::Rate => Err(ValueError::Other("argument must be a number above 0 and below 1")),
         TextRule::FileName => check_name(name, "filename", word),
         TextRule::FolderName => check_name(name, "dirname", word),
         TextRule::HostName if word.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(byte)) => Ok(()),

@@ -11,7 +11,7 @@ mod small;
 mod words;
 
 pub use args::{Args, Range};
-pub use reply::{Protocol, Reply, encode_command};
+pub use reply::{GrowthWatch, Protocol, Reply, encode_command};
 pub use request::{ARGUMENT_MAX, Limits, Progress, ProtocolError, Request, RequestParser};
 pub use small::RequestHead;
 pub use words::WordBuffer;

@@ -2,11 +2,18 @@
 //!
 //! A handler writes types (`map`, `null`, `double`), and the writer picks their form for the client's protocol. Line
 //! ends are removed from error and status lines, so that one reply can never become two (CVE-2025-67733).
+//! `budget.rs` bounds the buffer.
 
 use crate::shared_bytes::SharedBytes;
 use std::collections::VecDeque;
 
 mod attachments;
+mod budget;
+
+pub use budget::GrowthWatch;
+
+/// The most bytes of a header or a number, with its line end.
+const SHORT_BYTES: usize = 32;
 
 /// The version a client chose with `HELLO`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +31,9 @@ pub struct Reply {
     protocol: Protocol,
     /// The length beyond which the output will be discarded.
     end: usize,
-    is_stopped: bool,
+    /// Where the first write was left out.
+    stopped_at: Option<usize>,
+    growth: Option<std::sync::Arc<dyn GrowthWatch>>,
     /// Large strings that are sent from their own buffers, each with the offset in `out` that it precedes.
     attachments: VecDeque<(usize, SharedBytes)>,
     attached_bytes: usize,
@@ -45,35 +54,12 @@ impl Reply {
             out: Vec::new(),
             protocol,
             end: usize::MAX,
-            is_stopped: false,
+            stopped_at: None,
+            growth: None,
             attachments: VecDeque::new(),
             attached_bytes: 0,
             takes_attachments: false,
         }
-    }
-
-    /// Sets the length at which the client will be disconnected, so that a very long reply can stop early.
-    pub fn give_up_at(&mut self, end: usize) {
-        self.end = end;
-    }
-
-    /// Whether there is such a length.
-    #[must_use]
-    pub fn has_end(&self) -> bool {
-        self.end != usize::MAX
-    }
-
-    /// Whether there is no use in going on; then the reply is not whole, and must not be sent.
-    #[inline]
-    pub fn stops(&mut self) -> bool {
-        self.is_stopped |= self.out.len() > self.end;
-        self.is_stopped
-    }
-
-    /// Whether a reply was left unfinished.
-    #[must_use]
-    pub fn is_stopped(&self) -> bool {
-        self.is_stopped
     }
 
     /// The protocol in use.
@@ -119,6 +105,7 @@ impl Reply {
     /// Takes back everything behind `length`: a reply that turned out different, or that `CLIENT REPLY` suppresses.
     pub fn truncate(&mut self, length: usize) {
         self.out.truncate(length);
+        self.stopped_at.take_if(|at| *at >= length);
         if self.attached_bytes > 0 {
             self.drop_attachments_after(length);
         }
@@ -128,45 +115,65 @@ impl Reply {
         self.protocol == Protocol::Resp3
     }
 
+    /// Bytes that are in the form of the protocol already.
+    #[inline]
+    pub fn encoded(&mut self, bytes: &[u8]) {
+        if self.has_room(bytes.len()) {
+            self.out.extend_from_slice(bytes);
+        }
+    }
+
+    /// All replies of another buffer. If that has stopped, so does this one.
+    pub fn append(&mut self, other: &Self) {
+        if other.is_stopped() { self.stop() } else { self.encoded(other.bytes()) }
+    }
+
+    #[inline]
+    fn header(&mut self, kind: u8, number: usize) {
+        if self.has_room(SHORT_BYTES) {
+            write_header(&mut self.out, kind, number);
+        }
+    }
+
     /// `+OK`.
     pub fn ok(&mut self) {
-        self.out.extend_from_slice(b"+OK\r\n");
+        self.encoded(b"+OK\r\n");
     }
 
     /// A status line.
     pub fn simple(&mut self, text: &str) {
-        self.out.push(b'+');
-        self.line(text.as_bytes());
+        self.simple_bytes(text.as_bytes());
     }
 
     /// A status line whose bytes may be no UTF-8.
     pub fn simple_bytes(&mut self, text: &[u8]) {
-        self.out.push(b'+');
-        self.line(text);
+        if self.has_room(text.len() + 3) {
+            self.line(b'+', text);
+        }
     }
 
     /// An error line. `text` begins with its code, as in `ERR syntax error`.
     pub fn error(&mut self, text: impl std::fmt::Display) {
-        self.out.push(b'-');
-        let from = self.out.len();
-        use std::io::Write as _;
-        write!(self.out, "{text}").expect("writing to a vector cannot fail");
-        for byte in &mut self.out[from..] {
-            if matches!(byte, b'\r' | b'\n' | 0) {
-                *byte = b' ';
-            }
-        }
-        self.out.extend_from_slice(b"\r\n");
+        self.error_line(text.to_string().as_bytes());
     }
 
     /// An error line whose bytes may be no UTF-8. Line ends that a client's word has brought to its end are cut off.
     pub fn error_bytes(&mut self, text: &[u8]) {
-        self.out.push(b'-');
         let end = text.iter().rposition(|byte| !matches!(byte, b'\r' | b'\n')).map_or(0, |last| last + 1);
-        self.line(&text[..end]);
+        self.error_line(&text[..end]);
     }
 
-    fn line(&mut self, text: &[u8]) {
+    fn error_line(&mut self, mut text: &[u8]) {
+        // An error's code is never left out, because the statistics look at it.
+        if !self.has_room(text.len() + 3) {
+            text = &text[..text.iter().take(SHORT_BYTES).take_while(|byte| **byte != b' ').count()];
+            self.out.reserve_exact(text.len() + 3);
+        }
+        self.line(b'-', text);
+    }
+
+    fn line(&mut self, kind: u8, text: &[u8]) {
+        self.out.push(kind);
         self.out.extend(text.iter().map(|byte| if matches!(byte, b'\r' | b'\n' | 0) { b' ' } else { *byte }));
         self.out.extend_from_slice(b"\r\n");
     }
@@ -174,8 +181,9 @@ impl Reply {
     /// An integer.
     pub fn integer(&mut self, value: i64) {
         match value {
-            0 => self.out.extend_from_slice(b":0\r\n"),
-            1 => self.out.extend_from_slice(b":1\r\n"),
+            0 => self.encoded(b":0\r\n"),
+            1 => self.encoded(b":1\r\n"),
+            _ if !self.has_room(SHORT_BYTES) => {}
             _ => {
                 self.out.push(b':');
                 self.out.extend_from_slice(itoa::Buffer::new().format(value).as_bytes());
@@ -197,9 +205,8 @@ impl Reply {
     /// [`Reply::bulk`] without a call, for GET.
     #[inline(always)]
     pub fn bulk_inline(&mut self, bytes: &[u8]) {
-        if bytes.len() >= 100 {
-            // The buffer grows once, so the line end does not double it behind a long value.
-            self.out.reserve(bytes.len() + 32);
+        if !self.has_room(bytes.len().wrapping_add(SHORT_BYTES)) {
+            return;
         }
         write_header(&mut self.out, b'$', bytes.len());
         self.out.extend_from_slice(bytes);
@@ -213,6 +220,9 @@ impl Reply {
 
     /// A bulk string that is text for people: verbatim in RESP3.
     pub fn verbatim(&mut self, format: &str, text: &[u8]) {
+        if !self.has_room(text.len() + SHORT_BYTES) {
+            return;
+        }
         if self.is_resp3() {
             write_header(&mut self.out, b'=', text.len() + 4);
             self.out.extend_from_slice(format.as_bytes());
@@ -226,19 +236,19 @@ impl Reply {
 
     /// The null bulk string (`_` in RESP3).
     pub fn null(&mut self) {
-        self.out.extend_from_slice(if self.is_resp3() { b"_\r\n" } else { b"$-1\r\n" });
+        self.encoded(if self.is_resp3() { b"_\r\n" } else { b"$-1\r\n" });
     }
 
     /// The null array (`_` in RESP3).
     pub fn null_array(&mut self) {
-        self.out.extend_from_slice(if self.is_resp3() { b"_\r\n" } else { b"*-1\r\n" });
+        self.encoded(if self.is_resp3() { b"_\r\n" } else { b"*-1\r\n" });
     }
 
     /// A boolean; 1 or 0 in RESP2.
     pub fn boolean(&mut self, value: bool) {
         match (self.is_resp3(), value) {
-            (true, true) => self.out.extend_from_slice(b"#t\r\n"),
-            (true, false) => self.out.extend_from_slice(b"#f\r\n"),
+            (true, true) => self.encoded(b"#t\r\n"),
+            (true, false) => self.encoded(b"#f\r\n"),
             (false, _) => self.integer(i64::from(value)),
         }
     }
@@ -253,9 +263,11 @@ impl Reply {
 
     fn double_text(&mut self, text: &str) {
         if self.is_resp3() {
-            self.out.push(b',');
-            self.out.extend_from_slice(text.as_bytes());
-            self.out.extend_from_slice(b"\r\n");
+            if self.has_room(text.len() + 3) {
+                self.out.push(b',');
+                self.out.extend_from_slice(text.as_bytes());
+                self.out.extend_from_slice(b"\r\n");
+            }
         } else {
             self.bulk(text.as_bytes());
         }
@@ -263,28 +275,28 @@ impl Reply {
 
     /// The header of an array of `length` replies.
     pub fn array(&mut self, length: usize) {
-        write_header(&mut self.out, b'*', length);
+        self.header(b'*', length);
     }
 
     /// The header of a map of `length` pairs; a flat array in RESP2.
     pub fn map(&mut self, length: usize) {
         if self.is_resp3() {
-            write_header(&mut self.out, b'%', length);
+            self.header(b'%', length);
         } else {
-            write_header(&mut self.out, b'*', length * 2);
+            self.header(b'*', length * 2);
         }
     }
 
     /// The header of a set of `length` replies; an array in RESP2.
     pub fn set(&mut self, length: usize) {
         let kind = if self.is_resp3() { b'~' } else { b'*' };
-        write_header(&mut self.out, kind, length);
+        self.header(kind, length);
     }
 
     /// The header of an out-of-band push; an array in RESP2.
     pub fn push(&mut self, length: usize) {
         let kind = if self.is_resp3() { b'>' } else { b'*' };
-        write_header(&mut self.out, kind, length);
+        self.header(kind, length);
     }
 
     /// An array whose length is known only afterwards: call [`Reply::close_array`] with the returned mark.
@@ -297,14 +309,20 @@ impl Reply {
     pub fn close_array(&mut self, mark: usize, length: usize) {
         let mut header = Vec::with_capacity(16);
         write_header(&mut header, b'*', length);
-        self.out.splice(mark..mark, header);
+        self.insert_header(mark, header);
+    }
+
+    fn insert_header(&mut self, mark: usize, header: Vec<u8>) {
+        if self.has_room(header.len()) {
+            self.out.splice(mark..mark, header);
+        }
     }
 
     /// [`Reply::close_array`], of a set.
     pub fn close_set(&mut self, mark: usize, length: usize) {
         let mut header = Vec::with_capacity(16);
         write_header(&mut header, if self.is_resp3() { b'~' } else { b'*' }, length);
-        self.out.splice(mark..mark, header);
+        self.insert_header(mark, header);
     }
 
     /// [`Reply::close_array`], of a map of `length` pairs; a flat array in RESP2.
@@ -312,7 +330,7 @@ impl Reply {
         let mut header = Vec::with_capacity(16);
         let (kind, number) = if self.is_resp3() { (b'%', length) } else { (b'*', length * 2) };
         write_header(&mut header, kind, number);
-        self.out.splice(mark..mark, header);
+        self.insert_header(mark, header);
     }
 }
 

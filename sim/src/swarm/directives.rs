@@ -65,6 +65,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("client-output-buffer-limit", &["normal 8kb 0 0", "pubsub 2kb 1kb 1", "replica 20kb 0 0", "normal 0 1kb 1"]),
     ("maxmemory", &["15kb", "25kb", "40kb", "60kb"]),
     ("maxmemory-clients", &["0", "200kb", "1mb"]),
+    ("bf-error-rate", &["0.1", "0.001"]),
     ("plugin-fuel", &["100000", "4000000"]),
     ("script-max-memory", &["16mb", "1gb"]),
     ("simurgh-advertised-version", &["7.2.4"]),
@@ -86,6 +87,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("repl-timeout", &["2", "5"]),
     ("repl-ping-replica-period", &["1"]),
     ("repl-backlog-size", &["1", "16kb"]),
+    ("repl-throttle-bytes", &["0", "1", "200"]),
     ("repl-diskless-sync-delay", &["0", "1"]),
     ("replica-announce-ip", &["", "10.0.9.9"]),
     ("min-replicas-to-write", &["0", "0", "1"]),
@@ -116,6 +118,8 @@ const INTRUSIVE: &[&str] = &[
     "notify-keyspace-events",
     "tracking-table-max-keys",
     "hz",
+    "bf-*",
+    "cf-*",
 ];
 
 /// The numbers tried for any other numeric directive, as far as its bounds allow.

@@ -2,12 +2,12 @@
 //!
 //! RESTORE is recorded with a re-encoded payload and an absolute expiry.
 //! The original payload may have a version that the next reader refuses: Redis and Valkey refuse each other's newest. A
-//! replay loses `IDLETIME` and `FREQ`, like all access data.
+//! replay loses `IDLETIME` and `FREQ`, like all access data. A huge payload that both read is recorded as it came, which saves copies.
 //!
 //! No payload of a hash with expiring fields is read by both Redis and Valkey, so such a hash is recorded as plain commands.
 
 use crate::context::Context;
-use simurgh_formats::rdb::dump::{dump as write_payload, restore_trusting as read_payload};
+use simurgh_formats::rdb::dump::{dump as write_payload, is_read_everywhere, restore_trusting as read_payload};
 use simurgh_formats::rdb::value::LoadOptions;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::number::parse_i64;
@@ -18,6 +18,8 @@ use simurgh_values::entry::LENGTH_MAX;
 use simurgh_values::hash::Hash;
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::BTreeMap;
+
+const HUGE_PAYLOAD_BYTES: usize = 4 << 20;
 
 /// The longest idle time that the access field can tell from none.
 const IDLE_SECONDS_MAX: i64 = (1 << 24) - 2;
@@ -144,7 +146,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         }
     };
     let access = options.access(cx.settings.access, cx.now_ms);
-    let entry = loaded.into_entry(key.bytes, expires_at, access);
+    let entry = loaded.into_entry(key.bytes, expires_at, access).compressed(cx.settings.packing.string_codec);
     let new_type = entry.view().type_name();
     let old_type = cx.put(&key, entry);
     cx.notify(Class::GENERIC, "restore", &key);
@@ -159,6 +161,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 
 /// Records a key's present value as RESTORE with a payload of ours.
 fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>) {
+    let trust = cx.settings.trust;
     // Not by a lookup: of an import it may have expired.
     let Some(entry) = cx.database_of(key).get(key) else { return };
     let records = entry.collection().and_then(|collection| match &*collection {
@@ -179,11 +182,17 @@ fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>) {
         return;
     }
     let (mut digits, expires_at) = (itoa::Buffer::new(), entry.expires_at());
+    let is_kept = args.at(3).len() >= HUGE_PAYLOAD_BYTES && !trust.any_sum && is_read_everywhere(args.at(3));
+    if is_kept && expires_at.is_none() {
+        return;
+    }
     let at = digits.format(expires_at.unwrap_or(0)).as_bytes();
     let mut payload = Vec::new();
-    write_payload(&mut payload, entry);
+    if !is_kept {
+        write_payload(&mut payload, entry);
+    }
     // Ours is not compressed, so it can be too long for an argument where the received one was not.
-    let payload = if payload.len() > LENGTH_MAX { args.at(3) } else { &payload };
+    let payload = if is_kept || payload.len() > LENGTH_MAX { args.at(3) } else { &payload };
     // Redis keeps the client's spelling.
     let absolute = args.from(4).find(|word| word.eq_ignore_ascii_case(b"ABSTTL")).unwrap_or(b"ABSTTL");
     cx.log_instead(&[b"RESTORE", key.bytes, at, payload, b"REPLACE", absolute]);

@@ -61,6 +61,7 @@ impl Fixture {
                 lazy_flush: false,
                 packing: simurgh_protocol::config::ConfigValues::default().config().packing,
                 events: Class::NONE,
+                filters: Default::default(),
                 trust: simurgh_formats::rdb::dump::Trust::default(),
             },
             random: Random::new(7),

@@ -93,6 +93,7 @@ pub fn replay_journal(value: Value, parts: &[Bytes], packing: &Packing, hasher: 
         expires_nested: false,
         packing: packing.clone(),
         events: Class::NONE,
+        filters: Default::default(),
         trust: Trust::default(),
     };
     let mut scratch = Scratch { shards: Shard::all(&layout), layout, settings };

@@ -13,16 +13,20 @@ use simurgh_protocol::{Args, CommandError};
 
 /// `DBSIZE`: the number of keys, including expired ones that are not yet removed.
 pub fn dbsize(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError> {
-    let count = key_count(cx);
+    let count = key_count(cx)?;
     cx.reply.integer(count as i64);
     Ok(())
 }
 
 /// Keys of the client's database, over all shards.
-fn key_count(cx: &mut Context<'_>) -> usize {
-    let (database, mut count) = (cx.database, 0);
+fn key_count(cx: &mut Context<'_>) -> Result<usize, LoadError> {
+    let (database, mut count, mut settled) = (cx.database, 0, Ok(()));
+    if cx.layout.tier.is_some() {
+        cx.each_shard(|shard| settled = settled.clone().and_then(|()| shard.settle_all_keys()));
+    }
+    settled?;
     cx.each_shard(|shard| count += shard.visible_len(database));
-    count
+    Ok(count)
 }
 
 /// `KEYS pattern`: every key that matches, those that have expired left out (and left alone).
@@ -51,7 +55,7 @@ const DRAWS_MAX: u32 = 100;
 pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError> {
     cx.effects.ungroup();
     for draw in 1.. {
-        let count = key_count(cx);
+        let count = key_count(cx)?;
         if count == 0 {
             cx.reply.null();
             return Ok(());
@@ -142,7 +146,7 @@ fn flush(cx: &mut Context<'_>, database: usize, lazily: bool) {
             continue;
         }
         cx.effects.ready.extend(shard.awaited_now(database));
-        cx.effects.change_many(shard.database(database).len() as u64);
+        cx.effects.change_many(shard.database(database).counts_at_most().keys as u64);
         if let Some(taken) = shard.flush_database(database).filter(|_| lazily) {
             cx.discarded.push(Discarded::Database(taken));
         }
@@ -231,7 +235,7 @@ mod tests {
 
     fn discarded_keys(fixture: &Fixture) -> usize {
         let keys = |discarded: &Discarded| match discarded {
-            Discarded::Database(database) => database.len(),
+            Discarded::Database(database) => database.counts_at_most().keys,
             Discarded::Collection(_) => 0,
         };
         fixture.discarded.iter().map(keys).sum()

@@ -33,5 +33,6 @@ pub mod sources;
 pub mod stream;
 pub mod string;
 pub mod walk;
+mod work_budget;
 
 pub use sketches::{bloom, count_min, cuckoo, tdigest, top_k};

@@ -2,16 +2,23 @@
 //! implementation.
 
 use super::growth::{check_growth, may_amplify, named_memory};
-use crate::context::Context;
+use crate::context::{Context, HandlerSettings};
 use crate::pages::{PageRequest, PageTerms};
 use simurgh_engines::Error;
-use simurgh_keyspace::cold::{Backlog, LoadError, Need};
+use simurgh_keyspace::cold::{Backlog, LoadError, Need, Tier};
 use simurgh_keyspace::database::Database;
+use simurgh_keyspace::notify::Class;
 use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Origin, ValueNeed, each_key};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
+use simurgh_values::access::AccessPolicy;
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::primitives::random::Random;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// With so many unread keys, a request waits for its keys as usual. That bounds the reads that an exact count needs. One that
+/// was let through already, or cannot wait, may go up to twice as many.
+pub const UNREAD_KEYS_MAX: u64 = 4096;
 
 /// How much of its keys a command needs.
 #[must_use]
@@ -129,6 +136,16 @@ pub fn load_for(
     }
 }
 
+/// Whether the request may overwrite its keys without reading them. Keyspace events and counters of use depend on the old keys.
+#[must_use]
+#[inline]
+pub fn may_overwrite_unread(command: DataCommand, args: &Args<'_>, settings: &HandlerSettings) -> bool {
+    let has_relative_expiry = || args.len() == 5 && (args.is(3, "EX") || args.is(3, "PX"));
+    let only_overwrites = matches!(command, DataCommand::Mset | DataCommand::Setex | DataCommand::Psetex)
+        || (command == DataCommand::Set && (args.len() == 3 || has_relative_expiry()));
+    only_overwrites && settings.events == Class::NONE && settings.access == AccessPolicy::Lru
+}
+
 /// Whether the command only reads the key in its first argument.
 #[must_use]
 #[inline]
@@ -158,6 +175,29 @@ pub(super) fn run_resident(
 /// Loads the keys of a handler, runs it, and keeps the journal of a large value that it changes.
 #[inline(never)]
 fn load_and_run(
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    let has_room = |tier: &Tier| tier.unread_keys.load(Relaxed) < 2 * UNREAD_KEYS_MAX;
+    if !(may_overwrite_unread(command, args, cx.settings) && cx.layout.tier.as_deref().is_some_and(has_room)) {
+        return run_loaded(command, cx, args, run);
+    }
+    set_overwriting(command, cx, args, true);
+    let result = run_loaded(command, cx, args, run);
+    set_overwriting(command, cx, args, false);
+    result
+}
+
+fn set_overwriting(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>, is_overwriting: bool) {
+    each_needed_key(Command::Data(command), args, (cx.database, cx.layout.databases), |_, word, _| {
+        let key = if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) };
+        cx.database_of(&key).set_overwriting(is_overwriting);
+    });
+}
+
+fn run_loaded(
     command: DataCommand,
     cx: &mut Context<'_>,
     args: &Args<'_>,

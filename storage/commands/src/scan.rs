@@ -19,7 +19,6 @@ use crate::scan::options::ScanOptions;
 use crate::walk::WalkProgress;
 use simurgh_keyspace::cold::{ListedKey, LoadError, Need, ScanPlace};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::primitives::key_hash::SLOTS;
 
@@ -54,7 +53,7 @@ impl KeyScanOptions {
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`: the next cursor, 0 at the end, and some keys.
 pub fn scan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let mut call = ScanCall::begin(args, cx.reply.protocol())?;
+    let mut call = ScanCall::begin(args, cx.reply)?;
     while call.step(cx, u64::MAX) != WalkProgress::Done {}
     call.failure.take().map_or(Ok(()), Err)?;
     call.finish(cx.reply);
@@ -87,7 +86,7 @@ impl ScanCall {
     ///
     /// # Errors
     /// What is wrong with it.
-    pub fn begin(args: &Args<'_>, protocol: Protocol) -> Result<Self, CommandError> {
+    pub fn begin(args: &Args<'_>, reply: &Reply) -> Result<Self, CommandError> {
         let cursor = parse_cursor(args.at(1)).ok_or(CommandError::InvalidCursor)?;
         let (slot, position) = (cursor as usize & (SLOTS - 1), cursor >> SLOT_BITS);
         Ok(Self {
@@ -95,7 +94,7 @@ impl ScanCall {
             slot,
             position,
             seen: 0,
-            found: Reply::new(protocol),
+            found: reply.for_part(),
             count: 0,
             failure: None,
         })
@@ -161,7 +160,7 @@ impl ScanCall {
         reply.array(2);
         reply.bulk(itoa::Buffer::new().format(next).as_bytes());
         reply.array(self.count);
-        reply.buffer().extend_from_slice(self.found.bytes());
+        reply.append(&self.found);
     }
 }
 

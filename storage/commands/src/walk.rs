@@ -12,7 +12,6 @@ use simurgh_keyspace::shard::{Layout, Shards};
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::primitives::key_hash::SLOTS;
 
@@ -52,17 +51,18 @@ impl Walk {
         command: DataCommand,
         args: &Args<'_>,
         (database, layout): (usize, &Layout),
-        protocol: Protocol,
+        reply: &Reply,
         shards: &mut dyn Shards,
     ) -> Option<Self> {
         if command == DataCommand::Scan {
-            return scan::ScanCall::begin(args, protocol).ok().map(Self::Scan);
+            return scan::ScanCall::begin(args, reply).ok().map(Self::Scan);
         }
         let is_large = command == DataCommand::Keys && {
-            let count: usize = (0..layout.shards).map(|index| shards.shard(index).database(database).len()).sum();
+            let count: usize =
+                (0..layout.shards).map(|index| shards.shard(index).database(database).counts_at_most().keys).sum();
             count > Knob::KeysAtOnce.or(KEYS_AT_ONCE)
         };
-        is_large.then(|| Self::Keys(KeysWalk::begin(args, protocol)))
+        is_large.then(|| Self::Keys(KeysWalk::begin(args, reply)))
     }
 
     /// The shard that the next step needs.
@@ -104,8 +104,8 @@ pub struct KeysWalk {
 }
 
 impl KeysWalk {
-    fn begin(args: &Args<'_>, protocol: Protocol) -> Self {
-        let (pattern, found) = (Glob::new(args.at(1)), Reply::new(protocol));
+    fn begin(args: &Args<'_>, reply: &Reply) -> Self {
+        let (pattern, found) = (Glob::new(args.at(1)), reply.for_part());
         Self { pattern, place: WalkPlace::default(), position: 0, failure: None, found, count: 0 }
     }
 
@@ -140,7 +140,7 @@ impl KeysWalk {
             return CommandError::from(error).reply(reply);
         }
         reply.array(self.count);
-        reply.buffer().extend_from_slice(self.found.bytes());
+        reply.append(&self.found);
     }
 }
 
@@ -168,13 +168,13 @@ mod tests {
         let range = |start, length| simurgh_protocol::resp::Range { start, length };
         let line = format!("KEYS{pattern}");
         let ranges = [range(0, 4), range(4, pattern.len() as u32)];
-        let mut keys = KeysWalk::begin(&Args::new(line.as_bytes(), &ranges), Protocol::Resp2);
+        let mut keys = KeysWalk::begin(&Args::new(line.as_bytes(), &ranges), &Reply::default());
         let mut step = WalkProgress::Paused;
         while step != WalkProgress::Done {
             step = fixture.with(|cx| keys.step(cx, limit));
             between(fixture);
         }
-        let mut reply = Reply::new(Protocol::Resp2);
+        let mut reply = Reply::new(simurgh_protocol::resp::Protocol::Resp2);
         keys.finish(&mut reply);
         let found = words(reply.bytes());
         assert!(reply.bytes().starts_with(format!("*{}\r\n", found.len()).as_bytes()));

@@ -100,7 +100,19 @@ impl Database {
     }
 
     fn cold_counts(&self) -> KeyCounts {
-        self.cold.as_ref().map_or_else(KeyCounts::default, |cold| cold.counts)
+        self.cold.as_ref().map_or_else(KeyCounts::default, |cold| cold.exact_counts())
+    }
+
+    /// The counts without a read. A key that was just overwritten without one may count twice.
+    #[must_use]
+    pub fn counts_at_most(&self) -> KeyCounts {
+        let cold = self.cold.as_ref().map_or_else(KeyCounts::default, |cold| cold.counts);
+        KeyCounts {
+            keys: self.len + cold.keys,
+            expiring: self.expiries.len() + cold.expiring,
+            hashes_expiring: self.field_expiries.len() + cold.hashes_expiring,
+            newest_streams: self.newest_streams.len() + cold.newest_streams,
+        }
     }
 
     /// Number of keys, cold ones and expired ones that are still there included.
@@ -112,7 +124,7 @@ impl Database {
     /// Whether there is no key.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.len() == 0
+        self.len == 0 && self.cold.as_ref().is_none_or(|cold| cold.holds_no_key())
     }
 
     /// Number of keys that have an expiry.
@@ -417,57 +429,6 @@ impl Database {
         self.expiries.iter().find_map(|item| Some((item.at, self.key_of(item)?.to_vec())))
     }
 
-    /// The key that has `rank` others before it, in no particular order; every key has one rank below `len`.
-    #[must_use]
-    pub fn nth(&self, rank: usize) -> Option<EntryRef<'_>> {
-        let (table, rank) = self.table_of_rank(rank, &self.groups, |_, table| table.len())?;
-        table.nth(rank)
-    }
-
-    /// The key with an expiry that has `rank` others with one before it, in no particular order; every such key has one rank
-    /// below [`Database::expiring`]. In a large table the rank only chooses where the search begins.
-    #[must_use]
-    pub fn nth_expiring(&self, rank: usize) -> Option<EntryRef<'_>> {
-        let (table, rank) = self.table_of_expiring(rank)?;
-        if table.len() > COUNTED_KEYS_MAX {
-            return table.find_from(rank, |entry| entry.expires_at().is_some());
-        }
-        table.nth_where(rank, |entry| entry.expires_at().is_some())
-    }
-
-    /// Appends expiry times until `times` has `count`. They come in the order of the keys' hashes, so they are a random sample.
-    pub fn sample_expiries(&self, times: &mut Vec<i64>, count: usize) {
-        let before = times.len();
-        while times.len() < count.min(before + self.expiries.len())
-            && let Some((table, 0)) = self.table_of_expiring(times.len() - before)
-        {
-            let first = times.len();
-            times.extend(table.iter().filter_map(|entry| entry.expires_at()).take(count - first));
-            if times.len() == first {
-                return;
-            }
-        }
-    }
-
-    fn table_of_expiring(&self, rank: usize) -> Option<(&SlotTable, usize)> {
-        self.table_of_rank(rank, &self.expiring_groups, |slot, table| {
-            self.expiring.get(slot).map_or_else(|| expiring_in(table), |count| *count as usize)
-        })
-    }
-
-    /// The table of the key with this rank, and the key's rank in it. `groups` and `count` say how many keys have a rank.
-    fn table_of_rank(
-        &self,
-        mut rank: usize,
-        groups: &[usize],
-        count: impl Fn(usize, &SlotTable) -> usize,
-    ) -> Option<(&SlotTable, usize)> {
-        let mut is_among = |count: usize| rank.checked_sub(count).map(|rest| rank = rest).is_none();
-        let first = groups.iter().position(|count| is_among(*count))? * GROUP;
-        let (_, table) = self.tables.range(first..first + GROUP).find(|(slot, table)| is_among(count(*slot, table)))?;
-        Some((table, rank))
-    }
-
     /// Begins to load the bucket of the key with this hash.
     #[inline]
     pub fn prefetch_bucket(&self, hash: u64) -> BucketHint<'_> {
@@ -485,6 +446,7 @@ fn expiring_in(table: &SlotTable) -> usize {
     table.iter().filter(|entry| entry.expires_at().is_some()).count()
 }
 
+mod ranks;
 #[cfg(test)]
 mod tests;
 mod walk;

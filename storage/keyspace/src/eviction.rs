@@ -7,7 +7,7 @@
 //! changed or removed since is dropped.
 //!
 //! Draws are uniform over all databases of a shard: of every key (`allkeys-*`) or of those with an expiry
-//! (`volatile-*`). `volatile-ttl` reads the expiry index instead.
+//! (`volatile-*`). A sample is one drawn key and its neighbours. `volatile-ttl` reads the expiry index instead.
 
 use crate::cold::{KeyUse, Need, SampledKey, stored_bytes_of};
 use crate::database::Database;
@@ -155,7 +155,8 @@ struct Candidate {
 #[derive(Debug, Default)]
 pub(crate) struct Pool {
     policy: EvictionPolicy,
-    candidates: Vec<Candidate>,
+    /// With their ranks at the last eviction. The best comes last.
+    candidates: Vec<(u64, Candidate)>,
 }
 
 /// An eviction's terms.
@@ -261,31 +262,32 @@ impl Eviction<'_> {
 
     /// Draws keys; each takes a free place in the pool, or that of the worst candidate if it is better.
     fn fill(&self, pool: &mut Pool, shard: &Shard, random: &mut Random) {
-        for _ in 0..self.samples.max(1) {
-            let Some((database, entry)) = self.draw(shard, random) else { return };
-            let drawn = self.candidate(database, entry);
-            pool.candidates.retain(|other| other.database != drawn.database || other.hash != drawn.hash);
-            if pool.candidates.len() < POOL {
-                pool.candidates.push(drawn);
-            } else if let Some(worst) = pool.candidates.iter_mut().min_by_key(|candidate| self.rank(candidate))
-                && self.rank(worst) < self.rank(&drawn)
-            {
-                *worst = drawn;
+        let (candidates, mut left) = (&mut pool.candidates, self.samples.max(1));
+        candidates.iter_mut().for_each(|(rank, candidate)| *rank = self.rank_access(candidate.access));
+        candidates.sort_by_key(|(rank, _)| *rank);
+        let mut sample = Vec::with_capacity(left);
+        while left > 0
+            && let Some(database) = self.draw_neighbours(shard, random, left, &mut sample)
+        {
+            left -= sample.len();
+            for entry in sample.drain(..) {
+                let rank = self.rank_access(entry.access());
+                if candidates.len() == POOL && rank <= candidates[0].0 {
+                    continue;
+                }
+                let drawn = self.candidate(database, entry);
+                candidates.retain(|(_, other)| other.database != drawn.database || other.hash != drawn.hash);
+                if candidates.len() == POOL {
+                    candidates.remove(0);
+                }
+                candidates.insert(candidates.partition_point(|(other, _)| *other < rank), (rank, drawn));
             }
         }
     }
 
     /// Takes candidates out of the pool, best first, until one is still as it was.
     fn take_best(&self, pool: &mut Pool, shard: &Shard) -> Option<Victim> {
-        while let Some((best, _)) = pool.candidates.iter().enumerate().max_by_key(|(_, candidate)| self.rank(candidate))
-        {
-            let candidate = pool.candidates.swap_remove(best);
-            let victim = self.find_unchanged(shard, candidate);
-            if victim.is_some() {
-                return victim;
-            }
-        }
-        None
+        std::iter::from_fn(|| pool.candidates.pop()).find_map(|(_, candidate)| self.find_unchanged(shard, candidate))
     }
 
     fn find_unchanged(&self, shard: &Shard, candidate: Candidate) -> Option<Victim> {
@@ -303,28 +305,47 @@ impl Eviction<'_> {
         Candidate { database, hash, access: entry.access(), expires_at: entry.expires_at() }
     }
 
-    /// How much a candidate deserves to go.
-    fn rank(&self, candidate: &Candidate) -> u64 {
-        self.rank_access(candidate.access)
+    /// How many keys of a database may go.
+    fn population(&self, database: &Database) -> usize {
+        if self.policy.is_volatile() { database.expiries.len() } else { database.len }
     }
 
-    /// A key drawn from all databases, each that may go as likely as any other.
+    /// A database's number and a rank in it. Each key that may go is as likely as any other.
+    fn draw_rank(&self, shard: &Shard, random: &mut Random) -> Option<(usize, usize)> {
+        let total: usize = shard.used_databases().map(|(_, database)| self.population(database)).sum();
+        let mut rank = (total > 0).then(|| random.below(total))?;
+        let is_drawn = |(_, database): &(usize, &Database)| {
+            rank.checked_sub(self.population(database)).map(|rest| rank = rest).is_none()
+        };
+        let (number, _) = shard.used_databases().find(is_drawn)?;
+        Some((number, rank))
+    }
+
     fn draw<'s>(&self, shard: &'s Shard, random: &mut Random) -> Option<(usize, EntryRef<'s>)> {
-        let volatile = self.policy.is_volatile();
-        let population = |database: &Database| if volatile { database.expiries.len() } else { database.len };
-        let total: usize = shard.used_databases().map(|(_, database)| population(database)).sum();
-        if total == 0 {
-            return None;
-        }
-        let mut rank = random.below(total);
-        for (number, database) in shard.used_databases() {
-            if rank < population(database) {
-                let entry = if volatile { database.nth_expiring(rank) } else { database.nth(rank) };
-                return entry.map(|entry| (number, entry));
+        let (number, rank) = self.draw_rank(shard, random)?;
+        let database = shard.database(number);
+        Some((number, if self.policy.is_volatile() { database.nth_expiring(rank) } else { database.nth(rank) }?))
+    }
+
+    /// Fills the empty `sample` with a drawn key and those behind it, at most `count`. Returns their database.
+    fn draw_neighbours<'s>(
+        &self,
+        shard: &'s Shard,
+        random: &mut Random,
+        count: usize,
+        sample: &mut Vec<EntryRef<'s>>,
+    ) -> Option<usize> {
+        let (number, first) = self.draw_rank(shard, random)?;
+        let database = shard.database(number);
+        let population = self.population(database);
+        while let missing @ 1.. = count.min(population) - sample.len() {
+            let before = sample.len();
+            database.sample_from((first + before) % population, self.policy.is_volatile(), missing, sample);
+            if sample.len() == before {
+                break;
             }
-            rank -= population(database);
         }
-        None
+        (!sample.is_empty()).then_some(number)
     }
 }
 

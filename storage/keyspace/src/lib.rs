@@ -7,6 +7,7 @@ pub mod blocking;
 pub mod cold;
 pub mod database;
 pub mod databases;
+pub mod defrag;
 pub mod discarded;
 pub mod edit;
 pub mod effects;

@@ -7,6 +7,7 @@
 use crate::database::{Database, EntryPosition, GROUP};
 use crate::expiry_index::ExpiryItem;
 use crate::key_sizes::bin_of;
+use simurgh_protocol::config::StringCodec;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Encoding, Entry, EntryRef};
@@ -124,6 +125,11 @@ impl<'a> Occupied<'a> {
     #[inline]
     pub fn set_value(&mut self, value: StringValue<'_>, encoding: Encoding) {
         self.change(|entry| entry.set_value(value, encoding));
+    }
+
+    /// Compresses a string, if that saves memory.
+    pub fn compress(&mut self, codec: StringCodec) {
+        self.change(|entry| entry.compress(codec));
     }
 
     /// Replaces value and expiry; the access field stays.
@@ -272,6 +278,7 @@ impl<'a> Occupied<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use simurgh_values::string::StoredString;
 
     #[test]
     fn a_value_is_overwritten_in_place() {
@@ -280,7 +287,7 @@ mod tests {
         entry.overwrite(&[2; 50], Encoding::Raw, 9);
         let view = entry.view();
         assert_eq!((view.key(), view.access(), view.snapshot_mark()), (&b"key"[..], 9, true));
-        assert_eq!(view.string().unwrap(), StringValue::Bytes(&[2; 50]));
+        assert_eq!(view.string().unwrap(), StoredString::Bytes(&[2; 50]));
         assert!(!view.is_plain(49) && view.is_plain(50));
         entry.set_expiry(Some(1));
         assert!(!entry.view().is_plain(50));

@@ -11,7 +11,7 @@
 //!
 //! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised.
 //! * **Encoding**: the header names a collection type only while the value area is the owning word of such a collection. It says
-//!   `Shared` or `Separate` only while that area is an owning `Box<SharedBytes>` or `Box<[u8]>`.
+//!   `Shared` only while that area is an owning `Box<SharedBytes>`, and `Separate` or `Compressed` only while it is an owning `Box<[u8]>`.
 #![allow(unsafe_code)]
 
 mod header;
@@ -22,8 +22,9 @@ pub(crate) use header::EXPIRY;
 pub use view::EntryRef;
 
 use crate::collection::Collection;
-use crate::string::StringValue;
+use crate::relocation::Relocation;
 use crate::string::encoding_beside;
+use crate::string::{StoredString, StringValue};
 use header::{Header, LONG_KEY, SNAPSHOT_MARK, entry_size, key_start};
 use outside::{OutsideString, padded_copy};
 use simurgh_extension::size_class;
@@ -61,8 +62,10 @@ pub enum Encoding {
     Shared = 3,
     /// A string in an allocation of its own, which it fills better. Clients see it as `raw`.
     Separate = 4,
+    /// A compressed string in an allocation of its own. Clients see it as `raw`.
+    Compressed = 5,
     /// A collection, which names its own representation.
-    Collection = 5,
+    Collection = 6,
 }
 
 impl Encoding {
@@ -73,6 +76,7 @@ impl Encoding {
             2 => Self::Embstr,
             3 => Self::Shared,
             4 => Self::Separate,
+            5 => Self::Compressed,
             _ => Self::Collection,
         }
     }
@@ -160,10 +164,30 @@ impl Entry {
             // Copied now, so that `maxmemory` sees the growth at this command and not at a later write.
             return Self::of_outside(key, padded_copy(bytes, bytes.len()), source.expires_at(), access);
         }
-        match (source.collection(), source.string()) {
+        match (source.collection(), source.string().map(StoredString::plain)) {
             (Some(collection), _) => Self::of_collection(key, (*collection).clone(), source.expires_at(), access),
-            (None, Ok(value)) => Self::new(key, value, source.encoding(), source.expires_at(), access),
+            (None, Ok(Ok(value))) => Self::new(key, value, source.encoding(), source.expires_at(), access),
+            (None, Ok(Err(compressed))) => {
+                Self::of_outside(key, OutsideString::Compressed(compressed.0.into()), source.expires_at(), access)
+            }
             (None, Err(_)) => unreachable!("what holds no collection is a string"),
+        }
+    }
+
+    /// Moves the entry and a string outside it, as far as the allocator wants that.
+    pub fn relocate(&mut self, relocation: &mut Relocation) {
+        let size = self.view().size();
+        if relocation.wants_at(self.0.as_ptr(), size) {
+            // SAFETY: the layout is not empty.
+            let Some(moved) = NonNull::new(unsafe { alloc(layout(size)) }) else { handle_alloc_error(layout(size)) };
+            // SAFETY: both allocations have this layout. Nothing points into an entry, and the copy takes over what it owned.
+            unsafe {
+                std::ptr::copy_nonoverlapping(self.0.as_ptr(), moved.as_ptr(), size);
+                dealloc(std::mem::replace(&mut self.0, moved).as_ptr(), layout(size));
+            }
+        }
+        if let Some(copy) = self.view().boxed().filter(|bytes| relocation.wants(bytes)).map(Box::from) {
+            self.put_outside(OutsideString::boxed_as(self.view().encoding(), copy), self.view().expires_at());
         }
     }
 
@@ -176,7 +200,8 @@ impl Entry {
             (Some(collection), _) => Self::of_collection(key, collection, expires_at, access),
             (None, Some(string)) => Self::of_outside(key, string, expires_at, access),
             (None, None) => {
-                Self::new(key, view.string().expect("it is no collection"), view.encoding(), expires_at, access)
+                let value = view.string().ok().and_then(|value| value.plain().ok()).expect("it lies in the entry");
+                Self::new(key, value, view.encoding(), expires_at, access)
             }
         };
         self.free();
@@ -357,9 +382,10 @@ impl Entry {
         }
     }
 
-    /// Pads a byte string with zeros to `length`, and marks it `raw`.
+    /// Pads a byte string with zeros to `length`, and marks it `raw`. A compressed one becomes plain.
     pub fn grow_value(&mut self, length: usize) {
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
+        self.decompress();
         if self.grow_outside(length) {
             return;
         }
@@ -382,7 +408,7 @@ impl Entry {
         self.set_string_encoding(Encoding::Raw);
     }
 
-    /// The bytes of a value that is not an integer, to be changed in place.
+    /// The bytes of a value that is neither an integer nor compressed, to be changed in place.
     pub fn value_bytes_mut(&mut self) -> &mut [u8] {
         let view = self.view();
         if view.is_indirect() {
@@ -410,7 +436,7 @@ impl Entry {
         }
         let view = self.view();
         if !view.is_indirect()
-            && let Ok(value) = view.string()
+            && let Ok(Ok(value)) = view.string().map(StoredString::plain)
         {
             let encoding = encoding_beside(view.key_length(), value, view.encoding(), expires_at.is_some());
             self.set_string_encoding(encoding);

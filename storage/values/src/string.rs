@@ -1,8 +1,9 @@
 //! A stored string: an integer if the text is a canonical decimal number, otherwise bytes.
 
+use crate::compressed_string::CompressedRef;
 use crate::entry::{EXPIRY, Encoding};
 
-/// A stored value, as it is read.
+/// A value that is to be stored, or an element of a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StringValue<'a> {
     /// A string kept as an integer.
@@ -19,7 +20,7 @@ const EMBEDDED_MAX: usize = 41;
 /// The encoding that a value gets beside such a key. Here every string lies beside its key; Redis keeps only short ones there, and
 /// says `raw` of one that an expiry has once driven out, until the value is replaced.
 ///
-/// The value decides between integer and bytes, and the result is never `Shared`, `Separate` or `Collection`: an entry would read the bytes as a pointer.
+/// The value decides between integer and bytes, and the result is never `Shared` or above: an entry would read the bytes as a pointer.
 pub(crate) fn encoding_beside(
     key_length: usize,
     value: StringValue<'_>,
@@ -79,6 +80,51 @@ impl<'a> StringValue<'a> {
             Self::Int(_) => 8,
             Self::Bytes(bytes) => bytes.len(),
         }
+    }
+}
+
+/// The string of a key, as it is read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StoredString<'a> {
+    /// A string kept as an integer.
+    Int(i64),
+    /// A string kept as bytes.
+    Bytes(&'a [u8]),
+    /// A string kept compressed. It is too long to be an integer.
+    Compressed(CompressedRef<'a>),
+}
+
+impl<'a> StoredString<'a> {
+    /// The value, unless it is compressed.
+    #[inline]
+    pub fn plain(self) -> Result<StringValue<'a>, CompressedRef<'a>> {
+        match self {
+            Self::Int(number) => Ok(StringValue::Int(number)),
+            Self::Bytes(bytes) => Ok(StringValue::Bytes(bytes)),
+            Self::Compressed(compressed) => Err(compressed),
+        }
+    }
+
+    /// Calls `with` with the value's text.
+    pub fn with_text<R>(&self, with: impl FnOnce(&[u8]) -> R) -> R {
+        match self {
+            Self::Int(number) => with(itoa::Buffer::new().format(*number).as_bytes()),
+            Self::Bytes(bytes) => with(bytes),
+            Self::Compressed(compressed) => with(&compressed.text()),
+        }
+    }
+
+    /// The value's text, copied.
+    #[must_use]
+    pub fn to_vec(&self) -> Vec<u8> {
+        self.plain().map_or_else(CompressedRef::text, |value| value.to_vec())
+    }
+
+    /// The length of the value's text, in bytes.
+    #[must_use]
+    #[inline]
+    pub fn text_length(&self) -> usize {
+        self.plain().map_or_else(CompressedRef::text_length, |value| value.text_length())
     }
 }
 

@@ -27,7 +27,9 @@ impl CommandGenerator {
             0..5 => {
                 let mut all = words(&[b"COMMAND", &self.from(&["GETKEYS", "GETKEYS", "GETKEYSANDFLAGS"])]);
                 all.extend(self.shared().0);
-                if !has_a_count(&all[2..]) {
+                // Redis 8.2 finds no key in a PFMERGE without sources.
+                let is_old_bug = self.has_old_bugs() && all.len() == 4 && all[2].eq_ignore_ascii_case(b"PFMERGE");
+                if is_old_bug || !has_a_count(&all[2..]) {
                     all.truncate(2);
                 }
                 all
@@ -78,7 +80,11 @@ impl CommandGenerator {
         if self.random.one_in(3) {
             let category = self.from(&["read", "write", "geo", "dangerous", "nosuch", "STRING"]);
             // Commands of one server alone are in some.
-            let compare = if self.dialect == Dialect::Redis82 { Compare::Presence } else { Compare::AnyOrder };
+            let compare = if matches!(self.dialect, Dialect::Redis82 | Dialect::Redis82On88) {
+                Compare::Presence
+            } else {
+                Compare::AnyOrder
+            };
             return (words(&[b"ACL", b"CAT", &category]), compare);
         }
         let all = match self.random.below(9) {

@@ -110,6 +110,8 @@ pub enum Compare {
 pub enum Dialect {
     /// What Redis 8.2 has.
     Redis82,
+    /// The same for Redis 8.8, with the requests that it has mended since.
+    Redis82On88,
     /// Mostly what Redis 8.8 adds.
     Redis88,
     /// Mostly what Redis 8.10 adds.
@@ -203,7 +205,8 @@ impl CommandGenerator {
                 _ => GeneratedOperation::ScanAll { client, options: self.scan_options() },
             };
         }
-        if matches!(self.dialect, Dialect::Redis82 | Dialect::Valkey91) && self.random.one_in(80) {
+        if matches!(self.dialect, Dialect::Redis82 | Dialect::Redis82On88 | Dialect::Valkey91) && self.random.one_in(80)
+        {
             return if self.random.one_in(2) { self.woken() } else { self.listened_to() };
         }
         let (mut arguments, mut compare) = self.command();
@@ -241,7 +244,7 @@ impl CommandGenerator {
 
     fn command(&mut self) -> (RequestWords, Compare) {
         match self.dialect {
-            Dialect::Redis82 => {}
+            Dialect::Redis82 | Dialect::Redis82On88 => {}
             Dialect::Redis88 => return self.of_a_group(GROUPS_88),
             Dialect::Redis810 if self.random.one_in(6) => return (self.set_810(), Compare::Bytes),
             Dialect::Redis810 if self.random.one_in(6) => return (self.sorted_set_810(), Compare::Bytes),
@@ -255,6 +258,11 @@ impl CommandGenerator {
             Dialect::RedisBloom => return self.any_sketch(),
         }
         self.shared()
+    }
+
+    /// Whether the oracle has the bugs of Redis 8.2 that Redis 8.8 and Simurgh do not have.
+    fn has_old_bugs(&self) -> bool {
+        matches!(self.dialect, Dialect::Redis82 | Dialect::Valkey91 | Dialect::RedisBloom) && self.swarm.is_none()
     }
 
     /// A command that the oracle knows as Redis 8.2 does.

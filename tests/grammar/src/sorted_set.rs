@@ -118,7 +118,9 @@ impl CommandGenerator {
             0 => self.from(&["-inf", "+inf", "inf", "", "1e400", "-1e400", "1e-400", "nan", "0x1", " 1"]),
             _ => self.score(),
         };
-        [open.as_bytes(), &score].concat()
+        // Redis 8.2 refuses a blank or a hexadecimal number here.
+        let is_refused = self.has_old_bugs() && (score.starts_with(b" ") || score.starts_with(b"0x"));
+        [open.as_bytes(), if is_refused { b"1" } else { &score }].concat()
     }
 
     fn member_end(&mut self) -> Vec<u8> {

@@ -141,6 +141,13 @@ impl CommandGenerator {
         }
     }
 
+    /// With DELREF or ACKED, `~` trims nothing in Redis 8.2.
+    fn avoid_old_trim(&self, all: &mut RequestWords) {
+        if self.has_old_bugs() && all.iter().any(|word| word == b"DELREF" || word == b"ACKED") {
+            all.iter_mut().filter(|word| *word == b"~").for_each(|word| *word = b"=".to_vec());
+        }
+    }
+
     fn xadd(&mut self) -> RequestWords {
         let mut all = words(&[b"XADD", &self.own_stream_key()]);
         if self.random.one_in(12) {
@@ -149,6 +156,7 @@ impl CommandGenerator {
         if self.random.one_in(8) {
             self.references(&mut all);
             self.trim_options(&mut all);
+            self.avoid_old_trim(&mut all);
         }
         all.push(self.new_id());
         for _ in 0..=self.random.below(3) {
@@ -162,6 +170,7 @@ impl CommandGenerator {
         self.trim_options(&mut all);
         self.references(&mut all);
         self.mix_options(&mut all);
+        self.avoid_old_trim(&mut all);
         all
     }
 

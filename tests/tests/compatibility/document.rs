@@ -212,7 +212,8 @@ fn document() -> String {
         "# Compatibility\n\n<!-- Made from the command table and tests/compatibility/ by `{HOW_TO_UPDATE}`. -->\n\n\
          The contract is Redis 8.2.3: replies, errors and side effects are compared with it byte for byte, by the cases in\n\
          `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
-         has are compared with those. A command that is not built is unknown, and says so. CLUSTER, ASKING, READONLY and\n\
+         has are compared with those. Where Redis 8.8 has mended a bug of 8.2, the mend holds: `~` trims with DELREF and ACKED, and\n\
+         bounds of scores and numbers for SORT are read as in 8.8. A command that is not built is unknown, and says so. CLUSTER, ASKING, READONLY and\n\
          READWRITE need [cluster mode](cluster.md); the last two also work after\n\
          [CLIENT CAPA REDIRECT](replication.md#redirects).\n\n"
     );

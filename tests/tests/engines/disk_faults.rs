@@ -32,6 +32,22 @@ fn a_failed_checkpoint_loses_nothing() {
     }
 }
 
+#[test]
+fn a_stop_is_refused_while_the_log_cannot_be_written() {
+    let mut server = Server::start_on_full_disk(&Program::Ours, &["--storage-engine", &engine()], 1 << 40).unwrap();
+    let mut client = connect(&server);
+    checkpoint(&mut client);
+    server.limit_files(64 << 10).unwrap();
+    let written = (0..)
+        .take_while(|number| ask(&mut client, &format!("SET key:{number} {}", value_of(*number, 1000))) == "OK")
+        .count();
+    assert_has(&ask(&mut client, "SHUTDOWN SAVE"), "Errors trying to SHUTDOWN");
+    assert_has(&ask(&mut client, "SET another 1"), "MISCONF");
+    server.make_room().unwrap();
+    wait_for_info(&mut client, "aof_last_write_status", "ok");
+    assert_filled(&mut restart(&mut server), written, 1000);
+}
+
 /// Flips a bit wherever a file below `folder` has the mark. Returns how many files do.
 fn damage(folder: &Path, mark: &[u8]) -> usize {
     let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());

@@ -42,7 +42,8 @@ fn a_folder_moves_in_and_convert_leads_back() {
         wait_for_info(&mut client, "loading", "0");
         assert!(info_number(&mut client, "engine_resident_keys") < 10_000);
         checkpoint(&mut client);
-        std::fs::remove_file(server.folder().join("dump.rdb")).unwrap();
+        assert!(!server.folder().join("dump.rdb").exists(), "Redis would start on it");
+        std::fs::remove_file(server.folder().join("dump.rdb.before-engine")).unwrap();
         client = restart(&mut server);
         assert_eq!([ask(&mut client, "DEBUG DIGEST"), ask(&mut client, "FCALL seven 0")], [&digest, "7"]);
 

@@ -8,6 +8,7 @@ mod kit;
 mod large_values;
 mod max_size;
 mod memory;
+mod overwrites;
 mod pages;
 mod replication;
 mod space;

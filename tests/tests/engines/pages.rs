@@ -1,6 +1,6 @@
 //! Collections that an engine holds in pages.
 
-use crate::kit::{checkpoint, cool, follow, for_each, restart, start_engine, value_of};
+use crate::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_info};
 
@@ -127,4 +127,32 @@ fn pending_entries_stop_growing_before_they_fill_the_cache() {
     ask_ok(&mut client, "XREADGROUP GROUP readers first COUNT 1 STREAMS events 0");
     assert_eq!(for_each(&mut client, 4000, |number| format!("XACK events readers {number}-1")), ["1"; 4000]);
     ask_ok(&mut client, read);
+}
+
+#[test]
+fn a_search_beyond_memory_is_refused_without_a_shard_waiting_for_the_disk() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
+    for_each(&mut client, 20_000, |number| format!("RPUSH list {number:x<1000}"));
+    cool(&mut client);
+    let before = info_number(&mut client, "engine_stalling_reads");
+    assert!(ask(&mut client, "LPOS list absent").starts_with("OOM the value needs"));
+    assert_eq!(info_number(&mut client, "engine_stalling_reads"), before);
+    assert_eq!(ask(&mut client, "LPOS list absent MAXLEN 100"), "Nil");
+}
+
+#[test]
+fn reading_a_large_collection_leaves_most_other_keys_in_memory() {
+    const HOT_KEYS: usize = 2000;
+    let (_server, mut client) = start_engine(&["--maxmemory", "24mb", "--shards", "64"]);
+    fill(&mut client, HOT_KEYS, 1000);
+    for_each(&mut client, 40_000, |number| format!("RPUSH list {}", element(number)));
+    checkpoint(&mut client);
+    let mut cold_reads = 0;
+    for first in (0..40_000).step_by(1000) {
+        ask(&mut client, &format!("LRANGE list {first} {}", first + 999));
+        let before = info_number(&mut client, "engine_cold_reads");
+        assert_filled(&mut client, HOT_KEYS, 1000);
+        cold_reads = info_number(&mut client, "engine_cold_reads") - before;
+    }
+    assert!(cold_reads < HOT_KEYS as u64 / 5, "{cold_reads}");
 }

@@ -191,3 +191,23 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     cluster.move_to(OURS, &[0, 1, 2, 3, 4, 5]);
     cluster.finish();
 }
+
+#[test]
+fn beside_the_previous_release_no_migration_begins_to_a_target_that_has_keys() {
+    let mut cluster = Deployment::of_previous_release(2, "--cluster-enabled yes --cluster-groups 2");
+    cluster.move_to(OURS, &[0, 1]);
+    let slot = HashSlot::of_key(b"f").index();
+    let answers = |node: usize, request: &str, reply: &str| {
+        wait_until(request, || {
+            cluster.make_primary(node);
+            try_ask(&cluster.nodes[node], request).contains(reply)
+        });
+    };
+    let [first, second] = [0, 1].map(|node| try_ask(&cluster.nodes[node], "CLUSTER MYID"));
+    answers(0, "SET f kept", "OK");
+    answers(1, &format!("CLUSTER SETSLOT {slot} NODE {second}"), "OK");
+
+    answers(0, &format!("CLUSTER MIGRATION IMPORT {slot} {slot}"), "has keys in these slots");
+    answers(1, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {first}"), "has keys in these slots");
+    assert_eq!(try_ask(&cluster.nodes[1], "CLUSTER GETSLOTMIGRATIONS"), "");
+}

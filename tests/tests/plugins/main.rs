@@ -6,4 +6,5 @@ mod failures;
 mod fixture;
 mod guide;
 mod misbehaving;
+mod misbehaving_lua;
 mod persistence;

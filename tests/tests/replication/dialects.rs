@@ -3,7 +3,8 @@
 use crate::group::Peer;
 use crate::primary::request;
 use simurgh_tests::everything;
-use simurgh_tests::kit::{assert_has, wait_for_reply, wait_until};
+use simurgh_tests::kit::{ask_ok, assert_has, wait_for_reply, wait_until};
+use simurgh_tests::resp::RespValue;
 
 const READS: [&str; 4] = ["HMGET h a b c", "HPEXPIRETIME h FIELDS 3 a b c", "XRANGE x - +", "MGET s t"];
 
@@ -141,4 +142,52 @@ fn client_list_shows_what_waits_for_a_lagging_replica() {
         assert_has(&list, " omem=");
         list.split(' ').find_map(|field| field.strip_prefix("omem=")).unwrap().parse::<u64>().unwrap() > 8 << 20
     });
+}
+
+#[test]
+fn a_library_from_a_payload_of_valkey_reaches_a_redis_replica() {
+    let (mut valkey, mut primary, mut replica) =
+        (Peer::of("valkey-9.1", ""), Peer::ours(""), Peer::of("redis-8.2", ""));
+    let library = "#!lua name=one\nredis.register_function{function_name='one', flags={'no-writes'}, callback=function() return 1 end}";
+    ask_ok(&mut valkey.client, &["FUNCTION", "LOAD", library]);
+    let RespValue::Bulk(payload) = valkey.client.ask(&["FUNCTION", "DUMP"]).unwrap() else { panic!("a payload") };
+    replica.follow(primary.port());
+    replica.catch_up(&mut primary);
+    ask_ok(&mut primary.client, &[b"FUNCTION".as_slice(), b"RESTORE", &payload]);
+    replica.catch_up(&mut primary);
+    assert_eq!(replica.ask("FCALL_RO one 0"), "1");
+}
+
+#[test]
+fn what_redis_8_2_refuses_by_mistake_is_answered_as_in_8_8() {
+    let mut peers = ["redis-8.8", "ours"].map(|program| Peer::of(program, ""));
+    let requests: [&[&str]; 6] = [
+        &["ZADD", "z", "1", "a"],
+        &["ZCOUNT", "z", "0x1", "5"],
+        &["ZCOUNT", "z", " 1", "5"],
+        &["RPUSH", "l", "0x10", "1"],
+        &["SORT", "l"],
+        &["COMMAND", "GETKEYSANDFLAGS", "PFMERGE", "h"],
+    ];
+    for request in requests {
+        let [theirs, ours] = peers.each_mut().map(|peer| ask_ok(&mut peer.client, request));
+        assert_eq!(ours, theirs, "{request:?}");
+    }
+}
+
+#[test]
+fn approximate_trims_that_look_at_groups_remove_what_redis_8_8_removes() {
+    let mut peers = ["redis-8.8", "ours"].map(|program| Peer::of(program, "--stream-node-max-entries 10"));
+    let mut assert_same = |request: &str| {
+        let [theirs, ours] = peers.each_mut().map(|peer| (peer.ask(request), peer.ask("XRANGE x - + COUNT 1")));
+        assert_eq!(ours, theirs, "{request}");
+        ours.0
+    };
+    (1..=100).for_each(|id| _ = assert_same(&format!("XADD x {id}-1 a b")));
+    assert_same("XGROUP CREATE x group 0");
+    assert_same("XREADGROUP GROUP group reader COUNT 45 NOACK STREAMS x >");
+    assert_ne!(assert_same("XTRIM x MAXLEN ~ 75 ACKED"), "0");
+    for trim in ["MINID ~ 60 ACKED", "MAXLEN ~ 5 LIMIT 25 DELREF", "MINID ~ 84 DELREF", "MAXLEN ~ 0 DELREF"] {
+        assert_same(&format!("XTRIM x {trim}"));
+    }
 }

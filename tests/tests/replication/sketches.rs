@@ -245,3 +245,44 @@ fn a_client_cannot_make_a_sketch_that_would_not_load() {
     }
     assert_eq!(peer.ask("DEBUG RELOAD"), "OK");
 }
+
+#[test]
+fn a_filter_made_by_the_directives_is_the_same_under_other_directives() {
+    let directives = "--bf-error-rate 0.00001 --bf-initial-size 5000 --bf-expansion-factor 3 --cf-initial-size 4096 --cf-bucket-size 4";
+    let mut primary = Peer::ours(directives);
+    let mut followers = [Peer::ours("--bf-initial-size 7 --cf-bucket-size 100"), start(REDIS)];
+    for follower in &mut followers {
+        follower.follow(primary.port());
+        follower.catch_up(&mut primary);
+    }
+    for write in [
+        "BF.ADD a x",
+        "BF.INSERT b ITEMS x y",
+        "BF.RESERVE c 0.1 10",
+        "CF.ADD d x",
+        "CF.RESERVE e 100",
+        "CF.INSERT e CAPACITY 8 ITEMS x",
+    ] {
+        ask_ok(&mut primary.client, write);
+    }
+    ask_ok(&mut primary.client, "BF.INSERT fixed NONSCALING EXPANSION 4 ITEMS x");
+    followers[0].assert_copy_of(&mut primary);
+    assert_has(&primary.ask("BF.INFO a"), "Capacity 5000");
+    assert_has(&primary.ask("BF.INFO c"), "Expansion rate 3");
+    assert_has(&primary.ask("CF.INFO d"), "Number of buckets 1024");
+    for follower in &mut followers {
+        follower.catch_up(&mut primary);
+        for read in [
+            "BF.INFO a",
+            "BF.INFO b",
+            "BF.INFO c",
+            "BF.INFO fixed",
+            "BF.EXISTS fixed x",
+            "CF.INFO d",
+            "CF.INFO e",
+            "BF.MEXISTS b x y z",
+        ] {
+            assert_eq!(follower.ask(read), primary.ask(read), "{read}");
+        }
+    }
+}

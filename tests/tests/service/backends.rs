@@ -106,13 +106,18 @@ fn a_half_closed_client_stays_listed_until_the_ring_has_sent_its_reply() {
 fn a_blocked_client_cannot_fill_the_server_through_the_ring() {
     let server = start_on_ring();
     let (mut client, mut blocked) = (connect(&server), connect_raw(server.address));
-    blocked.write_all(b"BLPOP list 0\r\n").unwrap();
-    wait_for_info(&mut client, "blocked_clients", "1");
-    blocked.set_write_timeout(Some(Duration::from_millis(300))).unwrap();
+    assert_eq!(ask(&mut client, "CONFIG SET client-query-buffer-limit 10mb"), "OK");
     let flood = "PING\r\n".repeat(1 << 20);
-    assert!((0..20).any(|_| blocked.write_all(flood.as_bytes()).is_err()), "the server has read 120 MB");
+    blocked.write_all(format!("BLPOP list 0\r\n{flood}").as_bytes()).unwrap();
+    wait_for_info(&mut client, "blocked_clients", "1");
     assert_eq!(ask(&mut client, "RPUSH list x"), "1");
     let mut replies = [0; 35];
     blocked.read_exact(&mut replies).unwrap();
     assert_eq!(&replies, b"*2\r\n$4\r\nlist\r\n$1\r\nx\r\n+PONG\r\n+PONG\r\n");
+
+    let mut blocked = connect_raw(server.address);
+    blocked.write_all(b"BLPOP list 0\r\n").unwrap();
+    blocked.set_write_timeout(Some(Duration::from_secs(10))).unwrap();
+    assert!((0..20).any(|_| blocked.write_all(flood.as_bytes()).is_err()), "the server has read 120 MB");
+    wait_for_info(&mut client, "client_query_buffer_limit_disconnections", "1");
 }

@@ -63,3 +63,16 @@ fn a_script_may_take_as_much_memory_as_configured() {
     assert_has(&ask(&mut client, &["EVAL", script, "0", "100"]), "not enough memory");
     assert_eq!(ask(&mut client, &["EVAL", script, "0", "5"]), "kept");
 }
+
+#[test]
+fn a_slow_upload_is_not_idle() {
+    let server = start(&["--timeout", "2"]);
+    let mut socket = simurgh_tests::kit::connect_raw(server.address);
+    for byte in b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9\r\n123456789\r\n" {
+        std::io::Write::write_all(&mut socket, &[*byte]).unwrap();
+        std::thread::sleep(std::time::Duration::from_millis(100));
+    }
+    let mut reply = [0; 5];
+    std::io::Read::read_exact(&mut socket, &mut reply).unwrap();
+    assert_eq!(&reply, b"+OK\r\n");
+}

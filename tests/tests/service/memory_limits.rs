@@ -250,3 +250,97 @@ fn latency_histograms_are_shared_by_threads_and_are_not_used_memory() {
     assert_eq!(ask(&mut clients[0], &["CONFIG", "SET", "maxmemory", &(used + histograms).to_string()]), "OK");
     assert_eq!(ask(&mut clients[0], "SET key value"), "OK");
 }
+
+#[test]
+fn a_blocked_client_that_has_sent_much_and_closed_takes_no_job() {
+    let server = start(&["--appendonly", "no"]);
+    let (mut client, mut worker) = (connect(&server), stream(&server));
+    worker.write_all(&[&b"BLPOP jobs 0\r\n"[..], &b"PING\r\n".repeat(100_000)].concat()).expect("the server reads on");
+    wait_until("the worker is blocked", || info_number(&mut client, "blocked_clients") == 1);
+    drop(worker);
+    wait_until("the end is seen", || info_number(&mut client, "blocked_clients") == 0);
+    assert_eq!((ask(&mut client, "RPUSH jobs job"), ask(&mut client, "LLEN jobs")), ("1".to_owned(), "1".to_owned()));
+}
+
+#[test]
+fn a_large_reply_of_a_small_value_evicts_no_key() {
+    let options = "--appendonly no --maxmemory-policy allkeys-lru --list-compress-depth 1 --enable-debug-command yes";
+    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let mut client = connect(&server);
+    let fill = "local text = ('x'):rep(4000) for i = 1, 10000 do redis.call('RPUSH', 'list', text) end return 1";
+    assert_eq!(ask(&mut client, &["EVAL", fill, "0"]), "1");
+    assert_eq!(ask(&mut client, "DEBUG POPULATE 10000 key 1000"), "OK");
+    let limit = info_number(&mut client, "used_memory") + 1_000_000;
+    assert_eq!(ask(&mut client, &format!("CONFIG SET maxmemory {limit}")), "OK");
+    let mut reader = stream(&server);
+    reader.write_all(b"LRANGE list 0 -1\r\nQUIT\r\n").expect("a request fits into the socket");
+    assert!(std::io::copy(&mut reader, &mut std::io::sink()).expect("the reply") > 40_000_000);
+    assert_eq!(ask(&mut client, "SET key value"), "OK");
+    assert_eq!(info_number(&mut client, "evicted_keys"), 0);
+}
+
+#[test]
+fn a_write_whose_reply_is_cut_is_whole() {
+    for limit in [["--client-output-buffer-limit", "normal 1mb 0 0"], ["--maxmemory-clients", "3mb"]] {
+        let server = start(&limit);
+        let (mut client, mut cut) = (connect(&server), stream(&server));
+        (0..100).for_each(|_| _ = ask(&mut client, &["RPUSH", "list", &"x".repeat(100_000)]));
+        cut.write_all(b"MULTI\r\nLPOP list 90\r\nSET after 1\r\nEXEC\r\n").expect("the requests fit into the socket");
+        assert!(is_closed(&mut cut));
+        assert_eq!((ask(&mut client, "LLEN list"), ask(&mut client, "GET after")), ("10".to_owned(), "1".to_owned()));
+    }
+}
+
+#[test]
+fn large_replies_hide_no_other_memory_from_maxmemory() {
+    let server = start(&["--appendonly", "no", "--maxmemory", "16mb"]);
+    let mut client = connect(&server);
+    let library = "#!lua name=l\nlocal memo = {}\n\
+                   redis.register_function('keep', function() memo[#memo + 1] = ('x'):rep(1e6) .. #memo return 1 end)";
+    assert_eq!(ask(&mut client, &["FUNCTION", "LOAD", library]), "l");
+    assert_eq!(ask(&mut client, &["RPUSH", "list", &"x".repeat(300_000)]), "1");
+    let is_refused = (0..60).any(|_| {
+        ask(&mut client, "LRANGE list 0 -1");
+        std::thread::sleep(Duration::from_millis(10));
+        ask(&mut client, "FCALL keep 0").starts_with("OOM")
+    });
+    assert!(is_refused);
+}
+
+#[test]
+fn a_reply_counts_against_maxmemory_once_its_client_has_stopped_reading() {
+    let server = start(&["--appendonly", "no", "--maxmemory", "16mb"]);
+    let (mut client, mut reader) = (connect(&server), stream(&server));
+    assert_eq!(ask(&mut client, &["SADD", "set", &"x".repeat(10_000)]), "1");
+    reader.write_all(b"SRANDMEMBER set -4000\r\n").expect("a request fits into the socket");
+    reader.read_exact(&mut [0; 10]).expect("the reply begins");
+    assert_eq!(ask(&mut client, "SET key value"), "OK");
+    wait_until("the reply counts", || ask(&mut client, "SET key value").starts_with("OOM"));
+}
+
+#[test]
+fn a_limit_that_is_lifted_during_a_wait_costs_no_element() {
+    let server = start(&["--appendonly", "no", "--client-output-buffer-limit", "normal 1mb 0 0"]);
+    let (mut client, mut worker) = (connect(&server), connect(&server));
+    worker.send(b"BLPOP jobs 0\r\n").expect("a request fits into the socket");
+    wait_until("the worker is blocked", || info_number(&mut client, "blocked_clients") == 1);
+    assert_eq!(ask(&mut client, &["CONFIG", "SET", "client-output-buffer-limit", "normal 0 0 0"]), "OK");
+    assert_eq!(ask(&mut client, &["RPUSH", "jobs", &"x".repeat(2_000_000)]), "1");
+    assert!(worker.read().expect("a reply").is_some_and(|reply| reply.bytes.len() > 2_000_000));
+}
+
+#[test]
+fn the_timer_evicts_no_key_for_a_large_reply_inside_a_script() {
+    let options = "--appendonly no --threads 2 --hz 500 --maxmemory-policy allkeys-lru --enable-debug-command yes";
+    let server = start(&options.split(' ').collect::<Vec<_>>());
+    let mut client = connect(&server);
+    assert_eq!(ask(&mut client, "DEBUG POPULATE 10000 key 1000"), "OK");
+    assert_eq!(ask(&mut client, &["XADD", "stream", "1-1", "field", &"x".repeat(200_000)]), "1-1");
+    let front = ["EVAL", "return #redis.call('XREAD', 'STREAMS', unpack(ARGV))", "0"];
+    let script = [&front[..], &["stream"; 40], &["0"; 40]].concat();
+    assert_eq!(ask(&mut client, &script), "40");
+    let limit = info_number(&mut client, "used_memory") + 1_500_000;
+    assert_eq!(ask(&mut client, &format!("CONFIG SET maxmemory {limit}")), "OK");
+    (0..200).for_each(|_| assert_eq!(ask(&mut client, &script), "40"));
+    assert_eq!(info_number(&mut client, "evicted_keys"), 0);
+}

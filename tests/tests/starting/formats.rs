@@ -58,9 +58,24 @@ fn data_of_format_6_opens_whole_and_moves_to_format_8() {
     wait_for_info(&mut connect(&server), "engine_compaction_in_progress", "0");
     server.kill();
     assert!(server.aof_folder().join("engine/records/TABLES").exists());
+    assert_whole_after_start(&mut server);
+}
+
+#[test]
+fn a_kill_during_the_move_to_format_8_loses_nothing() {
+    for micros in (0..12).map(|round| round * round * 150) {
+        let mut server = open_whole("engine", "--storage-engine fjall");
+        run(&server, "BGREWRITEAOF");
+        std::thread::sleep(std::time::Duration::from_micros(micros));
+        server.kill();
+        assert_whole_after_start(&mut server);
+    }
+}
+
+fn assert_whole_after_start(server: &mut Server) {
     server.launch().unwrap();
-    wait_for_reply(&mut connect(&server), "DEL absent", "0");
+    wait_for_reply(&mut connect(server), "DEL absent", "0");
     for (request, reply) in CONTENTS.iter().filter(|(request, _)| !request.starts_with("FLAGS.SET")) {
-        assert_eq!(run(&server, request), *reply, "in format 8: {request}");
+        assert_eq!(run(server, request), *reply, "{request}");
     }
 }

@@ -186,7 +186,7 @@ pub fn clusterscan(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     if cursor.zip(options.slot).is_some_and(|(cursor, slot)| cursor.slot != slot) {
         return Err(CommandError::Text("ERR Cursor slot mismatch with SLOT argument"));
     }
-    let mut found = FoundKeys { encoded: Reply::new(client.reply.protocol()), count: 0 };
+    let mut found = FoundKeys { encoded: client.reply.for_part(), count: 0 };
     let only = options.pattern_slot.or(options.slot);
     let next = match (cursor, only) {
         _ if options.slot.is_some_and(|slot| Some(slot) != only) => None,
@@ -202,7 +202,7 @@ pub fn clusterscan(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     client.reply.array(2);
     client.reply.bulk(next.map_or_else(|| "0".to_owned(), |next| next.text(&fingerprint)).as_bytes());
     client.reply.array(found.count);
-    client.reply.buffer().extend_from_slice(found.encoded.bytes());
+    client.reply.append(&found.encoded);
     Ok(())
 }
 

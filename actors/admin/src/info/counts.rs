@@ -40,8 +40,13 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.zeros(&["latest_fork_usec", "total_forks"]);
     lines.field("migrate_cached_sockets", node.store.replication.idle_sockets.count());
     lines.field("slave_expires_tracked_keys", node.store.replication.local_expiries().len());
-    lines.zeros(&["active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses"]);
-    lines.zeros(&["total_active_defrag_time", "current_active_defrag_time"]);
+    let (defrag, current_ns) = (&node.stats.defrag, node.stats.defrag.current_ns(simurgh_kernel::time::monotonic_ns()));
+    lines.field("active_defrag_hits", defrag.hits.get());
+    lines.field("active_defrag_misses", defrag.misses.get());
+    lines.field("active_defrag_key_hits", defrag.key_hits.get());
+    lines.field("active_defrag_key_misses", defrag.key_misses.get());
+    lines.field("total_active_defrag_time", (defrag.ended_ns.get() + current_ns) / 1_000_000);
+    lines.field("current_active_defrag_time", current_ns / 1_000_000);
     let tracking = node.observers.tracking.counts();
     lines.field("tracking_total_keys", tracking.keys);
     lines.field("tracking_total_items", tracking.items);

@@ -50,7 +50,8 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("mem_aof_buffer", node.store.log.queued_bytes());
     lines.field("mem_latency_histograms", exempt.histogram_bytes);
     lines.field("mem_allocator", node.store.memory.allocator_name());
-    lines.zeros(&["mem_overhead_db_hashtable_rehashing", "active_defrag_running"]);
+    lines.zeros(&["mem_overhead_db_hashtable_rehashing"]);
+    lines.field("active_defrag_running", node.stats.defrag.effort.load(Relaxed));
     lines.field("lazyfree_pending_objects", node.stats.lazyfree_pending.load(Relaxed));
     lines.field("lazyfreed_objects", node.stats.lazyfreed_objects.get());
 }

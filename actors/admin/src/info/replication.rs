@@ -31,6 +31,9 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     if config.replicas_min > 0 {
         lines.field("min_slaves_good_slaves", peers.good(config.lag_seconds_max));
     }
+    if config.throttle_bytes > 0 {
+        lines.field("repl_throttling", u8::from(store.stream.throttle.is_engaged()));
+    }
     for (index, replica) in peers.replicas.values().enumerate() {
         let (state, lag) = match replica.stage {
             ReplicaStage::WaitsForSnapshot => ("wait_bgsave", 0),

@@ -372,7 +372,7 @@ impl Incoming {
         let mut prepared =
             Prepared { request, source: buffer, needs_fiber: false, found, plain: None, placement: Placement::NOWHERE };
         if let Lookup::Found(command) = found {
-            prepared.needs_fiber = command.spec().traits.intersects(CommandTraits::SUSPENDING);
+            prepared.needs_fiber = command.may_suspend();
             prepared.placement = place_request(command, &args, layout, &mut |hash| {
                 if self.ahead.len() < AHEAD_MAX {
                     self.ahead.push(hash);

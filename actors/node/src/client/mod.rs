@@ -93,6 +93,8 @@ impl Client {
         let mut effects = Effects::default();
         effects.lazy_free = live.config.replication.lazy_free;
         let authenticated = !rules.checks_requests || live.settings.users.is_open();
+        let mut reply = Reply::default();
+        reply.set_watch(&node.store.memory.large_replies.watch());
         Self {
             rules,
             session: SessionState { authenticated, ..SessionState::default() },
@@ -103,7 +105,7 @@ impl Client {
             pending: Pending::default(),
             effects,
             outbox: Outbox::default(),
-            reply: Reply::default(),
+            reply,
             output: OutputState::default(),
             random: Random::new(node.store.seed ^ shared.id.wrapping_mul(0x9e37_79b9_7f4a_7c15)),
             dispatch,

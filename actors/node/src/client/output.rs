@@ -104,7 +104,7 @@ fn is_worth_moving(sent: usize, unsent: usize) -> bool {
 impl Client {
     /// Whether replies are to be sent before more are made.
     pub fn is_output_due(&self) -> bool {
-        self.reply.len() >= self.output.end
+        self.reply.len() >= self.output.end || self.reply.is_stopped()
     }
 
     /// Whether so much output waits that nothing more may be executed until some of it is sent.
@@ -119,13 +119,19 @@ impl Client {
         is_too_much
     }
 
-    /// Stops building replies at the hard output limit, because they will never be sent.
+    /// Stops building replies at the length that closes the client, because they will never be sent.
+    #[inline]
     pub(crate) fn limit_replies(&mut self) {
-        // A primary's commands must run to their end, and their replies are dropped anyway.
-        let limit = &self.live.config.client_output_buffer_limits.normal;
-        let hard_bytes = if self.rules.is_relayed { 0 } else { limit.hard_bytes };
-        let end = usize::try_from(hard_bytes).unwrap_or(usize::MAX).saturating_add(self.output.sent + OUTPUT_UNCOUNTED);
-        self.reply.give_up_at(if hard_bytes == 0 { usize::MAX } else { end });
+        let config = &self.live.config;
+        let (hard_bytes, of_all) = (config.client_output_buffer_limits.normal.hard_bytes, clients_max(config) as u64);
+        // The replies to a primary are dropped anyway.
+        if (hard_bytes | of_all) == 0 || self.rules.is_relayed {
+            return self.reply.give_up_at(usize::MAX);
+        }
+        let of_all = if self.shared.no_evict.load(Relaxed) { 0 } else { of_all };
+        let bytes = [hard_bytes, of_all].into_iter().filter(|bytes| *bytes > 0).min().unwrap_or(u64::MAX);
+        let end = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(self.output.sent + OUTPUT_UNCOUNTED);
+        self.reply.give_up_at(end);
     }
 
     /// Bytes of replies that have not been sent.
@@ -299,6 +305,7 @@ impl Client {
                 ready!(Pin::new(stream).poll_write_vectored(cx, &self.reply.slices(start, end).map(IoSlice::new)))?;
             (written, self.reply.consume_slices(start, written))
         };
+        self.reply.note_progress();
         self.sent(from_buffer);
         Poll::Ready(Ok(written))
     }
@@ -325,6 +332,7 @@ impl Client {
         let buffer = self.reply.buffer();
         if buffer.capacity() > (buffer.len() * 2).max(SLOW_READER_KEPT) {
             buffer.shrink_to_fit();
+            self.reply.note_progress();
         }
     }
 }

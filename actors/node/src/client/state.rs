@@ -187,6 +187,8 @@ pub struct ScriptState {
     pub attempt: ScriptAttempt,
     /// The client runs in a fiber, so a script may begin.
     pub in_turns: bool,
+    /// Hears of large replies to the commands that the script calls.
+    pub call_watch: Option<std::sync::Arc<dyn simurgh_protocol::resp::GrowthWatch>>,
 }
 
 /// A script that lacks shards ends without any effect, and runs again with them.

@@ -1,7 +1,7 @@
 //! A client's transaction: the commands queued since MULTI, and the keys that it watches.
 
 use crate::client::Client;
-use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
+use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
@@ -74,7 +74,7 @@ impl Transaction {
         self.commands.push(Queued { command, kept, base, first, count: args.len() });
         self.shards |= shards;
         self.may_write = may_write;
-        self.needs_fiber |= command.spec().traits.intersects(CommandTraits::SUSPENDING);
+        self.needs_fiber |= command.may_suspend();
         self.needs_memory |= command.spec().flags.contains(CommandFlags::DENYOOM);
     }
 

@@ -13,6 +13,7 @@ use simurgh_store::control::group::OrderOutcome;
 use simurgh_store::persistence::engine::Loads;
 use simurgh_store::persistence::{Reload, SnapshotOutcome};
 use simurgh_store::shards::census::{Census, CensusDetail};
+use simurgh_store::stream::throttle::WriterWait;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -96,6 +97,8 @@ pub struct Pending {
     pub census: Option<Box<Census>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
+    /// The client has written while a replica was too far behind.
+    pub throttled: Option<WriterWait>,
     /// KEYS or SCAN has further steps to take.
     pub walking: Option<Box<Walking>>,
 }

@@ -11,6 +11,7 @@ use super::routing::Router;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Asking;
+use simurgh_kernel::time;
 use simurgh_protocol::command::Command;
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::shards::ShardHold;
@@ -46,7 +47,12 @@ fn admit_resident<'a>(
     }
     let admitted = RunAdmission { client, incoming, cases }.admit(held);
     let ready = match ResidentReads(client).begin(admitted, incoming, held) {
-        [] => Residence(client).ready(admitted, incoming, held),
+        [] => {
+            let ready = Residence(client).ready(admitted, incoming, held);
+            // The check's time must not count for the first request, because a slow request ends the run.
+            client.batch.ticks = time::ticks();
+            ready
+        }
         reads => reads,
     };
     if !ready.is_empty() {

@@ -269,7 +269,7 @@ impl Client {
 
     fn answer_served(&mut self, served: ServedCommand) {
         self.answer_wait(served.nanos, |client, waiter| {
-            client.reply.buffer().extend_from_slice(&served.reply);
+            client.reply.encoded(&served.reply);
             if served.succeeded && writes(waiter) {
                 planted!(UnfinishedWaiter, return);
                 client.note_write();
@@ -285,6 +285,9 @@ impl Client {
         self.shared.set_waiter(None);
         self.batch.commands += 1;
         self.publish_commands();
+        // The limit may have been lifted during the wait.
+        self.refresh();
+        self.limit_replies();
         let (command, mark) = (Command::Data(waiter.command), self.reply.len());
         answer(self, &waiter);
         if self.session.identity.is_metered {

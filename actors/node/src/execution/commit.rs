@@ -203,6 +203,7 @@ impl Client {
         let promise = self.promise().filter(|promise| !is_waived(promise)).max(self.hold.promise);
         planted!(EarlyReply, let promise = None);
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
+        let has_written = self.effects.has_uncommitted_changes();
         let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
         let mut needed = 0;
         if change.is_some() || (promise.is_some() && !is_keyless) {
@@ -224,6 +225,10 @@ impl Client {
                 "a read of any changed shard waits for the change"
             );
             self.session.durability.logged(position);
+            // A key that merely expires under a read is no change.
+            if has_written && self.pending.throttled.is_none() {
+                self.pending.throttled = self.node.store.stream.throttle.wait_after_write();
+            }
             planted!(LatePromise if self.session.transaction.is_none(), self.session.durability.end_next());
         }
         if !self.outbox.served.is_empty() {

@@ -39,15 +39,23 @@ pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, live: &Live, m
     }
     let (mut holds, mut in_vain) = (0, 0);
     let mut busy = ShardSet::EMPTY;
-    while gauge.used() > target_bytes(max) && holds < HOLDS_MAX && in_vain < store.layout.shards.max(2) {
-        let index = gauge.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
+    // A request's pages are pinned only until it has run. Others need not make room for them meanwhile.
+    let tolerated = max.saturating_add(engine.pinned_load_bytes());
+    let is_too_full = |in_vain: usize| gauge.used() > target_bytes(if in_vain == 0 { max } else { tolerated });
+    while is_too_full(in_vain) && holds < HOLDS_MAX && in_vain <= store.layout.shards {
+        // If all shards gave up equally much, one with a large collection would grow until the others were empty.
+        let index = if in_vain == 0 {
+            gauge.draw_shard_by_size()
+        } else {
+            gauge.next_shard.fetch_add(1, Relaxed) % store.layout.shards
+        };
         let dropped = store.shards.try_hold_one(index).map(|mut held| drop_from(store, live, held.get(index)));
         if dropped.is_none() {
             busy.insert(index);
         }
         (holds, in_vain) = if dropped == Some(true) { (holds + 1, 0) } else { (holds, in_vain + 1) };
     }
-    let is_starved = gauge.used() > max && holds < HOLDS_MAX;
+    let is_starved = gauge.used() > tolerated && holds < HOLDS_MAX;
     engine.is_starved.store(is_starved, Relaxed);
     if is_starved && holds == 0 {
         let end_ns = time::monotonic_ns();

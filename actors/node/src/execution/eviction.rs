@@ -26,6 +26,9 @@ use std::sync::atomic::Ordering::{self, Relaxed};
 
 /// The most steps that a busy shard gets in one round of the timer. They are few, so that all shards give up about as much.
 const QUEUED_STEPS: usize = 4;
+/// A step frees at least this much, so that not every write to a full cache begins a pass.
+const AHEAD_BYTES_PER_MEBIBYTE: usize = 256;
+const AHEAD_BYTES_MAX: usize = 4 << 10;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 /// The simulator's clock stands still during a pass, so there each step counts as this long.
@@ -292,7 +295,8 @@ impl<'a> Pass<'a> {
         }
         let _guard = AbortOnUnwind::new();
         let max = self.live.config.max_memory_bytes as usize;
-        let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max));
+        let ahead = ((max >> 20) * AHEAD_BYTES_PER_MEBIBYTE).min(AHEAD_BYTES_MAX);
+        let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max)).max(ahead);
         node.change_in_background(self.live, held, index, |shard, effects| {
             let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
             while (keys == 0 || freed < wanted)

@@ -76,7 +76,7 @@ impl Client {
                 let Some(routed) = self.route_again(next.found, &args, shards) else { return false };
                 admission = routed;
             }
-            match admission {
+            match admission.and_then(|command| Ok(Residence::check_fetched(self).map(|()| command)?)) {
                 Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
                 Ok(Command::EXEC) if self.begins_switchover() => return false,
                 Ok(command)
@@ -173,6 +173,7 @@ impl Client {
         shards: &mut dyn Shards,
     ) {
         let mark = self.reply.len();
+        let outer_end = self.session.identity.is_metered.then(|| self.narrow_reply(command));
         let succeeded = if let Command::Data(command) = command {
             self.batch.commands += 1;
             let call = HandlerCall { command, args, raw, first_hash };
@@ -180,6 +181,7 @@ impl Client {
         } else {
             self.dispatch(command, args, shards)
         };
+        outer_end.into_iter().for_each(|end| self.reply.give_up_at(end));
         planted!(ReadExpires, {
             let is_pfcount = command == Command::Data(DataCommand::Pfcount);
             if is_pfcount && !self.rules.is_relayed && self.node.store.stream.is_relay() {

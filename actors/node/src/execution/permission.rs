@@ -154,10 +154,27 @@ impl Client {
         is_kept
     }
 
+    fn reply_limits(&self, command: Command) -> Option<&UserLimits> {
+        self.user_limits().filter(|_| command.spec().flags.contains(CommandFlags::READONLY))
+    }
+
+    /// Ends the buffer where the command's reply would exceed its user's limit. Returns the end that it had.
+    #[inline(never)]
+    pub(super) fn narrow_reply(&mut self, command: Command) -> usize {
+        let (outer_end, most) = (self.reply.end(), self.reply_limits(command).and_then(UserLimits::reply_bytes_max));
+        let own_end = most.and_then(|most| self.reply.len().checked_add(usize::try_from(most).ok()?));
+        self.reply.give_up_at(own_end.map_or(outer_end, |end| end.min(outer_end)));
+        outer_end
+    }
+
     /// Replaces a reply that is too long by an error. The reply of a write stays: it may hold the only copy of popped data.
     fn limit_reply(&mut self, command: Command, mark: usize) -> bool {
-        let limits = self.user_limits().filter(|_| command.spec().flags.contains(CommandFlags::READONLY));
-        let bytes = self.reply.size_from(mark) as u64;
+        let limits = self.reply_limits(command);
+        // If the buffer has a nearer end, the client is closed for that.
+        let is_own_end = |most: u64| most < self.reply.end().saturating_sub(mark) as u64;
+        let is_cut =
+            self.reply.has_stopped_since(mark) && limits.and_then(|it| it.reply_bytes_max()).is_some_and(is_own_end);
+        let bytes = if is_cut { u64::MAX } else { self.reply.size_from(mark) as u64 };
         let Some(Err(error)) = limits.map(|limits| limits.check_reply(bytes)) else { return true };
         self.reply.truncate(mark);
         error.reply(&mut self.reply);

@@ -5,7 +5,7 @@ use crate::client::rules::Rules;
 use crate::client::{Client, Dispatch};
 use crate::execution::eviction::make_room;
 use crate::execution::execute::Outcome;
-use crate::execution::primary_run::PrimaryCommand;
+use crate::execution::primary_run::{CommandLookup, PrimaryCommand};
 use crate::execution::refusal::Refusal;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
@@ -60,7 +60,7 @@ impl PrimarySession {
 
     /// Runs one command on the general path, and returns whether it succeeded.
     pub(super) fn run_one(&mut self, held: &mut ShardHold<'_>, next: &PrimaryCommand<'_>) -> bool {
-        let &PrimaryCommand { ref args, raw, found, first_hash, .. } = next;
+        let &PrimaryCommand { ref args, raw, lookup: CommandLookup { found, first_hash, .. } } = next;
         if let Lookup::Found(command) = found {
             self.client.shared.last_command.store(command.index() as u32 + 1, Relaxed);
         }
@@ -93,7 +93,7 @@ impl PrimarySession {
             self.report_divergence(done.args.at(0));
         }
         self.client.reply.truncate(0);
-        self.client.end_request(done.found, None);
+        self.client.end_request(done.lookup.found, None);
         if !self.client.effects.ready.is_empty() && !self.client.effects.is_in_transaction() {
             self.serve_readers(held);
             self.begin_hold();

@@ -8,10 +8,9 @@ use simurgh_protocol::{Args, planted};
 use simurgh_storage::Context;
 use simurgh_store::shards::{HeldShards, ShardHold};
 
-/// A command of the primary's stream, looked up ahead of its turn.
-pub struct PrimaryCommand<'a> {
-    pub args: Args<'a>,
-    pub raw: &'a [u8],
+/// What is known of a command of the primary's stream before any shard is held.
+#[derive(Clone, Copy, Debug)]
+pub struct CommandLookup {
     pub found: Lookup,
     /// The hash of argument 1, which nearly always is the key.
     pub first_hash: u64,
@@ -19,9 +18,9 @@ pub struct PrimaryCommand<'a> {
     plain: Option<DataCommand>,
 }
 
-impl<'a> PrimaryCommand<'a> {
+impl CommandLookup {
     #[inline]
-    pub fn new(node: &Node, args: Args<'a>, raw: &'a [u8]) -> Self {
+    pub fn new(node: &Node, args: &Args<'_>) -> Self {
         let found = node.configuration.renames.lookup_recorded(args.at(0), args.get(1));
         let plain = match found {
             Lookup::Found(command @ Command::Data(data)) if check_arity(command.spec(), args.len()).is_ok() => {
@@ -31,8 +30,15 @@ impl<'a> PrimaryCommand<'a> {
                 None
             }
         };
-        Self { args, raw, found, first_hash: node.store.layout.hasher.key(args.get(1).unwrap_or_default()).hash, plain }
+        Self { found, first_hash: node.store.layout.hasher.key(args.get(1).unwrap_or_default()).hash, plain }
     }
+}
+
+/// A command of the primary's stream.
+pub struct PrimaryCommand<'a> {
+    pub args: Args<'a>,
+    pub raw: &'a [u8],
+    pub lookup: CommandLookup,
 }
 
 /// A batch of the primary's stream. It holds all shards, and no limit ends it.
@@ -43,12 +49,12 @@ impl<'a> Source<'a> for PrimaryStream {
 
     #[inline(always)]
     fn command(request: &Self::Request) -> Option<DataCommand> {
-        request.plain
+        request.lookup.plain
     }
 
     #[inline(always)]
     fn first_hash(request: &Self::Request) -> Option<u64> {
-        Some(request.first_hash)
+        Some(request.lookup.first_hash)
     }
 
     #[inline(always)]
@@ -73,7 +79,7 @@ impl<'a> Source<'a> for PrimaryStream {
 impl PrimarySession {
     /// Runs at least the first of `commands`. Returns how many have run, and whether the last of them succeeded.
     pub fn run(&mut self, held: &mut ShardHold<'_>, commands: &[PrimaryCommand<'_>]) -> (usize, bool) {
-        if commands[0].plain.is_none()
+        if commands[0].lookup.plain.is_none()
             || self.client.node.observers.monitors.has_any()
             || self.client.session.identity.is_metered
         {
@@ -86,7 +92,7 @@ impl PrimarySession {
             .with_context_and_node(&mut HeldShards(held), None, |cx, node| run.execute::<false>(cx, node, commands));
         let done = run.end(client, commands, unusual, &mut HeldShards(held));
         debug_assert!(
-            done.iter().all(|next| self.admit(next.found, &next.args).is_ok()),
+            done.iter().all(|next| self.admit(next.lookup.found, &next.args).is_ok()),
             "a run has a refused command"
         );
         (done.len(), self.end_command(held, &done[done.len() - 1]))

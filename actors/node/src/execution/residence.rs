@@ -12,7 +12,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::pages::PageRequest;
-use simurgh_storage::residence::{each_needed_key, is_ready, load_for, need_of};
+use simurgh_storage::residence::{each_needed_key, is_ready, load_for, may_overwrite_unread, need_of};
 use simurgh_storage::{Key, Shards};
 use simurgh_store::persistence::engine::{
     Loads, WantedPages, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
@@ -20,6 +20,9 @@ use simurgh_store::persistence::engine::{
 use simurgh_store::scripting::intent::may_write;
 use simurgh_store::shards::placement::Placement;
 use simurgh_store::shards::{HeldShards, ShardHold};
+
+/// A run may end after any request, and the rest of it is then checked again.
+const CHECKED_AHEAD_MAX: usize = 16;
 
 const DISK_SHORT: &str = "OOM command not allowed when the disk has less room than 'engine-disk-reserve'.";
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
@@ -31,6 +34,10 @@ pub(super) fn database_after(command: Command, args: &Args<'_>, database: usize,
     }
     let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
     number.filter(|number| *number < databases).unwrap_or(database)
+}
+
+fn counts_keys(command: Command) -> bool {
+    matches!(command, Command::Data(DataCommand::Dbsize | DataCommand::Randomkey))
 }
 
 /// The keys of one client's requests, as far as a storage engine cares.
@@ -50,7 +57,7 @@ impl<'a> Residence<'a> {
         let terms = page_terms(&self.0.live.config, false);
         let mut of_command = |command: Command, args: &Args<'k>| {
             database = database_after(command, args, database, layout.databases);
-            if command.spec().has_keys() {
+            if command.spec().has_keys() && !self.overwrites_unread(command, args) {
                 each_needed_key(command, args, (database, layout.databases), |database, word, need| {
                     with(
                         database,
@@ -67,8 +74,15 @@ impl<'a> Residence<'a> {
         }
     }
 
+    #[inline]
+    fn overwrites_unread(&self, command: Command, args: &Args<'_>) -> bool {
+        let (Command::Data(command), Some(engine)) = (command, &self.0.node.store.engine) else { return false };
+        may_overwrite_unread(command, args, &self.0.live.storage) && engine.takes_unread_keys()
+    }
+
     fn is_resident(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-        let mut is_resident = true;
+        let engine = self.0.node.store.engine.as_ref();
+        let mut is_resident = !(counts_keys(command) && engine.is_some_and(|engine| engine.has_unread_keys()));
         self.each_key(command, args, &mut |database, key, need, request| {
             let index = self.0.node.store.layout.shard_of(&key);
             is_resident &=
@@ -101,14 +115,16 @@ impl<'a> Residence<'a> {
                     let database = shard.database(client.session.database);
                     let request =
                         || PageRequest { command, args, word: 1, terms: page_terms(&client.live.config, false) };
-                    database.is_plainly_readable(&key) || is_ready(database, &key, need_of(command, &args), &request())
+                    self.overwrites_unread(command, &args)
+                        || database.is_plainly_readable(&key)
+                        || is_ready(database, &key, need_of(command, &args), &request())
                 }
                 Placement::Key(_) | Placement::Shards(_) => self.is_resident(command, &args, &mut HeldShards(held)),
             }
         };
         let is_due =
             |next: &&Prepared| next.placement.is_within(&set) && next.plain.is_some_and(|data| may_run(next, data));
-        &requests[..requests.iter().take_while(is_due).count()]
+        &requests[..requests.iter().take(CHECKED_AHEAD_MAX).take_while(is_due).count()]
     }
 
     fn may_write(&self, command: Command, args: &Args<'_>) -> bool {
@@ -189,7 +205,18 @@ impl<'a> Residence<'a> {
             fetch_pinned(&node.store, engine, &wanted.keys[place], &mut loads).await;
         }
         fetch_pages(&node.store, engine, &wanted.pages, &mut loads).await;
+        // In a transaction, an earlier command may shrink the value.
+        loads.refusal.take_if(|_| !matches!(command, Command::Data(_)));
+        if counts_keys(command) {
+            loads.exact_counts = Some(engine.make_counts_exact(&node.store).await);
+        }
         client.pending.fetched = Some(loads);
+    }
+
+    /// Refuses a request whose wait has found that it needs too many pages, so that it does not load them again with its shard held.
+    #[inline]
+    pub(super) fn check_fetched(client: &mut Client) -> Result<(), CommandError> {
+        client.pending.fetched.as_mut().and_then(|loads| loads.refusal.take()).map_or(Ok(()), |error| Err(error.into()))
     }
 
     /// Begins that wait if the request needs it, and has not just had it. Returns whether it did.

@@ -44,9 +44,9 @@ impl Client {
 
     /// Begins a walk, if the request asks for one.
     pub(crate) fn begins_walk(&mut self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-        let (place, protocol) = ((self.session.database, &self.node.store.layout), self.reply.protocol());
+        let place = (self.session.database, &self.node.store.layout);
         let Command::Data(command) = command else { return false };
-        let walk = Walk::begin(command, args, place, protocol, shards);
+        let walk = Walk::begin(command, args, place, &self.reply, shards);
         self.pending.walking =
             walk.map(|walk| Box::new(Walking { walk, nanos: 0, seen_position: 0, is_paused: false }));
         self.pending.walking.is_some()

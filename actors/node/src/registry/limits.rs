@@ -65,6 +65,12 @@ impl Clients {
         tracing::warn!("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.", line(shared));
     }
 
+    /// Records that a client is closed for `maxmemory-clients`.
+    pub fn note_eviction(&self, shared: &ClientShared) {
+        tracing::info!("Evicting client: {}", line(shared));
+        self.stats.evicted_clients.add(1);
+    }
+
     pub fn may_stay(&self, live: &Live, shared: &ClientShared) -> bool {
         let (is_monitor, is_known) = (shared.is_monitor.load(Relaxed), shared.has_ever_authenticated.load(Relaxed));
         let limit = output_limit(&live.config, is_monitor, shared.subscriptions.any(), is_known);
@@ -96,8 +102,7 @@ impl Clients {
             if self.memory.load(Relaxed) <= max {
                 return;
             }
-            tracing::info!("Evicting client: {}", line(&shared));
-            self.stats.evicted_clients.add(1);
+            self.note_eviction(&shared);
             shared.kill();
             self.uncount_memory(&shared);
         }

@@ -70,7 +70,7 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
             let Some(&slot) = own.last() else { break };
             due(node).filter(|due| due.deleted.contains(slot))?;
             let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
-            if store.pause.is_active() || store.log.refuses() || store.is_congested() || is_behind {
+            if store.puts_off_changes() || is_behind {
                 stint.end();
                 time::sleep(LOOK).await;
                 continue;

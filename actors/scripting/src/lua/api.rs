@@ -1,6 +1,7 @@
 //! `redis.*`: the server's API for scripts (<https://redis.io/docs/latest/develop/programmability/lua-api/>).
 
 use super::EngineShared;
+use super::meter::{self, BYTES_PER_STEP};
 use super::native::call::{self, NO_ARGUMENT, NOT_WORDS};
 use super::native::guard::count_arguments;
 use super::number::format_g;
@@ -14,6 +15,10 @@ use std::rc::Rc;
 /// The version of the contract that scripts are shown.
 const VERSION: &str = "8.2.3";
 const VERSION_NUMBER: i64 = 0x0008_0203;
+
+/// A longer line of `redis.log` is cut.
+const LOG_BYTES_MAX: usize = 16 << 10;
+const LOG_STEPS: usize = 1000;
 
 const BAD_REPLICATION: &str = "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.";
 
@@ -40,12 +45,15 @@ pub(super) fn table(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table>
     let (call, pcall) = call::functions(lua, shared)?;
     table.raw_set("call", call)?;
     table.raw_set("pcall", pcall)?;
-    table.raw_set("sha1hex", lua.create_function(|_, args: MultiValue| sha1hex(&args))?)?;
+    table.raw_set("sha1hex", lua.create_function(|lua, args: MultiValue| sha1hex(lua, &args))?)?;
     table.raw_set("error_reply", lua.create_function(|lua, args: MultiValue| error_reply(lua, &args))?)?;
     table.raw_set("status_reply", lua.create_function(|lua, args: MultiValue| status_reply(lua, &args))?)?;
     table.raw_set("set_repl", lua.create_function(|lua, args: MultiValue| set_repl(lua, &args))?)?;
     let state = shared.clone();
-    table.raw_set("acl_check_cmd", lua.create_function(move |_, args: MultiValue| acl_check_cmd(&state, &args))?)?;
+    table.raw_set(
+        "acl_check_cmd",
+        lua.create_function(move |lua, args: MultiValue| acl_check_cmd(lua, &state, &args))?,
+    )?;
     table.raw_set("replicate_commands", lua.create_function(|_, ()| Ok(true))?)?;
     // Outside of the debugger, which there is not, Redis's own do nothing either.
     table.raw_set("breakpoint", lua.create_function(|_, _: MultiValue| Ok(false))?)?;
@@ -66,9 +74,12 @@ pub(super) fn text_of(value: &Value) -> Option<Vec<u8>> {
     }
 }
 
-fn sha1hex(args: &MultiValue) -> mlua::Result<String> {
+fn sha1hex(lua: &Lua, args: &MultiValue) -> mlua::Result<String> {
     match args.front() {
-        Some(value) if args.len() == 1 => Ok(sha1_hex(&text_of(value).unwrap_or_default())),
+        Some(value) if args.len() == 1 => {
+            let text = text_of(value).unwrap_or_default();
+            meter::spend(lua, text.len() / BYTES_PER_STEP).map(|()| sha1_hex(&text))
+        }
         _ => Err(command_error("ERR wrong number of arguments")),
     }
 }
@@ -136,24 +147,31 @@ fn log(lua: &Lua, shared: &EngineShared, args: &MultiValue) -> mlua::Result<()> 
         3 => LogLevel::Warning,
         _ => return Err(command_error("ERR Invalid log level.")),
     };
-    let words: Vec<Vec<u8>> = args.iter().skip(1).filter_map(text_of).collect();
-    shared.host.with(|host| host.log(level, &words.join(&b' ')));
+    let (mut line, mut read_bytes) = (Vec::new(), 0);
+    for (index, word) in args.iter().skip(1).filter_map(text_of).enumerate() {
+        line.extend((index > 0).then_some(b' '));
+        line.extend(word.iter().take(LOG_BYTES_MAX.saturating_sub(line.len())));
+        read_bytes += word.len();
+        if line.len() >= LOG_BYTES_MAX {
+            break;
+        }
+    }
+    meter::spend(lua, LOG_STEPS + read_bytes / BYTES_PER_STEP)?;
+    shared.host.with(|host| host.log(level, &line));
     Ok(())
 }
 
-/// The most bytes that the arguments of `redis.acl_check_cmd` may have together: they are copied out of the engine's memory.
-const CHECKED_BYTES_MAX: usize = 512 << 20;
-
-fn acl_check_cmd(shared: &EngineShared, values: &MultiValue) -> mlua::Result<bool> {
+fn acl_check_cmd(lua: &Lua, shared: &EngineShared, values: &MultiValue) -> mlua::Result<bool> {
     let (mut bytes, mut ranges) = (Vec::new(), Vec::new());
     for value in values {
         let word = text_of(value).ok_or_else(|| command_error(NOT_WORDS))?;
-        if bytes.len() + word.len() > CHECKED_BYTES_MAX {
+        if bytes.len() + word.len() > shared.output_max() {
             return Err(command_error("ERR The arguments of redis.acl_check_cmd() are too long"));
         }
         ranges.push(Range { start: bytes.len() as u32, length: word.len() as u32 });
         bytes.extend(word);
     }
+    meter::spend(lua, bytes.len() / BYTES_PER_STEP)?;
     let args = Args::new(&bytes, &ranges);
     let is_permitted = |command| shared.host.with(|host| host.is_permitted(command, &args)).unwrap_or(false);
     match lookup(args.get(0).ok_or_else(|| command_error(NO_ARGUMENT))?, args.get(1)) {

@@ -2,6 +2,7 @@
 #![allow(unsafe_code)]
 
 use super::memory::{CODEC_BUFFER_BYTES, REFERENCES_MAX, RESULTS_MAX};
+use super::meter::{self, OutputMeter};
 use super::native::guard::count_arguments;
 use super::native::values::{self, Builder, TableRef, ValueRef};
 use super::raise::{CodecError, bad_argument, bad_type, fault};
@@ -31,13 +32,14 @@ pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
         if args.is_empty() {
             return Err(bad_argument(lua, 0, "pack", "MessagePack pack needs input."));
         }
-        let mut out = Vec::with_capacity(CODEC_BUFFER_BYTES);
+        let (mut out, mut meter) = (Vec::with_capacity(CODEC_BUFFER_BYTES), OutputMeter::new(lua));
         for some in args.into_vec().chunks(PUSHED_MAX) {
             let some: Variadic<_> = some.iter().collect();
             // SAFETY: the output is owned here, and `write` and `write_table` own nothing that needs dropping.
-            let written = unsafe { values::read(lua, some, |value| write(value, 0, &mut out)) }?;
+            let written = unsafe { values::read(lua, some, |value| write(value, 0, &mut out, &mut meter)) }?;
             written.map_err(|refusal| refusal.into_error(lua))?;
         }
+        meter.next_value(out.len()).map_err(|refusal| refusal.into_error(lua))?;
         lua.create_string(out)
     })?;
     table.raw_set("pack", pack)?;
@@ -78,13 +80,13 @@ macro_rules! tagged {
     }};
 }
 
-fn write(value: ValueRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
-    CodecError::bound(out.len())?;
+fn write(value: ValueRef<'_>, depth: usize, out: &mut Vec<u8>, meter: &mut OutputMeter) -> Result<(), CodecError> {
+    meter.next_value(out.len())?;
     match value {
         ValueRef::Text(text) => write_string(text, out),
         ValueRef::Boolean(value) => out.push(if value { 0xc3 } else { 0xc2 }),
         ValueRef::Number(number) => write_number(number, out),
-        ValueRef::Table(table) if depth < ENCODE_DEPTH_MAX => write_table(table, depth, out)?,
+        ValueRef::Table(table) if depth < ENCODE_DEPTH_MAX => write_table(table, depth, out, meter)?,
         _ => out.push(0xc0),
     }
     Ok(())
@@ -125,7 +127,12 @@ fn write_number(number: f64, out: &mut Vec<u8>) {
 }
 
 /// A table whose keys are the whole numbers from 1 on without a gap is an array; so is an empty one.
-fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
+fn write_table(
+    table: TableRef<'_>,
+    depth: usize,
+    out: &mut Vec<u8>,
+    meter: &mut OutputMeter,
+) -> Result<(), CodecError> {
     let (mut highest, mut length) = (Some(0), 0_i32);
     table.pairs(|key, _| {
         highest = highest.and_then(|highest| Some(key.as_index()?.max(highest)));
@@ -138,7 +145,7 @@ fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(
             16..0x1_0000 => tagged!(out, 0xdc, (length as u16)),
             _ => tagged!(out, 0xdd, (length as u32)),
         }
-        return table.items(length, |_, value| write(value, depth + 1, out));
+        return table.items(length, |_, value| write(value, depth + 1, out, meter));
     }
     match length {
         length @ 0..16 => out.push(0x80 | length as u8),
@@ -146,8 +153,8 @@ fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(
         length => tagged!(out, 0xdf, (length as u32)),
     }
     table.pairs(|key, value| {
-        write(key, depth + 1, out)?;
-        write(value, depth + 1, out)
+        write(key, depth + 1, out, meter)?;
+        write(value, depth + 1, out, meter)
     })
 }
 
@@ -173,6 +180,7 @@ fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset
     let mut reader = MsgpackReader { bytes: &bytes, at: start, held: 0 };
     // SAFETY: the reader and its methods own nothing that needs dropping, and a refusal ends the parse.
     let built = unsafe { values::build(lua, |out| reader.values(most, out)) }?;
+    meter::spend(lua, reader.at - start)?;
     let mut values: MultiValue = built.map_err(|refusal| refusal.into_error(lua))?;
     if limit.is_some_and(|limit| limit > 0) {
         let next = if reader.at == bytes.len() { -1 } else { i64::try_from(reader.at).unwrap_or(-1) };

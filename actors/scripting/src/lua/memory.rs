@@ -2,7 +2,7 @@
 //!
 //! Libraries and the garbage of earlier scripts do not count. Lua 5.1 does not collect when an allocation fails, so
 //! collection is forced once a run has used half its limit. Each output built outside the state (JSON, a request, the
-//! reply) has the limit [`MEMORY_MAX`], because one small table can appear in it any number of times.
+//! reply) has that limit too, and at most [`MEMORY_MAX`], because one small table can appear in it any number of times.
 
 use super::{COLLECTOR_STEP, EngineShared};
 use crate::MEMORY_MAX;
@@ -10,8 +10,13 @@ use mlua::Lua;
 use std::cell::Cell;
 use std::ffi::c_int;
 
-/// Between runs the state is collected when it has grown by so much.
+/// Between runs the state is collected when it has grown by so much, or to [`GARBAGE_FACTOR`] times its size. Lua's own collector keeps
+/// the garbage of small runs below that.
 const GARBAGE_MAX: usize = MEMORY_MAX / 4;
+const GARBAGE_MIN: usize = 1 << 20;
+const GARBAGE_FACTOR: usize = 4;
+/// A cycle of the collector only halves the table of strings, the stack and the buffer for joined strings.
+const CYCLES_MAX: usize = 16;
 /// A state that keeps more than this is not used again.
 const KEPT_MAX: usize = MEMORY_MAX;
 /// Loads of scripts and libraries cause a collection once they have added this many bytes, and one part in [`LOADED_SHARE`] of the state.
@@ -40,6 +45,8 @@ pub(super) struct Budget {
     collect_at: Cell<usize>,
     /// Between runs the state is.
     settle_at: usize,
+    /// The size of the state after its last collection between runs.
+    kept: usize,
     /// The growth by loads of scripts and libraries since the last collection for them.
     loaded_bytes: usize,
     is_spent: bool,
@@ -49,9 +56,10 @@ impl Budget {
     pub fn new() -> Self {
         Self {
             run_max: Cell::new(MEMORY_MAX),
+            kept: 0,
             loaded_bytes: 0,
             collect_at: Cell::new(usize::MAX),
-            settle_at: GARBAGE_MAX,
+            settle_at: GARBAGE_MIN,
             is_spent: false,
         }
     }
@@ -86,13 +94,30 @@ impl Budget {
         if lua.used_memory() <= self.settle_at {
             return;
         }
-        let _ = lua.gc_collect();
+        self.collect(lua);
         if lua.used_memory() > GARBAGE_MAX {
             forget();
+            self.collect(lua);
+        }
+    }
+
+    /// Whether the state has grown by enough to be worth a collection, whose time follows its whole size.
+    pub fn has_grown(&self, lua: &Lua) -> bool {
+        lua.used_memory() > self.kept + self.kept / 2
+    }
+
+    /// Collects for as long as that frees a good share.
+    pub fn collect(&mut self, lua: &Lua) {
+        for _ in 0..CYCLES_MAX {
+            let before = lua.used_memory();
             let _ = lua.gc_collect();
+            if lua.used_memory() > before - before / 8 {
+                break;
+            }
         }
         let kept = lua.used_memory();
-        self.settle_at = kept.saturating_add(GARBAGE_MAX);
+        self.kept = kept;
+        self.settle_at = kept + (kept * (GARBAGE_FACTOR - 1)).clamp(GARBAGE_MIN, GARBAGE_MAX);
         self.is_spent = kept > KEPT_MAX;
     }
 

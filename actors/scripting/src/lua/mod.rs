@@ -11,8 +11,10 @@ mod cjson;
 mod cmsgpack;
 mod library;
 mod memory;
+mod meter;
 mod native;
 mod number;
+mod pattern;
 mod plugin;
 mod raise;
 mod random;
@@ -24,6 +26,7 @@ use crate::{Callable, Host, MEMORY_MAX, Script, ScriptEngine, ScriptError, Scrip
 use memory::Budget;
 use mlua::{ChunkMode, Error, Function, HookTriggers, Lua, LuaOptions, RegistryKey, StdLib, Table, Value, VmState};
 use native::CallTarget;
+use native::slice::Slices;
 use raise::RaisedError;
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
@@ -71,12 +74,38 @@ pub(super) struct EngineShared {
     /// The limit on the reply buffer's length, including earlier replies.
     pub reply_max: Cell<usize>,
     budget: RefCell<Budget>,
+    slices: Slices,
+    /// When a short slice last led to a look at the watch.
+    looked_at_seconds: Cell<f64>,
+    /// The work of library functions since the watch was last told of it.
+    unpaid_steps: Cell<usize>,
+}
+
+impl EngineShared {
+    fn new() -> Self {
+        Self {
+            watch: RefCell::new(None),
+            host: CurrentHost::default(),
+            request: RefCell::default(),
+            answer: RefCell::default(),
+            is_killed: Cell::new(false),
+            has_set_collector: Cell::new(false),
+            error: RefCell::new(None),
+            errors: RefCell::default(),
+            protocol: Cell::new(Protocol::Resp2),
+            random: Cell::new(random::FIRST),
+            reply_max: Cell::new(0),
+            budget: RefCell::new(Budget::new()),
+            slices: Slices::new(INSTRUCTIONS_PER_LOOK as c_int),
+            looked_at_seconds: Cell::new(0.0),
+            unpaid_steps: Cell::new(0),
+        }
+    }
 }
 
 /// Lua 5.1.
 pub struct LuaEngine {
     lua: Lua,
-    shared: Rc<EngineShared>,
     /// The writable table behind the scripts' read-only `redis`.
     redis: Table,
     caller: native::NativeCaller,
@@ -85,6 +114,8 @@ pub struct LuaEngine {
     libraries: library::LoadedLibraries,
     /// Scripts that have been read, by their digests.
     compiled: BTreeMap<String, RegistryKey>,
+    /// Comes last, because finalizers use it while the state closes.
+    shared: Rc<EngineShared>,
 }
 
 impl std::fmt::Debug for LuaEngine {
@@ -117,20 +148,8 @@ impl LuaEngine {
     fn build() -> mlua::Result<Self> {
         let libraries = StdLib::STRING | StdLib::TABLE | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::default())?;
-        let shared = Rc::new(EngineShared {
-            watch: RefCell::new(None),
-            host: CurrentHost::default(),
-            request: RefCell::default(),
-            answer: RefCell::default(),
-            is_killed: Cell::new(false),
-            has_set_collector: Cell::new(false),
-            error: RefCell::new(None),
-            errors: RefCell::default(),
-            protocol: Cell::new(Protocol::Resp2),
-            random: Cell::new(random::FIRST),
-            reply_max: Cell::new(0),
-            budget: RefCell::new(Budget::new()),
-        });
+        let shared = Rc::new(EngineShared::new());
+        lua.set_app_data(shared.clone());
         let redis = api::table(&lua, &shared)?;
         let json = cjson::SharedJsonSettings::new();
         let known = lua.create_table()?;
@@ -143,11 +162,14 @@ impl LuaEngine {
         random::add(&lua, &shared, &known)?;
         native::guard::count_arguments(&lua, &known)?;
         native::guard::limit_repetition(&lua, &shared)?;
+        native::strings::replace_matching(&lua, &shared)?;
+        native::metered::wrap_library(&lua, &shared)?;
+        native::slice::watch_size(&lua, &shared)?;
         let arguments = (
             missing(&lua)?,
             repair(&lua, &shared, false)?,
             repair(&lua, &shared, true)?,
-            native::guard::maker(&lua)?,
+            native::guard::maker(&lua, &shared)?,
             collector_set(&lua, &shared)?,
             known,
         );
@@ -157,7 +179,7 @@ impl LuaEngine {
         let libraries = library::LoadedLibraries::new(&lua, &shared, parts)?;
         let caller = native::NativeCaller::new(&lua, &globals, libraries.functions(), locate(&lua, &shared)?)?;
         lua.set_globals(outer)?;
-        let engine = Self { lua, shared, redis, caller, json, libraries, compiled: BTreeMap::new() };
+        let engine = Self { lua, redis, caller, json, libraries, compiled: BTreeMap::new(), shared };
         engine.set_hook(INSTRUCTIONS_PER_LOOK)?;
         Ok(engine)
     }
@@ -171,13 +193,28 @@ impl LuaEngine {
         Ok(self)
     }
 
+    /// Makes the looks at the watchdog independent of memory, whose size differs a little between two equal runs.
+    pub fn fix_slices(&self) {
+        self.shared.slices.are_fixed.set(true);
+    }
+
+    /// Whether [`LuaEngine::collect`] may free a good share.
+    #[must_use]
+    pub fn has_grown(&self) -> bool {
+        self.shared.budget.borrow().has_grown(&self.lua)
+    }
+
+    /// Gives back all memory that no script needs. This takes time in proportion to what is left.
+    pub fn collect(&mut self) {
+        self.shared.budget.borrow_mut().collect(&self.lua);
+    }
+
     fn set_hook(&self, instructions: u32) -> mlua::Result<()> {
         let watching = self.shared.clone();
+        watching.slices.full.set(instructions as c_int);
         self.lua.set_global_hook(HookTriggers::new().every_nth_instruction(instructions), move |lua, _| {
             watching.budget.borrow().look(lua, &watching);
-            let is_killed = watching.watch.borrow().as_ref().is_some_and(|watch| watch.is_killed());
-            watching.is_killed.set(watching.is_killed.get() || is_killed);
-            if watching.is_killed.get() { Err(Error::external(RaisedError::Killed)) } else { Ok(VmState::Continue) }
+            if watching.end_slice(lua) { Err(Error::external(RaisedError::Killed)) } else { Ok(VmState::Continue) }
         })
     }
 
@@ -229,6 +266,8 @@ impl LuaEngine {
         *shared.watch.borrow_mut() = Some(watch);
         self.json.reset();
         shared.is_killed.set(false);
+        shared.unpaid_steps.set(0);
+        shared.slices.begin_run(self.lua.used_memory());
         *shared.error.borrow_mut() = None;
         shared.protocol.set(Protocol::Resp2);
         shared.random.set(random::seeded(seed));

@@ -3,6 +3,7 @@
 use super::EngineShared;
 use super::api::text_of;
 use super::library::read_flags;
+use super::meter::{self, BYTES_PER_STEP, STEPS_PER_VALUE};
 use super::native::guard::count_arguments;
 use super::raise::command_error;
 use crate::ScriptFlags;
@@ -111,6 +112,9 @@ pub(super) fn register_type(lua: &Lua, shared: &Rc<EngineShared>, args: &MultiVa
                 let key = args.string(0)?;
                 function(lua, host.plugin().ok_or(NO_COMMAND)?, TypedKey { key: &key, type_name: &type_name }, &args)
             });
+            let read =
+                result.iter().flatten().filter_map(Value::as_string).map(|text| text.as_bytes().len()).sum::<usize>();
+            meter::spend(lua, STEPS_PER_VALUE + read / BYTES_PER_STEP)?;
             result.unwrap_or(Err(NO_COMMAND.into())).map_err(|text| command_error(text.as_bytes()))
         };
         functions.raw_set(function_name, lua.create_function(call)?)?;

@@ -32,6 +32,7 @@ pub(super) fn fault(lua: &Lua, text: &str) -> Error {
 pub(super) enum CodecError {
     Text(Box<str>),
     NoMemory,
+    Killed,
 }
 
 impl CodecError {
@@ -39,14 +40,10 @@ impl CodecError {
         Err(Self::Text(text.into()))
     }
 
-    /// Refuses output of more bytes than a script may take.
-    pub fn bound(bytes: usize) -> Result<(), Self> {
-        if bytes > crate::MEMORY_MAX { Err(Self::NoMemory) } else { Ok(()) }
-    }
-
     pub fn into_error(self, lua: &Lua) -> Error {
         match self {
             Self::Text(text) => fault(lua, &text),
+            Self::Killed => Error::external(RaisedError::Killed),
             Self::NoMemory => Error::MemoryError(super::memory::NO_MEMORY.into()),
         }
     }

@@ -172,18 +172,6 @@ function coroutines.resume(...)
   return settle_table(resume(...))
 end
 
--- Matching goes one step of the stack deeper for each part of the pattern, without a limit of its own.
-local PATTERN_MAX = 4096
-for _, name in ipairs { 'find', 'match', 'gmatch', 'gfind', 'gsub' } do
-  local original = strings[name]
-  strings[name] = function(text, pattern, third, plain, ...)
-    if type(pattern) == 'string' and #pattern > PATTERN_MAX and not plain then
-      error('pattern too complex', 2)
-    end
-    return original(text, pattern, third, plain, ...)
-  end
-end
-
 local mathematics = copy(math)
 mathematics.random, mathematics.randomseed = libraries.random, libraries.randomseed
 libraries.random, libraries.randomseed = nil, nil

@@ -1,6 +1,7 @@
 //! `struct`: values to and from the bytes of C structures (the library of Roberto Ierusalimschy, in Redis's version).
 
 use super::memory::{REFERENCES_MAX, RESULTS_MAX};
+use super::meter::{self, OutputMeter};
 use super::native::guard::count_arguments;
 use super::raise::{bad_argument, bad_type, fault};
 use mlua::{Lua, MultiValue, Table, Value};
@@ -149,8 +150,9 @@ fn pack(lua: &Lua, args: &MultiValue) -> mlua::Result<mlua::String> {
     let text = text.as_bytes();
     let mut format = StructFormat::new(lua, "pack", &text);
     let mut out = Vec::new();
-    let mut index = 1;
+    let (mut index, mut meter) = (1, OutputMeter::new(lua));
     while let Some(item) = format.next(out.len())? {
+        meter.next_value(out.len()).map_err(|refusal| refusal.into_error(lua))?;
         out.resize(out.len() + item.padding, 0);
         match item.letter {
             b'x' => {
@@ -187,6 +189,7 @@ fn pack(lua: &Lua, args: &MultiValue) -> mlua::Result<mlua::String> {
         }
         index += 1;
     }
+    meter.next_value(out.len()).map_err(|refusal| refusal.into_error(lua))?;
     lua.create_string(out)
 }
 
@@ -208,6 +211,7 @@ fn unpack(lua: &Lua, args: &MultiValue) -> mlua::Result<MultiValue> {
         return Err(bad_argument(lua, 3, "unpack", "offset must be 1 or greater"));
     }
     let (text, data) = (text.as_bytes(), data.as_bytes());
+    meter::spend(lua, text.len())?;
     let mut format = StructFormat::new(lua, "unpack", &text);
     // A negative position wraps in C, to far beyond the end.
     let mut at = if start < 0.0 { usize::MAX } else { start as usize - 1 };
@@ -257,6 +261,7 @@ fn unpack(lua: &Lua, args: &MultiValue) -> mlua::Result<MultiValue> {
 fn size(lua: &Lua, args: &MultiValue) -> mlua::Result<f64> {
     let text = string(lua, args, 0, "size")?;
     let text = text.as_bytes();
+    meter::spend(lua, text.len())?;
     let mut format = StructFormat::new(lua, "size", &text);
     let mut position = 0_usize;
     while let Some(item) = format.next(position)? {

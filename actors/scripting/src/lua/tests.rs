@@ -199,6 +199,16 @@ fn ten_thousand_libraries_are_loaded() {
     assert_eq!(reply.bytes(), b"$2\r\nit\r\n");
 }
 
+#[test]
+fn a_library_has_at_most_100_000_functions() {
+    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
+    let watch: Rc<dyn Watchdog> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
+    let source = b"#!lua name=l\nlocal function f() end for i = 0, 100000 do redis.register_function('f' .. i, f) end";
+    let refusal =
+        engine.load(&Library::new(1, source).expect("a library"), watch, &mut server).expect_err("one too many");
+    assert!(refusal.ends_with(b"too many functions in one library"));
+}
+
 /// As little as in Redis, also while they come.
 #[test]
 fn a_library_of_one_function_takes_little_memory() {
@@ -329,7 +339,7 @@ fn garbage_does_not_count_towards_the_memory_limit() {
     let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     let source = "local t = {} for i = 1, 140 do t[i] = ('x'):rep(2^17 - 10) .. i end \
                   for i = 1, 400 do local s = ('y'):rep(2^17 - 10) .. i for j = 1, 2000 do end end return #t";
-    assert_eq!(run_on(&mut engine, &mut server, source, Protocol::Resp2), ":140");
+    assert_eq!(run_for(u32::MAX, &mut engine, &mut server, source, Protocol::Resp2), ":140");
 }
 
 /// Memory kept by libraries does not count against the next run, up to the engine's own limit.

@@ -36,7 +36,7 @@ impl GuestAnswer {
     pub fn end(&mut self, into: &mut Reply) -> Result<(), Error> {
         let is_whole = self.missing == 0;
         if is_whole {
-            into.buffer().extend_from_slice(self.reply.bytes());
+            into.append(&self.reply);
         }
         if self.reply.capacity() > KEPT_BYTES_MAX {
             self.reply = Reply::default();

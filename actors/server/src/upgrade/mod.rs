@@ -4,7 +4,6 @@
 //! | --- | --- | --- |
 //! | `simurgh_tools::upgrade_order` | the tool | verifies the binary, offers it, prints the progress |
 //! | `request` | the old process | takes the offer from a local socket |
-//! | `memory` | the old process | whether a second copy of the data fits |
 //! | `candidate` | the old process | the new process as a child |
 //! | `preparation` | the old process | copies the data while it serves |
 //! | `probation` | the old process | hands over, watches, and rolls back |
@@ -12,7 +11,6 @@
 //! | `stand_in` | the first process | keeps the service's process id |
 
 mod candidate;
-mod memory;
 pub mod preparation;
 pub mod probation;
 mod request;

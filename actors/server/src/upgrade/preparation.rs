@@ -1,9 +1,10 @@
 //! The steps of an upgrade during which the old process still serves. A failure here changes nothing for clients.
 
 use super::candidate::CandidateProcess;
+use super::elapsed_since;
 use super::request::ToolLink;
-use super::{elapsed_since, memory};
 use crate::allocator;
+use crate::memory_room;
 use crate::server_process::ServerProcess;
 use simurgh_kernel::time;
 use simurgh_system::Running;
@@ -42,7 +43,7 @@ async fn prepare(
     let request = tool.request().await?;
     running.check_movable()?;
     if process.config.storage_engine.is_none() {
-        memory::check_room((allocator::HOOKS.allocated)() as u64)?;
+        memory_room::check_room((allocator::HOOKS.allocated)() as u64)?;
     }
     tracing::warn!("upgrade: starting the binary with the SHA-256 sum {}", request.sum);
     let probation = request.probation;

@@ -259,9 +259,13 @@ pub(super) async fn write(
     if plan.is_cancelled() {
         return Err(SnapshotError::Cancelled);
     }
+    // An overwritten key counts twice if its old head cannot be read.
+    let may_be_miscounted = store.layout.tier.as_ref().is_some_and(|tier| tier.read_errors.load(Ordering::Relaxed) > 0);
     // The cut checks the same from the other side: it finds no shard still in a snapshot.
     assert!(
-        plan.keys() == begun.active.keys_total || losses.is_some(),
+        plan.keys() == begun.active.keys_total
+            || losses.is_some()
+            || (may_be_miscounted && plan.keys() < begun.active.keys_total),
         "a snapshot has each key of its cut exactly once"
     );
     output.end(sums).await

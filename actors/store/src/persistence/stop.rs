@@ -140,7 +140,15 @@ impl Store {
     async fn checkpoint_before_stop(&self) -> bool {
         let _alone = self.persistence.stopping.lock().await;
         self.pause.raise_fence(WriteFence::FinalSnapshot);
-        let is_kept = self.checkpoint().await || self.log.stage() == AofStage::On;
+        let mut checkpoint = std::pin::pin!(self.checkpoint());
+        let is_kept = loop {
+            match time::timeout(Duration::from_secs(1), &mut checkpoint).await {
+                Ok(is_stored) => break is_stored || self.log.stage() == AofStage::On,
+                // A checkpoint first waits for the log's last records, for as long as the disk refuses them.
+                Err(_) if self.log.refuses() && !self.log.is_stalled() => break false,
+                Err(_) => {}
+            }
+        };
         if !is_kept && !self.shutdown.is_asked() {
             self.pause.lift_fence(WriteFence::FinalSnapshot);
             tracing::error!(

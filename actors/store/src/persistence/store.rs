@@ -193,7 +193,11 @@ impl Store {
     /// The memory of known size that does not count against `maxmemory`.
     pub fn exempt_memory(&self) -> ExemptMemory {
         ExemptMemory {
-            buffer_bytes: self.log.memory() + self.stream.memory() + self.stream.memory_of_readers(),
+            buffer_bytes: self.log.memory()
+                + self.stream.memory()
+                + self.stream.memory_of_readers()
+                + self.memory.large_replies.bytes()
+                + self.scripting.engines.fixed_bytes(),
             histogram_bytes: self.stats.commands.histogram_bytes(),
             is_loading: self.loading.is_loading.load(Ordering::Acquire),
         }
@@ -228,6 +232,11 @@ impl Store {
     #[must_use]
     pub fn is_congested(&self) -> bool {
         self.log.is_congested() || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
+    }
+
+    /// Whether changes that no client has asked for must wait: during a pause, and while the disk takes no more.
+    pub fn puts_off_changes(&self) -> bool {
+        self.pause.is_active() || self.log.refuses() || self.is_congested()
     }
 
     /// Frees removed values on another thread.

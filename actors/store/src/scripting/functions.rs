@@ -343,7 +343,6 @@ fn register_lua(
     let mut fault = None;
     let registered = with_engine(scripting, Engines::Functions, |engine| {
         let loaded = engine.load(library, Rc::new(Deadline(until)), &mut LibraryLoadHost);
-        scripting.function_engine_bytes.store(engine.memory() as u64, Relaxed);
         Ok(loaded.unwrap_or_else(|text| {
             fault = Some(text);
             Vec::new()

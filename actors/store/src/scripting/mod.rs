@@ -3,6 +3,7 @@
 //! `execution/script` runs them for clients.
 
 pub mod cache;
+pub mod engines;
 pub mod function_lookup;
 pub mod functions;
 pub mod intent;
@@ -12,17 +13,18 @@ pub mod running;
 pub mod shortcuts;
 pub mod wide;
 
+pub use engines::{Engines, PLUGIN_SLICE, with_engine};
+
 use crate::scripting::cache::Cache;
+use crate::scripting::engines::EngineMemory;
 use crate::scripting::functions::NodeLibraries;
 use crate::scripting::running::LongScripts;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rehearsal;
-use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Command;
-use simurgh_scripting::{LogLevel, LuaEngine, ScriptEngine};
-use std::cell::RefCell;
-use std::collections::BTreeSet;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use simurgh_scripting::LogLevel;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// A node's scripting state.
@@ -35,10 +37,8 @@ pub struct Scripting {
     pub running: LongScripts,
     /// Scripts that take all shards.
     pub wide: wide::Wide,
-    /// Memory of the engine that ran last, in bytes.
-    pub(crate) engine_bytes: AtomicU64,
-    /// The memory of the engines that run functions.
-    pub function_engine_bytes: AtomicU64,
+    /// The memory of all cores' engines.
+    pub engines: Arc<EngineMemory>,
     /// DEBUG SET-DISABLE-DENY-SCRIPTS: scripts may call commands about clients and the server.
     pub looks_at_server: AtomicBool,
     libraries: Lock<NodeLibraries>,
@@ -90,8 +90,8 @@ impl Scripting {
         // The size of Lua's heap depends on addresses, which differ between two runs of a simulated timeline.
         let heap_bytes = |bytes: &AtomicU64| if rehearsal::is_on() { 0 } else { bytes.load(Relaxed) };
         Figures {
-            script_engine: heap_bytes(&self.engine_bytes),
-            function_engine: heap_bytes(&self.function_engine_bytes),
+            script_engine: heap_bytes(&self.engines.of_scripts),
+            function_engine: heap_bytes(&self.engines.of_functions),
             scripts: self.cache().bytes() as u64,
             libraries: libraries.memory() as u64,
             library_count: libraries.all().len(),
@@ -107,136 +107,6 @@ impl Scripting {
         let container = command.spec().name.split('|').next().unwrap_or_default();
         self.looks_at_server.load(Relaxed) && ALLOWED.contains(&container)
     }
-}
-
-/// The engines of a core: scripts and functions do not share one, as in Redis.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Engines {
-    Scripts,
-    Functions,
-    /// The commands of plug-ins, whose fuel is looked at more often than a script's watchdog.
-    Plugins,
-}
-
-/// An engine, its node, and the version of the scripts or libraries that it holds.
-struct Owned {
-    /// Boxed, because every script moves it out of the idle list and back.
-    engine: Box<LuaEngine>,
-    which: Engines,
-    seed: u64,
-    /// The count of cache flushes for scripts, that of library removals for functions, or the version of the plug-ins.
-    as_of: u64,
-    /// The engine's memory when it was last published.
-    published_bytes: u64,
-}
-
-thread_local! {
-    /// This core's idle engines. There is one of each kind unless scripts have overlapped.
-    static IDLE: RefCell<Vec<Owned>> = const { RefCell::new(Vec::new()) };
-}
-
-/// The most idle engines that a core keeps.
-const IDLE_MAX: usize = 5;
-/// Instructions of Lua between two looks at the fuel of a plug-in's command.
-pub const PLUGIN_SLICE: u32 = 100;
-/// An engine may keep one deleted library for this many live ones.
-const LIBRARIES_PER_STALE: usize = 16;
-/// An engine publishes its memory when that has changed by this many bytes.
-const PUBLISHED_BYTES_STEP: u64 = 16 << 10;
-
-impl Owned {
-    /// Updates the figure of INFO. Every run changes the memory a little, and all cores write the same figure.
-    fn publish_memory(&mut self, scripting: &Scripting) {
-        let figure = match self.which {
-            Engines::Scripts => &scripting.engine_bytes,
-            Engines::Functions => &scripting.function_engine_bytes,
-            Engines::Plugins => return,
-        };
-        let bytes = self.engine.memory() as u64;
-        if bytes.abs_diff(self.published_bytes) >= PUBLISHED_BYTES_STEP {
-            self.published_bytes = bytes;
-            figure.store(bytes, Relaxed);
-        }
-    }
-
-    /// Updates the engine, or returns false if it must be replaced. A script flush replaces the engine. Libraries are
-    /// removed one by one, because the others may have state.
-    fn catch_up(&mut self, scripting: &Scripting, which: Engines, as_of: u64) -> bool {
-        if self.seed != scripting.seed {
-            return false;
-        }
-        if self.as_of == as_of {
-            return true;
-        }
-        match which {
-            Engines::Scripts => false,
-            Engines::Functions | Engines::Plugins => {
-                // A sweep visits every library, so it waits for a share of them to be deleted. Ids are never reused, so a
-                // deleted library cannot be called meanwhile.
-                let live = scripting.libraries().all().len();
-                let slack = live / LIBRARIES_PER_STALE;
-                if as_of.abs_diff(self.as_of) <= slack as u64 && self.engine.library_count() <= live + slack {
-                    return true;
-                }
-                let ids: BTreeSet<u64> = scripting.libraries().all().map(|library| library.id).collect();
-                self.engine.keep_libraries(&ids);
-                self.as_of = as_of;
-                !ids.is_empty()
-            }
-        }
-    }
-}
-
-/// An up-to-date engine of this core.
-fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> {
-    let as_of = match which {
-        Engines::Scripts => scripting.published.flushes.load(Acquire),
-        Engines::Functions => scripting.published.generation.load(Acquire),
-        Engines::Plugins => scripting.plugins_version(),
-    };
-    let take = |idle: &mut Vec<Owned>| {
-        let at = idle.iter().position(|owned| owned.which == which)?;
-        Some(idle.swap_remove(at))
-    };
-    // Drop an outdated engine before creating its replacement.
-    while let Some(mut owned) = IDLE.with_borrow_mut(take) {
-        if owned.catch_up(scripting, which, as_of) {
-            return Ok(owned);
-        }
-    }
-    let engine = match which {
-        Engines::Scripts => LuaEngine::new(),
-        Engines::Functions | Engines::Plugins => LuaEngine::for_functions(),
-    };
-    let slice =
-        if which == Engines::Plugins { Some(PLUGIN_SLICE) } else { rehearsal::is_on().then_some(rehearsal::SLICE) };
-    let engine = match slice {
-        Some(slice) => engine.and_then(|engine| engine.with_slice(slice)),
-        None => engine,
-    };
-    let engine = engine.map_err(|why| CommandError::Owned(format!("ERR no script engine: {why}")))?;
-    Ok(Owned { engine: Box::new(engine), which, seed: scripting.seed, as_of, published_bytes: 0 })
-}
-
-/// Runs with an engine of this core. A suspended script keeps its engine.
-pub fn with_engine<R>(
-    scripting: &Scripting,
-    which: Engines,
-    with: impl FnOnce(&mut LuaEngine) -> Result<R, CommandError>,
-) -> Result<R, CommandError> {
-    let mut owned = engine(scripting, which)?;
-    let result = with(&mut owned.engine);
-    owned.publish_memory(scripting);
-    if owned.engine.is_spent() {
-        tracing::warn!("function libraries keep too much memory between calls, so their Lua state is reset");
-        return result;
-    }
-    IDLE.with_borrow_mut(|idle| {
-        if idle.len() < IDLE_MAX {
-            idle.push(owned);
-        }
-    });
-    result
 }
 
 /// A line of `redis.log`.

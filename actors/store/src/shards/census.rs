@@ -76,8 +76,8 @@ impl LastVisit {
         if detail == CensusDetail::Databases {
             self.databases.clear();
             self.databases.extend(shard.used_databases().map(|(number, database)| {
-                let hashes_expiring = database.hashes_expiring();
-                (number, KeyCounts { keys: database.len(), expiring: database.expiring(), hashes_expiring })
+                let all = database.counts_at_most();
+                (number, KeyCounts { keys: all.keys, expiring: all.expiring, hashes_expiring: all.hashes_expiring })
             }));
         }
     }
@@ -163,6 +163,8 @@ impl Census {
     /// The census of a client that holds all shards.
     pub fn of_held(shards: &mut dyn Shards, last: &LastVisits, detail: CensusDetail) -> Self {
         let mut census = Self::default();
+        // A key that cannot be read counts twice.
+        (0..last.0.len()).for_each(|index| _ = shards.shard(index).settle_all_keys());
         (0..last.0.len()).for_each(|index| census.visit(shards.shard(index), &mut last.of(index), detail));
         census
     }

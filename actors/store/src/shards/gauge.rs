@@ -10,14 +10,16 @@
 //!
 //! Writes count at once or in small steps ([`Gauge::step_bytes`]), and client buffers within milliseconds. Memory that evicting keys would not reduce is left out:
 //!
-//! * The buffers of the log and of replication, and the latency histograms, are *exempt*: their sizes are subtracted.
+//! * The buffers of the log and of replication, large replies on their way (`large_replies.rs`), the fixed part of each Lua state, and
+//!   the latency histograms are *exempt*: their sizes are subtracted.
 //! * While background work holds *transient* memory (`transient.rs`), `rest` cannot rise above its last value without any.
-//! * While the messages of an eviction are on their way (`grace.rs`), `rest` cannot rise.
+//! * While a long command runs, or the messages of an eviction are on their way (`grace.rs`), `rest` cannot rise.
 //!
 //! The simulator has no allocator. There `rest` is the estimate of transient memory, so the same seed evicts the same keys.
 
 use crate::shards::ShardLocks;
 use crate::shards::grace::Grace;
+use crate::shards::large_replies::LargeReplies;
 use crate::shards::reading::MemoryReading;
 use crate::shards::transient::{TransientMemory, TransientUsage};
 use crate::stats::allocator::Allocator;
@@ -61,7 +63,7 @@ impl Stock {
 /// What a reading needs to know beside the allocator's figure.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExemptMemory {
-    /// Bytes of the log's buffers and of replication.
+    /// Bytes of the log's buffers, of replication, of large replies, and of the fixed part of each Lua state.
     pub buffer_bytes: usize,
     /// Bytes of the latency histograms.
     pub histogram_bytes: usize,
@@ -98,6 +100,7 @@ pub struct Gauge {
     ceiling: AtomicI64,
     pub transient: TransientMemory,
     pub grace: Grace,
+    pub large_replies: LargeReplies,
     evicted_keys: AtomicU64,
     unused_bytes_max: AtomicUsize,
     /// The time of the last reading.
@@ -106,6 +109,7 @@ pub struct Gauge {
     is_primed: AtomicBool,
     /// The next shard to evict from.
     pub next_shard: AtomicUsize,
+    draws: AtomicU64,
     /// Passes of eviction so far: each draws from a generator of its own.
     pub(crate) passes: AtomicU64,
     /// The allocator. Without one, as in the simulator, only the keyspace is counted.
@@ -137,11 +141,13 @@ impl Gauge {
             ceiling: AtomicI64::new(NO_CEILING),
             transient: TransientMemory::default(),
             grace: Grace::default(),
+            large_replies: LargeReplies::default(),
             evicted_keys: AtomicU64::new(0),
             unused_bytes_max: AtomicUsize::new(0),
             read_at_ns: AtomicU64::new(0),
             is_primed: AtomicBool::new(false),
             next_shard: AtomicUsize::new(0),
+            draws: AtomicU64::new(0),
             passes: AtomicU64::new(0),
             allocator,
             last_reading: Lock::default(),
@@ -185,6 +191,16 @@ impl Gauge {
             // The addition wraps to subtract; the total itself never does.
             self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         }
+    }
+
+    /// A shard's index. Over many calls, each comes in proportion to its published size.
+    pub fn draw_shard_by_size(&self) -> usize {
+        // Multiples of the golden ratio spread evenly.
+        let fraction = self.draws.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed);
+        let mut left = ((u128::from(fraction) * self.keyspace.load(Ordering::Relaxed) as u128) >> 64) as usize;
+        let is_drawn =
+            |bytes: &AtomicUsize| left.checked_sub(bytes.load(Ordering::Relaxed)).map(|rest| left = rest).is_none();
+        self.published.iter().position(is_drawn).unwrap_or(0)
     }
 
     /// Whether shard `index` had at least this stock when it last published.
@@ -278,7 +294,8 @@ impl Gauge {
             }
             None => after.transient.bytes as i64,
         };
-        let measured = if self.grace.covers(now) { measured.min(self.rest.load(Ordering::Relaxed)) } else { measured };
+        let has_grace = self.grace.covers(now) || (self.has_ceiling() && !shards.held_for_long().is_empty());
+        let measured = if has_grace { measured.min(self.rest.load(Ordering::Relaxed)) } else { measured };
         let is_held = before.transient.is_held || after.transient.is_held;
         self.rest
             .store(self.limit_rest(measured, TransientUsage { is_held, ..after.transient }, max), Ordering::Relaxed);
@@ -306,6 +323,11 @@ impl Gauge {
         };
         let overdue = transient.discarded_bytes.saturating_sub(max.max(DISCARDED_BYTES_MAX));
         measured.min(ceiling + overdue as i64)
+    }
+
+    /// Whether there has been a reading to fall back on since the limit was set.
+    fn has_ceiling(&self) -> bool {
+        self.ceiling.load(Ordering::Relaxed) != NO_CEILING
     }
 
     fn is_primed(&self) -> bool {

@@ -9,6 +9,7 @@ pub mod contention;
 pub mod crowd;
 pub mod gauge;
 pub mod grace;
+pub mod large_replies;
 pub mod placement;
 pub mod reading;
 pub mod stint;

@@ -34,4 +34,8 @@ pub struct Allocator {
     pub report: fn() -> String,
     /// Gives unused memory back to the system.
     pub purge: fn(),
+    /// Whether the allocation around this address lies in a page that defragmentation should empty.
+    pub is_sparse: fn(*const u8) -> bool,
+    /// Switches the calling thread's cache of free memory on or off.
+    pub use_thread_cache: fn(bool),
 }

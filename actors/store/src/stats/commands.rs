@@ -1,11 +1,15 @@
 //! How often each command ran and how long it took: INFO commandstats, errorstats and latencystats, LATENCY HISTOGRAM.
 //!
 //! Each thread counts in its own lane with a plain load and store, because an atomic addition costs more than a small
-//! lookup. Readers sum the lanes. A histogram has buckets 1/128 wide (two significant digits) and takes 24 KiB, so threads
-//! share one for each command. A thread gets its own only for a command that it runs often.
+//! lookup. Readers sum the lanes. A histogram takes 24 KiB, so threads share one for each command. A thread gets its
+//! own only for a command that it runs often.
 
+mod histogram;
+
+pub use histogram::{Histogram, write_histogram};
+
+use histogram::Buckets;
 use simurgh_kernel::lock::Lock;
-use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Command, CommandSpec, top_level};
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -13,86 +17,18 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{LazyLock, OnceLock};
 
-/// Buckets of a power of two.
-const STEPS: u64 = 128;
-/// Times above this, in nanoseconds, count as this.
-const NANOS_MAX: u64 = 1_000_000_000;
-/// Number of buckets.
-const BUCKETS: usize = bucket_of(NANOS_MAX) + 1;
 /// A thread gets its own histogram of a command after this many calls.
 const SHARED_CALLS_MAX: u64 = 4096;
 /// The most error codes that are counted. Scripts can invent more; counting then stops until CONFIG RESETSTAT, as in Redis.
 const CODES_MAX: usize = 128;
 /// A code has so many bytes at most, with the `-` before it.
 const CODE_BYTES_MAX: usize = 32;
+const WORD_BITS: usize = u64::BITS as usize;
 const NO_LONGER_TOLD_APART: &str = "ERRORSTATS_DISABLED";
 
-/// The bucket of a time.
-const fn bucket_of(nanos: u64) -> usize {
-    let nanos = if nanos > NANOS_MAX { NANOS_MAX } else { nanos };
-    let shift = ((nanos / STEPS) | 1).ilog2();
-    (shift as u64 * STEPS + (nanos >> shift)) as usize
-}
-
-/// The longest time that a bucket counts, in nanoseconds.
-fn bucket_end(bucket: usize) -> u64 {
-    let bucket = bucket as u64;
-    if bucket < 2 * STEPS {
-        return bucket;
-    }
-    let shift = bucket / STEPS - 1;
-    ((bucket - shift * STEPS + 1) << shift) - 1
-}
-
-/// The distribution of a command's times.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Histogram(Vec<u64>);
-
-impl Histogram {
-    fn empty() -> Self {
-        Self(vec![0; BUCKETS])
-    }
-
-    fn total(&self) -> u64 {
-        self.0.iter().sum()
-    }
-
-    /// Bounds in microseconds that double from 1 to the longest time, each with the number of calls up to it.
-    pub fn doublings(&self) -> Vec<(u64, u64)> {
-        let (mut next, mut calls) = (0, 0);
-        let step = |bucket: usize| {
-            calls += self.0[next..=bucket].iter().sum::<u64>();
-            next = bucket + 1;
-            (bucket_end(bucket) / 1000, calls)
-        };
-        (10..=NANOS_MAX.ilog2() + 1).map(|power| bucket_of(1 << power)).map(step).collect()
-    }
-
-    /// The time, in nanoseconds, that `percent` of all did not exceed.
-    #[must_use]
-    pub fn percentile(&self, percent: f64) -> u64 {
-        let wanted = ((percent / 100.0 * self.total() as f64).ceil() as u64).max(1);
-        let mut seen = 0;
-        for (bucket, count) in self.0.iter().enumerate() {
-            seen += count;
-            if seen >= wanted {
-                return bucket_end(bucket);
-            }
-        }
-        0
-    }
-}
-
-/// Answers a histogram as LATENCY HISTOGRAM does: ends of powers of two in microseconds, with how many were not longer.
-pub fn write_histogram(histogram: &Histogram, reply: &mut Reply) {
-    let mut steps = histogram.doublings();
-    steps.dedup_by_key(|(_, calls)| *calls);
-    steps.retain(|(_, calls)| *calls > 0);
-    reply.map(steps.len());
-    for (micros, count) in steps {
-        reply.integer(i64::try_from(micros).unwrap_or(i64::MAX));
-        reply.integer(i64::try_from(count).unwrap_or(i64::MAX));
-    }
+#[cold]
+fn mark(bits: &[AtomicU64], index: usize) {
+    bits[index / WORD_BITS].fetch_or(1 << (index % WORD_BITS), Relaxed);
 }
 
 /// Lanes besides those of the cores: the threads of timers and of the log may run a command that waits for a shard they hold.
@@ -124,21 +60,22 @@ impl CommandLane<'_> {
     }
 }
 
-/// Adds to a counter. One that `is_own` has no other writer.
+/// Adds to a counter, and returns what it had before. One that `is_own` has no other writer.
 #[inline(always)]
-fn add(counter: &AtomicU64, amount: u64, is_own: bool) {
-    if is_own {
-        counter.store(counter.load(Relaxed).wrapping_add(amount), Relaxed);
-    } else {
-        counter.fetch_add(amount, Relaxed);
+fn add(counter: &AtomicU64, amount: u64, is_own: bool) -> u64 {
+    if !is_own {
+        return counter.fetch_add(amount, Relaxed);
     }
+    let before = counter.load(Relaxed);
+    counter.store(before.wrapping_add(amount), Relaxed);
+    before
 }
 
 /// Consecutive calls of one command. Their number and total time reach the shared counters when this is dropped.
 pub struct CallTally<'a> {
     lane: CommandLane<'a>,
-    /// The histogram; empty without `latency-tracking`.
-    times: &'a [AtomicU64],
+    /// The histogram, with `latency-tracking`.
+    times: Option<&'a Buckets>,
     owns_times: bool,
     calls: u64,
     nanos: u64,
@@ -150,8 +87,8 @@ impl CallTally<'_> {
     pub fn add(&mut self, nanos: u64) {
         self.calls = self.calls.wrapping_add(1);
         self.nanos = self.nanos.wrapping_add(nanos);
-        if let Some(bucket) = self.times.get(bucket_of(nanos)) {
-            add(bucket, 1, self.owns_times);
+        if let Some(times) = self.times {
+            times.add(nanos, self.owns_times);
         }
     }
 }
@@ -171,7 +108,7 @@ struct Counters {
     nanos: AtomicU64,
     rejected: AtomicU64,
     failed: AtomicU64,
-    times: OnceLock<Box<[AtomicU64]>>,
+    times: OnceLock<Box<Buckets>>,
 }
 
 impl Counters {
@@ -199,6 +136,8 @@ pub struct CommandCount {
 pub struct CommandStats {
     /// Threads beyond the expected number share the last lane.
     lanes: Vec<Box<[Counters]>>,
+    /// A bit for each command that has ever been called or refused.
+    used: [AtomicU64; Command::NUMBERS.div_ceil(WORD_BITS)],
     histograms: AtomicUsize,
     errors: Lock<ErrorCodes>,
 }
@@ -251,6 +190,7 @@ impl CommandStats {
         let of_lane = |_| (0..Command::NUMBERS).map(|_| Counters::default()).collect();
         Self {
             lanes: (0..=cores + MORE_LANES).map(of_lane).collect(),
+            used: [const { AtomicU64::new(0) }; _],
             histograms: AtomicUsize::new(0),
             errors: Lock::default(),
         }
@@ -276,19 +216,38 @@ impl CommandStats {
     pub fn tally(&self, command: Command, tracking: bool) -> CallTally<'_> {
         let lane = self.lane(command);
         let (times, owns_times) = match lane.counters.times.get() {
-            _ if !tracking => (&[][..], false),
-            Some(times) => (&times[..], lane.is_own),
-            None => (self.shared_histogram(command, lane.counters), false),
+            Some(times) if tracking => (Some(&**times), lane.is_own),
+            Some(_) => (None, false),
+            None => {
+                self.note_use(command);
+                (tracking.then(|| self.shared_histogram(command, lane.counters)), false)
+            }
         };
         CallTally { lane, times, owns_times, calls: 0, nanos: 0 }
     }
 
+    #[inline]
+    fn note_use(&self, command: Command) {
+        if !self.is_used(command.index()) {
+            mark(&self.used, command.index());
+        }
+    }
+
+    #[inline]
+    fn is_used(&self, index: usize) -> bool {
+        self.used[index / WORD_BITS].load(Relaxed) & 1 << (index % WORD_BITS) != 0
+    }
+
+    fn used_indexes(&self) -> impl Iterator<Item = usize> {
+        (0..Command::NUMBERS).filter(|index| self.is_used(*index))
+    }
+
     /// The histogram for a lane that has none. A lane that has run the command often gets one for its later calls.
     #[cold]
-    fn shared_histogram(&self, command: Command, own: &Counters) -> &[AtomicU64] {
+    fn shared_histogram(&self, command: Command, own: &Counters) -> &Buckets {
         let new = || {
             self.histograms.fetch_add(1, Relaxed);
-            (0..BUCKETS).map(|_| AtomicU64::new(0)).collect()
+            Buckets::new()
         };
         if own.calls.load(Relaxed) >= SHARED_CALLS_MAX {
             own.times.get_or_init(new);
@@ -299,7 +258,7 @@ impl CommandStats {
     /// The memory of all histograms.
     #[must_use]
     pub fn histogram_bytes(&self) -> usize {
-        self.histograms.load(Relaxed) * simurgh_storage::size_class(BUCKETS * size_of::<AtomicU64>())
+        self.histograms.load(Relaxed) * simurgh_storage::size_class(size_of::<Buckets>())
     }
 
     /// A command that had been counted has failed after all.
@@ -310,6 +269,7 @@ impl CommandStats {
 
     /// A command was refused before it ran.
     pub fn rejected(&self, command: Command) {
+        self.note_use(command);
         let lane = self.lane(command);
         lane.add(&lane.counters.rejected, 1);
     }
@@ -332,10 +292,11 @@ impl CommandStats {
     /// The totals of each command that was called or refused.
     #[must_use]
     pub fn commands(&self) -> Vec<(&'static CommandSpec, CommandCount)> {
-        let specs = (0..Command::NUMBERS).map_while(Command::spec_at).enumerate();
-        let counts = specs.map(|(index, spec)| (spec, self.count(index)));
+        let has_count = |counters: &Counters| counters.calls.load(Relaxed) | counters.rejected.load(Relaxed) != 0;
+        let indexes = self.used_indexes().filter(|index| self.lanes.iter().any(|lane| has_count(&lane[*index])));
+        let counts = indexes.filter_map(|index| Some((Command::spec_at(index)?, self.count(index))));
         let mut used: Vec<(&'static CommandSpec, CommandCount)> = Vec::new();
-        for (spec, count) in counts.filter(|(_, count)| count.calls > 0 || count.rejected > 0) {
+        for (spec, count) in counts {
             // A plug-in's command that was declared anew begins again, because a name may be reported only once.
             if let Some(Command::Plugin(_)) = spec.command {
                 used.retain(|(other, _)| other.name != spec.name);
@@ -348,7 +309,7 @@ impl CommandStats {
     /// The time of all calls, in nanoseconds.
     #[must_use]
     pub fn total_nanos(&self) -> u64 {
-        self.lanes.iter().flatten().fold(0, |sum, counters| sum.wrapping_add(counters.nanos.load(Relaxed)))
+        self.used_indexes().fold(0, |sum, index| sum.wrapping_add(self.count(index).nanos))
     }
 
     fn count(&self, index: usize) -> CommandCount {
@@ -365,12 +326,9 @@ impl CommandStats {
     /// How many times of a command are known, and how they are distributed.
     #[must_use]
     pub fn histogram(&self, command: Command) -> (u64, Histogram) {
-        let mut sum = Histogram::empty();
-        for times in self.lanes.iter().filter_map(|lane| lane[command.index()].times.get()) {
-            for (sum, count) in sum.0.iter_mut().zip(times) {
-                *sum += count.load(Relaxed);
-            }
-        }
+        let lanes: Vec<&Buckets> =
+            self.lanes.iter().filter_map(|lane| Some(&**lane[command.index()].times.get()?)).collect();
+        let sum = Histogram::sum_of(&lanes);
         (sum.total(), sum)
     }
 
@@ -380,7 +338,7 @@ impl CommandStats {
             for counter in [&counters.calls, &counters.nanos, &counters.rejected, &counters.failed] {
                 counter.store(0, Relaxed);
             }
-            counters.times.get().into_iter().flatten().for_each(|count| count.store(0, Relaxed));
+            counters.times.get().into_iter().for_each(|times| times.reset());
         }
         *self.errors.lock() = ErrorCodes::default();
     }
@@ -389,23 +347,10 @@ impl CommandStats {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use simurgh_protocol::Reply;
     use simurgh_protocol::command::DataCommand;
 
     const GET: Command = Command::Data(DataCommand::Get);
-
-    #[test]
-    fn buckets_follow_one_another_and_are_narrow() {
-        let mut expected = 0;
-        for bucket in 0..BUCKETS {
-            assert_eq!(bucket_of(expected), bucket);
-            let end = bucket_end(bucket);
-            assert_eq!(bucket_of(end), bucket);
-            assert!((end - expected) * STEPS <= end.max(1));
-            expected = end + 1;
-        }
-        assert_eq!(bucket_of(u64::MAX), BUCKETS - 1);
-        assert_eq!(bucket_end(bucket_of(21_000)), 21_119);
-    }
 
     #[test]
     fn threads_add_up_also_those_that_share_a_lane() {

@@ -3,6 +3,7 @@
 pub mod allocator;
 pub mod command_log;
 pub mod commands;
+pub mod defrag;
 pub mod durations;
 pub mod heavy_keys;
 pub mod hot_keys;
@@ -14,6 +15,7 @@ pub mod traces;
 
 use crate::stats::command_log::CommandLogs;
 use crate::stats::commands::{CommandStats, thread_number};
+use crate::stats::defrag::DefragFigures;
 use crate::stats::durations::DurationHistogram;
 use crate::stats::hot_keys::HotKeys;
 use crate::stats::latency::LatencyMonitor;
@@ -110,6 +112,7 @@ pub struct Stats {
     pub hot_keys: HotKeys,
     pub slot_loads: SlotLoads,
     pub traces: TraceStats,
+    pub defrag: DefragFigures,
     pub aof_writes: DurationHistogram,
     pub aof_syncs: DurationHistogram,
     pub http_rejections: Counter,
@@ -217,6 +220,7 @@ impl Stats {
     /// CONFIG RESETSTAT.
     pub fn reset(&self) {
         self.slot_loads.reset();
+        self.defrag.reset();
         for counter in [
             &self.total_connections_received,
             &self.rejected_connections,

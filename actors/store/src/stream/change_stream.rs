@@ -12,6 +12,7 @@ use super::log::{AofLog, FsyncMode, StreamBefore};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
+use super::throttle::WriteThrottle;
 use super::verbatim::MessageAllowance;
 use crossbeam_utils::CachePadded;
 use simurgh_cluster::group::EpochStart;
@@ -224,11 +225,13 @@ pub struct ChangeStream {
     pub(super) state: CachePadded<Lock<StreamState>>,
     has_backlog: AtomicBool,
     wants_records: AtomicBool,
+    pub throttle: WriteThrottle,
 }
 
 impl ChangeStream {
     pub fn new(limits: BacklogLimits, renames: &Renames) -> Self {
         let (head, subscribers) = (StreamHead::at(Lineage::new(fresh_id()), 0, 0), Subscribers::new(limits));
+        let throttle = subscribers.pacer.throttle.clone();
         let state = StreamState {
             head,
             ancestry: Ancestry::default(),
@@ -251,6 +254,7 @@ impl ChangeStream {
             state: Lock::new(state).into(),
             has_backlog: AtomicBool::new(false),
             wants_records: AtomicBool::new(false),
+            throttle,
         }
     }
 

@@ -10,6 +10,7 @@
 //! | `dropped_writes` | commands of the primary that have failed here |
 //! | `naming` | renamed commands, for replicas that are Redis or Valkey |
 //! | `subscribers` | the backlog and its readers |
+//! | `throttle` | slows writers down for a replica that is behind |
 //! | `mirror` | the copy in the other process of an upgrade |
 //! | `peers` | the node's role, its primary and its replicas |
 //! | `role_messages` | the way to the role's actor |
@@ -36,6 +37,7 @@ pub mod peers;
 mod relay;
 pub mod role_messages;
 mod subscribers;
+pub mod throttle;
 mod verbatim;
 
 pub use change_stream::{ChangeStream, StreamHead, StreamStart, fresh_id};

@@ -2,6 +2,7 @@
 
 use super::change_stream::{ChangeStream, StreamHead};
 use super::log::AofLog;
+use super::throttle::Pacer;
 use simurgh_cluster::replication::Backlog;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
@@ -17,12 +18,15 @@ pub struct BacklogLimits {
     kept: u64,
     /// A subscription ends when it is further behind than this.
     behind_max: u64,
+    /// Writers are slowed down for a replica that is further behind than this, unless it is 0.
+    throttle_bytes: u64,
 }
 
 impl BacklogLimits {
     pub fn of(config: &Config) -> Self {
         let (kept, hard) = (config.replication.backlog_bytes, config.client_output_buffer_limits.replica.hard_bytes);
-        Self { kept, behind_max: if hard == 0 { u64::MAX } else { hard.max(kept) } }
+        let behind_max = if hard == 0 { u64::MAX } else { hard.max(kept) };
+        Self { kept, behind_max, throttle_bytes: config.replication.throttle_bytes }
     }
 }
 
@@ -59,11 +63,12 @@ pub(super) struct Subscribers {
     limits: BacklogLimits,
     cursors: Vec<SubscriberCursor>,
     added: u64,
+    pub pacer: Pacer,
 }
 
 impl Subscribers {
     pub fn new(limits: BacklogLimits) -> Self {
-        Self { backlog: None, limits, cursors: Vec::new(), added: 0 }
+        Self { backlog: None, limits, cursors: Vec::new(), added: 0, pacer: Pacer::new(limits.throttle_bytes) }
     }
 
     pub fn has_backlog(&self) -> bool {
@@ -107,6 +112,7 @@ impl Subscribers {
 
     pub fn set_limits(&mut self, limits: BacklogLimits) {
         self.limits = limits;
+        self.pacer.set_limit(limits.throttle_bytes);
         self.trim();
     }
 
@@ -146,6 +152,7 @@ impl Subscribers {
             }
             cursor.wake();
         }
+        self.pacer.note_end(end);
         self.trim();
     }
 
@@ -218,6 +225,12 @@ impl<'a> StreamSubscription<'a> {
     ) -> Poll<Result<StreamHead, SubscriptionEnd>> {
         let mut state = self.stream.state();
         state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.marked_head(log))
+    }
+
+    /// The offset up to which it has read.
+    pub fn offset(&self) -> Result<u64, SubscriptionEnd> {
+        let subscribers = &self.stream.state().subscribers;
+        subscribers.cursors[subscribers.index_of(self.number)].offset
     }
 
     /// Bytes that are not read yet.

@@ -84,7 +84,7 @@ impl EvictionRound<'_> {
         let mut stint = Stint::new(&self.node.store.shards);
         for index in 0..self.node.store.layout.shards {
             let held = stint.hold(index).await;
-            if held.get(index).used_databases().any(|(_, database)| database.expiring() > 0) {
+            if held.get(index).used_databases().any(|(_, database)| database.counts_at_most().expiring > 0) {
                 return true;
             }
         }

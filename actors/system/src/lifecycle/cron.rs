@@ -11,6 +11,7 @@ use simurgh_node::execution::chore::Chore;
 use simurgh_node::execution::eviction::keep_room;
 use simurgh_node::observers::NO_CLIENT;
 use simurgh_protocol::knobs::Knob;
+use simurgh_store::scripting::engines::tidy_engines;
 use simurgh_store::shards::ShardHold;
 use simurgh_store::shards::chores::ChoreKind;
 use simurgh_store::stats::samples::Sample;
@@ -98,6 +99,8 @@ impl Actor for Cron {
             if state.rounds.is_multiple_of(hz) {
                 expire_producers(node).await;
                 close_idle(node);
+                tidy_scripting(node);
+                super::defrag::begin_if_due(node);
                 node.store.replication.idle_sockets.close_unused();
             }
         }
@@ -208,6 +211,15 @@ pub(super) fn expire_producers_step(node: &Node, held: &mut ShardHold<'_>, index
     let is_more_due = simurgh_storage::expire_producers(shard, &node.store.layout.hasher, time::wall_ms(), step);
     node.store.memory.publish(shard);
     is_more_due
+}
+
+/// Each core has engines of its own.
+fn tidy_scripting(node: &Arc<Node>) {
+    for core in node.cores.get().into_iter().flat_map(|cores| cores.iter()).filter(|_| node.scripting.engines.has_any())
+    {
+        let node = node.clone();
+        core.spawn(async move { tidy_engines(&node.scripting) });
+    }
 }
 
 /// Closes clients that have been idle for longer than `timeout`.

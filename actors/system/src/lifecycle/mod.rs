@@ -7,6 +7,7 @@ mod cold_eviction;
 mod cold_removal;
 mod cold_timer;
 mod cron;
+mod defrag;
 mod gathering;
 pub mod handover;
 mod liveness;

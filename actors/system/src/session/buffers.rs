@@ -65,5 +65,8 @@ pub(crate) fn take_buffers_back(client: &mut Client) {
                 pool.push(buffers);
             }
         });
+    } else if are_free {
+        drop(buffers);
+        client.reply.note_progress();
     }
 }

@@ -35,7 +35,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use turn::ConnectionTurn;
 
-/// Input that is taken from a client while it waits for a key: enough to see the end of its connection.
+/// Input that is taken from a waiting client before its limits are looked at.
 const BLOCKED_INPUT_MAX: usize = 64 * 1024;
 /// Larger ones are not kept from one request to the next.
 const BUFFERS_KEPT: usize = 64 * 1024;
@@ -131,7 +131,7 @@ struct Connection {
     pause: Option<Timer>,
     /// The time at which the client gives up waiting for a key, and the timer for it.
     timeout: Option<(u64, Timer)>,
-    /// The end of a pause in reading while the disk catches up.
+    /// The end of a pause while the disk or a replica catches up.
     rest: Option<Timer>,
     /// An ended wait that is still queued in its shards.
     ended_wait: Option<Arc<Waiter>>,
@@ -333,6 +333,9 @@ impl Connection {
         if let Some(messages) = self.shared.inbox.take(cx.waker(), self.client.is_some()) {
             return Poll::Ready(ConnectionEvent::Messages(messages));
         }
+        if self.client.as_ref().is_some_and(|client| client.pending.throttled.is_some()) {
+            ready!(self.poll_throttle(cx));
+        }
         let Some(client) = &self.client else { return Poll::Pending };
         let has_output = !client.reply.is_empty() || !client.output.holds.is_empty() || client.pending.close.is_some();
         let written = match has_output {
@@ -452,6 +455,10 @@ fn rest(node: &Node, client: &mut Client) -> Executed {
         }
         client.pending.close = Some(Close::AfterReply);
         client.incoming.discard();
+    }
+    // A client in the middle of a long request is not idle.
+    if client.incoming.pending_bytes() > 0 {
+        client.shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
     }
     // Under `maxmemory-clients` an idle client is measured without buffers. Otherwise they stay until a read finds nothing.
     if limits::counts_all(client) || client.incoming.memory() > BUFFERS_KEPT {

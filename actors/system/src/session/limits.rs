@@ -49,7 +49,12 @@ fn may_send_much(node: &Node, client: &Client) -> bool {
     let exceeded = client.reply.is_stopped() || (limit.hard_bytes > 0 && waiting as u64 > limit.hard_bytes);
     if exceeded {
         client.publish_output();
-        node.clients.note_output_cut(shared);
+        let of_all = clients_max(&client.live().config) as u64;
+        if client.reply.is_stopped() && of_all > 0 && (limit.hard_bytes == 0 || of_all < limit.hard_bytes) {
+            node.clients.note_eviction(shared);
+        } else {
+            node.clients.note_output_cut(shared);
+        }
     }
     !exceeded
 }

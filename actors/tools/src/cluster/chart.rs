@@ -2,7 +2,7 @@
 
 use super::replies::{field, items_of, number_of, slot_of};
 use crate::group::access::GroupAccess;
-use crate::remote::{RemoteServer, text_of};
+use crate::remote::{Refusal, RemoteServer, text_of};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::SlotSet;
@@ -115,7 +115,11 @@ impl Chart {
             ensure!(info.is_in_group(), "{address} is no Simurgh server. `simurgh follow` moves its cluster in");
             let state = info.text("group_state");
             let chart = Self::of(&mut server).await;
-            if chart.is_err() && matches!(state, "no-majority" | "joining" | "removed") {
+            let is_down = |error: &anyhow::Error| {
+                matches!(state, "no-majority" | "joining" | "removed")
+                    || error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.reply.starts_with("CLUSTERDOWN"))
+            };
+            if chart.as_ref().is_err_and(is_down) {
                 bail!("{}", text_of(&server.ask(&["GROUP", "STATUS"]).await?).trim_end());
             }
             chart

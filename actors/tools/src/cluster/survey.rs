@@ -74,6 +74,10 @@ impl SurveyedNode {
         };
         match self.node.health.as_str() {
             "online" if state == "ok" => None,
+            "online" if state == "no-majority" => Some(format!(
+                "{name} reports the state {state} for its group. Start the silent nodes again. If they are gone for good, run \
+                 `simurgh cluster recover`"
+            )),
             "online" => Some(format!("{name} reports the state {state} for its group")),
             "loading" => Some(format!("{name} has no copy of its group's data yet")),
             _ => Some(format!("the other nodes do not hear {name}")),

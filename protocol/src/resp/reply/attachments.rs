@@ -20,6 +20,9 @@ impl Reply {
         if !self.takes_attachments || bytes.is_empty() {
             return self.bulk(&bytes);
         }
+        if !self.has_room(super::SHORT_BYTES) {
+            return;
+        }
         write_header(&mut self.out, b'$', bytes.len());
         self.attached_bytes += bytes.len();
         self.attachments.push_back((self.out.len(), bytes));

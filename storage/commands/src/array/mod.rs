@@ -63,7 +63,7 @@ fn reply_unsigned(reply: &mut Reply, number: u64) {
     match i64::try_from(number) {
         Ok(integer) => reply.integer(integer),
         Err(_) if reply.protocol() == Protocol::Resp3 => {
-            reply.buffer().extend_from_slice(format!("({number}\r\n").as_bytes());
+            reply.encoded(format!("({number}\r\n").as_bytes());
         }
         Err(_) => reply.bulk(itoa::Buffer::new().format(number).as_bytes()),
     }

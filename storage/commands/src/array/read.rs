@@ -27,7 +27,7 @@ pub fn armget(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     reply.array(indexes.len());
     for index in indexes {
         // One long element can be named many times.
-        if reply.stops() {
+        if reply.is_stopped() {
             break;
         }
         reply_element(reply, array.as_ref().and_then(|array| array.get(index)));

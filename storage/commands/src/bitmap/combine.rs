@@ -94,11 +94,11 @@ impl BitopAccumulator {
                 each(&mut self.others, key, |bit, other| bit | other);
             }
             BitOperation::One => {
-                let mut fresh = key.to_vec();
-                each(&mut fresh, &self.others, |bit, seen| bit & !seen);
-                each(&mut self.bits, key, |bit, other| bit & !other);
-                each(&mut self.bits, &fresh, |bit, fresh| bit | fresh);
-                each(&mut self.others, key, |bit, other| bit | other);
+                let length = self.bits.len().max(key.len());
+                [&mut self.bits, &mut self.others].into_iter().for_each(|bytes| bytes.resize(length, 0));
+                for ((once, seen), byte) in self.bits.iter_mut().zip(&mut self.others).zip(key) {
+                    (*once, *seen) = (*once & !byte | byte & !*seen, *seen | byte);
+                }
             }
         }
     }

@@ -61,6 +61,8 @@ pub struct HandlerSettings {
     pub packing: Packing,
     /// `notify-keyspace-events`: the enabled classes and channels.
     pub events: Class,
+    /// The defaults of new Bloom and cuckoo filters.
+    pub filters: simurgh_protocol::config::FilterDefaults,
     /// The checks that RESTORE skips.
     pub trust: simurgh_formats::rdb::dump::Trust,
 }
@@ -295,6 +297,11 @@ impl<'a> Context<'a> {
     #[inline]
     pub fn store(&mut self, key: &Key<'_>, value: StringValue<'_>, expiry: Expiry) {
         self.store_as(key, value, value.encoding(), expiry);
+        if let Some(codec) = self.settings.packing.string_codec
+            && let Some(mut entry) = self.database_of(key).occupied(key)
+        {
+            entry.compress(codec);
+        }
     }
 
     /// Stores a value with a chosen encoding.

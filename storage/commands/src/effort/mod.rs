@@ -43,7 +43,7 @@ const fn words_least_of(effort: Effort) -> usize {
     match effort {
         Effort::Arguments => LONG_STEPS / ARGUMENT_STEPS,
         Effort::Count | Effort::Sample | Effort::Registers => 3,
-        Effort::CountOption => 5,
+        Effort::CountOption | Effort::Compression | Effort::Decompression => 5,
         _ => 0,
     }
 }
@@ -91,6 +91,8 @@ fn steps_in_data(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
         Effort::StringRange => string::range(request),
         Effort::StringGrowth => string::growth(request),
         Effort::StringProduct => string::product(request),
+        Effort::Decompression => string::decompression(request),
+        Effort::Compression => string::compression(request),
         Effort::BitSearch => string::bit_search(request),
         Effort::Registers => Some(args.len() * REGISTER_STEPS),
         Effort::ListRange => list::range(request),

@@ -34,7 +34,7 @@ impl EstimatedRequest<'_, '_> {
         let entry = self.entry(at)?;
         Some(match entry.collection() {
             Some(collection) => ValueSize::of(&collection),
-            None => ValueSize::new(1, entry.string().ok()?.text_length()),
+            None => ValueSize::of_string(entry.string().ok()?),
         })
     }
 

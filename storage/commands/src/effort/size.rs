@@ -3,6 +3,7 @@
 use simurgh_arrays::Array;
 use simurgh_protocol::knobs::Knob;
 use simurgh_values::collection::{Collection, CollectionKind};
+use simurgh_values::string::StoredString;
 
 /// This many steps take about a millisecond, and starting a thread a twentieth of that.
 pub(super) const LONG_STEPS: usize = 32_768;
@@ -10,6 +11,8 @@ pub(super) const LONG_STEPS: usize = 32_768;
 pub(super) const BYTES_PER_STEP: usize = 256;
 /// For bytes that are looked at one by one.
 pub(super) const DECODED_BYTES_PER_STEP: usize = 16;
+/// For bytes that are compressed or decompressed. It is about the mean of both with DEFLATE.
+pub(super) const COMPRESSED_BYTES_PER_STEP: usize = 2;
 /// Dropping whole nodes of a list or stream is this many times quicker than visiting their elements.
 pub(super) const DROPPING_SPEEDUP: usize = 16;
 
@@ -31,6 +34,13 @@ pub(super) struct ValueSize {
 impl ValueSize {
     pub fn new(elements: usize, bytes: usize) -> Self {
         Self { elements, steps: elements.saturating_add(bytes / BYTES_PER_STEP) }
+    }
+
+    pub fn of_string(string: StoredString<'_>) -> Self {
+        match string.plain() {
+            Ok(plain) => Self::new(1, plain.text_length()),
+            Err(compressed) => Self { elements: 1, steps: compressed.text_length() / COMPRESSED_BYTES_PER_STEP },
+        }
     }
 
     pub fn of(collection: &Collection) -> Self {

@@ -1,12 +1,13 @@
 //! Estimates for strings and bitmaps.
 
 use super::request::{EstimatedRequest, count_at, integer_at};
-use super::size::{BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
+use super::size::{BYTES_PER_STEP, COMPRESSED_BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
 use crate::bitmap::range::{OffsetUnit, bits};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::shared_bytes::SharedBytes;
+use simurgh_values::string::StoredString;
 use std::ops::Range;
 
 /// How far BITPOS is tried out. A search that gets further costs about as much as a thread.
@@ -31,6 +32,20 @@ pub(super) fn range(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
 
 pub(super) fn product(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     Some(length(request, 1)?.saturating_mul(length(request, 2)?) / DECODED_BYTES_PER_STEP)
+}
+
+pub(super) fn compression(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    request.cx.settings.packing.string_codec?;
+    Some(request.args.from(1).map(<[u8]>::len).sum::<usize>() / COMPRESSED_BYTES_PER_STEP)
+}
+
+pub(super) fn decompression(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    request.cx.settings.packing.string_codec?;
+    let lengths = (1..request.args.len()).filter_map(|at| match request.entry(at)?.string() {
+        Ok(StoredString::Compressed(compressed)) => Some(compressed.text_length()),
+        Ok(StoredString::Int(_) | StoredString::Bytes(_)) | Err(_) => None,
+    });
+    Some(lengths.sum::<usize>() / COMPRESSED_BYTES_PER_STEP)
 }
 
 pub(super) fn bit_search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {

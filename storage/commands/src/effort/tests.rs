@@ -167,6 +167,6 @@ fn an_expired_key_counts_as_missing_and_stays() {
 
 #[test]
 fn the_commonest_commands_need_no_look_at_their_keys() {
-    use DataCommand::{Get, Hset, Incr, Lpush, Mget, Set};
-    assert_eq!([Get, Set, Incr, Hset, Lpush, Mget].map(DataCommand::effort), [Effort::Arguments; 6]);
+    use DataCommand::{Get, Hset, Incr, Lpush, Set};
+    assert_eq!([Get, Set, Incr, Hset, Lpush].map(DataCommand::effort), [Effort::Arguments; 5]);
 }

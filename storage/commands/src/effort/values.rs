@@ -49,7 +49,7 @@ pub(super) fn counted_by_option(request: &mut EstimatedRequest<'_, '_>) -> Optio
 pub(super) fn keyspace(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let limit = if request.command == DataCommand::Scan { count_after(&request.args, 2, "COUNT")? } else { usize::MAX };
     let selected = request.cx.database;
-    Some(sum_of_shards(request.cx, &|shard| shard.database(selected).len()).min(limit))
+    Some(sum_of_shards(request.cx, &|shard| shard.database(selected).counts_at_most().keys).min(limit))
 }
 
 pub(super) fn flushed(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
@@ -59,7 +59,7 @@ pub(super) fn flushed(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let only = (request.command == DataCommand::Flushdb).then_some(request.cx.database);
     Some(sum_of_shards(request.cx, &|shard| {
         let flushed = shard.used_databases().filter(|(number, _)| only.is_none_or(|only| only == *number));
-        flushed.map(|(_, database)| ValueSize::new(database.len(), database.bytes()).steps).sum()
+        flushed.map(|(_, database)| ValueSize::new(database.counts_at_most().keys, database.bytes()).steps).sum()
     }))
 }
 

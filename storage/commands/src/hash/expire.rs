@@ -8,7 +8,7 @@ use super::field_list::{FieldList, FieldTimeForm, record};
 use super::repeated::RepeatedLayout;
 use crate::context::Context;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_values::hash::Hash;
+use simurgh_values::hash::{Hash, HashRow};
 use simurgh_values::primitives::key_hash::Key;
 
 /// The reply for a missing field.
@@ -85,20 +85,18 @@ fn expire(
     }
     forget_expired(cx, &key, fields.iter());
     let (mut touched, mut answers) = (Vec::new(), Vec::with_capacity(fields.len()));
-    let mut change = FieldExpiryChange::to(cx, Some(at));
+    let change = FieldExpiryChange::to(cx, Some(at));
     if let Some(mut hash) = cx.edit::<Hash>(&key)? {
-        hash.make_expiring();
-        for field in fields.iter() {
-            let answer = match hash.find(field) {
-                None => NO_FIELD,
-                Some(row) if !conditions.iter().all(|condition| condition.holds(row.expires_at, at)) => UNMET,
-                Some(_) => change.make(&mut hash, field),
-            };
-            if answer > UNMET {
-                touched.push(field);
-            }
+        let done = if change == FieldExpiryChange::Delete { DELETED } else { DONE };
+        let judge = |field, row: Option<HashRow<'_>>| {
+            let is_met = |row: HashRow<'_>| conditions.iter().all(|condition| condition.holds(row.expires_at, at));
+            let answer = row.map_or(NO_FIELD, |row| if is_met(row) { done } else { UNMET });
             answers.push(answer);
-        }
+            touched.extend((answer == done).then_some(field));
+            answer == done
+        };
+        hash.make_expiring();
+        change.make(&mut hash, fields.iter(), judge);
     } else {
         answers.resize(fields.len(), NO_FIELD);
     }
@@ -145,17 +143,24 @@ impl FieldExpiryChange {
         }
     }
 
-    /// Makes it to a field that is there, and gives what HEXPIRE answers.
-    pub fn make(&mut self, hash: &mut Hash, field: &[u8]) -> i64 {
+    /// Makes it to each field in turn for which `is_wanted` holds. That gets the field's row, and must refuse a field without one.
+    pub fn make<'f>(
+        self,
+        hash: &mut Hash,
+        fields: impl ExactSizeIterator<Item = &'f [u8]>,
+        mut is_wanted: impl FnMut(&'f [u8], Option<HashRow<'_>>) -> bool,
+    ) {
         match self {
-            Self::Persist => hash.set_expiry(field, None),
-            Self::Expire(at) => hash.set_expiry(field, Some(*at)),
+            Self::Expire(at) => hash.set_expiries(fields, Some(at), is_wanted),
+            Self::Persist => hash.set_expiries(fields, None, is_wanted),
             Self::Delete => {
-                hash.remove(field);
-                return DELETED;
+                for field in fields {
+                    if is_wanted(field, hash.find(field)) {
+                        hash.remove(field);
+                    }
+                }
             }
         }
-        DONE
     }
 
     /// Records the change of `fields` and emits its event.
@@ -198,20 +203,15 @@ pub fn hpersist(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     let fields = FieldList::at(args, 2)?;
     forget_expired(cx, &key, fields.iter());
     let (mut touched, mut answers) = (Vec::new(), Vec::with_capacity(fields.len()));
-    let mut hash = cx.edit::<Hash>(&key)?;
-    for field in fields.iter() {
-        let before = hash.as_deref().and_then(|hash| hash.find(field)).map(|row| row.expires_at);
-        answers.push(match before {
-            None => NO_FIELD,
-            Some(None) => NO_EXPIRY,
-            Some(Some(_)) => DONE,
-        });
-        if let (Some(Some(_)), Some(hash)) = (before, &mut hash) {
-            hash.set_expiry(field, None);
-            touched.push(field);
-        }
+    match cx.edit::<Hash>(&key)? {
+        Some(mut hash) => FieldExpiryChange::Persist.make(&mut hash, fields.iter(), |field, row| {
+            let answer = row.map_or(NO_FIELD, |row| if row.expires_at.is_some() { DONE } else { NO_EXPIRY });
+            answers.push(answer);
+            touched.extend((answer == DONE).then_some(field));
+            answer == DONE
+        }),
+        None => answers.resize(fields.len(), NO_FIELD),
     }
-    drop(hash);
     reply_each(cx, answers.into_iter());
     FieldExpiryChange::Persist.tell(cx, &key, &touched);
     Ok(())

@@ -35,12 +35,12 @@ pub fn hrandfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
     let mut writer = FieldWriter { reply, has_values };
     let wanted = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
     if count < 0 {
-        if wanted > REPEATED_MAX && !writer.reply.has_end() {
+        if wanted > REPEATED_MAX && !writer.reply.has_near_end() {
             return Err(CommandError::Text("ERR value is out of range"));
         }
         writer.begin(wanted);
         for _ in 0..wanted {
-            if writer.reply.stops() {
+            if writer.reply.is_stopped() {
                 break;
             }
             pick(&hash, now_ms, &mut random).into_iter().for_each(|row| writer.row(row));

@@ -29,8 +29,9 @@ pub fn hmget(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     forget_read(cx, &key, args.from(2));
     let (hash, reply) = cx.look::<Hash>(&key)?;
     reply.array(args.len() - 2);
+    let mut get = hash.as_deref().map(|hash| hash.getter(args.len() - 2, now_ms));
     for field in args.from(2) {
-        reply_value(reply, hash.as_deref().and_then(|hash| hash.get(field, now_ms)));
+        reply_value(reply, get.as_mut().and_then(|get| get(field)));
     }
     Ok(())
 }

@@ -15,7 +15,7 @@ pub fn hscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
     let (key, now_ms) = (cx.first_key(args), field_clock(cx));
     let (hash, reply) = cx.look::<Hash>(&key)?;
-    let mut found = ScanResults::new(reply.protocol());
+    let mut found = ScanResults::new(reply);
     let Some(hash) = hash else {
         found.answer(0, reply);
         return Ok(());

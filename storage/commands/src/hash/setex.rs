@@ -145,10 +145,7 @@ fn set(cx: &mut Context<'_>, key: &Key<'_>, pairs: &FieldList<'_>, expiry: Expir
     let fields: Vec<&[u8]> = pairs.iter().step_by(2).collect();
     let is_over = matches!(expiry, Expiry::At(at) if at <= cx.past());
     let mut hash = cx.edit_or_create::<Hash>(key)?;
-    hash.prepare(fields.len(), &limits);
-    for (field, value) in fields.iter().zip(pairs.iter().skip(1).step_by(2)) {
-        hash.set(field, value, expiry, &limits);
-    }
+    hash.set_all(fields.iter().copied().zip(pairs.iter().skip(1).step_by(2)), expiry, &limits);
     if is_over {
         fields.iter().for_each(|field| _ = hash.remove(field));
     }

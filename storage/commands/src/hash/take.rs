@@ -7,7 +7,7 @@ use super::field_list::{FieldList, FieldTimeForm};
 use super::read::reply_value;
 use crate::context::Context;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_values::hash::Hash;
+use simurgh_values::hash::{Hash, HashRow};
 use simurgh_values::primitives::key_hash::Key;
 
 /// `HGETDEL key FIELDS numfields field ...`: the values, whose fields are gone afterwards; null where there is none.
@@ -60,23 +60,22 @@ fn answer_and_change<'f>(
     cx: &mut Context<'_>,
     key: &Key<'_>,
     fields: &FieldList<'f>,
-    mut change: FieldExpiryChange,
+    change: FieldExpiryChange,
 ) -> Vec<&'f [u8]> {
     let mut reply = std::mem::take(cx.reply);
     let mut touched = Vec::new();
     reply.array(fields.len());
-    // The type was checked above.
-    let mut hash = cx.edit::<Hash>(key).ok().flatten();
-    for field in fields.iter() {
-        let row = hash.as_deref().and_then(|hash| hash.find(field));
+    let mut answer_one = |field, row: Option<HashRow<'_>>| {
         reply_value(&mut reply, row);
         let is_changed = row.is_some_and(|row| change != FieldExpiryChange::Persist || row.expires_at.is_some());
-        if let (true, Some(hash)) = (is_changed, &mut hash) {
-            change.make(hash, field);
-            touched.push(field);
-        }
+        touched.extend(is_changed.then_some(field));
+        is_changed
+    };
+    // The type was checked above.
+    match cx.edit::<Hash>(key).ok().flatten() {
+        Some(mut hash) => change.make(&mut hash, fields.iter(), answer_one),
+        None => fields.iter().for_each(|field| _ = answer_one(field, None)),
     }
-    drop(hash);
     *cx.reply = reply;
     touched
 }
@@ -85,8 +84,9 @@ fn answer(cx: &mut Context<'_>, key: &Key<'_>, fields: &FieldList<'_>) -> Result
     let now_ms = field_clock(cx);
     let (hash, reply) = cx.look::<Hash>(key)?;
     reply.array(fields.len());
+    let mut get = hash.as_deref().map(|hash| hash.getter(fields.len(), now_ms));
     for field in fields.iter() {
-        reply_value(reply, hash.as_deref().and_then(|hash| hash.get(field, now_ms)));
+        reply_value(reply, get.as_mut().and_then(|get| get(field)));
     }
     Ok(())
 }

@@ -34,8 +34,9 @@ fn tell(cx: &mut Context<'_>, args: &Args<'_>, of: impl Fn(i64) -> i64) -> Resul
     let (hash, reply) = cx.look::<Hash>(&key)?;
     let fields = FieldList::at(args, 2)?;
     reply.array(fields.len());
+    let mut get = hash.as_deref().map(|hash| hash.getter(fields.len(), now_ms));
     for field in fields.iter() {
-        let row = hash.as_deref().and_then(|hash| hash.get(field, now_ms));
+        let row = get.as_mut().and_then(|get| get(field));
         reply.integer(match row.map(|row| row.expires_at) {
             None => NO_FIELD,
             Some(None) => NO_EXPIRY,

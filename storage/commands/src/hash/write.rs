@@ -29,9 +29,8 @@ fn set_pairs(cx: &mut Context<'_>, args: &Args<'_>, command: &'static str) -> Re
     let (key, limits) = (cx.first_key(args), limits_of(cx));
     forget_expired(cx, &key, args.from(2).step_by(2));
     let mut hash = cx.edit_or_create::<Hash>(&key)?;
-    hash.prepare(args.len() / 2 - 1, &limits);
     let pairs = (2..args.len()).step_by(2).map(|at| (args.at(at), args.at(at + 1)));
-    let added = pairs.filter(|(field, value)| hash.set(field, value, Expiry::Clear, &limits)).count();
+    let added = hash.set_all(pairs, Expiry::Clear, &limits);
     drop(hash);
     cx.changed(&key);
     cx.notify_fields("hset", &key, args.from(2).step_by(2));

@@ -11,7 +11,7 @@ use super::estimate::{VALUES, estimate};
 use super::sparse::RaiseOutcome;
 use super::{NOT_A_SKETCH, Registers, dense, place, sparse};
 use simurgh_protocol::CommandError;
-use simurgh_values::string::StringValue;
+use simurgh_values::string::StoredString;
 
 /// The length of the header.
 pub const HEADER: usize = 16;
@@ -44,10 +44,11 @@ impl<'a> Sketch<'a> {
     }
 
     /// The value of a key.
-    pub fn of(value: StringValue<'a>) -> Result<Self, CommandError> {
+    pub fn of(value: StoredString<'a>) -> Result<Self, CommandError> {
         match value {
-            StringValue::Bytes(bytes) => Self::parse(bytes),
-            StringValue::Int(_) => Err(NOT_A_SKETCH),
+            StoredString::Bytes(bytes) => Self::parse(bytes),
+            // A string that begins as a sketch does is never compressed.
+            StoredString::Int(_) | StoredString::Compressed(_) => Err(NOT_A_SKETCH),
         }
     }
 

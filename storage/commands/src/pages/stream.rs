@@ -94,7 +94,6 @@ impl PlannedEntries<'_> {
         }
         let last_removed = match trim.references {
             References::Keep => self.entries.ranks_of_node_at(first_kept_rank(self.entries, &trim)?)?,
-            _ if trim.is_approximate => return None,
             References::Delete => {
                 let ranks = self.entries.ranks_of_node_at(first_kept_rank(self.entries, &trim)?)?;
                 0..ranks.end

@@ -2,7 +2,6 @@
 
 use crate::scan::options::ScanOptions;
 use simurgh_protocol::Reply;
-use simurgh_protocol::resp::Protocol;
 use simurgh_values::packed::listpack::Item;
 
 /// Steps through a table that a call takes at most for each element it is asked for: many may find none.
@@ -17,8 +16,8 @@ pub(crate) struct ScanResults {
 
 impl ScanResults {
     /// Nothing yet.
-    pub fn new(protocol: Protocol) -> Self {
-        Self { reply: Reply::new(protocol), items: 0, seen: 0 }
+    pub fn new(reply: &Reply) -> Self {
+        Self { reply: reply.for_part(), items: 0, seen: 0 }
     }
 
     /// An element of this name has come up. If it is asked for, `write` answers it, and says in how many items.
@@ -46,6 +45,6 @@ impl ScanResults {
         reply.array(2);
         reply.bulk(itoa::Buffer::new().format(cursor).as_bytes());
         reply.array(self.items);
-        reply.buffer().extend_from_slice(self.reply.bytes());
+        reply.append(&self.reply);
     }
 }

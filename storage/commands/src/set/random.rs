@@ -34,7 +34,7 @@ pub fn srandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
     let (key, mut random) = (cx.first_key(args), cx.random.clone());
     let (set, reply) = cx.look::<Set>(&key)?;
     let is_huge = count.is_some_and(|count| count < 0 && count.unsigned_abs() > REPEATED_MAX as u64);
-    if set.is_some() && is_huge && !reply.has_end() {
+    if set.is_some() && is_huge && !reply.has_near_end() {
         return Err(CommandError::Text("ERR value is out of range"));
     }
     match (set, count) {
@@ -60,7 +60,7 @@ fn draw(set: &Set, count: u64, random: &mut Random, reply: &mut Reply) {
         SetShape::Packed(_) | SetShape::Ints(_) | SetShape::Table(_) | SetShape::Paged(_) => None,
     };
     for _ in 0..count {
-        if reply.stops() {
+        if reply.is_stopped() {
             return;
         }
         match &positions {

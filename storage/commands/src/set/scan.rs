@@ -15,7 +15,7 @@ pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
     let key = cx.first_key(args);
     let (set, reply) = cx.look::<Set>(&key)?;
-    let mut found = ScanResults::new(reply.protocol());
+    let mut found = ScanResults::new(reply);
     match set {
         None => cursor = 0,
         Some(set) => {

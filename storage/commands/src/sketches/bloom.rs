@@ -1,30 +1,52 @@
 //! The commands of Bloom filters, whose names begin with `BF.`.
 
-use super::filter::{EXISTS, Insertion, Items, NOT_FOUND, UNKNOWN_ARGUMENT, answer_items, reply_chunk};
+use super::filter::{EXISTS, Insertion, Items, NOT_FOUND, UNKNOWN_ARGUMENT, answer_items, log_words, reply_chunk};
 use super::limits::SizeLimit;
 use super::{create, position_of, reply_counter, require};
 use crate::context::Context;
 use simurgh_protocol::CommandError::{Text, WrongArity};
-use simurgh_protocol::number::{parse_f64, parse_i64};
+use simurgh_protocol::config::FilterDefaults;
+use simurgh_protocol::number::{format_f64, parse_f64, parse_i64};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_sketches::bloom::{Bloom, BloomError, BloomSettings};
 use simurgh_sketches::{Chunk, ChunkError};
 
+fn usual_settings(cx: &Context<'_>) -> BloomSettings {
+    let FilterDefaults { bloom_error_rate: error_rate, bloom_capacity: capacity, bloom_expansion, .. } =
+        cx.settings.filters;
+    BloomSettings { error_rate, capacity, expansion: bloom_expansion.max(1), is_scaling: bloom_expansion > 0 }
+}
+
+/// The request that makes this new filter whatever the directives say.
+fn reservation(key: &[u8], settings: BloomSettings, filter: &Bloom) -> Vec<Vec<u8>> {
+    // A filter that never grows stores an expansion too, which BF.RESERVE does not take.
+    if !settings.is_scaling
+        && let Some(header) = filter.scan(0)
+    {
+        return vec![b"BF.LOADCHUNK".to_vec(), key.to_vec(), header.cursor.to_string().into_bytes(), header.bytes];
+    }
+    let (capacity, expansion) = (settings.capacity.to_string(), settings.expansion.to_string());
+    let words = [format_f64(settings.error_rate), capacity, "EXPANSION".to_owned(), expansion];
+    [b"BF.RESERVE".to_vec(), key.to_vec()].into_iter().chain(words.map(String::into_bytes)).collect()
+}
+
 /// `BF.RESERVE key error_rate capacity [EXPANSION expansion] [NONSCALING]`.
 pub fn reserve(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let settings = reserve_settings(args)?;
+    let settings = reserve_settings(args, usual_settings(cx))?;
     let key = cx.first_key(args);
     if cx.edit::<Bloom>(&key)?.is_some() {
         return Err(EXISTS);
     }
     let filter = make(settings, SizeLimit::of(cx))?;
+    let record = reservation(key.bytes, settings, &filter);
     create(cx, &key, filter);
+    log_words(cx, &record);
     cx.reply.ok();
     Ok(())
 }
 
-fn reserve_settings(args: &Args<'_>) -> Result<BloomSettings, CommandError> {
+fn reserve_settings(args: &Args<'_>, usual: BloomSettings) -> Result<BloomSettings, CommandError> {
     if args.len() > 7 {
         return Err(WrongArity("bf.reserve"));
     }
@@ -33,13 +55,15 @@ fn reserve_settings(args: &Args<'_>) -> Result<BloomSettings, CommandError> {
     let capacity = parse_i64(args.at(3)).ok_or(Text("ERR bad capacity"))?;
     require(capacity > 0, "ERR (capacity should be larger than 0)")?;
     let is_scaling = position_of(args, 4, "NONSCALING").is_none();
-    let mut settings = BloomSettings { error_rate, capacity: capacity as u64, is_scaling, ..BloomSettings::default() };
+    let mut settings = BloomSettings { error_rate, capacity: capacity as u64, ..usual };
+    settings.is_scaling &= is_scaling;
     if let Some(at) = position_of(args, 4, "EXPANSION") {
         let word = args.get(at + 1).ok_or(Text("ERR no expansion"))?;
         require(is_scaling, "Nonscaling filters cannot expand")?;
         let expansion = parse_i64(word).ok_or(Text("ERR bad expansion"))?;
         require(expansion > 0, "ERR expansion should be greater or equal to 1")?;
         settings.expansion = u32::try_from(expansion).map_err(|_| Text("ERR bad expansion"))?;
+        settings.is_scaling = true;
     }
     Ok(settings)
 }
@@ -53,19 +77,19 @@ fn make(settings: BloomSettings, limit: SizeLimit) -> Result<Bloom, CommandError
 
 /// `BF.ADD key item`.
 pub fn add(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    add_items(cx, args, Items::One, Some(BloomSettings::default()))
+    add_items(cx, args, Items::One, Some(usual_settings(cx)))
 }
 
 /// `BF.MADD key item [item ...]`.
 pub fn madd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    add_items(cx, args, Items::From(2), Some(BloomSettings::default()))
+    add_items(cx, args, Items::From(2), Some(usual_settings(cx)))
 }
 
 /// `BF.INSERT key [CAPACITY capacity] [ERROR error] [EXPANSION expansion] [NOCREATE] [NONSCALING] ITEMS item [item ...]`.
 pub fn insert(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     const ARITY: CommandError = WrongArity("bf.insert");
-    let mut settings = BloomSettings::default();
-    let mut creates = true;
+    let mut settings = usual_settings(cx);
+    let (mut creates, mut may_scale) = (true, true);
     let mut words = args.from(2);
     loop {
         // Redis knows an option by its first letters.
@@ -80,16 +104,17 @@ pub fn insert(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
             }
             Some(b'E') => {
                 let expansion = parse_i64(value()?).and_then(|number| u32::try_from(number.max(0)).ok());
-                settings.expansion = expansion.ok_or(Text("Bad expansion"))?;
+                (settings.expansion, settings.is_scaling) = (expansion.ok_or(Text("Bad expansion"))?, true);
             }
             Some(b'N') if letter(2) == Some(b'C') => creates = false,
-            Some(b'N') => settings.is_scaling = false,
+            Some(b'N') => may_scale = false,
             _ => return Err(UNKNOWN_ARGUMENT),
         }
     }
     if words.len() == 0 {
         return Err(ARITY);
     }
+    settings.is_scaling &= may_scale;
     let is_rate = settings.error_rate > 0.0 && settings.error_rate < 1.0;
     require(is_rate && settings.capacity > 0 && settings.expansion > 0, "Bad argument received")?;
     add_items(cx, args, Items::From(args.len() - words.len()), creates.then_some(settings))
@@ -104,7 +129,12 @@ fn add_items(
 ) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let limit = SizeLimit::of(cx);
-    let make = || make(settings.ok_or(NOT_FOUND)?, limit);
+    let make = || {
+        let settings = settings.ok_or(NOT_FOUND)?;
+        let filter = make(settings, limit)?;
+        let record = reservation(key.bytes, settings, &filter);
+        Ok((filter, record))
+    };
     Insertion { key: &key, args, items, make, admit: |_: &Bloom| Ok(()) }.run(cx, |filter, item, reply| {
         let is_new = filter.add(item, limit.bytes).map_err(|error| match error {
             BloomError::Full => Text("ERR non scaling filter is full"),

@@ -1,6 +1,6 @@
 //! The commands of cuckoo filters, whose names begin with `CF.`.
 
-use super::filter::{EXISTS, Insertion, Items, NOT_FOUND, UNKNOWN_ARGUMENT, answer_items, reply_chunk};
+use super::filter::{EXISTS, Insertion, Items, NOT_FOUND, UNKNOWN_ARGUMENT, answer_items, log_words, reply_chunk};
 use super::limits::SizeLimit;
 use super::{create, integer_in, position_of, reply_figures, require};
 use crate::context::Context;
@@ -11,9 +11,6 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_sketches::ChunkError;
 use simurgh_sketches::cuckoo::{Cuckoo, CuckooError, CuckooSettings, Growth, LAYERS_MAX};
 use std::ops::RangeInclusive;
-
-/// A filter with this many layers refuses a client's next request. It is Redis's default of `cf-max-expansions`.
-const EXPANSIONS_MAX: usize = 32;
 
 /// One request with many items may go on adding layers, but only up to here: each item visits all of them.
 const REQUEST_LAYERS_MAX: usize = 1024;
@@ -26,12 +23,29 @@ fn growth(cx: &Context<'_>, limit: SizeLimit) -> Growth {
     Growth { bytes: limit.bytes, layers: if cx.is_repeating() { LAYERS_MAX } else { REQUEST_LAYERS_MAX } }
 }
 
+fn usual_settings(cx: &Context<'_>) -> CuckooSettings {
+    let usual = cx.settings.filters;
+    CuckooSettings {
+        capacity: usual.cuckoo_capacity.max(2 * u64::from(usual.cuckoo_bucket_size)),
+        bucket_size: usual.cuckoo_bucket_size,
+        max_iterations: usual.cuckoo_iterations,
+        expansion: usual.cuckoo_expansion,
+    }
+}
+
+/// The CF.RESERVE that makes such a filter whatever the directives say.
+fn reservation(key: &[u8], settings: CuckooSettings) -> Vec<Vec<u8>> {
+    let CuckooSettings { capacity, bucket_size, max_iterations, expansion } = settings;
+    let words = format!("{capacity} BUCKETSIZE {bucket_size} MAXITERATIONS {max_iterations} EXPANSION {expansion}");
+    [b"CF.RESERVE", key].into_iter().chain(words.split(' ').map(str::as_bytes)).map(<[u8]>::to_vec).collect()
+}
+
 /// `CF.RESERVE key capacity [BUCKETSIZE size] [MAXITERATIONS count] [EXPANSION expansion]`.
 pub fn reserve(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if args.len().is_multiple_of(2) {
         return Err(WrongArity("cf.reserve"));
     }
-    let usual = CuckooSettings::default();
+    let usual = usual_settings(cx);
     let capacity = capacity(args.at(2))?;
     let max_iterations = option(args, "MAXITERATIONS", 1..=u16::MAX)?.unwrap_or(usual.max_iterations);
     let bucket_size = option(args, "BUCKETSIZE", 1..=u8::MAX.into())?.map_or(usual.bucket_size, |size| size as u8);
@@ -44,6 +58,7 @@ pub fn reserve(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let limit = SizeLimit::of(cx);
     let settings = CuckooSettings { capacity, bucket_size, max_iterations, expansion };
     create(cx, &key, Cuckoo::new(settings, limit.bytes).map_err(|_| limit.exceeded())?);
+    log_words(cx, &reservation(key.bytes, settings));
     cx.reply.ok();
     Ok(())
 }
@@ -74,29 +89,32 @@ enum Repeats {
 
 /// `CF.ADD key item`.
 pub fn add(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    add_items(cx, args, Items::One, Repeats::Added, Some(CuckooSettings::default()))
+    add_items(cx, args, Items::One, Repeats::Added, Some(usual_settings(cx)))
 }
 
 /// `CF.ADDNX key item`.
 pub fn addnx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    add_items(cx, args, Items::One, Repeats::Skipped, Some(CuckooSettings::default()))
+    add_items(cx, args, Items::One, Repeats::Skipped, Some(usual_settings(cx)))
 }
 
 /// `CF.INSERT key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]`.
 pub fn insert(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (items, settings) = insert_options(args, "cf.insert")?;
+    let (items, settings) = insert_options(cx, args, "cf.insert")?;
     add_items(cx, args, items, Repeats::Added, settings)
 }
 
 /// `CF.INSERTNX key [CAPACITY capacity] [NOCREATE] ITEMS item [item ...]`.
 pub fn insertnx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (items, settings) = insert_options(args, "cf.insertnx")?;
+    let (items, settings) = insert_options(cx, args, "cf.insertnx")?;
     add_items(cx, args, items, Repeats::Skipped, settings)
 }
 
-fn insert_options(args: &Args<'_>, name: &'static str) -> Result<(Items, Option<CuckooSettings>), CommandError> {
-    let mut settings = CuckooSettings::default();
-    let mut creates = true;
+fn insert_options(
+    cx: &Context<'_>,
+    args: &Args<'_>,
+    name: &'static str,
+) -> Result<(Items, Option<CuckooSettings>), CommandError> {
+    let (mut settings, mut creates) = (usual_settings(cx), true);
     let mut words = args.from(2);
     loop {
         // Redis knows an option by its first letter.
@@ -105,8 +123,11 @@ fn insert_options(args: &Args<'_>, name: &'static str) -> Result<(Items, Option<
             Some(b'I') => return Ok((Items::From(args.len() - words.len()), creates.then_some(settings))),
             Some(b'N') => creates = false,
             Some(b'C') => {
-                settings.capacity = capacity(words.next().ok_or(WrongArity(name))?)?;
-                require(settings.capacity >= 2 * u64::from(settings.bucket_size), SMALL_CAPACITY)?;
+                let (wanted, least) =
+                    (capacity(words.next().ok_or(WrongArity(name))?)?, 2 * u64::from(settings.bucket_size));
+                // A record may be from a time with smaller buckets.
+                require(wanted >= least || cx.is_repeating(), SMALL_CAPACITY)?;
+                settings.capacity = wanted.max(least);
             }
             _ => return Err(UNKNOWN_ARGUMENT),
         }
@@ -124,14 +145,17 @@ fn add_items(
     let key = cx.first_key(args);
     let limit = SizeLimit::of(cx);
     let growth = growth(cx, limit);
-    let is_client = !cx.is_repeating();
+    let (is_client, layers_max) = (!cx.is_repeating(), cx.settings.filters.cuckoo_layers_max);
     let insertion = Insertion {
         key: &key,
         args,
         items,
-        make: || Cuckoo::new(settings.ok_or(NOT_FOUND)?, limit.bytes).map_err(|_| limit.exceeded()),
+        make: || {
+            let settings = settings.ok_or(NOT_FOUND)?;
+            Ok((Cuckoo::new(settings, limit.bytes).map_err(|_| limit.exceeded())?, reservation(key.bytes, settings)))
+        },
         admit: |filter: &Cuckoo| {
-            if is_client && filter.layer_count() >= EXPANSIONS_MAX { Err(TOO_MANY_LAYERS) } else { Ok(()) }
+            if is_client && filter.layer_count() >= layers_max { Err(TOO_MANY_LAYERS) } else { Ok(()) }
         },
     };
     insertion.run(cx, |filter, item, reply| {

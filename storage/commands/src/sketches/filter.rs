@@ -26,6 +26,10 @@ pub(super) fn answer_items<T: CollectionKind>(
     }
 }
 
+pub(super) fn log_words(cx: &mut Context<'_>, words: &[Vec<u8>]) {
+    cx.log_instead(&words.iter().map(Vec::as_slice).collect::<Vec<_>>());
+}
+
 /// The items of a request that adds to a filter.
 #[derive(Clone, Copy)]
 pub(super) enum Items {
@@ -40,7 +44,7 @@ pub(super) struct Insertion<'a, 'k, Make, Admit> {
     pub key: &'a Key<'k>,
     pub args: &'a Args<'k>,
     pub items: Items,
-    /// Gives the filter for a missing key.
+    /// Gives the filter for a missing key, and the record that makes it. A replica or a later start may have other defaults.
     pub make: Make,
     /// May refuse the whole request for an existing filter.
     pub admit: Admit,
@@ -49,7 +53,7 @@ pub(super) struct Insertion<'a, 'k, Make, Admit> {
 impl<T, Make, Admit> Insertion<'_, '_, Make, Admit>
 where
     T: Extension,
-    Make: Fn() -> Result<T, CommandError>,
+    Make: Fn() -> Result<(T, Vec<Vec<u8>>), CommandError>,
     Admit: Fn(&T) -> Result<(), CommandError>,
 {
     /// Runs it. `add` answers for an item, and returns whether the filter has changed.
@@ -68,6 +72,7 @@ where
             }
             (None, _) => None,
         };
+        let is_new = existing.is_none();
         let outcome = match existing {
             Some(outcome) if !outcome.has_changed => return Ok(()),
             Some(outcome) => {
@@ -75,13 +80,21 @@ where
                 outcome
             }
             None => {
-                let mut filter = (self.make)()?;
+                let (mut filter, reservation) = (self.make)()?;
                 let outcome = self.add_all(cx.reply, |item, reply| add(&mut filter, item, reply))?;
                 super::create(cx, self.key, filter);
+                log_words(cx, &reservation);
                 outcome
             }
         };
-        if outcome.end < self.args.len() {
+        let has_items = !matches!(self.items, Items::From(first) if first == outcome.end);
+        if has_items && let Items::From(first @ 4..) = self.items {
+            // The options are left out, because a replica would check them against its own directives.
+            let front = [self.args.at(0), self.key.bytes, b"ITEMS"];
+            cx.log_instead(
+                &front.into_iter().chain(self.args.from(first).take(outcome.end - first)).collect::<Vec<_>>(),
+            );
+        } else if has_items && (is_new || outcome.end < self.args.len()) {
             cx.log_instead(&self.args.from(0).take(outcome.end).collect::<Vec<_>>());
         }
         Ok(())

@@ -12,6 +12,7 @@ mod pattern;
 mod tests;
 
 use crate::context::Context;
+use crate::work_budget::WorkBudget;
 use options::SortOptions;
 use pattern::SortPattern;
 use simurgh_keyspace::notify::Class;
@@ -41,7 +42,7 @@ fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Resu
     let picked = &pick(cx, &key, options)?;
     options.get.iter().try_for_each(|pattern| pattern.load(cx, picked))?;
     match options.store {
-        Some(destination) => store(cx, &cx.key(destination), picked, options),
+        Some(destination) => store(cx, &cx.key(destination), picked, options)?,
         None => answer(cx, picked, options),
     }
     Ok(())
@@ -90,6 +91,9 @@ fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> 
 fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
     cx.reply.array(elements.len() * options.get.len().max(1));
     for element in elements {
+        if cx.reply.is_stopped() {
+            return;
+        }
         if options.get.is_empty() {
             cx.reply.bulk(element);
         }
@@ -103,12 +107,19 @@ fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>)
 }
 
 /// Stores what [`answer`] would answer, empty texts in the place of nulls, and answers how many there are.
-fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
-    let found: Vec<Vec<u8>> = elements
-        .iter()
-        .flat_map(|element| options.get.iter().map(move |pattern| (pattern, element)))
-        .map(|(pattern, element)| pattern.look_up(cx, element).unwrap_or_default().into_owned())
-        .collect();
+fn store(
+    cx: &mut Context<'_>,
+    destination: &Key<'_>,
+    elements: &[Vec<u8>],
+    options: &SortOptions<'_>,
+) -> Result<(), CommandError> {
+    let mut budget = WorkBudget::of(cx);
+    let mut found = Vec::new();
+    for (element, pattern) in elements.iter().flat_map(|element| options.get.iter().map(move |it| (element, it))) {
+        let value = pattern.look_up(cx, element).unwrap_or_default();
+        budget.take(size_of::<Vec<u8>>() + value.len())?;
+        found.push(value.into_owned());
+    }
     let stored = if options.get.is_empty() { elements } else { &found };
     let limit = ListLimit::new(&cx.settings.packing);
     let list = List::of_items(stored.iter().map(Item::from), limit);
@@ -123,9 +134,6 @@ fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], opti
             cx.notify(Class::GENERIC, "del", destination);
         }
     } else {
-        if !was_there {
-            cx.notify(Class::NEW, "new", destination);
-        }
         cx.notify(Class::LIST, "sortstore", destination);
     }
     let may_tie = options.is_alphabetic && options.by.is_some();
@@ -133,6 +141,7 @@ fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], opti
         log_outcome(cx, destination, stored);
     }
     cx.reply.count(stored.len());
+    Ok(())
 }
 
 fn log_outcome(cx: &mut Context<'_>, destination: &Key<'_>, stored: &[Vec<u8>]) {

@@ -2,6 +2,7 @@
 
 use super::options::SortOptions;
 use crate::context::Context;
+use crate::work_budget::WorkBudget;
 use simurgh_protocol::CommandError;
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -16,8 +17,12 @@ pub(super) fn sort(
         (true, None) if options.store.is_none() => Ok(collated(elements, options.is_descending)),
         (true, None) => Ok(by_text(elements, options.is_descending)),
         (true, Some(pattern)) => {
-            let weight = |element: &[u8]| pattern.look_up(cx, element).map(Cow::into_owned);
+            let mut budget = WorkBudget::of(cx);
+            let weight = |element: &[u8]| {
+                pattern.look_up(cx, element).filter(|text| budget.take(text.len()).is_ok()).map(Cow::into_owned)
+            };
             let weighed = weighed(elements, weight);
+            budget.take(0)?;
             // Missing weights sort first.
             Ok(ordered(weighed, options.is_descending, Option::cmp))
         }
@@ -84,15 +89,14 @@ fn number(text: &[u8]) -> Option<f64> {
     if text.is_empty() {
         return Some(0.0);
     }
-    let number: f64 = std::str::from_utf8(text).ok()?.parse().ok()?;
-    (!number.is_nan()).then_some(number)
+    simurgh_protocol::number::parse_f64_of_any_size(text)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// The numbers that SORT accepts in Redis 8.2.3.
+    /// The numbers that SORT accepts in Redis 8.8.
     #[test]
     fn numbers_are_read_as_redis_reads_them() {
         for (text, expected) in [
@@ -102,6 +106,7 @@ mod tests {
             ("+1", 1.0),
             ("-0", 0.0),
             ("00", 0.0),
+            ("0x10", 16.0),
             ("1e3", 1000.0),
             ("1E+3", 1000.0),
             ("inf", f64::INFINITY),
@@ -112,7 +117,7 @@ mod tests {
         ] {
             assert_eq!(number(text.as_bytes()), Some(expected), "{text}");
         }
-        for text in ["nan", "-nan", " 1", "1 ", "-", ".", "1e", "1e+", "0x10", "1_0", "in", "infinityx", "1d", "++1"] {
+        for text in ["nan", "-nan", " 1", "1 ", "-", ".", "1e", "1e+", "0x", "1_0", "in", "infinityx", "1d", "++1"] {
             assert_eq!(number(text.as_bytes()), None, "{text}");
         }
     }

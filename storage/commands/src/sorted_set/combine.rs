@@ -21,6 +21,8 @@ use std::cmp::Ordering;
 
 /// Members and scores that one ZADD of the log holds at most.
 const LOGGED_AT_ONCE: usize = 1024;
+/// A union collects so many members before it looks for equal ones.
+const UNMERGED_MAX: usize = 1 << 16;
 
 /// A member of a result with its score. The text is borrowed, unless it is an integer of a packed source.
 type CombinedMember<'a> = (Cow<'a, [u8]>, f64);
@@ -113,7 +115,20 @@ fn union<'a>(sources: &[(CombineSource<'a>, f64)], aggregate: Aggregate) -> Vec<
     let weigh = |(source, weight): (CombineSource<'a>, f64)| {
         source.members().map(move |(member, score)| (text(member), aggregate.weigh(score, weight)))
     };
-    let mut all: Vec<CombinedMember<'a>> = sources.iter().copied().flat_map(weigh).collect();
+    let (mut all, mut merged) = (Vec::new(), 0);
+    for source in sources {
+        // Sources with the same members would otherwise take memory for each of them.
+        if all.len() > (2 * merged).max(UNMERGED_MAX) {
+            merge_equal(&mut all, aggregate);
+            merged = all.len();
+        }
+        all.extend(weigh(*source));
+    }
+    merge_equal(&mut all, aggregate);
+    all
+}
+
+fn merge_equal(all: &mut Vec<CombinedMember<'_>>, aggregate: Aggregate) {
     // The sort is stable: the scores of a member stay in the order of the sources.
     all.sort_by(|(member, _), (other, _)| member.cmp(other));
     all.dedup_by(|later, kept| {
@@ -123,7 +138,6 @@ fn union<'a>(sources: &[(CombineSource<'a>, f64)], aggregate: Aggregate) -> Vec<
         }
         is_same
     });
-    all
 }
 
 fn intersection<'a, 's>(

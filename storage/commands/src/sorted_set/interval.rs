@@ -1,6 +1,7 @@
 //! Intervals of a sorted set: by rank, by score or, where all scores are equal, by member.
 
 use simurgh_protocol::CommandError;
+use simurgh_protocol::number::parse_f64_of_any_size;
 use simurgh_protocol::number::parse_i64;
 use simurgh_values::packed::listpack::Item;
 use simurgh_values::sorted_set::SortedSet;
@@ -64,8 +65,8 @@ pub(crate) enum MemberBound<'a> {
 }
 
 impl ScoreBound {
-    /// `1.5`, `(1.5`, `-inf`. Redis only checks where `strtod` stopped, so an empty text is 0, a zero byte ends the
-    /// text, and overflow is infinite.
+    /// `1.5`, `(1.5`, `-inf`. Redis only checks where `strtod` stopped, so an empty text is 0, blanks may come first,
+    /// a zero byte ends the text, and overflow is infinite.
     pub fn parse(text: &[u8]) -> Result<Self, CommandError> {
         const ERROR: CommandError = CommandError::Text("ERR min or max is not a float");
         let text = text.split(|byte| *byte == 0).next().unwrap_or(text);
@@ -73,8 +74,8 @@ impl ScoreBound {
         if text.is_empty() {
             return Ok(Self { score: 0.0, is_open });
         }
-        let score = std::str::from_utf8(text).ok().and_then(|text| text.parse().ok());
-        score.filter(|score: &f64| !score.is_nan()).map(|score| Self { score, is_open }).ok_or(ERROR)
+        let blanks = text.iter().take_while(|byte| matches!(byte, b' ' | b'\t'..=b'\r')).count();
+        parse_f64_of_any_size(&text[blanks..]).map(|score| Self { score, is_open }).ok_or(ERROR)
     }
 }
 

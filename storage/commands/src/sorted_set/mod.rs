@@ -47,7 +47,7 @@ fn reply_members<'a>(reply: &mut Reply, members: impl ExactSizeIterator<Item = (
     if !with_scores {
         reply.array(members.len());
         for (member, _) in members {
-            if reply.stops() {
+            if reply.is_stopped() {
                 break;
             }
             member.write_to(reply);
@@ -57,7 +57,7 @@ fn reply_members<'a>(reply: &mut Reply, members: impl ExactSizeIterator<Item = (
     let in_pairs = reply.protocol() == simurgh_protocol::resp::Protocol::Resp3;
     reply.array(if in_pairs { members.len() } else { 2 * members.len() });
     for (member, score) in members {
-        if reply.stops() {
+        if reply.is_stopped() {
             break;
         }
         if in_pairs {

@@ -30,7 +30,7 @@ pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
     };
     let len = set.len();
     if count < 0 {
-        if wanted > REPEATED_MAX && !reply.has_end() {
+        if wanted > REPEATED_MAX && !reply.has_near_end() {
             return Err(CommandError::Text("ERR value is out of range"));
         }
         let pick = |_| member_at(&set, random.below(len)).expect("a rank below the length");

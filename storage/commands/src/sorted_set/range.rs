@@ -173,9 +173,7 @@ pub fn zrangestore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
     if let Some(set) = set {
         let ranks = query.ranks(&set);
         recorded_ranks = query.measure.is_ambiguous_in(&set).then(|| rank_words(&ranks));
-        for (member, score) in set.members(ranks) {
-            member.with_text(|member| result.insert(member, score, &limits));
-        }
+        result = set.copy_ranks(ranks, &limits);
     }
     let key = cx.first_key(args);
     let has_changed = store(cx, &key, result, "zrangestore");

@@ -95,8 +95,8 @@ fn an_approximate_trimming_is_recorded_as_an_exact_one() {
     let all = "18446744073709551615-18446744073709551615";
     assert_eq!(log(&mut fixture, "XADD k MINID ~ 999 1-10 a 1"), [format!("XADD k MINID = {all} 1-10 a 1")]);
     assert_eq!(log(&mut fixture, "XADD k MAXLEN ~ 9 1-11 a 1"), ["XADD k 1-11 a 1"]);
-    // Where references matter, no node is removed whole.
-    assert_eq!(reply(&mut fixture, "XTRIM k MAXLEN ~ 0 DELREF"), ":0");
+    // Where references matter, entries go one by one.
+    assert_eq!(log(&mut fixture, "XADD k DELREF MAXLEN ~ 1 1-12 a 1"), ["XADD k DELREF MAXLEN = 1 1-12 a 1"]);
     assert_eq!(run(&mut fixture, "XTRIM k MAXLEN 0 ACKED"), (":1".into(), vec!["XTRIM k ACKED MAXLEN = 0".into()]));
     // Only as far as the entries would reach that go if no group referred to any; a replay needs no nodes to know.
     for number in 1..=6 {

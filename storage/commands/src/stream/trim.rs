@@ -198,6 +198,12 @@ impl TrimOptions {
     }
 }
 
+impl Trim {
+    fn exceeds_limit(&self, removed: u64) -> bool {
+        self.limit > 0 && removed > self.limit
+    }
+}
+
 /// The limit of an approximate trimming without `LIMIT`: a hundred full nodes.
 fn default_limit(node_entries: u64) -> u64 {
     match node_entries.saturating_mul(100) {
@@ -210,6 +216,10 @@ fn default_limit(node_entries: u64) -> u64 {
 pub(super) fn exact_words(entries: &Entries, trim: &Trim) -> Vec<Vec<u8>> {
     let bound = match trim.bound {
         TrimBound::Length(_) => TrimBound::Length(entries.len()),
+        // Entries that were spared may stand before those that went.
+        TrimBound::Id(_) if trim.is_approximate && trim.references == References::Spare => {
+            TrimBound::Length(entries.len())
+        }
         TrimBound::Id(_) if trim.is_approximate && entries.is_empty() => TrimBound::Id(StreamId::MAX),
         TrimBound::Id(_) if trim.is_approximate => TrimBound::Id(entries.first_id()),
         TrimBound::Id(_) => trim.bound,
@@ -234,12 +244,8 @@ pub(super) fn log_trim(cx: &mut Context<'_>, key: &Key<'_>, exact: &[Vec<u8>]) {
 
 /// Trims. How many entries were removed.
 pub fn trim_stream(stream: &mut Stream, trim: &Trim) -> u64 {
-    match (trim.references, trim.is_approximate) {
-        (References::Keep, _) => trim_nodes(stream, trim),
-        // Entries must be looked at one by one, and so no node is ever removed whole; Redis does the same.
-        (References::Delete | References::Spare, true) => 0,
-        (References::Delete | References::Spare, false) => trim_entries(stream, trim),
-    }
+    // With references, entries must be looked at one by one. So `~` is exact there, but for its limit.
+    if trim.references == References::Keep { trim_nodes(stream, trim) } else { trim_entries(stream, trim) }
 }
 
 /// For pages: a rank in the first node of which a trim may keep entries. It is found without reading a node.
@@ -260,7 +266,7 @@ fn trim_nodes(stream: &mut Stream, trim: &Trim) -> u64 {
     entries.remove_first_nodes(unread);
     let mut removed = unread as u64;
     while let Some((valid, last_ever)) = entries.first_node() {
-        if trim.limit > 0 && removed + valid > trim.limit {
+        if trim.exceeds_limit(removed + valid) {
             return removed;
         }
         let goes = match trim.bound {
@@ -288,9 +294,18 @@ fn trim_entries(stream: &mut Stream, trim: &Trim) -> u64 {
     let ids = if trim.references == References::Spare {
         unreferenced_surplus(stream, trim)
     } else {
-        let mut surplus = excess(&stream.entries, trim.bound);
-        let ids = stream.entries.iter().map(|entry| entry.id);
-        let ids: Vec<_> = ids.take_while(|id| is_surplus(trim.bound, &mut surplus, *id)).collect();
+        let (mut surplus, mut ids) = (excess(&stream.entries, trim.bound), Vec::new());
+        for (master, node) in stream.entries.nodes() {
+            let (before, valid) = (ids.len() as u64, node::counts(node).valid);
+            if trim.exceeds_limit(before + valid) {
+                break;
+            }
+            let of_node = NodeEntries::new(master, node).map(|entry| entry.id);
+            ids.extend(of_node.take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
+            if (ids.len() as u64) < before + valid {
+                break;
+            }
+        }
         stream.groups.forget(&ids);
         ids
     };
@@ -307,7 +322,7 @@ pub(crate) fn unreferenced_surplus(stream: &Stream, trim: &Trim) -> Vec<StreamId
             TrimBound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
             TrimBound::Id(least) => (master >= least, false),
         };
-        if is_met {
+        if is_met || trim.exceeds_limit(ids.len() as u64 + node::counts(node).valid) {
             break;
         }
         let mut free: Vec<_> = NodeEntries::new(master, node).map(|entry| entry.id).collect();

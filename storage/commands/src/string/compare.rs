@@ -6,7 +6,7 @@ use crate::context::Context;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::string::StringValue;
+use simurgh_values::string::StoredString;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A condition on the stored value.
@@ -43,7 +43,7 @@ impl<'a> ValueCondition<'a> {
     }
 
     /// Whether it holds for the value that is stored, or for none.
-    pub fn holds(&self, value: Option<StringValue<'_>>) -> Result<bool, CommandError> {
+    pub fn holds(&self, value: Option<StoredString<'_>>) -> Result<bool, CommandError> {
         Ok(match (*self, value) {
             (Self::Always, _)
             | (Self::Absent | Self::Differs(_) | Self::DigestDiffers(_), None)
@@ -57,18 +57,18 @@ impl<'a> ValueCondition<'a> {
     }
 }
 
-fn equals(value: StringValue<'_>, operand: &[u8]) -> bool {
+fn equals(value: StoredString<'_>, operand: &[u8]) -> bool {
     value.with_text(|text| text == operand)
 }
 
-fn digest_equals(value: StringValue<'_>, operand: &[u8]) -> Result<bool, CommandError> {
+fn digest_equals(value: StoredString<'_>, operand: &[u8]) -> Result<bool, CommandError> {
     if operand.len() != 16 {
         return Err(CommandError::Text("ERR must be exactly 16 hexadecimal characters"));
     }
     Ok(digest_of(value).as_bytes().eq_ignore_ascii_case(operand))
 }
 
-fn digest_of(value: StringValue<'_>) -> String {
+fn digest_of(value: StoredString<'_>) -> String {
     format!("{:016x}", value.with_text(xxh3_64))
 }
 

@@ -9,11 +9,11 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_values::entry::Encoding;
 use simurgh_values::entry::Expiry;
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::string::StringValue;
+use simurgh_values::string::{StoredString, StringValue};
 
 /// Turns an integer into its text, so that its bytes can be changed.
 fn make_editable(entry: &mut Occupied<'_>) {
-    if let Ok(StringValue::Int(number)) = entry.view().string() {
+    if let Ok(StoredString::Int(number)) = entry.view().string() {
         entry.set_value(StringValue::Bytes(itoa::Buffer::new().format(number).as_bytes()), Encoding::Raw);
     }
 }

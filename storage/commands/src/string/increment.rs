@@ -8,7 +8,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::entry::Encoding;
 use simurgh_values::entry::Expiry;
-use simurgh_values::string::StringValue;
+use simurgh_values::string::{StoredString, StringValue};
 
 /// `INCR key`: the number afterwards.
 pub fn incr(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
@@ -32,10 +32,11 @@ pub fn decrby(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 }
 
 /// A stored value as an integer.
-pub(super) fn as_integer(value: StringValue<'_>) -> Result<i64, CommandError> {
+pub(super) fn as_integer(value: StoredString<'_>) -> Result<i64, CommandError> {
     match value {
-        StringValue::Int(number) => Ok(number),
-        StringValue::Bytes(bytes) => parse_i64(bytes).ok_or(CommandError::NotAnInteger),
+        StoredString::Int(number) => Ok(number),
+        StoredString::Bytes(bytes) => parse_i64(bytes).ok_or(CommandError::NotAnInteger),
+        StoredString::Compressed(_) => Err(CommandError::NotAnInteger),
     }
 }
 

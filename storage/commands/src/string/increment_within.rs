@@ -14,7 +14,7 @@ use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::entry::Encoding;
 use simurgh_values::entry::Expiry;
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::string::StringValue;
+use simurgh_values::string::{StoredString, StringValue};
 use std::cmp::Ordering;
 
 /// A number of the kind that the increment has.
@@ -52,7 +52,7 @@ impl Number {
     }
 
     /// A stored value as a number of the same kind.
-    fn stored(self, value: StringValue<'_>) -> Result<Self, CommandError> {
+    fn stored(self, value: StoredString<'_>) -> Result<Self, CommandError> {
         match self {
             Self::Integer(_) => as_integer(value).map(Self::Integer),
             Self::Float(_) => {
@@ -87,12 +87,7 @@ impl Number {
 fn reply_float(reply: &mut Reply, text: &str) {
     match reply.protocol() {
         Protocol::Resp2 => reply.bulk(text.as_bytes()),
-        Protocol::Resp3 => {
-            let out = reply.buffer();
-            out.push(b',');
-            out.extend_from_slice(text.as_bytes());
-            out.extend_from_slice(b"\r\n");
-        }
+        Protocol::Resp3 => reply.encoded(format!(",{text}\r\n").as_bytes()),
     }
 }
 

@@ -45,18 +45,19 @@ pub use take::{getdel, getex, getset};
 use crate::context::Context;
 use simurgh_protocol::{CommandError, Reply};
 use simurgh_values::entry::LENGTH_MAX;
-use simurgh_values::string::StringValue;
+use simurgh_values::string::StoredString;
 
 /// Writes a stored value as a bulk string.
-pub(crate) fn reply_value(reply: &mut Reply, value: StringValue<'_>) {
+pub(crate) fn reply_value(reply: &mut Reply, value: StoredString<'_>) {
     match value {
-        StringValue::Int(number) => reply.bulk_integer(number),
-        StringValue::Bytes(bytes) => reply.bulk(bytes),
+        StoredString::Int(number) => reply.bulk_integer(number),
+        StoredString::Bytes(bytes) => reply.bulk(bytes),
+        StoredString::Compressed(compressed) => reply.bulk(&compressed.text()),
     }
 }
 
 /// Writes a stored value as a bulk string, or null.
-fn reply_value_or_null(reply: &mut Reply, value: Option<StringValue<'_>>) {
+fn reply_value_or_null(reply: &mut Reply, value: Option<StoredString<'_>>) {
     match value {
         Some(value) => reply_value(reply, value),
         None => reply.null(),

@@ -5,7 +5,7 @@ use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_values::string::StringValue;
+use simurgh_values::string::StoredString;
 
 /// `GET key`: the value, or null.
 #[inline(never)]
@@ -20,8 +20,8 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
             }
         }
         (Some(entry), reply) => match entry.string()? {
-            StringValue::Bytes(bytes) => reply.bulk_inline(bytes),
-            number @ StringValue::Int(_) => reply_value(reply, number),
+            StoredString::Bytes(bytes) => reply.bulk_inline(bytes),
+            other @ (StoredString::Int(_) | StoredString::Compressed(_)) => reply_value(reply, other),
         },
         (None, reply) => reply.null(),
     }

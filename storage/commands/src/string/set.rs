@@ -61,7 +61,7 @@ impl<'a> SetOptions<'a> {
 /// | EXAT seconds | PXAT milliseconds | KEEPTTL]`: OK or null, or with GET the old value.
 #[inline(never)]
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    if args.len() == 3 {
+    if args.len() == 3 && cx.settings.packing.string_codec.is_none() {
         let key = cx.first_key(args);
         let value = StringValue::from_bytes(args.at(2));
         let old_type = cx.store_inline(&key, value, value.encoding(), Expiry::Clear);

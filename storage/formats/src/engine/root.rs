@@ -53,6 +53,11 @@ impl Root {
         Ok(Some(root))
     }
 
+    /// Whether an earlier release has written the root, and could not read the next one.
+    pub fn has_older_format(view: &dyn View) -> Result<bool, Error> {
+        Ok(view.get(keys::ROOT)?.is_some_and(|bytes| bytes.first().is_some_and(|version| *version < VERSION)))
+    }
+
     fn decode(cursor: &mut Cursor<'_>) -> Result<(Self, u64), RdbFault> {
         let (hash_seed, fingerprint, token) = (read_length(cursor)?, read_length(cursor)?, read_length(cursor)?);
         let (is_for_cluster, mut spaces) = (cursor.byte()? != 0, BTreeMap::new());

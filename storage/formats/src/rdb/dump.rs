@@ -12,7 +12,7 @@
 use super::value::{
     LoadOptions, LoadedValue, ValueRefusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value,
 };
-use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
+use super::{REDIS_VERSION_MAX, TYPE_STRING, VALKEY_VERSIONS};
 use simurgh_values::codec::crc64::crc64;
 use simurgh_values::codec::cursor::Cursor;
 use simurgh_values::entry::EntryRef;
@@ -61,6 +61,13 @@ pub fn dump_loaded(out: &mut Vec<u8>, value: LoadedValue<'_>) {
     let entry = value.into_entry(b"", None, 0);
     dump(out, entry.view());
     entry.free();
+}
+
+/// Whether a whole payload has a version that Redis and Valkey both restore.
+#[must_use]
+pub fn is_read_everywhere(payload: &[u8]) -> bool {
+    let version = payload.last_chunk::<10>().map(|footer| u16::from_le_bytes([footer[0], footer[1]]));
+    version.is_some_and(|version| version <= version_of(TYPE_STRING))
 }
 
 /// Checks version and sum; returns type and value without the footer.

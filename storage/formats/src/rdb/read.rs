@@ -9,14 +9,16 @@
 //! Items are provisional until [`RdbItem::End`], when the checksum has been verified.
 
 mod error;
+mod item;
 
 pub use error::ReadError;
+pub use item::{RawItem, RawKey, RdbItem, build_value};
 
 use super::missing::MissingKey;
 use super::module::{self, ModuleType};
 use super::skip::{has_items, skip_value};
-use super::slice::{Slicer, ValueSlice};
-use super::value::{LoadOptions, LoadedValue, ValueRefusal, extension, kind, kind_in, read_value, refusal_of};
+use super::slice::{SliceSizes, Slicer};
+use super::value::{LoadOptions, ValueRefusal, extension, kind, kind_in, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use simurgh_values::codec::crc64::crc64;
@@ -28,6 +30,8 @@ use std::borrow::Cow;
 
 const HEADER_BYTES: usize = 9;
 const SUM_BYTES: usize = 8;
+/// The reader takes about this much behind a huge value before it sees that the value is whole.
+const READ_AHEAD_BYTES: usize = 4 << 20;
 /// Before this version files had no sum.
 const FIRST_VERSION_WITH_SUM: u16 = 5;
 
@@ -47,122 +51,6 @@ pub fn compressor(front: &[u8]) -> Option<&'static str> {
         (b"PK\x03\x04", "zip"),
     ];
     SIGNATURES.into_iter().find(|(signature, _)| front.starts_with(signature)).map(|(_, name)| name)
-}
-
-/// One entry of a file.
-#[derive(Debug, Clone)]
-pub enum RdbItem<'a> {
-    /// An auxiliary field.
-    Aux {
-        /// Its name.
-        name: Cow<'a, [u8]>,
-        /// Its value.
-        value: Cow<'a, [u8]>,
-    },
-    /// How many keys follow in this database: a hint for sizing, not to be trusted.
-    Resize {
-        /// The database.
-        database: u32,
-        /// Keys.
-        keys: u64,
-        /// Keys that expire.
-        expires: u64,
-    },
-    /// A library of functions.
-    Library {
-        /// Its text.
-        source: Cow<'a, [u8]>,
-    },
-    /// A key with its value.
-    Key {
-        /// The database.
-        database: u32,
-        /// The key.
-        key: Cow<'a, [u8]>,
-        /// The value.
-        value: LoadedValue<'a>,
-        /// When it expires, in ms since 1970; may have passed.
-        expire_at_ms: Option<i64>,
-        /// The key's idle time or frequency.
-        access: Access,
-    },
-    /// Data that a module keeps beside the keys; without the module it has no meaning.
-    ModuleAux {
-        /// Whose it is.
-        module: ModuleType,
-    },
-    /// The end; the sum fits.
-    End,
-}
-
-/// One entry of a file, a key's value not yet looked at.
-#[derive(Debug, Clone)]
-pub enum RawItem<'a> {
-    /// A key.
-    Key(RawKey<'a>),
-    /// A key of a type that this server does not have. Reading can go on behind it.
-    Missing {
-        /// The database.
-        database: u32,
-        /// The key and its type.
-        key: MissingKey,
-        /// When it expires, in ms since 1970; may have passed.
-        expire_at_ms: Option<i64>,
-        /// Where the entry begins in the file.
-        offset: u64,
-    },
-    /// Anything else.
-    Other(RdbItem<'a>),
-}
-
-/// A key whose value is still as it stands in the file.
-#[derive(Debug, Clone)]
-pub struct RawKey<'a> {
-    /// The database.
-    pub database: u32,
-    /// The key.
-    pub key: Cow<'a, [u8]>,
-    /// The value's type byte.
-    pub kind: u8,
-    /// The bytes behind key.
-    pub value: &'a [u8],
-    /// Their length without compression.
-    pub unpacked_bytes: usize,
-    /// When it expires, in ms since 1970; may have passed.
-    pub expire_at_ms: Option<i64>,
-    /// The key's idle time or frequency.
-    pub access: Access,
-    /// Where the entry begins in the file.
-    pub offset: u64,
-    /// Set if `value` is only a slice. See [`RdbReader::slice_values`].
-    pub slice: Option<ValueSlice>,
-}
-
-/// Builds the value that [`RdbReader::next_raw`] found: `bytes` behind the type byte `kind`, of the entry at `offset`.
-pub fn build_value<'a>(
-    kind: u8,
-    bytes: &'a [u8],
-    offset: u64,
-    loading: &LoadOptions<'_>,
-) -> Result<LoadedValue<'a>, ReadError> {
-    let mut cursor = Cursor::new(bytes);
-    match read_value(kind, &mut cursor, loading) {
-        Ok(value) if cursor.consumed() == bytes.len() => Ok(value),
-        // The value does not end where its lengths say.
-        Ok(_) | Err(ValueRefusal::Fault(RdbFault::Short)) => {
-            Err(ReadError::Damaged { offset, fault: RdbFault::Packed })
-        }
-        Err(refusal) => Err(refused(refusal, offset)),
-    }
-}
-
-impl<'a> RawKey<'a> {
-    /// Builds the value.
-    pub fn build(self, loading: &LoadOptions<'_>) -> Result<RdbItem<'a>, ReadError> {
-        let value = build_value(self.kind, self.value, self.offset, loading)?;
-        let Self { database, key, expire_at_ms, access, .. } = self;
-        Ok(RdbItem::Key { database, key, value, expire_at_ms, access })
-    }
 }
 
 /// The reader of one file.
@@ -190,8 +78,8 @@ struct RdbReaderState {
     expire_at_ms: Option<i64>,
     access: Access,
     ended: bool,
-    /// A collection with more bytes comes in slices.
-    whole_bytes_max: Option<usize>,
+    /// Set if huge collections come in slices.
+    slice_sizes: Option<SliceSizes>,
     /// The key whose slices are being read.
     sliced: Option<(RawKey<'static>, Slicer)>,
 }
@@ -214,9 +102,21 @@ impl RdbReader {
         self.state.any_version = true;
     }
 
-    /// Lets [`RdbReader::next_raw`] return a collection of more than so many bytes in slices.
-    pub fn slice_values(&mut self, whole_bytes_max: usize) {
-        self.state.whole_bytes_max = Some(whole_bytes_max);
+    /// Lets [`RdbReader::next_raw`] return a collection in slices if it is huge.
+    pub fn slice_values(&mut self, sizes: SliceSizes) {
+        self.state.slice_sizes = Some(sizes);
+    }
+
+    /// Takes the buffer up to the end of the last entry, so that a huge value need not be copied.
+    pub fn take_read_bytes(&mut self) -> Vec<u8> {
+        let state = &mut self.state;
+        state.sum_up(&self.buffer);
+        let unread = self.buffer.split_off(state.scan);
+        state.buffer_offset = state.offset();
+        (state.scan, state.summed, state.look_again) = (0, 0, 0);
+        let mut read = std::mem::replace(&mut self.buffer, unread);
+        read.shrink_to_fit();
+        read
     }
 
     /// Takes the file's next bytes. Call [`RdbReader::next_item`] until it has no more before feeding again.
@@ -309,7 +209,7 @@ impl RdbReaderState {
             }
             Err(ValueRefusal::Fault(RdbFault::Short)) => {
                 // Looking again only after a good part more has come keeps large values from costing their square.
-                self.look_again = buffer.len() + rest.len() / 4;
+                self.look_again = buffer.len() + (rest.len() / 4).min(READ_AHEAD_BYTES + rest.len() / 32);
                 Ok(RdbProgress::Starved)
             }
             Err(refusal) => Err(refused(refusal, offset)),
@@ -329,8 +229,8 @@ impl RdbReaderState {
         version: u16,
         string_bytes_max: usize,
     ) -> Result<RdbProgress<'a>, ValueRefusal> {
-        if let Some(((key, slicer), whole_bytes_max)) = self.sliced.as_mut().zip(self.whole_bytes_max) {
-            let (slice, value) = slicer.next(cursor, whole_bytes_max, string_bytes_max)?;
+        if let Some(((key, slicer), sizes)) = self.sliced.as_mut().zip(self.slice_sizes) {
+            let (slice, value) = slicer.next(cursor, sizes, string_bytes_max)?;
             let raw = RawKey { value, unpacked_bytes: slice.changed_bytes, slice: Some(slice), ..key.clone() };
             self.sliced.take_if(|(_, slicer)| slicer.is_done());
             return Ok(RdbProgress::Item(RawItem::Key(raw)));
@@ -395,7 +295,7 @@ impl RdbReaderState {
         let mut end = cursor.clone();
         let skipped = skip_value(kind, &mut end, bytes_max);
         let known_bytes = (end.consumed() - cursor.consumed()).saturating_add(end.saved_bytes);
-        if self.whole_bytes_max.is_some_and(|max| known_bytes > max) && has_items(kind) {
+        if self.slice_sizes.is_some_and(|sizes| known_bytes > sizes.whole_bytes_max) && has_items(kind) {
             let slicer = Slicer::begin(kind, cursor)?;
             let (database, key, expire_at_ms) = (self.database, Cow::Owned(key.into_owned()), self.expire_at_ms.take());
             let access = std::mem::replace(&mut self.access, Access::Unknown);

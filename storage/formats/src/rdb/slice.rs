@@ -1,4 +1,4 @@
-//! Reads a huge collection in slices, so that it can go to a storage engine piece by piece.
+//! Reads a huge collection in slices, so that it is never in memory twice, and can go to a storage engine piece by piece.
 //!
 //! A slice has some of the value's items. A stream ends with a slice that has its counters and groups.
 
@@ -15,6 +15,15 @@ use simurgh_values::stream::Stream;
 const BYTES_PER_HASHED_ITEM: usize = 8 << 10;
 /// The slices of lists and streams have this share of the bytes at which slicing begins.
 const SLICE_SHARE: usize = 8;
+
+/// Where slicing begins, and what it is for.
+#[derive(Clone, Copy, Debug)]
+pub struct SliceSizes {
+    /// A collection with more bytes comes in slices.
+    pub whole_bytes_max: usize,
+    /// The elements go into pages, of which a slice must not change more than those bytes.
+    pub is_for_pages: bool,
+}
 
 /// How some bytes of a file belong to their value.
 #[derive(Clone, Debug)]
@@ -48,18 +57,18 @@ impl Slicer {
         self.items_left == 0 && !self.lacks_tail
     }
 
-    /// Takes the next slice, and changes nothing if its bytes are not all there. `whole_bytes_max` is where slicing begins.
+    /// Takes the next slice, and changes nothing if its bytes are not all there.
     pub fn next<'a>(
         &mut self,
         cursor: &mut Cursor<'a>,
-        whole_bytes_max: usize,
+        SliceSizes { whole_bytes_max, is_for_pages }: SliceSizes,
         string_bytes_max: usize,
     ) -> Result<(ValueSlice, &'a [u8]), RdbFault> {
         let is_ordered =
             is_stream(self.kind) || matches!(self.kind, kind::LIST | kind::LIST_QUICKLIST | kind::LIST_QUICKLIST_2);
         let (mut end, mut count) = (cursor.clone(), 0);
         let bytes = |end: &Cursor<'_>| end.consumed() - cursor.consumed() + end.saved_bytes - cursor.saved_bytes;
-        let page_bytes = |count: usize| if is_ordered { 0 } else { count * BYTES_PER_HASHED_ITEM };
+        let page_bytes = |count: usize| if is_ordered || !is_for_pages { 0 } else { count * BYTES_PER_HASHED_ITEM };
         let has_room = |end: &Cursor<'_>, count| {
             bytes(end) <= whole_bytes_max / SLICE_SHARE && page_bytes(count) <= whole_bytes_max
         };
@@ -96,8 +105,7 @@ impl ValueSlice {
         loading: &LoadOptions<'_>,
     ) -> Result<Option<Collection>, ValueRefusal> {
         let Some(head) = &self.head else { return Ok(Some(Collection::Stream(Box::default()))) };
-        let payload = [head, bytes].concat();
-        let cursor = &mut Cursor::new(&payload);
+        let cursor = &mut Cursor::of_two(head, bytes);
         if is_stream(kind) {
             return Ok(Some(Collection::Stream(Box::new(read_nodes(cursor, loading)?))));
         }

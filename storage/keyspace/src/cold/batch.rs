@@ -4,6 +4,7 @@ use super::Tier;
 use super::changes::Before;
 use super::checkpoint::{EncodedChange, EncodedKey};
 use super::garbage::Garbage;
+use bytes::Bytes;
 use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
 use simurgh_formats::engine::head::{APART_BYTES_MIN, Head, KeyFacts, Parts, ValuePlace};
@@ -67,6 +68,7 @@ impl<'a> CheckpointBatch<'a> {
         let old = match before {
             Before::Absent | Before::Lost => None,
             Before::Text { facts, data_bytes } => Some((facts, data_bytes)),
+            Before::Unread => return Err(Error::Io("the head of an overwritten key cannot be read".to_owned())),
             Before::Stored => self.read_old(space, &key)?,
         };
         let was_there = !matches!(before, Before::Absent);
@@ -91,11 +93,10 @@ impl<'a> CheckpointBatch<'a> {
 
     /// Returns `None` if the head has been damaged since its key was loaded. That must not stop all checkpoints.
     fn read_old(&mut self, space: u64, key: &Key<'_>) -> Result<Option<(KeyFacts, u64)>, Error> {
-        let record = match self.view.get(&keys::head(space, key)) {
-            Err(Error::Damaged(_)) => self.view.get(&keys::value(space, key)).ok().flatten(),
-            found => Some(found?.ok_or_else(wrong_counts)?),
+        let record = match stored_head(self.view, space, key) {
+            Err(Error::Damaged(_)) => return Ok(None),
+            found => found?.ok_or_else(wrong_counts)?,
         };
-        let Some(record) = record else { return Ok(None) };
         let head = Head::decode(key.bytes, &record)?;
         self.old_parts.extend(head.parts.map(|parts| (space, parts)));
         if let ValuePlace::Pages(_) = head.place {
@@ -177,6 +178,14 @@ impl<'a> CheckpointBatch<'a> {
         }
         let bytes = self.summaries.iter().map(|(space, summary)| (*space, summary.data_bytes)).collect();
         Ok(SpaceSizes { bytes, has_garbage })
+    }
+}
+
+/// The record with a key's head. If that is damaged, the record of a value that lies apart stands in.
+pub(super) fn stored_head(view: &dyn View, space: u64, key: &Key<'_>) -> Result<Option<Bytes>, Error> {
+    match view.get(&keys::head(space, key)) {
+        Err(damage @ Error::Damaged(_)) => view.get(&keys::value(space, key)).ok().flatten().map(Some).ok_or(damage),
+        found => found,
     }
 }
 

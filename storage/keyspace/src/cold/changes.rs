@@ -19,7 +19,7 @@ const CHANGE_BYTES: usize = 96;
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Before {
     Absent,
-    /// A small string. Its entry has told all that a checkpoint needs, which saves a read.
+    /// A value without parts or pages, of which all is known that a checkpoint needs. That saves a read.
     Text {
         facts: KeyFacts,
         data_bytes: u64,
@@ -28,6 +28,8 @@ pub(super) enum Before {
     Stored,
     /// The head is damaged. If there was one, the counts go on including it.
     Lost,
+    /// The key was overwritten without a read, and is not settled yet.
+    Unread,
 }
 
 pub(super) struct Change {
@@ -95,6 +97,11 @@ impl ChangedKeys {
     }
 }
 
+/// What a changed entry takes until the next checkpoint has stored it. A checkpoint holds a compressed string as plain text.
+fn pinned_memory(entry: EntryRef<'_>) -> usize {
+    unpaged_memory(entry).max(entry.string().map_or(0, |value| value.text_length()))
+}
+
 impl ColdKeys {
     pub(super) fn changed_keys(&self) -> ChangedKeys {
         let changes = self.frozen.changes.iter().chain(&self.changed.changes);
@@ -108,7 +115,7 @@ impl ColdKeys {
     /// Notes that an entry is about to change.
     pub fn note_change(&mut self, hash: u64, entry: EntryRef<'_>) {
         let key = Key { bytes: entry.key(), hash };
-        self.list(&key, Some(entry), unpaged_memory(entry));
+        self.list(&key, Some(entry), false, pinned_memory(entry));
         if !self.large.is_empty() && self.journaling != Some(hash) {
             planted!(JournalWithGap, return);
             self.large.remove(key.bytes);
@@ -121,14 +128,17 @@ impl ColdKeys {
         self.paged.remove(key);
     }
 
-    /// Notes that an entry is about to be added under a key that is known to be absent.
+    /// Notes that an entry is about to be added under a key that is known to be absent, or that is overwritten without a read.
     pub fn note_insertion(&mut self, key: &Key<'_>, entry: EntryRef<'_>) {
-        self.assert_absent(key);
+        let is_unread = self.unread.may_add(key.hash) && !self.is_known_absent(key);
+        if !is_unread {
+            self.assert_absent(key);
+        }
         self.has_stubs |= Stub::of(entry).is_some();
         self.absent.remove(&key.hash);
         self.fetching.remove(&key.hash);
         self.note_pages(entry);
-        self.list(key, None, unpaged_memory(entry));
+        self.list(key, None, is_unread, pinned_memory(entry));
     }
 
     fn assert_absent(&self, key: &Key<'_>) {
@@ -137,20 +147,26 @@ impl ColdKeys {
     }
 
     /// Lists the key at its first change since the cut. The running checkpoint first gets the `old` entry.
-    fn list(&mut self, key: &Key<'_>, old: Option<EntryRef<'_>>, memory: usize) {
+    fn list(&mut self, key: &Key<'_>, old: Option<EntryRef<'_>>, is_unread: bool, memory: usize) {
         let Err(place) = self.changed.find(key) else { return };
         let is_encoding = self.frozen.unencoded > 0;
         planted!(ValueFromAfterCut, let is_encoding = false);
         if is_encoding && let Ok(frozen) = self.frozen.find(key) {
             self.encode(frozen, old);
         }
-        let before = old.map_or(Before::Absent, |entry| match entry.string() {
-            Ok(text) if !self.large.contains_key(key.bytes) => {
-                Before::Text { facts: facts_of(entry), data_bytes: data_bytes(key.bytes, text.text_length() as u64) }
-            }
-            Ok(_) | Err(_) => Before::Stored,
-        });
-        self.changed.insert(place, key.bytes.into(), before);
+        let before =
+            old.map_or(if is_unread { Before::Unread } else { Before::Absent }, |entry| match entry.string() {
+                Ok(text) if !self.large.contains_key(key.bytes) => Before::Text {
+                    facts: facts_of(entry),
+                    data_bytes: data_bytes(key.bytes, text.text_length() as u64),
+                },
+                Ok(_) | Err(_) => Before::Stored,
+            });
+        let bytes: Arc<[u8]> = key.bytes.into();
+        if let Some(space) = self.space.as_ref().filter(|_| is_unread) {
+            self.unread.insert(space.id, key.hash, bytes.clone());
+        }
+        self.changed.insert(place, bytes, before);
         let pinned_bytes = (memory + key.bytes.len() + CHANGE_BYTES) as u64;
         self.tier.add_backlog(Backlog { keys: 1, pinned_bytes, largest_bytes: pinned_bytes, written_bytes: 0 });
     }

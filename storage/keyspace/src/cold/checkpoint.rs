@@ -71,6 +71,8 @@ impl EncodedKey {
 impl ColdKeys {
     /// Encodes the frozen key at `place`, whose entry is `entry`, unless that is done. Returns about how many bytes it made.
     pub(super) fn encode(&mut self, place: ChangePlace, entry: Option<EntryRef<'_>>) -> usize {
+        // After a failed read the change stays unread, and its batch fails.
+        let _ = self.settle(place.0);
         let Some(change) = self.frozen.changes.get_mut(&place).filter(|change| !change.is_encoded) else { return 0 };
         change.is_encoded = true;
         let (key, before) = (change.key.clone(), change.before);

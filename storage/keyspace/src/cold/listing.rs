@@ -245,7 +245,7 @@ impl Database {
 
     /// At most `count` keys of a slot that the shard owns, with or without an engine.
     pub fn keys_of_slot(&self, slot: usize, count: usize) -> Result<Vec<Vec<u8>>, LoadError> {
-        if self.cold.as_ref().is_none_or(|cold| cold.len_of_slot(slot) == 0) {
+        if self.cold.as_ref().is_none_or(|cold| cold.len_of_slot_at_most(slot) == 0) {
             return Ok(self.entries_of_slot(slot).take(count).map(|entry| entry.key().to_vec()).collect());
         }
         self.keys_from(ScanPlace::of_slot(slot), count)

@@ -17,6 +17,7 @@
 //! | `values`, `stub` | entries as records and back; the entry that stands for a large value on the disk |
 //! | `large`, `stream_notes` | a value in memory that the engine has in parts, and its journal |
 //! | `residence`, `dropping` | keys that come into memory; keys that leave it |
+//! | `unread` | keys that were overwritten without a read |
 //! | `paging` | collections that go over to pages; loading and dropping those |
 //! | `garbage` | deletes the pages that no tree has any more |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
@@ -45,6 +46,7 @@ mod slices;
 pub mod stream_notes;
 mod stub;
 mod tier;
+mod unread;
 mod values;
 
 pub use audit::audit_space;
@@ -61,6 +63,7 @@ pub use simurgh_formats::engine::root::{EngineMarker, Root};
 pub use simurgh_values::paged::{LoadedPage, WantedPage};
 pub(crate) use stub::Stub;
 pub use tier::{Backlog, Space, Tier, TierLimits};
+pub use unread::UnreadKey;
 pub(crate) use values::stored_bytes_of;
 pub use values::{JournalReplay, Value};
 
@@ -71,6 +74,7 @@ use simurgh_values::primitives::key_hash::Key;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
+use unread::UnreadKeys;
 
 /// What one shard's part of a database knows beside its tables.
 pub struct ColdKeys {
@@ -78,7 +82,7 @@ pub struct ColdKeys {
     /// `None` until the first checkpoint since the database was created or flushed.
     space: Option<Arc<Space>>,
     slots: Range<usize>,
-    /// The keys that are not in memory.
+    /// The keys that are not in memory, and those among `unread` that the engine has.
     pub counts: KeyCounts,
     /// Their number in each slot. Empty until there is one.
     by_slot: Vec<u32>,
@@ -88,6 +92,7 @@ pub struct ColdKeys {
     frozen: ChangeSet,
     /// Frozen keys as they were at the cut, until the checkpoint takes them.
     encoded: Vec<EncodedChange>,
+    unread: UnreadKeys,
     /// Keys that the engine is known to lack, by their hashes. Any of them may be forgotten.
     absent: BTreeMap<u64, Box<[u8]>>,
     /// The memory of `absent`, or more.
@@ -117,6 +122,7 @@ impl ColdKeys {
             changed: ChangeSet::default(),
             frozen: ChangeSet::default(),
             encoded: Vec::new(),
+            unread: UnreadKeys::new(tier),
             absent: BTreeMap::new(),
             absent_bytes: 0,
             paged: BTreeSet::new(),
@@ -128,8 +134,22 @@ impl ColdKeys {
         })
     }
 
-    /// The number of cold keys in a slot that the shard owns.
+    /// The counts of the cold keys. This reads the old heads of unread keys.
+    pub fn exact_counts(&self) -> KeyCounts {
+        self.unread.surplus(None).fold(self.counts, |counts, surplus| counts.minus(surplus).unwrap_or(counts))
+    }
+
+    /// The same for whether there is no cold key. Nothing is read if there are more than could count twice.
+    pub fn holds_no_key(&self) -> bool {
+        self.counts.keys <= self.unread.len() && self.exact_counts().keys == 0
+    }
+
+    /// The same for the number of keys in a slot that the shard owns.
     pub fn len_of_slot(&self, slot: usize) -> usize {
+        self.len_of_slot_at_most(slot).saturating_sub(self.unread.surplus(Some(slot)).count())
+    }
+
+    fn len_of_slot_at_most(&self, slot: usize) -> usize {
         self.by_slot.get(slot - self.slots.start).map_or(0, |count| *count as usize)
     }
 

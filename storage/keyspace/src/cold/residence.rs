@@ -58,7 +58,9 @@ pub enum LoadError {
 }
 
 impl LoadError {
-    pub(super) fn too_large(key: &[u8], bytes: u64) -> Self {
+    /// The error for a command that needs so many bytes of a key.
+    #[must_use]
+    pub fn too_large(key: &[u8], bytes: u64) -> Self {
         Self::TooLarge { key: key[..key.len().min(NAMED_BYTES_MAX)].escape_ascii().to_string(), bytes }
     }
 }
@@ -205,8 +207,8 @@ impl Fetched {
 impl ColdKeys {
     /// For a key that is not in memory: true if it is known not to exist, so the engine need not be read.
     pub(super) fn is_known_absent(&self, key: &Key<'_>) -> bool {
-        let is_not_stored =
-            self.len_of_slot(key.slot()) == 0 || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes);
+        let is_not_stored = self.len_of_slot_at_most(key.slot()) == 0
+            || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes);
         planted!(DeletionForgotten, return is_not_stored);
         is_not_stored || self.is_dirty(key)
     }
@@ -234,7 +236,7 @@ impl ColdKeys {
         Ok(())
     }
 
-    fn count_loaded(&mut self, slot: usize, facts: &KeyFacts) -> Result<(), Error> {
+    pub(super) fn count_loaded(&mut self, slot: usize, facts: &KeyFacts) -> Result<(), Error> {
         let counts = self.counts.minus(KeyCounts::of_key(facts))?;
         let count =
             self.by_slot.get_mut(slot - self.slots.start).filter(|count| **count > 0).ok_or_else(wrong_counts)?;
@@ -255,7 +257,7 @@ impl Database {
         }
         match self.get(key) {
             Some(entry) => !cold.has_stubs || need == Need::Head || Stub::of(entry).is_none(),
-            None => cold.is_known_absent(key),
+            None => cold.unread.may_add(key.hash) || cold.is_known_absent(key),
         }
     }
 
@@ -370,7 +372,8 @@ impl Database {
         let (expires_at, access) = stub_state.unwrap_or_else(|| {
             (found.facts.expires_at, cold.tier.recent_uses.note_load(fetch.space, key.hash, found.access))
         });
-        let entry = found.value.into_entry(key.bytes, expires_at, access);
+        let entry =
+            found.value.into_entry(key.bytes, expires_at, access).compressed(cold.tier.limits().packing.string_codec);
         if let Some((parts, rdb_type)) = found.large {
             // A value that was built anew may take another amount of memory.
             let parts = Parts { memory_bytes: entry.view().memory() as u64, ..parts };

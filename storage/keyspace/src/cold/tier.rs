@@ -52,6 +52,8 @@ pub struct Tier {
     pinned_bytes: AtomicU64,
     largest_bytes: AtomicU64,
     written_bytes: AtomicU64,
+    /// Keys that were overwritten without a read, and are not settled yet.
+    pub unread_keys: AtomicU64,
     /// Keys that were looked up in the engine.
     pub cold_reads: AtomicU64,
     /// Pages that were read.
@@ -90,6 +92,7 @@ impl Tier {
             pinned_bytes: AtomicU64::new(0),
             largest_bytes: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
+            unread_keys: AtomicU64::new(0),
             cold_reads: AtomicU64::new(0),
             page_reads: AtomicU64::new(0),
             stalling_reads: AtomicU64::new(0),

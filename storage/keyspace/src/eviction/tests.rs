@@ -161,6 +161,29 @@ fn random_draws_are_even_over_databases_and_keys() {
 }
 
 #[test]
+fn samples_are_even_over_keys_with_and_without_an_expiry() {
+    let mut world = EvictionFixture::new();
+    for index in 0..2000usize {
+        world.insert(usize::from(index >= 100), &format!("k{index}"), (index % 2 == 0).then_some(i64::MAX), 0);
+    }
+    for policy in [EvictionPolicy::AllkeysLru, EvictionPolicy::VolatileLru] {
+        let (access, hasher) = (AccessPolicy::Lru, &world.layout.hasher);
+        let eviction = Eviction { policy, samples: 5, access, now_ms: 0, hasher, events: Class::NONE };
+        let (mut drawn, mut sample) = ([0usize; 2000], Vec::new());
+        for _ in 0..40_000 {
+            eviction.draw_neighbours(&world.shard, &mut world.random, 5, &mut sample).unwrap();
+            assert_eq!(sample.len(), 5);
+            sample.drain(..).for_each(|entry| drawn[number(std::str::from_utf8(entry.key()).unwrap())] += 1);
+        }
+        let mean = if policy.is_volatile() { 200 } else { 100 };
+        for (index, count) in drawn.into_iter().enumerate() {
+            let expected = if policy.is_volatile() && index % 2 == 1 { 0..1 } else { mean / 2..mean * 2 };
+            assert!(expected.contains(&count), "{policy:?}: key {index} was drawn {count} times");
+        }
+    }
+}
+
+#[test]
 fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
     let mut world = EvictionFixture::new();
     let old = |idle| simurgh_values::access::lru_of_idle(idle, 1_700_000_000_000);

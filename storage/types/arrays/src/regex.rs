@@ -3,6 +3,7 @@
 //! A pattern is translated for `regex-lite`, whose time is linear in the text. That crate wants UTF-8, so each byte of pattern and
 //! text becomes the character with the same number.
 
+use memchr::memmem::Finder;
 use regex_lite::{Regex, RegexBuilder};
 use std::fmt::Write;
 
@@ -25,7 +26,25 @@ use RegexError::Invalid;
 
 /// A compiled expression.
 #[derive(Debug)]
-pub struct ByteRegex(Regex);
+pub struct ByteRegex(Search);
+
+#[derive(Debug)]
+enum Search {
+    /// Plain words between bars, as in `error|timeout`. A search for each is many times faster than the automaton.
+    Words {
+        words: Vec<Finder<'static>>,
+        ignores_case: bool,
+    },
+    Expression(Regex),
+}
+
+/// The words of a pattern that has nothing else.
+fn plain_words(pattern: &[u8], ignores_case: bool) -> Option<Vec<Finder<'static>>> {
+    let finder =
+        |word: &[u8]| Finder::new(&if ignores_case { word.to_ascii_lowercase() } else { word.to_vec() }).into_owned();
+    let is_plain = !pattern.iter().any(|byte| b"\\^$.[]()*+?{}".contains(byte));
+    is_plain.then(|| pattern.split(|byte| *byte == b'|').map(finder).collect())
+}
 
 impl ByteRegex {
     /// Compiles `pattern`. Only ASCII letters have a case.
@@ -33,14 +52,21 @@ impl ByteRegex {
         let translated = Translation::of(pattern)?;
         let mut builder = RegexBuilder::new(&translated);
         builder.case_insensitive(ignores_case).dot_matches_new_line(true).size_limit(COMPILED_BYTES_MAX);
-        builder.build().map(Self).map_err(|_| Invalid("too large or too deeply nested"))
+        let expression = builder.build().map_err(|_| Invalid("too large or too deeply nested"))?;
+        let words = plain_words(pattern, ignores_case);
+        Ok(Self(words.map_or(Search::Expression(expression), |words| Search::Words { words, ignores_case })))
     }
 
     /// Whether the expression matches anywhere in `text`.
     pub fn is_match(&self, text: &[u8]) -> bool {
-        match std::str::from_utf8(text) {
-            Ok(ascii) if ascii.is_ascii() => self.0.is_match(ascii),
-            _ => self.0.is_match(&text.iter().copied().map(char::from).collect::<String>()),
+        let has_any = |words: &[Finder<'_>], text: &[u8]| words.iter().any(|word| word.find(text).is_some());
+        match &self.0 {
+            Search::Words { words, ignores_case: false } => has_any(words, text),
+            Search::Words { words, ignores_case: true } => has_any(words, &text.to_ascii_lowercase()),
+            Search::Expression(expression) => match std::str::from_utf8(text) {
+                Ok(ascii) if ascii.is_ascii() => expression.is_match(ascii),
+                _ => expression.is_match(&text.iter().copied().map(char::from).collect::<String>()),
+            },
         }
     }
 }

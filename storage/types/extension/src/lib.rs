@@ -8,7 +8,7 @@ mod pieces;
 mod size_class;
 mod stored;
 
-pub use pages::Pages;
+pub use pages::{Pages, split_up};
 pub use pieces::{PieceReader, PieceWriter, tag};
 pub use size_class::size_class;
 pub use stored::{Frozen, LoadError, ValueInput, ValueOutput};

@@ -1,6 +1,8 @@
 //! A large array of bytes whose copies share their pages until one of them changes.
 
 use crate::size_class;
+use crate::stored::{LoadError, ValueInput};
+use std::borrow::Cow;
 use std::fmt;
 // It has no weak count, so checking that a page is not shared is a plain load and not an atomic exchange.
 use triomphe::Arc;
@@ -190,6 +192,42 @@ fn unshare(page: &mut Page, reserve: Option<&mut Option<Box<Reserve>>>) {
         slot.take_if(|reserve| reserve.pages == 0);
     }
     *page = Page::from(&page[..]);
+}
+
+impl Pages {
+    /// Reads an RDB string. The source's memory is given up as the pages take its place.
+    pub(crate) fn load(input: &mut dyn ValueInput) -> Result<Self, LoadError> {
+        let pages: Vec<Page> = match input.begin_plain_string()? {
+            Some(length) => {
+                let page = |at: usize| input.raw(PAGE.min(length - at)).map(Page::from);
+                (0..length).step_by(PAGE).map(page).collect::<Result<_, _>>()?
+            }
+            None => match input.string()? {
+                Cow::Borrowed(bytes) => return Ok(Self::from(bytes)),
+                Cow::Owned(bytes) => split_up(bytes, PAGE, |piece| Page::from(piece)),
+            },
+        };
+        Ok(match &pages[..] {
+            [] => Self::from(&[][..]),
+            [page] => Self(Table::One(page.clone())),
+            _ => Self(Table::Many(pages.into(), None)),
+        })
+    }
+}
+
+/// Copies a buffer into pieces of `length` bytes. It begins at the end, so that the buffer can shrink meanwhile.
+pub fn split_up<T>(mut bytes: Vec<u8>, length: usize, copy: impl Fn(&[u8]) -> T) -> Vec<T> {
+    const SPARE_BYTES_MAX: usize = 4 << 20;
+    let mut pieces = Vec::with_capacity(bytes.len().div_ceil(length));
+    for start in (0..bytes.len()).step_by(length).rev() {
+        pieces.push(copy(&bytes[start..]));
+        bytes.truncate(start);
+        if bytes.capacity() - start > SPARE_BYTES_MAX {
+            bytes.shrink_to_fit();
+        }
+    }
+    pieces.reverse();
+    pieces
 }
 
 impl From<&[u8]> for Pages {

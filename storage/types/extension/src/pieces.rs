@@ -1,5 +1,6 @@
 //! The pieces of a module's value. Each has a tag, so a reader can skip a value without knowing its type.
 
+use crate::Pages;
 use crate::stored::{LoadError, ValueInput, ValueOutput};
 use std::borrow::Cow;
 
@@ -63,6 +64,12 @@ impl PieceReader<'_> {
         self.expect(tag::DOUBLE)?;
         let bytes = self.0.raw(8)?.try_into().map_err(|_| LoadError::Invalid)?;
         Ok(f64::from_le_bytes(bytes))
+    }
+
+    /// Reads a string that may be huge, without holding it twice.
+    pub fn pages(&mut self) -> Result<Pages, LoadError> {
+        self.expect(tag::STRING)?;
+        Pages::load(self.0)
     }
 
     /// Reads a string.

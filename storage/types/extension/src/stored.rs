@@ -17,6 +17,10 @@ pub trait ValueInput {
     fn length(&mut self) -> Result<u64, LoadError>;
     /// Reads an RDB string, which may be compressed.
     fn string(&mut self) -> Result<Cow<'_, [u8]>, LoadError>;
+    /// If the next string is not compressed, reads its length. Its bytes then follow by [`ValueInput::raw`].
+    fn begin_plain_string(&mut self) -> Result<Option<usize>, LoadError> {
+        Ok(None)
+    }
     /// Passes an RDB string without unpacking it.
     fn skip_string(&mut self) -> Result<(), LoadError>;
     /// Reads `count` plain bytes.

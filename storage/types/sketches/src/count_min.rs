@@ -156,10 +156,10 @@ fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
     let width: u32 = narrow(pieces.unsigned()?)?;
     let depth: u32 = narrow(pieces.unsigned()?)?;
     let total = pieces.unsigned()?;
-    let counters = pieces.string()?;
+    let counters = pieces.pages()?;
     let length = size_within(&[width.into(), depth.into(), COUNTER_BYTES as u64], usize::MAX);
     require(!counters.is_empty() && length == Ok(counters.len()))?;
-    Ok(Box::new(CountMin { width, depth, total, counters: Pages::from(&*counters) }))
+    Ok(Box::new(CountMin { width, depth, total, counters }))
 }
 
 impl Extension for CountMin {

@@ -42,6 +42,8 @@ pub enum RdbFault {
 #[derive(Debug, Clone)]
 pub struct Cursor<'a> {
     rest: &'a [u8],
+    /// What follows `rest`.
+    second: &'a [u8],
     length: usize,
     /// The bytes that compression has saved in the strings that were skipped.
     pub saved_bytes: usize,
@@ -50,31 +52,43 @@ pub struct Cursor<'a> {
 impl<'a> Cursor<'a> {
     /// At the front of `bytes`.
     pub fn new(bytes: &'a [u8]) -> Self {
-        Self { rest: bytes, length: bytes.len(), saved_bytes: 0 }
+        Self::of_two(bytes, &[])
+    }
+
+    /// Reads two slices as one. No length, number or string may begin in `first` and end in `second`.
+    pub fn of_two(first: &'a [u8], second: &'a [u8]) -> Self {
+        Self { rest: first, second, length: first.len() + second.len(), saved_bytes: 0 }
     }
 
     /// Bytes read so far.
     pub fn consumed(&self) -> usize {
-        self.length - self.rest.len()
+        self.length - self.remaining()
     }
 
     /// How many bytes are left.
     pub fn remaining(&self) -> usize {
-        self.rest.len()
+        self.rest.len() + self.second.len()
     }
 
     /// The next `count` bytes.
+    #[inline]
     pub fn take(&mut self, count: usize) -> Result<&'a [u8], RdbFault> {
-        let (taken, rest) = self.rest.split_at_checked(count).ok_or(RdbFault::Short)?;
+        let Some((taken, rest)) = self.rest.split_at_checked(count) else { return self.take_from_second(count) };
         self.rest = rest;
+        Ok(taken)
+    }
+
+    #[cold]
+    fn take_from_second(&mut self, count: usize) -> Result<&'a [u8], RdbFault> {
+        let (taken, rest) =
+            self.second.split_at_checked(count).filter(|_| self.rest.is_empty()).ok_or(RdbFault::Short)?;
+        (self.rest, self.second) = (rest, &[]);
         Ok(taken)
     }
 
     /// The next `N` bytes as an array.
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], RdbFault> {
-        let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or(RdbFault::Short)?;
-        self.rest = rest;
-        Ok(*taken)
+        self.take(N)?.first_chunk().copied().ok_or(RdbFault::Short)
     }
 
     /// The next byte.

@@ -8,7 +8,7 @@
 //! value:  bits 0..15 length of the value area, 15 expiry flag
 //! ```
 //!
-//! Encodings 0 to 4 are strings, and 5 to 10 the types of collections. A longer string than the length can say lies outside the entry.
+//! Encodings 0 to 5 are strings, and 6 to 11 the types of collections. A longer string than the length can say lies outside the entry.
 
 use simurgh_protocol::shared_bytes::SHARED_VALUE_MIN;
 

@@ -8,7 +8,7 @@ fn parts_survive_every_change() {
     let mut entry = Entry::new(b"key", StringValue::Bytes(b"hello"), Encoding::Embstr, None, 7);
     entry.set_expiry(Some(-5));
     entry.set_value(StringValue::Int(i64::MIN), Encoding::Int);
-    assert_eq!(entry.view().string().unwrap(), StringValue::Int(i64::MIN));
+    assert_eq!(entry.view().string().unwrap(), StoredString::Int(i64::MIN));
     assert_eq!(entry.view().expires_at(), Some(-5));
     entry.set_value(StringValue::Bytes(b""), Encoding::Embstr);
     entry.grow_value(100);
@@ -17,7 +17,7 @@ fn parts_survive_every_change() {
     entry.set_expiry(None);
     let view = entry.view();
     assert_eq!((view.key(), view.expires_at(), view.access()), (&b"key"[..], None, 7));
-    assert_eq!(view.string().unwrap(), StringValue::Bytes(&[&[0; 99][..], b"x"].concat()));
+    assert_eq!(view.string().unwrap(), StoredString::Bytes(&[&[0; 99][..], b"x"].concat()));
     assert_eq!(view.encoding(), Encoding::Raw);
     assert_eq!(view.size(), 8 + 3 + 100);
     entry.free();
@@ -29,10 +29,10 @@ fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
     let base = entry.0;
     for length in [38, 45, 40] {
         entry.set_value(StringValue::Bytes(&vec![2; length]), Encoding::Raw);
-        assert_eq!((entry.0, entry.view().string().unwrap()), (base, StringValue::Bytes(&vec![2; length])));
+        assert_eq!((entry.0, entry.view().string().unwrap()), (base, StoredString::Bytes(&vec![2; length])));
     }
     entry.replace(StringValue::Int(-1), Encoding::Int, Some(i64::MAX), RequestBuffer::NONE);
-    assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StringValue::Int(-1), Some(i64::MAX)));
+    assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StoredString::Int(-1), Some(i64::MAX)));
     entry.free();
 }
 
@@ -40,11 +40,11 @@ fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
 fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
     for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Separate, Encoding::Collection] {
         let mut entry = Entry::new(b"k", StringValue::Bytes(&[0x10; 8]), encoding, None, 0);
-        assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x10; 8]));
+        assert_eq!(entry.view().string().unwrap(), StoredString::Bytes(&[0x10; 8]));
         entry.overwrite(&[0x20; 8], encoding, 0);
-        assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x20; 8]));
+        assert_eq!(entry.view().string().unwrap(), StoredString::Bytes(&[0x20; 8]));
         entry.set_value(StringValue::Int(16), encoding);
-        assert_eq!(entry.view().string().unwrap(), StringValue::Int(16));
+        assert_eq!(entry.view().string().unwrap(), StoredString::Int(16));
         entry.free();
     }
 }
@@ -53,7 +53,7 @@ fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
 fn growing_to_a_shorter_length_is_refused_before_anything_changes() {
     let mut entry = Entry::new(b"k", StringValue::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
     assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| entry.grow_value(3))).is_err());
-    assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StringValue::Bytes(&[1; 200]), Some(5)));
+    assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StoredString::Bytes(&[1; 200]), Some(5)));
     entry.free();
 }
 
@@ -68,13 +68,13 @@ fn a_large_string_stays_in_its_request_buffer_until_a_change_meets_a_reader() {
     let copy = Entry::copy_of(entry.view(), b"copy", 0);
     entry.grow_value(SHARED_BYTES_MIN + 12);
     entry.value_bytes_mut()[0] = 1;
-    assert!(matches!(entry.view().string(), Ok(StringValue::Bytes([1, 7, .., 7, 0, 0]))));
+    assert!(matches!(entry.view().string(), Ok(StoredString::Bytes([1, 7, .., 7, 0, 0]))));
     assert_eq!((entry.view().expires_at(), entry.view().access(), entry.view().encoding_name()), (Some(9), 5, "raw"));
-    assert!(copy.view().string() == Ok(value));
+    assert!(copy.view().string().unwrap().plain() == Ok(value));
     copy.free();
     for (value, holders) in [(value, 2), (StringValue::Bytes(b"12345678"), 1), (value, 2)] {
         entry.replace(value, Encoding::Shared, None, &request);
-        assert!(entry.view().string() == Ok(value));
+        assert!(entry.view().string().unwrap().plain() == Ok(value));
         assert_eq!(std::sync::Arc::strong_count(&buffer), holders);
     }
     entry.free();
@@ -90,7 +90,7 @@ fn a_key_of_any_length_keeps_its_parts() {
             let value = vec![b'v'; value_length];
             entry.set_value(StringValue::Bytes(&value), Encoding::Raw);
             let view = entry.view();
-            assert!(view.key() == key && view.string() == Ok(StringValue::Bytes(&value)), "{length} {value_length}");
+            assert!(view.key() == key && view.string() == Ok(StoredString::Bytes(&value)), "{length} {value_length}");
             assert_eq!(view.expires_at(), Some(4));
         }
         entry.free();
@@ -114,12 +114,30 @@ fn a_string_that_fills_its_size_class_lies_separately_until_it_grows() {
     assert_eq!((entry.view().encoding(), entry.view().encoding_name()), (Encoding::Separate, "raw"));
     let copy = Entry::copy_of(entry.view(), b"copy", 0);
     entry.grow_value(1026);
-    assert!(matches!(entry.view().string(), Ok(StringValue::Bytes([2, 1, .., 1, 0, 0]))));
+    assert!(matches!(entry.view().string(), Ok(StoredString::Bytes([2, 1, .., 1, 0, 0]))));
     assert_eq!(
         (entry.view().encoding(), entry.view().expires_at(), entry.view().access()),
         (Encoding::Raw, Some(9), 3)
     );
-    assert!(matches!(copy.view().string(), Ok(StringValue::Bytes([2, 1, .., 1]))));
+    assert!(matches!(copy.view().string(), Ok(StoredString::Bytes([2, 1, .., 1]))));
+    copy.free();
+    entry.free();
+}
+
+#[test]
+fn a_compressed_string_stays_so_until_it_is_edited() {
+    let (text, codec) = (b"some text, ".repeat(100), Some(simurgh_protocol::config::StringCodec::Deflate));
+    let plain = Entry::new(b"k", StringValue::Bytes(&text), Encoding::Raw, Some(4), 3);
+    let mut entry = plain.compressed(codec).under(b"other");
+    entry.set_expiry(Some(9));
+    let copy = Entry::copy_of(entry.view(), b"copy", 3);
+    for view in [entry.view(), copy.view()] {
+        assert_eq!((view.encoding_name(), view.expires_at(), view.access()), ("raw", Some(9), 3));
+        assert!(view.memory() < 128 && view.string().unwrap().to_vec() == text);
+    }
+    entry.grow_value(text.len() + 1);
+    entry.value_bytes_mut()[0] = b'S';
+    assert!(matches!(entry.view().string(), Ok(StoredString::Bytes([b'S', b'o', .., b' ', 0]))));
     copy.free();
     entry.free();
 }

@@ -3,7 +3,7 @@
 use super::header::{ENCODING, EXPIRY, Header, SNAPSHOT_MARK};
 use super::{Encoding, FIRST_TYPE};
 use crate::collection_word::{CollectionRef, Type};
-use crate::string::StringValue;
+use crate::string::StoredString;
 use simurgh_extension::size_class;
 use simurgh_protocol::CommandError;
 use std::ptr::NonNull;
@@ -88,16 +88,16 @@ impl<'a> EntryRef<'a> {
 
     /// The value, if it is a string; the error is the client's.
     #[inline]
-    pub fn string(&self) -> Result<StringValue<'a>, CommandError> {
+    pub fn string(&self) -> Result<StoredString<'a>, CommandError> {
         if self.is_indirect() {
-            return self.outside_bytes().map(StringValue::Bytes).ok_or(CommandError::WrongType);
+            return self.outside_string().ok_or(CommandError::WrongType);
         }
         // SAFETY: the range is one of the parts that `size()` adds up.
         let bytes = unsafe { self.slice(self.value_start(), self.value_length()) };
         if self.encoding() == Encoding::Int {
-            return Ok(StringValue::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))));
+            return Ok(StoredString::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))));
         }
-        Ok(StringValue::Bytes(bytes))
+        Ok(StoredString::Bytes(bytes))
     }
 
     /// Whether the value is a pointer: to a collection or to a string outside the entry.
@@ -138,7 +138,10 @@ impl<'a> EntryRef<'a> {
             (_, Some(collection)) => collection.encoding_name(),
             (Encoding::Int, None) => "int",
             (Encoding::Embstr, None) => "embstr",
-            (Encoding::Raw | Encoding::Shared | Encoding::Separate | Encoding::Collection, None) => "raw",
+            (
+                Encoding::Raw | Encoding::Shared | Encoding::Separate | Encoding::Compressed | Encoding::Collection,
+                None,
+            ) => "raw",
         }
     }
 

@@ -8,6 +8,7 @@
 //! command that names the field, or the timer, removes it and records `HDEL` (`storage/commands/src/hash/expired.rs`). HLEN counts
 //! it until then, as in Redis. A replay treats all fields as live, because removals are recorded.
 
+mod decoded;
 pub mod packed;
 pub(crate) mod paged;
 pub(crate) mod table;
@@ -21,6 +22,8 @@ use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::PageTree;
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
+use crate::relocation::Relocation;
+use decoded::{DecodedRows, is_worth_decoding};
 use packed::{PAIR, TRIPLE};
 use simurgh_protocol::config::Packing;
 use table::FieldTable;
@@ -91,7 +94,26 @@ fn expiry_after(expiry: Expiry, before: Option<i64>) -> Option<i64> {
     }
 }
 
+/// The most bytes that a row takes in a packed list.
+fn row_bytes_max(field: &[u8], value: &[u8]) -> usize {
+    /// The framing of two items, and an expiry.
+    const FRAMES: usize = 64;
+    field.len().saturating_add(value.len()).saturating_add(FRAMES)
+}
+
 impl Hash {
+    /// A step of a defragmentation. Returns the next position, 0 at the end.
+    pub(crate) fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
+        match self.0.get_mut() {
+            PackedForm::Packed(list) | PackedForm::Large(BoxedHash::Expiring(list)) => {
+                relocation.renew(list, Listpack::as_bytes)
+            }
+            PackedForm::Large(BoxedHash::Table(table)) => return table.relocate(position, relocation),
+            PackedForm::Paged(_) => {}
+        }
+        0
+    }
+
     fn shape(&self) -> HashShape<'_> {
         match self.0.get() {
             PackedForm::Packed(list) => HashShape::Packed(list, PAIR),
@@ -239,6 +261,20 @@ impl Hash {
         self.find(field).filter(|row| row.is_live(now_ms))
     }
 
+    /// Returns a function that does [`Hash::get`], and is to be called for `count` fields.
+    pub fn getter<'a>(&'a self, count: usize, now_ms: i64) -> impl FnMut(&[u8]) -> Option<HashRow<'a>> {
+        let mut decoded = match self.shape() {
+            HashShape::Packed(list, stride) if is_worth_decoding(count, packed::len(list, stride)) => {
+                Some(DecodedRows::new(list, stride))
+            }
+            HashShape::Packed(..) | HashShape::Table(_) | HashShape::Paged(_) => None,
+        };
+        move |field| match &mut decoded {
+            Some(rows) => rows.find(field).filter(|row| row.is_live(now_ms)),
+            None => self.get(field, now_ms),
+        }
+    }
+
     /// A field picked at random, live or not.
     #[must_use]
     pub fn random(&self, random: &mut Random) -> Option<HashRow<'_>> {
@@ -302,14 +338,41 @@ impl Hash {
         is_new
     }
 
+    /// Sets fields as [`Hash::set`] would one by one. Returns how many are new.
+    pub fn set_all<'f>(
+        &mut self,
+        pairs: impl ExactSizeIterator<Item = (&'f [u8], &'f [u8])> + Clone,
+        expiry: Expiry,
+        limits: &HashLimits<'_>,
+    ) -> usize {
+        self.prepare(pairs.len(), limits);
+        let stays_packed = self.as_packed().is_some_and(|(list, _)| {
+            is_worth_decoding(pairs.len(), self.len())
+                && pairs.clone().all(|(field, value)| limits.allow(field) && limits.allow(value))
+                && list.fits(pairs.clone().map(|(field, value)| row_bytes_max(field, value)).sum())
+        });
+        if stays_packed && matches!(expiry, Expiry::At(_)) {
+            self.make_expiring();
+        }
+        let (list, stride) = match self.0.get_mut() {
+            PackedForm::Packed(list) if stays_packed => (list, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) if stays_packed => (list, TRIPLE),
+            PackedForm::Packed(_) | PackedForm::Large(_) | PackedForm::Paged(_) => {
+                return pairs.filter(|(field, value)| self.set(field, value, expiry, limits)).count();
+            }
+        };
+        let mut rows = DecodedRows::new(list, stride);
+        let added = pairs.filter(|(field, value)| rows.set(field, value, expiry)).count();
+        *list = rows.pack();
+        if added > 0 {
+            self.keep_within(limits);
+        }
+        added
+    }
+
     /// Whether a packed list has room for another field, be it small.
     fn fits(&self, field: &[u8], value: &[u8]) -> bool {
-        /// The most bytes for the framing of two items and an expiry.
-        const FRAMES: usize = 64;
-        match self.shape() {
-            HashShape::Packed(list, _) => list.fits(field.len().saturating_add(value.len()).saturating_add(FRAMES)),
-            HashShape::Table(_) | HashShape::Paged(_) => true,
-        }
+        self.as_packed().is_none_or(|(list, _)| list.fits(row_bytes_max(field, value)))
     }
 
     /// Gives a field that is there another expiry, or none.
@@ -322,6 +385,40 @@ impl Hash {
             PackedForm::Large(BoxedHash::Expiring(list)) => packed::set_expiry(list, field, expires_at),
             PackedForm::Large(BoxedHash::Table(table)) => table.set_expiry(field, expires_at),
             PackedForm::Paged(tree) => paged::set_expiry(tree, field, expires_at),
+        }
+    }
+
+    /// Gives several fields one expiry, or none. `is_wanted` gets each field in turn with its row, and says whether to change that.
+    pub fn set_expiries<'f>(
+        &mut self,
+        fields: impl ExactSizeIterator<Item = &'f [u8]>,
+        expires_at: Option<i64>,
+        mut is_wanted: impl FnMut(&'f [u8], Option<HashRow<'_>>) -> bool,
+    ) {
+        /// For fewer fields, changing the list in place is quicker than building it anew.
+        const REBUILT_FROM_FIELDS: usize = 4;
+        if expires_at.is_some() {
+            self.make_expiring();
+        }
+        if let PackedForm::Large(BoxedHash::Expiring(list)) = self.0.get_mut()
+            && fields.len() >= REBUILT_FROM_FIELDS
+        {
+            let mut rows = DecodedRows::new(list, TRIPLE);
+            for field in fields {
+                let row = rows.find(field);
+                if is_wanted(field, row) && row.is_some() {
+                    rows.set_expiry_of_found(expires_at);
+                }
+            }
+            if rows.has_moved_any() {
+                *list = rows.pack();
+            }
+            return;
+        }
+        for field in fields {
+            if is_wanted(field, self.find(field)) {
+                self.set_expiry(field, expires_at);
+            }
         }
     }
 

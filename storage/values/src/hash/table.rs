@@ -9,7 +9,9 @@ use crate::handover::{Handover, Stepwise};
 use crate::packed::listpack::Item;
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
+use crate::relocation::Relocation;
 use crate::tables::dict::Dict;
+use crate::tables::element::Element;
 use crate::tables::member::{Field, FieldRef};
 use std::collections::BTreeSet;
 
@@ -30,6 +32,14 @@ impl<'a> From<FieldRef<'a>> for HashRow<'a> {
 }
 
 impl FieldTable {
+    pub fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
+        self.fields.relocate(position, relocation, |field, relocation| {
+            if relocation.wants_at(field.view().field().as_ptr(), <Field as Element>::bytes(field.view())) {
+                *field = field.clone();
+            }
+        })
+    }
+
     /// An empty one.
     pub fn new(hasher: &KeyHasher) -> Self {
         Self { fields: Dict::new(hasher), expiries: BTreeSet::new() }

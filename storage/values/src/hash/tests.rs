@@ -32,6 +32,52 @@ fn content(hash: &Hash) -> Vec<(Vec<u8>, Vec<u8>, Option<i64>)> {
 }
 
 proptest! {
+    /// Clients see the order of the rows.
+    #[test]
+    fn many_expiries_are_set_as_one_by_one(
+        rounds in prop::collection::vec((prop::collection::vec(0..24u8, 0..12), prop::option::of(1..6i64), any::<bool>()), 1..8),
+    ) {
+        let hasher = KeyHasher::new(3);
+        let limits = HashLimits { entries: 128, value: 64, hasher: &hasher };
+        let (mut together, mut singly) = (Hash::default(), Hash::default());
+        for hash in [&mut together, &mut singly] {
+            (0..20u8).for_each(|field| _ = hash.set(field.to_string().as_bytes(), &[field], Expiry::Clear, &limits));
+            hash.make_expiring();
+        }
+        for (fields, at, only_later) in rounds {
+            let fields: Vec<_> = fields.iter().map(u8::to_string).collect();
+            let is_wanted = |row: Option<HashRow<'_>>| row.is_some_and(|row| !only_later || row.expires_at < at);
+            together.set_expiries(fields.iter().map(String::as_bytes), at, |_, row| is_wanted(row));
+            for field in fields.iter().map(String::as_bytes) {
+                if is_wanted(singly.find(field)) {
+                    singly.set_expiry(field, at);
+                }
+            }
+            prop_assert_eq!(together.as_packed().unwrap().0.as_bytes(), singly.as_packed().unwrap().0.as_bytes());
+        }
+    }
+
+    #[test]
+    fn many_fields_are_set_and_read_as_one_by_one(
+        rounds in prop::collection::vec((prop::collection::vec((0..40u8, 0..99u8), 1..30), -1..4i64), 1..8),
+    ) {
+        let hasher = KeyHasher::new(3);
+        let limits = HashLimits { entries: 128, value: 64, hasher: &hasher };
+        let (mut together, mut singly) = (Hash::default(), Hash::default());
+        let text = |number: u8| if number.is_multiple_of(2) { number.to_string() } else { format!("text {number}") };
+        for (pairs, at) in rounds {
+            let expiry = if at > 0 { Expiry::At(at) } else if at == 0 { Expiry::Clear } else { Expiry::Keep };
+            let texts: Vec<_> = pairs.into_iter().map(|(field, value)| (text(field), text(value))).collect();
+            let pairs = texts.iter().map(|(field, value)| (field.as_bytes(), value.as_bytes()));
+            let mut get = together.getter(pairs.len(), 1);
+            prop_assert!(pairs.clone().all(|(field, _)| get(field) == singly.get(field, 1)));
+            drop(get);
+            let added = pairs.clone().filter(|(field, value)| singly.set(field, value, expiry, &limits)).count();
+            prop_assert_eq!(together.set_all(pairs, expiry, &limits), added);
+            prop_assert_eq!(together.as_packed().unwrap().0.as_bytes(), singly.as_packed().unwrap().0.as_bytes());
+        }
+    }
+
     /// In each representation, a hash behaves like a map with expiries.
     #[test]
     fn a_hash_is_a_map(steps in prop::collection::vec(step(), 1..200), entries in 0..40u64) {

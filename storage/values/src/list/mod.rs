@@ -20,6 +20,7 @@ use crate::list::encode::count_in_file;
 use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::PageTree;
+use crate::relocation::Relocation;
 use node::{NodeIter, position};
 use quicklist::{ListPosition, Quicklist};
 
@@ -38,6 +39,21 @@ pub enum ListEnd {
 pub struct List(PackedOr<Listpack, Quicklist>);
 
 impl List {
+    /// A step of a defragmentation. Returns the next position, 0 at the end.
+    pub(crate) fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
+        match self.0.get_mut() {
+            PackedForm::Packed(list) => relocation.renew(list, Listpack::as_bytes),
+            PackedForm::Large(list) => {
+                if let Some(node) = list.nodes.get_mut(position as usize) {
+                    relocation.renew(node, node::ListNode::stored_bytes);
+                    return position + 1;
+                }
+            }
+            PackedForm::Paged(_) => {}
+        }
+        0
+    }
+
     /// A list of packed nodes and large elements as a file has them, in order; empty nodes are left out.
     pub fn of_nodes(nodes: impl IntoIterator<Item = OwnedNode>, limit: ListLimit) -> Self {
         let mut quick = Quicklist::default();

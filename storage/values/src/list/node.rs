@@ -87,6 +87,15 @@ impl<'a> NodeRef<'a> {
 }
 
 impl ListNode {
+    /// The bytes of its body, compressed or not.
+    pub fn stored_bytes(&self) -> &[u8] {
+        match &self.body {
+            Body::Packed(list) => list.as_bytes(),
+            Body::Plain(text) => text,
+            Body::Compressed(body) => &body.lzf,
+        }
+    }
+
     /// A node of one element.
     pub fn of(item: Item<'_>, limit: ListLimit) -> Self {
         if limit.is_large(item.text_length()) {

@@ -12,9 +12,8 @@
 //! In cluster mode each [`HashSlot`] has one slot of the keyspace. Their orders differ, so that a node with one range of a cluster's
 //! slots still uses all its shards.
 
+use crate::primitives::fold_hash::FoldHash;
 use crate::primitives::word_cipher::WordCipher;
-use foldhash::SharedSeed;
-use foldhash::fast::FoldHasher;
 use simurgh_protocol::HashSlot;
 use std::sync::Arc;
 
@@ -103,8 +102,7 @@ impl BucketKey {
 pub struct KeyHasher(Arc<Secrets>);
 
 struct Secrets {
-    seed: u64,
-    shared: SharedSeed,
+    fold: FoldHash,
     cipher: WordCipher,
     is_for_cluster: bool,
 }
@@ -128,8 +126,8 @@ impl KeyHasher {
         let cipher = WordCipher::new(seed);
         // No key's hash is made from this block: its upper half is not zero.
         let derived = cipher.encrypt_block(u128::MAX);
-        let shared = SharedSeed::from_u64((derived >> 64) as u64);
-        Self(Arc::new(Secrets { seed: derived as u64, shared, cipher, is_for_cluster }))
+        let fold = FoldHash::new(derived as u64, (derived >> 64) as u64);
+        Self(Arc::new(Secrets { fold, cipher, is_for_cluster }))
     }
 
     /// Whether a key's slot follows from its [`HashSlot`].
@@ -143,10 +141,7 @@ impl KeyHasher {
     #[must_use]
     #[inline]
     pub fn hash(&self, bytes: &[u8]) -> u64 {
-        use std::hash::Hasher as _;
-        let mut hasher = FoldHasher::with_seed(self.0.seed, &self.0.shared);
-        hasher.write(bytes);
-        self.0.cipher.encrypt(hasher.finish())
+        self.0.cipher.encrypt(self.0.fold.of(bytes))
     }
 
     /// A key with its hash.

@@ -19,6 +19,7 @@ use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::{PageTree, hashed};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
+use crate::relocation::Relocation;
 use crate::tables::dict::Dict;
 use crate::tables::member::Member;
 use packed::{PackedSet, PackedSetForm};
@@ -80,6 +81,20 @@ impl<'a> SetLimits<'a> {
 }
 
 impl Set {
+    /// A step of a defragmentation. Returns the next position, 0 at the end.
+    pub(crate) fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
+        match self.shape_mut() {
+            SetShapeMut::Ints(set) => relocation.renew(set, Intset::as_bytes),
+            SetShapeMut::Packed(list) => relocation.renew(list, Listpack::as_bytes),
+            SetShapeMut::Table(table) => {
+                return table
+                    .relocate(position, relocation, |member, relocation| relocation.renew(member, Member::bytes));
+            }
+            SetShapeMut::Paged(_) => {}
+        }
+        0
+    }
+
     /// A set of integers.
     #[must_use]
     pub fn of_ints(set: Intset) -> Self {

@@ -19,6 +19,7 @@ use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::primitives::key_hash::KeyHasher;
+use crate::relocation::Relocation;
 use crate::tables::scored::ScoredDict;
 use packed::Pairs;
 use simurgh_protocol::config::Packing;
@@ -91,6 +92,16 @@ impl<T, P: DoubleEndedIterator<Item = T>, R: DoubleEndedIterator<Item = T>> Doub
 impl<T, P: ExactSizeIterator<Item = T>, R: ExactSizeIterator<Item = T>> ExactSizeIterator for Either<P, R> {}
 
 impl SortedSet {
+    /// A step of a defragmentation. Returns the next position, 0 at the end.
+    pub(crate) fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
+        match self.0.get_mut() {
+            PackedForm::Packed(list) => relocation.renew(list, Listpack::as_bytes),
+            PackedForm::Large(set) => return set.relocate(position, relocation),
+            PackedForm::Paged(_) => {}
+        }
+        0
+    }
+
     /// A set of a listpack from elsewhere: pairs of a member and a score. One that is out of order is put into it; one with a member
     /// twice, or with a score that is none, is refused.
     pub fn from_listpack(list: Listpack, limits: &SortedSetLimits<'_>) -> Result<Self, Malformed> {
@@ -116,6 +127,21 @@ impl SortedSet {
         let mut ranked = ScoredDict::new(limits.hasher);
         for (member, score) in members {
             ranked.insert(member, score);
+        }
+        Self::of_ranked(ranked)
+    }
+
+    /// A set of the members with these ranks, in the representation that suits them.
+    #[must_use]
+    pub fn copy_ranks(&self, ranks: Range<usize>, limits: &SortedSetLimits<'_>) -> Self {
+        if limits.allow(ranks.len(), 0) {
+            let members: Vec<_> = self.members(ranks).map(|(member, score)| (member.to_vec(), score)).collect();
+            return Self::of_ordered(&members, limits);
+        }
+        let mut ranked = ScoredDict::new(limits.hasher);
+        ranked.reserve(ranks.len());
+        for (member, score) in self.members(ranks) {
+            member.with_text(|member| ranked.insert(member, score));
         }
         Self::of_ranked(ranked)
     }

@@ -84,13 +84,30 @@ pub(super) fn find(list: &Listpack, member: &[u8]) -> Option<(usize, f64)> {
 
 /// A member's rank and score.
 pub(super) fn rank_of(list: &Listpack, member: &[u8]) -> Option<(usize, f64)> {
-    let wanted = Item::from(member);
-    all(list).enumerate().find(|(_, (member, _))| member.same(&wanted)).map(|(rank, (_, score))| (rank, score))
+    let (wanted, mut items) = (Item::from(member), list.iter());
+    let pairs = std::iter::from_fn(|| items.next().zip(items.next()));
+    pairs.enumerate().find(|(_, (member, _))| member.same(&wanted)).map(|(rank, (_, item))| (rank, score(item)))
 }
 
 /// How many members come before the first whose score is not as asked for.
 pub(super) fn count_while(list: &Listpack, mut is_before: impl FnMut(f64) -> bool) -> usize {
-    all(list).take_while(|(_, score)| is_before(*score)).count()
+    partition_point(list, |_, score| is_before(score)).0
+}
+
+/// The rank and the position of the first member that is not before. It bisects, because passing a pair takes a fraction of the time
+/// that reading its score does.
+fn partition_point(list: &Listpack, mut is_before: impl FnMut(Item<'_>, f64) -> bool) -> (usize, usize) {
+    let (mut rank, mut at, mut left) = (0, list.iter().position(), list.len() / 2);
+    while left > 0 {
+        let (mut items, half) = (list.iter_from(at), left / 2);
+        items.skip_elements(2 * half);
+        if items.next().zip(items.next()).is_some_and(|(member, item)| is_before(member, score(item))) {
+            (rank, at, left) = (rank + half + 1, items.position(), left - half - 1);
+        } else {
+            left = half;
+        }
+    }
+    (rank, at)
 }
 
 /// Whether there is room for one more.
@@ -114,18 +131,12 @@ pub(super) fn move_to(list: &mut Listpack, at: usize, member: &[u8], score: f64)
 /// Where a member of this score belongs.
 fn place(list: &Listpack, member: &[u8], score: f64) -> usize {
     let is_before =
-        |(found, other): (Item<'_>, f64)| other < score || (other == score && found.with_text(|found| found < member));
+        |found: Item<'_>, other: f64| other < score || (other == score && found.with_text(|found| found < member));
     // Where scores rise, as times do, one look at the last member saves the search.
-    if all(list).next_back().is_none_or(is_before) {
+    if all(list).next_back().is_none_or(|(found, other)| is_before(found, other)) {
         return list.end();
     }
-    let mut pairs = all(list);
-    loop {
-        let at = pairs.iter.position();
-        if !pairs.next().is_some_and(is_before) {
-            return at;
-        }
-    }
+    partition_point(list, is_before).1
 }
 
 pub(super) fn remove_ranks(list: &mut Listpack, ranks: Range<usize>) {

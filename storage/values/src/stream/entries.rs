@@ -12,6 +12,7 @@ use crate::handover::HandoverSlot;
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
 use crate::paged::{PageTree, Place};
+use crate::relocation::Relocation;
 use simurgh_protocol::config::Packing;
 use std::collections::BTreeMap;
 
@@ -79,6 +80,13 @@ pub struct Entries {
 }
 
 impl Entries {
+    /// A step of a defragmentation: moves the first node from the id `cursor` on. Returns where to go on.
+    pub(crate) fn relocate(&mut self, cursor: u128, relocation: &mut Relocation) -> Option<u128> {
+        let (id, node) = self.nodes.range_mut(StreamId::new((cursor >> 64) as u64, cursor as u64)..).next()?;
+        relocation.renew(node, Listpack::as_bytes);
+        (u128::from(id.ms) << 64 | u128::from(id.seq)).checked_add(1)
+    }
+
     /// How many there are.
     #[must_use]
     pub fn len(&self) -> u64 {

@@ -21,6 +21,7 @@ mod random;
 
 use crate::handover::{HandoverSlot, SnapshotElement};
 use crate::primitives::key_hash::KeyHasher;
+use crate::relocation::Relocation;
 use crate::tables::dict::handover::DictHandover;
 use crate::tables::slot_table::{Elements, SlotTable};
 use simurgh_protocol::knobs::Knob;
@@ -336,6 +337,25 @@ impl<E: SnapshotElement> Dict<E> {
             }
         }
         u64::from(prefix) << POSITION_BITS
+    }
+
+    /// A step of a defragmentation, with the cursors of [`Dict::scan`]. `with` may replace an element by an equal one.
+    pub(crate) fn relocate(
+        &mut self,
+        cursor: u64,
+        relocation: &mut Relocation,
+        mut with: impl FnMut(&mut E, &mut Relocation),
+    ) -> u64 {
+        let (prefix, position) = ((cursor >> POSITION_BITS) as u32, cursor & ((1 << POSITION_BITS) - 1));
+        let index = self.index(u64::from(prefix) << 32);
+        let part = &mut self.parts[index];
+        if position == 0 {
+            part.table.relocate_buckets(relocation);
+        }
+        match part.table.scan_mut(position, |element| with(element, relocation)) {
+            0 => part.following(prefix).map_or(0, |following| u64::from(following) << POSITION_BITS),
+            next => u64::from(prefix) << POSITION_BITS | next,
+        }
     }
 
     /// The element that has `rank` others before it in the order of [`Dict::iter`].

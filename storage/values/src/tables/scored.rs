@@ -16,6 +16,7 @@ use crate::entry::LENGTH_MAX;
 use crate::handover::{Handover, SnapshotPiece, StepBudget, Stepwise, save_all};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
+use crate::relocation::Relocation;
 use crate::tables::dict::Dict;
 use crate::tables::dict::handover::DictHandover;
 use crate::tables::ranked::{Ranked, Ranking};
@@ -162,6 +163,25 @@ pub struct ScoredDict {
 }
 
 impl ScoredDict {
+    /// A step of a defragmentation. Returns the next position, 0 at the end.
+    pub(crate) fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
+        let mut wanted = Vec::new();
+        let next = self.dict.relocate(position, relocation, |element, relocation| {
+            wanted.extend(Some(element.view().member()).filter(|member| relocation.wants(member)).map(<[u8]>::to_vec));
+        });
+        for member in wanted {
+            let score = self.score_of(&member).expect("the scan has just found it");
+            let (rank, element) = (self.place(score, &member), Scored::new(&member, score));
+            // The old handle leaves the tree before its block leaves the table.
+            self.ranked.remove(rank);
+            // SAFETY: the table owns the element from the next line on.
+            let handle = unsafe { Handle::of(&element) };
+            self.dict.insert(element);
+            self.ranked.insert(rank, handle);
+        }
+        next
+    }
+
     /// An empty set, for members hashed by `hasher`.
     #[must_use]
     pub fn new(hasher: &KeyHasher) -> Self {

@@ -23,6 +23,7 @@
 use crate::entry::Entry;
 use crate::primitives::key_hash::tag_of;
 use crate::primitives::prefetch::{CACHE_LINE, prefetch};
+use crate::relocation::Relocation;
 use crate::tables::element::Element;
 use compare::{equal_bytes, same_bytes};
 use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
@@ -253,6 +254,19 @@ impl<E: Element> SlotTable<E> {
         let mut table = Self::default();
         (table.buckets, table.mask) = (allocate(buckets), (buckets - 1) as u16);
         table
+    }
+
+    /// Moves the array of buckets, if the allocator wants that.
+    pub fn relocate_buckets(&mut self, relocation: &mut Relocation) {
+        let count = self.bucket_count();
+        if count > 0 && relocation.wants_at(self.buckets.cast(), count * size_of::<Bucket>()) {
+            let moved = allocate(count);
+            // SAFETY: both arrays have `count` buckets. Nothing points into the old one, and the copy takes over what it owned.
+            unsafe {
+                std::ptr::copy_nonoverlapping(self.buckets, moved, count);
+                deallocate(std::mem::replace(&mut self.buckets, moved), count);
+            }
+        }
     }
 
     fn first_bucket(&self, hash: u64) -> *mut Bucket {

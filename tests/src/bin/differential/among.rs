@@ -2,7 +2,8 @@
 //!
 //! Each runs on its own connections and yields a transcript, which is compared between the two servers.
 
-use super::{RequestWords, in_common, show_words, without_moments};
+use super::alike::{in_common, without_moments};
+use super::{RequestWords, show_words};
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::resp::{RespValue, write_request};

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 /// The id under which submissions name these buffers.
 pub(super) const GROUP: u16 = 0;
 /// A power of two.
-const COUNT: u16 = 64;
+pub(super) const COUNT: u16 = 64;
 const BUFFER_BYTES: usize = 16 * 1024;
 
 pub(super) struct ProvidedBuffers {

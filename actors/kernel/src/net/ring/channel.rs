@@ -42,6 +42,8 @@ impl Operation {
 /// ```text
 /// Idle ──> Wanted ──> Submitted ──> Cancelled
 ///   ^─────────last completion─┴─────────┘
+///
+/// Submitted ──no buffer──> Starved ──its turn──> Wanted
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -50,6 +52,7 @@ pub(super) enum Stage {
     Wanted,
     Submitted,
     Cancelled,
+    Starved,
 }
 
 impl Stage {
@@ -149,6 +152,10 @@ impl Channel {
     /// Notes a completion of the receive. `goes_on` says that further ones will come.
     #[inline]
     pub fn receive_completed(&mut self, result: i32, goes_on: bool) {
+        if result == -libc::ENOBUFS && !goes_on && self.receive == Stage::Submitted && !self.is_leaving {
+            self.receive = Stage::Starved;
+            return;
+        }
         if !goes_on {
             self.receive = Stage::Idle;
         }

@@ -19,11 +19,12 @@ pub use socket::RingSocket;
 
 use crate::lock::{Lock, LockGuard};
 use buffers::ProvidedBuffers;
-use channel::{Channel, Operation};
+use channel::{Channel, Operation, Stage};
 use io_uring::{IoUring, cqueue, squeue};
 use rustix::io::Errno;
 use slab::Slab;
 use std::cell::RefCell;
+use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io;
 use std::os::fd::{AsRawFd, RawFd};
@@ -34,6 +35,8 @@ use tokio::io::unix::AsyncFd;
 
 const SUBMISSIONS: u32 = 256;
 const COMPLETIONS: u32 = 2048;
+/// A receive may take several buffers.
+const RETRIED_PER_TURN: usize = buffers::COUNT as usize / 2;
 
 thread_local! {
     static CURRENT: RefCell<Option<SharedRing>> = const { RefCell::new(None) };
@@ -75,6 +78,10 @@ struct Ring {
     channels: Slab<Channel>,
     /// The channels that may have something to submit.
     due: Vec<usize>,
+    /// The channels whose receive has found no buffer. Each turn lets as many try again as there are buffers for.
+    starved: VecDeque<usize>,
+    /// Completions that were taken to make room for a submission.
+    early: Vec<cqueue::Entry>,
     driver: Option<Waker>,
 }
 
@@ -86,7 +93,15 @@ impl Ring {
         builder.setup_single_issuer().setup_coop_taskrun().setup_taskrun_flag();
         let queues = builder.setup_submit_all().setup_cqsize(COMPLETIONS).build(SUBMISSIONS)?;
         let buffers = ProvidedBuffers::register(&queues)?;
-        Ok(Self { queues, buffers, channels: Slab::new(), due: Vec::new(), driver: None })
+        Ok(Self {
+            queues,
+            buffers,
+            channels: Slab::new(),
+            due: Vec::new(),
+            starved: VecDeque::new(),
+            early: Vec::new(),
+            driver: None,
+        })
     }
 
     /// Asks the driver to look at a channel.
@@ -102,6 +117,7 @@ impl Ring {
 
     /// Submits what the channels need, and hands out the completions. Only the ring's own thread may call this.
     fn turn(&mut self) {
+        self.retry_starved();
         let mut due = std::mem::take(&mut self.due);
         for index in due.drain(..) {
             self.channels[index].is_due = false;
@@ -114,8 +130,20 @@ impl Ring {
         if self.needs_kernel() {
             self.enter();
         }
+        std::mem::take(&mut self.early).iter().for_each(|completion| self.complete(completion));
         while let Some(completion) = { self.queues.completion().next() } {
             self.complete(&completion);
+        }
+    }
+
+    /// If all tried again at once, most would fail again, and a burst would cost the square of its size.
+    fn retry_starved(&mut self) {
+        for _ in 0..RETRIED_PER_TURN {
+            let Some(index) = self.starved.pop_front() else { return };
+            if let Some(channel) = self.channels.get_mut(index).filter(|channel| channel.receive == Stage::Starved) {
+                channel.receive = Stage::Wanted;
+                self.schedule(index);
+            }
         }
     }
 
@@ -123,6 +151,8 @@ impl Ring {
         // SAFETY: an entry names its channel's descriptor and unsent bytes. The channel keeps both unchanged until the completion.
         while unsafe { self.queues.submission().push(entry) }.is_err() {
             self.enter();
+            // The kernel may refuse submissions with EBUSY until it has room for completions.
+            self.early.extend(self.queues.completion());
         }
     }
 
@@ -152,6 +182,7 @@ impl Ring {
                     unsafe { self.buffers.consume(id, length, |bytes| channel.add_received(bytes)) };
                 }
                 channel.receive_completed(completion.result(), cqueue::more(flags));
+                self.starved.extend((channel.receive == Stage::Starved).then_some(index));
             }
         }
         if channel.has_submission() {
@@ -170,7 +201,7 @@ impl Ring {
 
     /// Whether another turn is needed although no signal may come.
     fn has_work(&mut self) -> bool {
-        !self.due.is_empty() || self.needs_kernel()
+        !self.due.is_empty() || !self.starved.is_empty() || self.needs_kernel()
     }
 
     fn needs_kernel(&mut self) -> bool {

@@ -26,7 +26,8 @@ impl Incoming {
                 Some(command) => (Lookup::Found(command), place(command, &args, layout)),
                 None => (Lookup::UnknownCommand, Placement::NOWHERE),
             };
-            self.requests[at] = Prepared { found, placement, ..prepared };
+            let needs_fiber = matches!(found, Lookup::Found(command) if command.may_suspend());
+            self.requests[at] = Prepared { found, placement, needs_fiber, ..prepared };
         }
     }
 

@@ -1,17 +1,22 @@
 //! The server as a plug-in's command sees it: the values of its declared keys, and commands on those keys.
 
+use super::fuel::LuaFuel;
 use super::patch::{Patch, overlay};
+use super::turns::PluginTurns;
 use crate::client::Client;
 use crate::execution::execute::HandlerCall;
-use simurgh_kernel::time;
-use simurgh_protocol::command::{Command, DataCommand, Lookup, Senders, check_arity, with_name};
+use simurgh_kernel::rehearsal;
+use simurgh_protocol::command::{
+    Command, CommandFlags, CommandTraits, DataCommand, Lookup, Senders, check_arity, with_name,
+};
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{CallError, Host, LogLevel, PLUGIN_BYTES_MAX, PluginError, PluginHost, TypedKey};
 use simurgh_storage::values::plugin::{PluginValue, VALUE_BYTES_MAX};
-use simurgh_storage::{CollectionKind, Shards};
+use simurgh_storage::{CollectionKind, Shards, effort};
 use simurgh_store::scripting::write_script_log;
 use simurgh_store::shards::placement::place;
+use std::rc::Rc;
 
 /// A read looks at every earlier write, so their number is bounded.
 const WRITES_MAX: usize = 1024;
@@ -19,9 +24,13 @@ const WRITES_MAX: usize = 1024;
 const UNPAID_BYTES_MAX: usize = 128 << 20;
 /// A change copies a value that a snapshot or COPY shares, so the values that a command changes are bounded together.
 const CHANGED_BYTES_MAX: usize = 2 * VALUE_BYTES_MAX;
-/// The time of a called command costs no fuel. Calls beyond this number are refused once `CALLS_NS_MAX` have passed since the first.
-const UNTIMED_CALLS: u32 = 16;
-const CALLS_NS_MAX: u64 = 25_000_000;
+/// The work of a called command costs no fuel. Calls beyond this number are refused once the earlier ones have had `CALL_STEPS_MAX`,
+/// and then `LATE_CPU_NS_MAX` of processor time. The steps alone are too strict, because they estimate the worst case.
+const FREE_CALLS: u32 = 16;
+/// About 30 ms, in the steps of `storage::effort`. Any call takes `CALL_STEPS` more than its estimate.
+const CALL_STEPS_MAX: usize = 1 << 20;
+const CALL_STEPS: usize = 16;
+const LATE_CPU_NS_MAX: u64 = 25_000_000;
 
 const UNDECLARED: &str = "ERR a plug-in's command may use only its declared keys";
 const TOO_MUCH: &str =
@@ -42,12 +51,17 @@ pub(super) struct CommandHost<'a> {
     changed_bytes: usize,
     unpaid_bytes: usize,
     calls: u32,
-    first_call_ns: u64,
+    call_steps: usize,
+    /// The processor time at which the steps were used up.
+    late_since_ns: Option<u64>,
+    pub fuel: Rc<LuaFuel>,
 }
 
 impl<'a> CommandHost<'a> {
-    pub fn new(client: &'a mut Client, shards: &'a mut dyn Shards, keys: &'a [&'a [u8]]) -> Self {
+    pub fn new(client: &'a mut Client, shards: &'a mut dyn Shards, name: &'static str, keys: &'a [&'a [u8]]) -> Self {
+        let turns = PluginTurns::new(client, name, shards.held());
         Self {
+            fuel: Rc::new(LuaFuel::new(client.live().config.plugin_fuel, turns)),
             client,
             shards,
             keys,
@@ -59,7 +73,8 @@ impl<'a> CommandHost<'a> {
             changed_bytes: 0,
             unpaid_bytes: 0,
             calls: 0,
-            first_call_ns: 0,
+            call_steps: 0,
+            late_since_ns: None,
         }
     }
 
@@ -186,20 +201,30 @@ impl<'a> CommandHost<'a> {
         }
     }
 
-    fn check_time(&mut self) -> Result<(), &'static str> {
+    /// Counts a call whose shards are held. No wall clock takes part, so a busy machine cannot end a command between two of its writes.
+    fn count_call(&mut self, command: Command, args: &Args<'_>) -> Result<(), &'static str> {
         self.calls += 1;
-        if self.calls == 1 {
-            self.first_call_ns = time::monotonic_ns();
+        if self.calls > FREE_CALLS && self.call_steps > CALL_STEPS_MAX {
+            let cpu_ns = self.fuel.turns.cpu_ns();
+            if rehearsal::is_on() || cpu_ns - *self.late_since_ns.get_or_insert(cpu_ns) > LATE_CPU_NS_MAX {
+                return Err("ERR the plug-in's command has called other commands for too long");
+            }
         }
-        let is_late = self.calls > UNTIMED_CALLS && time::monotonic_ns() - self.first_call_ns > CALLS_NS_MAX;
-        if is_late { Err("ERR the plug-in's command has called other commands for too long") } else { Ok(()) }
+        let steps = match command {
+            Command::Data(command) => {
+                self.client.with_context(self.shards, None, |cx| effort::steps(command, cx, args))
+            }
+            Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => 0,
+        };
+        self.call_steps = self.call_steps.saturating_add(steps).saturating_add(CALL_STEPS);
+        Ok(())
     }
 
     fn admit(&mut self, found: Lookup, args: &Args<'_>) -> Result<Command, CallError> {
         let Lookup::Found(command) = found else { return Err("ERR the plug-in has called an unknown command".into()) };
         check_arity(command.spec(), args.len()).map_err(|error| CallError::Refused(error.to_string()))?;
-        self.check_time()?;
         self.check_reach(command, args)?;
+        self.count_call(command, args)?;
         self.client.admit(command, args).map_err(|error| {
             self.client.note_refusal(found, args, &error);
             self.client.node.stats.commands.rejected(command);
@@ -226,6 +251,10 @@ impl Host for CommandHost<'_> {
         let renames = &self.client.node.configuration.renames;
         let (found, has_renames) = (renames.lookup(args.at(0), args.get(1)), !renames.is_empty());
         let command = self.admit(found, args)?;
+        let has_effect = command.spec().flags.contains(CommandFlags::WRITE) || command.has(CommandTraits::REPLICATED);
+        if has_effect && !self.fuel.note_effect() {
+            return Err(CallError::Ends);
+        }
         // The log has the original names of commands.
         let original = command.spec().name.split('|').next().filter(|_| has_renames);
         reply.give_up_at(reply.len() + PLUGIN_BYTES_MAX);

@@ -1,35 +1,28 @@
 //! Runs a plug-in's command with the shards of its keys held.
 //!
-//! The guest runs to its end without yielding, which its fuel keeps short. Its changes of values are collected as patches, and are
-//! applied and logged only if it succeeds. The commands that it calls take effect at once, as in a script.
+//! Its fuel keeps the guest short, and one in Lua also takes turns. Its changes of values are collected as patches, and are applied and
+//! logged only if it succeeds. The commands that it calls take effect at once, as in a script.
 
+mod fuel;
 mod host;
 mod patch;
+mod turns;
 
 use crate::client::Client;
 use crate::client::rules::Rules;
 use crate::client::state::ScriptRules;
 use host::CommandHost;
-use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, PluginCommand};
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
-use simurgh_scripting::{Callable, Language, OUT_OF_FUEL, PLUGIN_BYTES_MAX, ScriptEngine, ScriptRun, Watchdog};
+use simurgh_scripting::{Callable, Language, OUT_OF_FUEL, PLUGIN_BYTES_MAX, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
 use simurgh_store::scripting::plugins::CorePlugins;
-use simurgh_store::scripting::{Engines, PLUGIN_SLICE, with_engine};
+use simurgh_store::scripting::{Engines, with_engine};
 use std::cell::Cell;
-use std::rc::Rc;
 
 /// Each use of a value compares its key, and fuel does not pay for the length.
 const KEY_BYTES_MAX: usize = 16 << 10;
-/// An instruction of Lua takes about as long as this many of WebAssembly.
-const FUEL_PER_LUA_INSTRUCTION: u64 = 4;
-/// Lua's library functions cost no fuel, so time ends a command that calls slow ones again and again.
-/// It is long, because a busy machine may take the core away from a good command for a while.
-const LUA_NS_MAX: u64 = 500_000_000;
-/// A core loads a library at its first command. The library has loaded before, so only one that behaves differently each time gets here.
-const LOAD_NS_MAX: u64 = 10 * LUA_NS_MAX;
 /// A larger reply buffer is freed after its command.
 const KEPT_BYTES_MAX: usize = 64 << 10;
 
@@ -74,13 +67,18 @@ fn run_on_words(
 
     let mut scratch = SCRATCH.take().unwrap_or_default();
     scratch.reply.set_protocol(client.reply.protocol());
+    scratch.reply.give_up_at(PLUGIN_BYTES_MAX);
     let nesting = Nesting::begin(client, spec.flags.contains(CommandFlags::WRITE));
     let plugins = client.node.scripting.plugins();
-    let mut host = CommandHost::new(client, shards, keys);
+    let mut host = CommandHost::new(client, shards, spec.name, keys);
+    if nesting.outer_rules.is_nested {
+        // A kill would split the script or the transaction around the command.
+        let _ = host.fuel.turns.note_effect();
+    }
     let outcome = run_guest(&mut host, &plugins, command, (keys, others), &mut scratch.reply);
     if outcome.is_ok() {
         host.apply_patches(&mut scratch.record);
-        client.reply.buffer().extend_from_slice(scratch.reply.bytes());
+        client.reply.append(&scratch.reply);
     }
     nesting.end(client);
     scratch.reply.truncate(0);
@@ -99,7 +97,7 @@ fn run_guest(
     let unloaded =
         CommandError::Text("ERR the command's plug-in was deleted or has changed since the command was queued");
     let (library, function) = plugins.table.get(command).ok_or(unloaded)?;
-    let watch = Rc::new(LuaFuel::new(host.client.live().config.plugin_fuel));
+    let watch = host.fuel.clone();
     let callable = Callable::Function { library, name: &function.name, request: &[] };
     let run = ScriptRun { callable, keys, args, seed: host.client.random.next_u64() as u32, watch: watch.clone() };
     let ended = match library.language {
@@ -110,11 +108,12 @@ fn run_guest(
         }
     };
     let text = match &ended {
-        Err(_) if watch.is_spent.get() => return Err(CommandError::Text(OUT_OF_FUEL)),
+        Err(_) if watch.is_spent() => return Err(CommandError::Text(OUT_OF_FUEL)),
         Err(fault) => &fault.text[..],
         Ok(()) => match reply.bytes().strip_prefix(b"-") {
             Some(line) => line,
-            None if reply.len() > PLUGIN_BYTES_MAX => b"ERR the plug-in's reply is too long",
+            None if reply.is_stopped() || reply.len() > PLUGIN_BYTES_MAX => b"ERR the plug-in's reply is too long",
+            None if !watch.note_effect() => b"ERR the plug-in's command was killed",
             None => return Ok(()),
         },
     };
@@ -135,7 +134,7 @@ impl Nesting {
         let script = &mut client.script;
         let nesting = Self {
             outer_rules: std::mem::replace(&mut client.rules, Rules::SCRIPT),
-            // A guest has its core's engine to itself, so no long command may suspend it.
+            // A guest in WebAssembly has its core's engine to itself, so no long command may suspend it.
             in_turns: std::mem::take(&mut script.in_turns),
             rules: script.rules,
             has_written: script.has_written,
@@ -161,49 +160,5 @@ impl Nesting {
         if self.has_begun_transaction {
             client.effects.end_transaction();
         }
-    }
-}
-
-/// Ends a command in Lua whose fuel is spent.
-struct LuaFuel {
-    left: Cell<u64>,
-    /// Set at the first look, which most commands never reach.
-    deadline_ns: Cell<Option<u64>>,
-    is_loading: Cell<bool>,
-    is_spent: Cell<bool>,
-}
-
-impl LuaFuel {
-    fn new(fuel: u64) -> Self {
-        Self {
-            left: Cell::new(fuel),
-            deadline_ns: Cell::new(None),
-            is_loading: Cell::new(false),
-            is_spent: Cell::new(false),
-        }
-    }
-}
-
-impl Watchdog for LuaFuel {
-    fn is_killed(&self) -> bool {
-        let now_ns = time::monotonic_ns();
-        let (ns_max, fuel) = match self.is_loading.get() {
-            true => (LOAD_NS_MAX, 0),
-            false => (LUA_NS_MAX, u64::from(PLUGIN_SLICE) * FUEL_PER_LUA_INSTRUCTION),
-        };
-        let deadline_ns = self.deadline_ns.get().unwrap_or(now_ns + ns_max);
-        self.deadline_ns.set(Some(deadline_ns));
-        self.left.set(self.left.get().saturating_sub(fuel));
-        self.is_spent.set(self.left.get() == 0 || now_ns > deadline_ns);
-        self.is_spent.get()
-    }
-
-    fn note_loading(&self, is_loading: bool) {
-        self.is_loading.set(is_loading);
-        self.deadline_ns.set(None);
-    }
-
-    fn clock_seconds(&self) -> f64 {
-        time::monotonic_ns() as f64 / 1e9
     }
 }

@@ -20,6 +20,7 @@ use std::rc::Rc;
 
 const UNKNOWN: &str = "ERR Unknown Redis command called from script";
 const WRONG_ARITY: &str = "ERR Wrong number of args calling Redis command from script";
+const TOO_LONG: &str = "ERR the reply of a command that the script has called exceeds script-max-memory";
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 
 /// Commands that take about a slice.
@@ -108,8 +109,9 @@ impl<'a> ScriptHost<'a> {
         let is_late = time::ticks_to_ns(self.looked_ticks, self.client.batch.ticks) > LOOK_NS_MAX;
         if is_late || self.calls == Knob::ScriptCalls.or(CALLS_PER_LOOK) {
             self.calls = 0;
-            // A killed script ends at its next instructions, so the result is not needed.
-            let _ = self.watcher.is_killed();
+            if self.watcher.is_killed() {
+                return Err(CallError::Ends);
+            }
             self.looked_ticks = time::ticks();
         }
         planted!(EarlyRelease if self.has_acted, {
@@ -131,10 +133,13 @@ impl<'a> ScriptHost<'a> {
         }
         self.client.script.has_written |= command.spec().flags.contains(CommandFlags::WRITE);
         self.has_acted |= command.has(CommandTraits::REPLICATED);
+        reply.give_up_at(self.memory_max());
+        let large_replies = &self.client.node.store.memory.large_replies;
+        reply.set_watch(self.client.script.call_watch.get_or_insert_with(|| large_replies.watch_for_calls()));
         std::mem::swap(&mut self.client.reply, reply);
         self.client.execute(command, args, None, placement.first_hash(), self.shards);
         std::mem::swap(&mut self.client.reply, reply);
-        Ok(())
+        if reply.is_stopped() { Err(self.refuse(None, TOO_LONG.into())) } else { Ok(()) }
     }
 }
 

@@ -3,7 +3,7 @@
 mod host;
 mod reach;
 pub mod turns;
-mod watchdog;
+pub(super) mod watchdog;
 
 use crate::client::Client;
 use crate::client::rules::Rules;
@@ -69,6 +69,9 @@ pub fn run_script(
         Ok(())
     });
     client.take_replies_back(lent);
+    if let Some(watch) = client.script.call_watch.as_ref().filter(|watch| watch.bytes() > 0) {
+        watch.clone().note(0);
+    }
     client.rules = outer_rules;
     client.session.database = database;
     if is_one {

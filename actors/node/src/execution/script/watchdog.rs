@@ -17,11 +17,10 @@ use std::time::Duration;
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Lets an engine yield the core and learn that its script is killed.
-#[derive(Debug)]
 pub(crate) struct ScriptWatchdog {
     pub(super) node: Arc<Node>,
     client: u64,
-    call: Option<FunctionCall>,
+    call: Cell<Option<FunctionCall>>,
     held: Cell<ShardSet>,
     started_ns: u64,
     slow_after_ns: u64,
@@ -37,12 +36,19 @@ impl ScriptWatchdog {
         Self {
             node: client.node.clone(),
             client: client.shared.id,
-            call,
+            call: Cell::new(call),
             held: Cell::new(held),
             started_ns: time::monotonic_ns(),
             slow_after_ns: if slow_after_ms == 0 { u64::MAX } else { slow_after_ms.saturating_mul(1_000_000) },
             has_written: Cell::new(false),
             long: OnceCell::new(),
+        }
+    }
+
+    /// Names the call that FUNCTION STATS shows. Only the name from before the first turn counts.
+    pub fn name_call(&self, call: impl FnOnce() -> FunctionCall) {
+        if self.long.get().is_none() {
+            self.call.set(Some(call()));
         }
     }
 
@@ -85,7 +91,7 @@ impl ScriptWatchdog {
         self.long.get_or_init(|| {
             let long = Arc::new(LongScript {
                 client: self.client,
-                call: self.call.clone(),
+                call: self.call.take(),
                 started_ns: self.started_ns,
                 slow_after_ns: self.slow_after_ns,
                 held: Lock::new(self.held.get()),

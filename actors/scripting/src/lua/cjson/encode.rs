@@ -5,19 +5,22 @@ use super::super::number::push_g;
 use super::super::raise::CodecError;
 use super::{DEPTH_MAX, Invalid, JsonSettings};
 use crate::lua::memory::CODEC_BUFFER_BYTES;
+use crate::lua::meter::OutputMeter;
 use mlua::{Lua, Value};
 
 /// A value as JSON text.
 #[allow(unsafe_code)]
 pub(super) fn encode(lua: &Lua, value: &Value, settings: &JsonSettings) -> mlua::Result<mlua::String> {
-    let mut writer = JsonWriter { settings, out: Vec::with_capacity(CODEC_BUFFER_BYTES) };
+    let mut writer = JsonWriter { settings, meter: OutputMeter::new(lua), out: Vec::with_capacity(CODEC_BUFFER_BYTES) };
     // SAFETY: the output is owned here. The writer's methods own nothing across a call of a table, and a refusal ends the walk.
     unsafe { values::read(lua, value, |value| writer.value(value, 0)) }?.map_err(|refusal| refusal.into_error(lua))?;
+    writer.meter.next_value(writer.out.len()).map_err(|refusal| refusal.into_error(lua))?;
     lua.create_string(writer.out)
 }
 
 struct JsonWriter<'a> {
     settings: &'a JsonSettings,
+    meter: OutputMeter,
     out: Vec<u8>,
 }
 
@@ -33,7 +36,7 @@ fn refuse<T>(value: ValueRef<'_>, reason: &str) -> Result<T, CodecError> {
 
 impl JsonWriter<'_> {
     fn value(&mut self, value: ValueRef<'_>, depth: i64) -> Result<(), CodecError> {
-        CodecError::bound(self.out.len())?;
+        self.meter.next_value(self.out.len())?;
         match value {
             ValueRef::Text(text) => self.string(text),
             ValueRef::Number(number) => self.number(number)?,

@@ -91,7 +91,10 @@ pub(super) fn table(lua: &Lua, settings: &SharedJsonSettings) -> mlua::Result<Ta
             return Err(bad_argument(lua, 1, "decode", "expected 1 argument"));
         };
         match lua.coerce_string(value.clone())? {
-            Some(text) => decode::decode(lua, &text.as_bytes(), &of.get()),
+            Some(text) => {
+                super::meter::spend(lua, text.as_bytes().len())?;
+                decode::decode(lua, &text.as_bytes(), &of.get())
+            }
             None => Err(bad_type(lua, 1, "decode", "string", Some(value))),
         }
     })?;

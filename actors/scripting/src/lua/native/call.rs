@@ -2,8 +2,8 @@
 
 use super::super::EngineShared;
 use super::super::number::push_argument;
-use super::{function, push_bytes, push_error, push_field, read};
-use crate::{CallError, Host, MEMORY_MAX};
+use super::{end_run, function, push_error, push_field, read};
+use crate::{CallError, Host};
 use mlua::ffi::{
     LUA_TNUMBER, LUA_TSTRING, lua_State, lua_error, lua_gettop, lua_settop, lua_toboolean, lua_tolstring, lua_tonumber,
     lua_touserdata, lua_type, lua_upvalueindex,
@@ -25,6 +25,9 @@ const UNREADABLE: &[u8] = b"ERR the command's reply cannot be read";
 pub(in super::super) const NO_ARGUMENT: &str = "ERR Please specify at least one argument for this redis lib call";
 pub(in super::super) const NOT_WORDS: &str = "ERR Lua redis lib command arguments must be strings or integers";
 
+/// Arguments and replies are mostly copied in one piece.
+const COPIED_BYTES_PER_STEP: usize = 16;
+
 /// Memory of a buffer that is kept for the next script.
 const KEPT_MAX: usize = 64 << 10;
 
@@ -36,6 +39,8 @@ const OPTION_BYTES: usize = 64;
 pub(in super::super) struct Request {
     buffer: Vec<u8>,
     ranges: Vec<Range>,
+    /// The length of the last reply.
+    answered_bytes: usize,
 }
 
 impl Request {
@@ -43,7 +48,7 @@ impl Request {
     ///
     /// # Safety
     /// `state` runs a function. Nothing raises.
-    unsafe fn fill(&mut self, state: *mut lua_State) -> Result<(), &'static str> {
+    unsafe fn fill(&mut self, state: *mut lua_State, bytes_max: usize) -> Result<(), &'static str> {
         self.buffer.clear();
         self.ranges.clear();
         // SAFETY: these only read the stack.
@@ -61,7 +66,7 @@ impl Request {
                     // are read.
                     let text =
                         unsafe { slice::from_raw_parts(lua_tolstring(state, index, &mut length).cast(), length) };
-                    if self.buffer.len() + text.len() > MEMORY_MAX {
+                    if self.buffer.len() + text.len() > bytes_max {
                         return Err(TOO_LONG);
                     }
                     self.buffer.reserve(text.len() + OPTION_BYTES);
@@ -93,6 +98,7 @@ impl Request {
 /// Lets go of the memory that a long request or reply has taken.
 pub(in super::super) fn tidy_up(shared: &EngineShared) {
     let mut request = shared.request.borrow_mut();
+    request.answered_bytes = 0;
     if request.buffer.capacity() > KEPT_MAX || request.ranges.capacity() > KEPT_MAX {
         *request = Request::default();
     }
@@ -137,16 +143,16 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
         let answer = &*shared.answer.as_ptr();
         let text = match outcome {
             CallOutcome::Answered => match read::read(state, answer, shared.protocol.get()) {
-                read::ReplyRead::Value => return 1,
+                read::ReplyRead::Value => {
+                    shared.slices.fit(state);
+                    return 1;
+                }
                 read::ReplyRead::Error(text) => text,
                 read::ReplyRead::Nothing => UNREADABLE,
             },
             CallOutcome::Refused | CallOutcome::Misused => answer.bytes(),
             CallOutcome::Inside => INSIDE_ITSELF,
-            CallOutcome::Ends => {
-                push_bytes(state, b"the script ends");
-                lua_error(state);
-            }
+            CallOutcome::Ends => end_run(state),
         };
         match outcome {
             CallOutcome::Answered | CallOutcome::Refused => push_error(state, text),
@@ -167,13 +173,20 @@ unsafe extern "C" fn ask(state: *mut lua_State, shared: &EngineShared) -> CallOu
     };
     answer.truncate(0);
     // SAFETY: `fill` needs a state that runs a function, which the caller passes.
-    if let Err(text) = unsafe { request.fill(state) } {
+    if let Err(text) = unsafe { request.fill(state, shared.output_max()) } {
         answer.buffer().extend_from_slice(text.as_bytes());
         return CallOutcome::Misused;
     }
+    // The reply of the call before is paid for here too, so that a script never ends between a command and its reply.
+    let copied_bytes = request.buffer.len() + request.answered_bytes;
+    if shared.spend(copied_bytes / COPIED_BYTES_PER_STEP) {
+        return CallOutcome::Ends;
+    }
     answer.allow_attachments();
     answer.set_protocol(shared.protocol.get());
-    match shared.host.with(|host| request.send(host, &mut answer)) {
+    let sent = shared.host.with(|host| request.send(host, &mut answer));
+    request.answered_bytes = answer.size_from(0);
+    match sent {
         Some(Ok(())) => CallOutcome::Answered,
         Some(Err(CallError::Refused(text))) => {
             answer.truncate(0);

@@ -14,30 +14,33 @@ use mlua::ffi::{
     lua_isnumber, lua_newuserdata, lua_objlen, lua_pop, lua_pushcclosure, lua_pushvalue, lua_rawget_, lua_settop,
     lua_tocfunction, lua_tonumber, lua_touserdata, lua_type, lua_upvalueindex, luaL_where,
 };
-use mlua::{Function, Lua, Table, Value};
+use mlua::{Function, LightUserData, Lua, Table, Value};
 use std::ffi::c_int;
 use std::rc::Rc;
 
-/// Makes a version of the first value, a C function such as `table.insert`, that refuses the tables that are keys of the second.
-pub(in super::super) fn maker(lua: &Lua) -> mlua::Result<Function> {
-    lua.create_function(|lua, parts: (Function, Table)| -> mlua::Result<Function> {
-        if parts.0.info().num_upvalues > 0 {
-            return Err(mlua::Error::runtime("a function with upvalues cannot run in the guard's frame"));
-        }
-        // SAFETY: the closure runs in a protected call, with two values on its stack.
-        unsafe { lua.exec_raw(parts, |state| lua_pushcclosure(state, insert, 2)) }
+/// Makes `table.insert` from Lua's own and a table whose keys are the guarded tables.
+pub(in super::super) fn maker(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Function> {
+    let shared = shared.clone();
+    lua.create_function(move |lua, (original, guarded): (Function, Table)| -> mlua::Result<Function> {
+        let parts = (
+            LightUserData(Rc::as_ptr(&shared).cast_mut().cast()),
+            original,
+            lua.create_any_userdata(shared.clone())?,
+            guarded,
+        );
+        // SAFETY: the closure runs in a protected call, with the upvalues of `function` and one more on its stack.
+        unsafe { lua.exec_raw(parts, |state| lua_pushcclosure(state, insert, 4)) }
     })
 }
 
-/// The upvalues are Lua's own `table.insert` and the table of the tables that are guarded. Raises.
+/// The fourth upvalue has the tables that are guarded. Raises.
 unsafe extern "C-unwind" fn insert(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; nothing here is to be dropped. Lua's own function is called as the machine would call it: in a frame
-    // of its own with its arguments, and has no upvalues that ours could be taken for.
+    // SAFETY: by the contract; nothing here is to be dropped.
     unsafe {
         let count = lua_gettop(state);
         if count > 0 && lua_getmetatable(state, 1) != 0 {
             lua_pushvalue(state, 1);
-            lua_rawget_(state, lua_upvalueindex(2));
+            lua_rawget_(state, lua_upvalueindex(4));
             let is_guarded = lua_type(state, -1) != LUA_TNIL;
             lua_pop(state, 2);
             if is_guarded && (count == 2 || count == 3 && lua_isnumber(state, 2) != 0) {
@@ -45,13 +48,7 @@ unsafe extern "C-unwind" fn insert(state: *mut lua_State) -> c_int {
                 lua_error(state);
             }
         }
-        match lua_tocfunction(state, lua_upvalueindex(1)) {
-            Some(original) => original(state),
-            None => {
-                lua_settop(state, 0);
-                0
-            }
-        }
+        super::metered::insert(state)
     }
 }
 
@@ -123,6 +120,6 @@ unsafe extern "C-unwind" fn repeat(state: *mut lua_State) -> c_int {
                 lua_pop(state, 1);
             }
         }
-        lua_tocfunction(state, lua_upvalueindex(2)).map_or(0, |original| original(state))
+        super::metered::by_results(state)
     }
 }

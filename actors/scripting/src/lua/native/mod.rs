@@ -20,13 +20,16 @@
 
 pub(super) mod call;
 pub(super) mod guard;
+pub(super) mod metered;
 mod read;
+pub(super) mod slice;
+pub(super) mod strings;
 pub(super) mod values;
 mod write;
 
 use super::EngineShared;
 use super::raise::OF_COMMAND;
-use crate::{MEMORY_MAX, ScriptRun};
+use crate::ScriptRun;
 use mlua::ffi::{
     LUA_OK, LUA_REGISTRYINDEX, LUA_TFUNCTION, LUA_TTABLE, lua_State, lua_call, lua_createtable, lua_error, lua_gettop,
     lua_pcall, lua_pushboolean, lua_pushcclosure, lua_pushlightuserdata, lua_pushlstring_, lua_pushnumber,
@@ -149,7 +152,7 @@ impl NativeCaller {
         run: &ScriptRun<'_>,
         reply: &mut Reply,
     ) -> Result<(), Value> {
-        shared.reply_max.set(reply.len().saturating_add(MEMORY_MAX));
+        shared.reply_max.set(reply.len().saturating_add(shared.output_max()));
         let mut entry = CallFrame { called, run, shared, reply };
         let (lua, state) = (&self.lua, self.state);
         // SAFETY: `lua` keeps the state, whose main thread it is, and nothing else uses that meanwhile. Its stack has room for three
@@ -162,6 +165,7 @@ impl NativeCaller {
             let status = lua_pcall(state, 1, 0, base + 1);
             let outcome = if status == LUA_OK { Ok(()) } else { Err(lua.exec_raw_lua(|raw| raw.pop_value())) };
             lua_settop(state, base);
+            slice::set(state, shared.slices.full.get());
             outcome
         }
     }
@@ -192,6 +196,7 @@ unsafe extern "C-unwind" fn enter(state: *mut lua_State) -> c_int {
                 2
             }
         };
+        entry.shared.slices.fit(state);
         lua_call(state, words, 1);
         let value = lua_gettop(state);
         write::write(state, value, &mut *entry.reply, entry.shared, 0);
@@ -253,6 +258,39 @@ unsafe fn push_error(state: *mut lua_State, text: &[u8]) {
         push_bytes(state, OF_COMMAND.as_bytes());
         lua_pushboolean(state, 1);
         lua_rawset(state, -3);
+    }
+}
+
+/// What a function of [`function`] shares with its engine.
+///
+/// # Safety
+/// Such a function is running. Its third upvalue keeps the result alive meanwhile.
+unsafe fn shared_of<'a>(state: *mut lua_State) -> &'a EngineShared {
+    // SAFETY: `function` has made the first upvalue point to it.
+    unsafe { &*lua_touserdata(state, lua_upvalueindex(1)).cast::<EngineShared>() }
+}
+
+/// Counts work, and ends the run if it is killed or out of fuel. Raises.
+#[inline]
+unsafe fn spend(state: *mut lua_State, shared: &EngineShared, steps: usize) {
+    // SAFETY: by the contract.
+    unsafe {
+        if steps >= slice::STEPS_OF_LONG_STRING {
+            shared.slices.cut_short(state);
+        }
+        if shared.spend(steps) {
+            end_run(state);
+        }
+    }
+}
+
+/// Raises the error of a run that is marked as killed. No `pcall` catches it.
+#[cold]
+unsafe fn end_run(state: *mut lua_State) -> ! {
+    // SAFETY: by the contract; one value.
+    unsafe {
+        push_bytes(state, b"the script ends");
+        lua_error(state)
     }
 }
 

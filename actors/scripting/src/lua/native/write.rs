@@ -3,6 +3,7 @@
 
 use super::super::EngineShared;
 use super::super::memory::NO_MEMORY;
+use super::super::meter::STEPS_PER_VALUE;
 use super::{Upvalue, push_bytes};
 use mlua::ffi::{
     LUA_TBOOLEAN, LUA_TNUMBER, LUA_TSTRING, LUA_TTABLE, lua_State, lua_checkstack, lua_error, lua_gettop, lua_next,
@@ -16,6 +17,7 @@ use std::slice;
 
 /// How deep a value may nest before its inside is answered with an error.
 const DEPTH_MAX: usize = 1000;
+const MOVED_BYTES_PER_STEP: usize = 64;
 
 /// Writes the value at `index`, counted from the bottom of the stack, which stays as it is. If the script has asked for RESP3, booleans are
 /// booleans. Raises; [`super::enter`] runs, whose upvalues are used.
@@ -32,6 +34,10 @@ pub(super) unsafe fn write(
             push_bytes(state, NO_MEMORY.as_bytes());
             lua_error(state);
         }
+        if reply.is_stopped() {
+            return;
+        }
+        super::spend(state, shared, STEPS_PER_VALUE);
         if depth > DEPTH_MAX || (depth > 0 && lua_checkstack(state, 8) == 0) {
             let from = reply.len();
             reply.error("ERR reached lua stack limit");
@@ -166,6 +172,9 @@ unsafe fn write_array(state: *mut lua_State, table: c_int, reply: &mut Reply, sh
             length += 1;
         }
     }
+    // The header moves all that is behind it.
+    // SAFETY: by the contract.
+    unsafe { super::spend(state, shared, (reply.len() - mark) / MOVED_BYTES_PER_STEP) };
     reply.close_array(mark, length as usize);
 }
 

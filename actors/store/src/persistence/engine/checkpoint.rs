@@ -8,8 +8,9 @@
 //! | install the manifest, which the root has a copy of | the new root; a start installs its manifest |
 //! | release the keys, and delete the old increments | spare files |
 
-use super::StorageEngine;
+use super::recount::recount;
 use super::writer::{EngineWriter, StoredBatch};
+use super::{StorageEngine, old_snapshot};
 use crate::persistence::output::{failed, keyless_header};
 use crate::persistence::{
     ActiveSnapshot, PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store, write_new,
@@ -86,6 +87,7 @@ impl StorageEngine {
 impl<'a> Checkpoint<'a> {
     /// Collects the changed keys, and writes the marker to `path`. Returns its length and checksum.
     pub async fn write_marker(&mut self, path: &str, begun: &PendingSnapshot) -> Result<FileChecksum, SnapshotError> {
+        recount(self.store, self.engine).await;
         let mut stint = Stint::new(&self.store.shards);
         for index in 0..self.store.layout.shards {
             while !self.collect_step(stint.hold(index).await.get(index)) {
@@ -123,6 +125,7 @@ impl<'a> Checkpoint<'a> {
             header: keyless_header(self.store, begun),
         });
         let (mut writer, changes) = (self.engine.writer.lock().await, std::mem::take(&mut self.changes));
+        self.engine.leave_older_format(self.store);
         let stored = writer.store(self.engine, changes, Some(root.clone())).await;
         self.stored = Some((writer, stored.map_err(|error| failed(self.engine.kind.name(), error))?, root));
         Ok(())
@@ -157,6 +160,9 @@ pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending:
     let (began_ns, token) = (time::monotonic_ns(), engine.tier.new_id());
     let mut checkpoint = Checkpoint { store, engine, spaces, token, changes: Vec::new(), stored: None };
     let outcome = crate::persistence::rewrite::rewrite(store, &mut begun, Some(&mut checkpoint)).await;
+    if outcome.is_ok() && engine.root().is_none() {
+        old_snapshot::set_aside(store).await;
+    }
     checkpoint.end(outcome.is_ok()).await;
     engine.settle_backlog(outcome.is_ok());
     match &outcome {

@@ -1,6 +1,7 @@
 //! The checkpointer task. It has a thread of its own, so that checkpoints go on during a long snapshot or full sync.
 
 use super::disk_space::DiskSpace;
+use super::recount::recount_regularly;
 use super::{StorageEngine, checkpoint};
 use crate::persistence::{SnapshotJob, Store};
 use crate::shards::{HeldShards, hold_all};
@@ -44,6 +45,7 @@ impl Actor for Checkpointer {
         store: Arc<Store>,
     ) -> Result<CheckpointerState, ActorProcessingErr> {
         myself.cast(CheckpointTurn)?;
+        core::spawn(recount_regularly(store.clone()));
         Ok(CheckpointerState { store, measure_at_ns: 0, sweep_at_ns: 0, space: DiskSpace::default() })
     }
 
@@ -109,7 +111,7 @@ async fn trim_memory_until(store: Arc<Store>, mut ended: oneshot::Receiver<()>) 
 impl CheckpointerState {
     /// Returns whether it has deleted anything.
     async fn sweep(&mut self, engine: &StorageEngine) -> bool {
-        if time::monotonic_ns() < self.sweep_at_ns || self.store.shutdown.is_asked() {
+        if time::monotonic_ns() < self.sweep_at_ns || engine.has_older_format() || self.store.shutdown.is_asked() {
             return false;
         }
         engine.writer.lock().await.sweep(engine).await.unwrap_or_else(|error| {

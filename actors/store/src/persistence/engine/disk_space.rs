@@ -15,6 +15,8 @@ const SHORT_REST_NS: u64 = 5_000_000_000;
 /// The usual reserve is this share of the engine's files, which a merge may need, up to a limit.
 const RESERVE_SHARE: u64 = 8;
 const RESERVE_BYTES_MAX: u64 = 4 << 30;
+/// A merge holds one table of each run twice. Tables have a least size, so few files need a larger share: up to half, and up to this.
+const SMALL_RESERVE_BYTES_MAX: u64 = 64 << 20;
 
 /// The part of the checkpointer's state that concerns the disk.
 #[derive(Default)]
@@ -32,7 +34,9 @@ pub(super) struct DiskSpace {
 }
 
 fn reserve_bytes(config: &Config, disk_bytes: u64) -> u64 {
-    let usual = (disk_bytes / RESERVE_SHARE).min(RESERVE_BYTES_MAX) + 2 * written_bytes_max(config);
+    let for_merges =
+        (disk_bytes / RESERVE_SHARE).clamp((disk_bytes / 2).min(SMALL_RESERVE_BYTES_MAX), RESERVE_BYTES_MAX);
+    let usual = for_merges + 2 * written_bytes_max(config);
     if config.engine_reserve_bytes > 0 { config.engine_reserve_bytes } else { usual }
 }
 
@@ -110,7 +114,7 @@ impl DiskSpace {
             || (is_sparse && (self.has_swept || is_first));
         let is_pressing =
             engine.is_disk_short() && now_ns - self.compacted.0 > SHORT_REST_NS && written_bytes != self.compacted.1;
-        let is_settled = engine.state().is_settled() && !self.status.is_compacting;
+        let is_settled = engine.state().is_settled() && !self.status.is_compacting && !engine.has_older_format();
         if !is_settled || !(has_shrunk || is_pressing || engine.wants_compaction.load(Relaxed)) {
             return;
         }

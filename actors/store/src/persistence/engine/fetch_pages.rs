@@ -10,7 +10,7 @@ use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Key;
-use simurgh_storage::cold::Need;
+use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::paged::{LoadedPage, WantedPage};
 use simurgh_storage::pages::{PageRequest, PageTerms};
 use std::collections::BTreeSet;
@@ -87,6 +87,9 @@ pub async fn fetch_pages(store: &Store, engine: &StorageEngine, wanted: &[Wanted
             store.memory.publish(shard);
             let bytes = search.loaded_bytes + pages.iter().map(|page| page.wanted_bytes).sum::<u64>();
             let fits = if *is_due { engine.tier.may_load(bytes) } else { ahead_bytes + bytes <= AHEAD_BYTES_MAX };
+            if *is_due && !fits && !pages.is_empty() {
+                loads.refusal = Some(LoadError::too_large(key.bytes, bytes));
+            }
             if pages.is_empty() || !fits {
                 continue;
             }

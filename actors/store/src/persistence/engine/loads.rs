@@ -3,10 +3,10 @@
 //! Many clients may each ask for a large value at once. The budget lets them take turns, so that together they load no more than
 //! an eighth of `maxmemory`, or one request's values.
 
-use super::StorageEngine;
+use super::{ExactCounts, StorageEngine};
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
-use simurgh_storage::cold::ValuePin;
+use simurgh_storage::cold::{LoadError, ValuePin};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -23,18 +23,36 @@ pub(super) struct LoadBudget {
     released: Notify,
 }
 
+impl StorageEngine {
+    /// The bytes that waiting requests have loaded, as far as they are within the budget.
+    pub fn pinned_load_bytes(&self) -> usize {
+        self.load_budget.reserved_bytes.load(Relaxed).min(self.tier.limits().memory_max / MEMORY_SHARE) as usize
+    }
+}
+
 #[derive(Debug)]
 pub struct Loads {
     budget: Arc<LoadBudget>,
     bytes_max: u64,
     reserved_bytes: u64,
     pins: Vec<ValuePin>,
+    /// For a request that counts all keys.
+    pub exact_counts: Option<ExactCounts>,
+    /// The request needs more pages than it may load.
+    pub refusal: Option<LoadError>,
 }
 
 impl Loads {
     pub fn new(engine: &StorageEngine) -> Self {
         let bytes_max = Some(engine.tier.limits().memory_max / MEMORY_SHARE).filter(|max| *max > 0).unwrap_or(u64::MAX);
-        Self { budget: engine.load_budget.clone(), bytes_max, reserved_bytes: 0, pins: Vec::new() }
+        Self {
+            budget: engine.load_budget.clone(),
+            bytes_max,
+            reserved_bytes: 0,
+            pins: Vec::new(),
+            exact_counts: None,
+            refusal: None,
+        }
     }
 
     pub fn reserved_bytes(&self) -> u64 {

@@ -3,6 +3,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `opening` | opens the engine, and completes a checkpoint that a crash has interrupted |
+//! | `older_format` | keeps a folder of an earlier release as it is while an upgrade may roll back |
 //! | `closing` | releases it for an upgrade |
 //! | `writer` | the one way by which batches reach the engine |
 //! | `checkpoint` | a rewrite that stores only the changed keys |
@@ -12,6 +13,7 @@
 //! | `fetch` | reads cold keys with no shard held |
 //! | `fetch_pages` | the same for the pages of collections |
 //! | `loads` | what a request has loaded, and the budget for that |
+//! | `recount` | reads the old heads of keys that were overwritten without a read |
 //! | `disk_space` | compactions, and the reserve of the disk |
 //! | `spill` | moves keys to the engine while a file is loaded |
 
@@ -23,8 +25,11 @@ mod fetch;
 mod fetch_pages;
 mod grace;
 mod loads;
+mod old_snapshot;
+mod older_format;
 mod opening;
 mod pace;
+mod recount;
 mod spill;
 mod writer;
 
@@ -36,6 +41,7 @@ pub use loads::Loads;
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub use opening::{OpenedEngine, check_without_engine, open_engine};
 pub use pace::evicts_alike;
+pub use recount::ExactCounts;
 pub(crate) use spill::{spill, spill_bytes, whole_bytes_max};
 
 use checkpoint::PendingCheckpoint;
@@ -61,6 +67,9 @@ pub struct StorageEngine {
     state: Lock<EngineState>,
     load_turns: LoadTurns,
     load_budget: Arc<LoadBudget>,
+    /// How many [`ExactCounts`] live.
+    exact_counters: Arc<AtomicU64>,
+    has_older_format: AtomicBool,
     /// COMPACT has been sent, and the compaction has not begun.
     wants_compaction: AtomicBool,
     /// The disk has less room than the reserve.

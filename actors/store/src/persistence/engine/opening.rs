@@ -30,6 +30,7 @@ pub struct OpenedEngine {
     engine: Arc<dyn Engine>,
     view: Arc<dyn View>,
     root: Option<Root>,
+    has_older_format: bool,
 }
 
 impl OpenedEngine {
@@ -52,6 +53,8 @@ impl OpenedEngine {
             drops_rest_until_ns: 0.into(),
             load_turns: Default::default(),
             load_budget: Arc::default(),
+            exact_counters: Arc::default(),
+            has_older_format: self.has_older_format.into(),
             wants_compaction: false.into(),
             is_disk_short: false.into(),
             losses: Default::default(),
@@ -120,7 +123,13 @@ pub async fn open_engine(
     let opened = blocking::run(move || {
         let engine = opener(kind, &path, &options)?;
         let view = engine.view()?;
-        Ok(OpenedEngine { kind, engine, root: Root::read(&*view)?, view })
+        Ok(OpenedEngine {
+            kind,
+            engine,
+            root: Root::read(&*view)?,
+            has_older_format: Root::has_older_format(&*view)?,
+            view,
+        })
     });
     let opened = opened.await.map_err(|error| RecoveryError::Engine { folder: folder.clone(), error })?;
     match &opened.root {

@@ -34,6 +34,7 @@ pub(crate) async fn spill(store: &Store, engine: &StorageEngine, shards: &mut Ve
         while !shard.collect_changes(usize::MAX, &mut changes) {}
     }
     let mut writer = engine.writer.lock().await;
+    engine.leave_older_format(store);
     let stored = writer.store(engine, vec![changes], None).await?;
     writer.publish(engine, stored);
     let has_limit = store.configuration.current().config.max_memory_bytes > 0;

@@ -4,6 +4,7 @@ use super::delay::LoadDelay;
 use super::left_out::LeftOutKeys;
 use super::libraries::PendingLibraries;
 use super::origin::StreamOrigin;
+use super::pool::slice_sizes;
 use super::scripts::ReplayedScripts;
 use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
 use crate::persistence::Store;
@@ -246,9 +247,9 @@ impl<'a> Loader<'a> {
         if self.context.live.config.rdb_any_version {
             reader.take_any_version();
         }
-        if let Some(bytes) = whole_bytes_max(&self.context.live.config).filter(|_| self.unspilled_bytes.is_some()) {
-            reader.slice_values(bytes);
-        }
+        reader.slice_values(slice_sizes(
+            whole_bytes_max(&self.context.live.config).filter(|_| self.unspilled_bytes.is_some()),
+        ));
         Ok(reader)
     }
 
@@ -275,11 +276,11 @@ impl<'a> Loader<'a> {
                         expired += u64::from(is_new_key);
                         continue;
                     }
-                    match &raw.slice {
-                        Some(slice) => self.pool.insert_slice(&raw, slice, path).await?,
-                        None => self.pool.insert(&raw, path).await?,
+                    let bytes = raw.key.len().saturating_add(raw.unpacked_bytes);
+                    if let Some(huge) = self.pool.insert(raw, path).await? {
+                        self.pool.insert_huge(huge, reader.take_read_bytes(), path).await?;
                     }
-                    self.spill_after(raw.key.len().saturating_add(raw.unpacked_bytes)).await?;
+                    self.spill_after(bytes).await?;
                     if is_new_key {
                         keys += 1;
                         self.delay.linger(self.store).await;

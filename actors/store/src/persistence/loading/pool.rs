@@ -4,7 +4,7 @@
 //! workers have caught up and handed over their shards. The reader keeps them for a while, because such records usually come in
 //! runs.
 
-use super::worker::{BatchedKey, BatchedRecord, LoadBatch, LoadWorker, WorkerMessage};
+use super::worker::{BatchedKey, BatchedRecord, HugeKey, LoadBatch, LoadWorker, WorkerMessage};
 use super::{LoadContext, RecoveryError};
 use crate::shards::placement::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
@@ -16,7 +16,7 @@ use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, ShardSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::rdb::read::RawKey;
-use simurgh_storage::rdb::slice::ValueSlice;
+use simurgh_storage::rdb::slice::SliceSizes;
 use std::sync::Arc;
 
 /// A batch is sent when it reaches this many bytes or items.
@@ -26,6 +26,16 @@ const BATCH_ITEMS: usize = 4096;
 const QUEUE: usize = 4;
 /// How many records in a row must need one worker only before the workers get their shards back.
 const ALONE: u32 = 1000;
+
+/// A value or record of this size is not copied into a batch.
+const HUGE_BYTES: usize = 4 << 20;
+/// A larger collection comes in slices, which take longer to build.
+const WHOLE_BYTES_MAX: usize = 32 << 20;
+
+/// `for_pages` is where a storage engine wants slicing to begin.
+pub(super) fn slice_sizes(for_pages: Option<usize>) -> SliceSizes {
+    SliceSizes { whole_bytes_max: for_pages.unwrap_or(WHOLE_BYTES_MAX), is_for_pages: for_pages.is_some() }
+}
 
 /// The error that stopped a worker.
 pub(super) type WorkerFailure = Arc<Lock<Option<RecoveryError>>>;
@@ -140,23 +150,23 @@ impl WorkerPool {
         Ok(())
     }
 
-    /// Queues a key of a snapshot.
-    pub async fn insert(&mut self, raw: &RawKey<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
+    /// Queues a key of a snapshot. A huge one is returned for [`WorkerPool::insert_huge`], which does not copy it.
+    pub(super) async fn insert(&mut self, raw: RawKey<'_>, path: &Arc<str>) -> Result<Option<HugeKey>, RecoveryError> {
         if raw.database as usize >= self.context.layout.databases {
             let databases = self.context.layout.databases;
             return Err(RecoveryError::Databases { path: path.to_string(), offset: raw.offset, databases });
+        }
+        if let Some(slice) = &raw.slice {
+            self.all_shards().await?.insert_slice(&raw, slice, path)?;
+            return self.resume().await.map(|()| None);
         }
         let key = self.context.layout.hasher.key(&raw.key);
         let shard = self.context.layout.shard_of(&key);
         let index = shard % self.queues.len();
         let batch = &mut self.batches[index];
-        batch.path.get_or_insert_with(|| path.clone());
-        let start = batch.bytes.len();
-        batch.bytes.extend_from_slice(&raw.key);
-        batch.bytes.extend_from_slice(raw.value);
-        batch.entries.push(BatchedKey {
+        let entry = BatchedKey {
             hash: key.hash,
-            start,
+            start: batch.bytes.len(),
             key: raw.key.len(),
             value: raw.value.len(),
             shard,
@@ -165,22 +175,30 @@ impl WorkerPool {
             expire_at_ms: raw.expire_at_ms,
             access: raw.access,
             offset: raw.offset,
-        });
+        };
+        if raw.value.len() >= Knob::SharedString.or(HUGE_BYTES) {
+            return Ok(Some(HugeKey { entry, key: raw.key.into_owned() }));
+        }
+        batch.path.get_or_insert_with(|| path.clone());
+        batch.bytes.extend_from_slice(&raw.key);
+        batch.bytes.extend_from_slice(raw.value);
+        batch.entries.push(entry);
         if batch.bytes.len() >= BATCH_BYTES || batch.entries.len() >= Knob::LoadBatch.or(BATCH_ITEMS) {
             self.send_batch(index).await?;
         }
-        Ok(())
+        Ok(None)
     }
 
-    /// Adds a slice of a huge collection, once everything sent before is done.
-    pub async fn insert_slice(
+    /// Queues a key whose value is the end of `bytes`.
+    pub(super) async fn insert_huge(
         &mut self,
-        raw: &RawKey<'_>,
-        slice: &ValueSlice,
-        path: &str,
+        key: HugeKey,
+        bytes: Vec<u8>,
+        path: &Arc<str>,
     ) -> Result<(), RecoveryError> {
-        self.all_shards().await?.insert_slice(raw, slice, path)?;
-        self.resume().await
+        let index = key.entry.shard % self.queues.len();
+        self.send_batch(index).await?;
+        self.send(index, WorkerMessage::BuildHuge { key: Box::new(key), bytes, path: path.clone() }).await
     }
 
     /// Queues or runs a record.
@@ -195,7 +213,9 @@ impl WorkerPool {
         let placement = place(Command::Data(command), args, &self.context.layout);
         let (first_hash, shards) = (placement.first_hash(), placement.shards());
         let index = shards.iter().next().unwrap_or(0) % self.queues.len();
-        let has_one_worker = !shards.is_empty() && self.masks[index].covers(shards);
+        let bytes: usize = args.from(0).map(<[u8]>::len).sum();
+        // A huge record runs here, because a batch would copy it.
+        let has_one_worker = !shards.is_empty() && self.masks[index].covers(shards) && bytes < HUGE_BYTES;
         let record = BatchedRecord { command, database, offset, first_hash, arguments: 0..args.len() };
         match &mut self.alone {
             Some((_, 0)) if has_one_worker => self.resume().await?,
@@ -207,7 +227,7 @@ impl WorkerPool {
             None => return self.all_shards().await?.run_record(&record, args, path),
         }
         // Offsets in a batch are 32 bits wide, as in a record; so a large one begins a batch.
-        if args.from(0).map(<[u8]>::len).sum::<usize>() >= BATCH_BYTES {
+        if bytes >= BATCH_BYTES {
             self.send_batch(index).await?;
         }
         let batch = &mut self.batches[index];

@@ -9,8 +9,9 @@ use simurgh_protocol::command::{DataCommand, Origin};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::cold::Need;
-use simurgh_storage::rdb::read::{RawKey, build_value, refused};
+use simurgh_storage::rdb::read::{RawKey, ReadError, build_value, refused};
 use simurgh_storage::rdb::slice::ValueSlice;
+use simurgh_storage::rdb::value::huge::read_huge_value;
 use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
 use simurgh_storage::values::codec::cursor::RdbFault;
@@ -24,6 +25,8 @@ const AHEAD: usize = 12;
 pub(super) enum WorkerMessage {
     /// Apply this batch.
     Build(LoadBatch),
+    /// Build this key from the end of these bytes.
+    BuildHuge { key: Box<HugeKey>, bytes: Vec<u8>, path: Arc<str> },
     /// Reserve room for this many keys, counted over all shards.
     Expect { database: usize, keys: usize },
     /// Hand the shards over.
@@ -63,6 +66,12 @@ pub(super) struct BatchedKey {
     pub offset: u64,
 }
 
+/// A key whose value stays in the reader's buffer.
+pub(super) struct HugeKey {
+    pub entry: BatchedKey,
+    pub key: Vec<u8>,
+}
+
 /// A record: its arguments are ranges of the batch.
 pub(super) struct BatchedRecord {
     pub command: DataCommand,
@@ -82,6 +91,11 @@ impl Shards for WorkerShards {
     fn shard(&mut self, index: usize) -> &mut Shard {
         &mut self.shards[index / self.stride]
     }
+}
+
+fn load_options(context: &LoadContext) -> LoadOptions<'_> {
+    let (packing, hasher) = (&context.live.storage.packing, &context.layout.hasher);
+    LoadOptions { packing, hasher, string_bytes_max: simurgh_storage::LENGTH_MAX }
 }
 
 /// A worker.
@@ -125,6 +139,7 @@ impl LoadWorker {
         while let Some(job) = jobs.recv().await {
             let done = match job {
                 WorkerMessage::Build(batch) => self.build(&batch),
+                WorkerMessage::BuildHuge { key, bytes, path } => self.build_huge(&key, bytes, &path),
                 WorkerMessage::Expect { database, keys } => {
                     self.expect(database, keys);
                     Ok(())
@@ -165,7 +180,9 @@ impl LoadWorker {
             if let Some(ahead) = batch.entries.get(index + AHEAD) {
                 self.share.shard(ahead.shard).database(ahead.database as usize).prefetch_bucket(ahead.hash);
             }
-            self.insert(entry, &batch.bytes, path, now_ms)?;
+            let (key, rest) = batch.bytes[entry.start..].split_at(entry.key);
+            let built = build_value(entry.kind, &rest[..entry.value], entry.offset, &load_options(&self.context));
+            self.insert(entry, key, built, path, now_ms)?;
         }
         for record in &batch.records {
             let args = Args::new(&batch.bytes, &batch.ranges[record.arguments.clone()]);
@@ -174,14 +191,26 @@ impl LoadWorker {
         Ok(())
     }
 
-    fn insert(&mut self, entry: &BatchedKey, bytes: &[u8], path: &str, now_ms: i64) -> Result<(), RecoveryError> {
-        let (key, rest) = bytes[entry.start..].split_at(entry.key);
-        let loading = LoadOptions {
-            packing: &self.context.live.storage.packing,
-            hasher: &self.context.layout.hasher,
-            string_bytes_max: simurgh_storage::LENGTH_MAX,
-        };
-        let value = match build_value(entry.kind, &rest[..entry.value], entry.offset, &loading) {
+    fn build_huge(
+        &mut self,
+        HugeKey { entry, key }: &HugeKey,
+        bytes: Vec<u8>,
+        path: &str,
+    ) -> Result<(), RecoveryError> {
+        let start = bytes.len() - entry.value;
+        let built = read_huge_value(entry.kind, bytes, start, &load_options(&self.context));
+        self.insert(entry, key, built.map_err(|refusal| refused(refusal, entry.offset)), path, time::wall_ms())
+    }
+
+    fn insert(
+        &mut self,
+        entry: &BatchedKey,
+        key: &[u8],
+        built: Result<LoadedValue<'_>, ReadError>,
+        path: &str,
+        now_ms: i64,
+    ) -> Result<(), RecoveryError> {
+        let value = match built {
             Ok(value) => value,
             Err(error) if error.is_empty_value() => {
                 self.context.skipped.empty_key();
@@ -197,18 +226,15 @@ impl LoadWorker {
             return Err(RecoveryError::Repeated { path: path.to_owned(), offset: entry.offset });
         }
         let access = entry.access.field(self.context.storage.access, now_ms);
-        database.insert_loaded(&key, value, entry.expire_at_ms, access);
+        let codec = self.context.live.storage.packing.string_codec;
+        database.insert_entry(&key, value.into_entry(key.bytes, entry.expire_at_ms, access).compressed(codec));
         Ok(())
     }
 
     /// Adds a slice of a huge collection to its key. The worker has all shards.
     pub fn insert_slice(&mut self, raw: &RawKey<'_>, slice: &ValueSlice, path: &str) -> Result<(), RecoveryError> {
         let (context, offset, path) = (&self.context, raw.offset, || path.to_owned());
-        if raw.database as usize >= context.layout.databases {
-            return Err(RecoveryError::Databases { path: path(), offset, databases: context.layout.databases });
-        }
-        let (packing, hasher) = (&context.live.storage.packing, &context.layout.hasher);
-        let loading = LoadOptions { packing, hasher, string_bytes_max: simurgh_storage::LENGTH_MAX };
+        let (loading, hasher) = (load_options(context), &context.layout.hasher);
         let malformed = |refusal| RecoveryError::Base { path: path(), error: refused(refusal, offset) };
         let (key, failed) = (hasher.key(&raw.key), |error| RecoveryError::ColdKey { path: path(), offset, error });
         let database = self.share.shard(context.layout.shard_of(&key)).database_mut(raw.database as usize);

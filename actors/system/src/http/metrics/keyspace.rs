@@ -41,9 +41,10 @@ struct DatabaseTotals {
 
 impl DatabaseTotals {
     fn add(&mut self, database: &Database, now_ms: i64) {
-        self.keys += database.len();
-        self.expiring += database.expiring();
-        let ranks = (0..database.expiring()).step_by(database.expiring().div_ceil(TTL_SAMPLES).max(1));
+        let counts = database.counts_at_most();
+        self.keys += counts.keys;
+        self.expiring += counts.expiring;
+        let ranks = (0..counts.expiring).step_by(counts.expiring.div_ceil(TTL_SAMPLES).max(1));
         for at_ms in ranks.filter_map(|rank| database.nth_expiring(rank)?.expires_at()) {
             self.sampled_keys += 1;
             self.sampled_ttl_seconds += at_ms.saturating_sub(now_ms).max(0) as f64 / 1e3;
@@ -68,7 +69,7 @@ impl KeyspaceTotals {
     pub async fn gather(node: &Node) -> Option<Self> {
         let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
         let (mut totals, now_ms) = (Self { databases, ..Self::default() }, time::wall_ms());
-        let shards = &node.store.shards;
+        let (shards, _exact) = (&node.store.shards, node.store.prepare_figures().await);
         let left = read_each(shards, shards.all(), PATIENCE, |shard| totals.add(shard, now_ms)).await;
         left.is_empty().then_some(totals)
     }

@@ -19,7 +19,7 @@ const READ_ROOM_MAX: usize = 1 << 20;
 const BELIEVED_FACTOR: usize = 32;
 /// Room after a large argument for options such as `EX 60`, which would otherwise make the whole buffer move.
 const OPTIONS_ROOM: usize = 128;
-/// How long a connection reads nothing when the disk has fallen behind.
+/// How long a connection rests when the disk or a replica has fallen behind.
 const CONGESTED: Duration = Duration::from_millis(5);
 /// How much unwanted input is read at once.
 const DISCARDED_BYTES: usize = 16 * 1024;
@@ -90,6 +90,7 @@ impl Connection {
                     let is_idle = client.reply.is_empty() && client.reply.capacity() > kept_bytes;
                     if is_idle && !self.node.debug.keeps_reply_buffers.load(Relaxed) {
                         *client.reply.buffer() = Vec::new();
+                        client.reply.note_progress();
                     }
                     client.publish_output();
                     if client.reply.is_empty() && client.output.holds.is_empty() {
@@ -139,6 +140,27 @@ impl Connection {
         Poll::Pending
     }
 
+    /// No event marks the end of a congestion, so the connection looks again after a rest.
+    #[cold]
+    fn poll_again_soon<T>(&mut self, cx: &mut Context<'_>) -> Poll<T> {
+        let rest = self.rest.get_or_insert_with(|| Box::pin(time::sleep(CONGESTED)));
+        if rest.as_mut().poll(cx).is_ready() {
+            self.rest = None;
+            cx.waker().wake_by_ref();
+        }
+        Poll::Pending
+    }
+
+    /// Ready when `repl-throttle-bytes` lets the client go on. One that waits for a key is not held, because the end of its connection
+    /// must be seen before it gets an element.
+    #[cold]
+    pub(super) fn poll_throttle(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let pending = &mut self.client.as_mut().expect("the caller has looked").pending;
+        let is_blocked = pending.blocked.is_some();
+        pending.throttled.take_if(|wait| is_blocked || wait.is_over(&self.node.store.stream.throttle));
+        if pending.throttled.is_some() { self.poll_again_soon(cx) } else { Poll::Ready(()) }
+    }
+
     #[inline(never)]
     fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
         let client = self.client.as_mut().expect("the caller has looked");
@@ -149,19 +171,17 @@ impl Connection {
             return self.poll_discard(cx);
         }
         if self.node.store.is_congested() || client.output.outruns_group(&self.node.store.log) {
-            // No event marks the end of congestion, so poll.
-            let rest = self.rest.get_or_insert_with(|| Box::pin(time::sleep(CONGESTED)));
-            if rest.as_mut().poll(cx).is_ready() {
-                self.rest = None;
-                cx.waker().wake_by_ref();
-            }
-            return Poll::Pending;
+            return self.poll_again_soon(cx);
         }
         if client.must_pause() && client.incoming.pending_bytes() as u64 >= paused_input_max(&client.live().config) {
             return Poll::Pending;
         }
-        if client.pending.blocked.is_some() && client.incoming.pending_bytes() >= BLOCKED_INPUT_MAX {
-            return Poll::Pending;
+        // The end of the connection lies behind all its input, and must be seen before the client gets an element.
+        if client.pending.blocked.is_some()
+            && client.incoming.pending_bytes() >= BLOCKED_INPUT_MAX
+            && !limits::check_buffers(&self.node, client)
+        {
+            return Poll::Ready(ConnectionEvent::Broken);
         }
         if client.incoming.buffer.capacity() == 0 {
             lend_buffers(client);

@@ -66,6 +66,7 @@ impl Connection {
                 wait_for_aof(wait, self.client.as_mut().expect("a client waits at its connection")).await
             }
             Wait::Census(detail) => {
+                let _exact = Box::pin(self.node.store.prepare_figures()).await;
                 let census = Census::take(&self.node.store.shards, &self.node.last_visits, detail).await;
                 if let Some(client) = &mut self.client {
                     client.pending.census = Some(Box::new(census));

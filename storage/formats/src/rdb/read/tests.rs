@@ -1,5 +1,6 @@
 //! Files of real servers, every cut and every flipped bit (D10).
 
+use super::super::value::LoadedValue;
 use super::super::write::{RdbOrigin, RdbWriter};
 use super::*;
 use crate::fixture::Fixture;

@@ -67,6 +67,17 @@ pub(super) fn read(byte: u8, cursor: &mut Cursor<'_>, string_bytes_max: usize) -
     Ok(ExtensionValue::new(value))
 }
 
+/// The same from an input that has nothing but this value.
+pub(super) fn read_all(byte: u8, input: &mut dyn ValueInput) -> Result<ExtensionValue, ValueRefusal> {
+    let (is_module, malformed) = (byte == kind::MODULE_2, |_| RdbFault::Inconsistent);
+    let found = if is_module { module_type(ModuleType(input.length().map_err(malformed)?)) } else { native_type(byte) };
+    let value = (found.ok_or(ValueRefusal::Unknown(byte))?.load)(input).map_err(malformed)?;
+    if (is_module && input.length().map_err(malformed)? != tag::END) || input.remaining() > 0 {
+        return Err(RdbFault::Module.into());
+    }
+    Ok(ExtensionValue::new(value))
+}
+
 /// Skips a value of a type that has its own type byte.
 pub(crate) fn skip_native(
     extension: &ExtensionType,

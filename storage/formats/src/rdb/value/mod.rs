@@ -7,6 +7,7 @@
 
 pub(super) mod extension;
 pub(super) mod hash;
+pub mod huge;
 pub(crate) mod list;
 mod set;
 mod sorted_set;
@@ -21,6 +22,7 @@ use super::{TYPE_STRING, VERSION_WRITTEN};
 use crate::rdb::ziplist::Ziplist;
 use simurgh_extension::StoredForm;
 use simurgh_protocol::config::Packing;
+use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::write_length;
 use simurgh_values::codec::string::{Sink, read_string};
@@ -31,6 +33,7 @@ use simurgh_values::packed::listpack::Listpack;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::string::StringValue;
 use std::borrow::Cow;
+use std::sync::Arc;
 
 /// The type bytes, by the name that Redis's documents give the forms.
 pub(crate) mod kind {
@@ -100,6 +103,12 @@ impl LoadedValue<'_> {
     /// The entry that holds it.
     pub fn into_entry(self, key: &[u8], expires_at: Option<i64>, access: u32) -> Entry {
         match self {
+            Self::String(Cow::Owned(mut bytes)) if bytes.len() >= SHARED_BYTES_MIN => {
+                bytes.shrink_to_fit();
+                let buffer = Arc::new(bytes);
+                let value = StringValue::Bytes(&buffer);
+                Entry::received(key, value, value.encoding(), expires_at, access, &RequestBuffer::of(&buffer))
+            }
             Self::String(bytes) => {
                 let value = StringValue::from_bytes(&bytes);
                 Entry::new(key, value, value.encoding(), expires_at, access)

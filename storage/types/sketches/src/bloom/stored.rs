@@ -50,7 +50,7 @@ fn load_layer(pieces: &mut PieceReader<'_>) -> Result<Layer, LoadError> {
         bits: pieces.unsigned()?,
         power: narrow(pieces.unsigned()?)?,
     };
-    let array = Pages::from(&*pieces.string()?);
+    let array = pieces.pages()?;
     require(shape.is_valid(array.len() as u64))?;
     Ok(Layer { shape, array, items: pieces.unsigned()? })
 }

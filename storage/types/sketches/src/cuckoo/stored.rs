@@ -61,9 +61,9 @@ fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
     let mut layers = Vec::with_capacity(1);
     for buckets in geometry.buckets_of_layers().ok_or(LoadError::Invalid)? {
         require(pieces.unsigned()? == buckets)?;
-        let slots = pieces.string()?;
+        let slots = pieces.pages()?;
         require(buckets.checked_mul(bucket_size.into()) == Some(slots.len() as u64))?;
-        layers.push(Layer { buckets, bucket_size, slots: Pages::from(&*slots) });
+        layers.push(Layer { buckets, bucket_size, slots });
     }
     Ok(Box::new(Cuckoo { layers, items, deletions, max_iterations, expansion }))
 }

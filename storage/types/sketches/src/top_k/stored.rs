@@ -57,7 +57,7 @@ fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
         decay: pieces.double()?,
     };
     require(settings.is_valid())?;
-    let buckets = Pages::from(&*pieces.string()?);
+    let buckets = pieces.pages()?;
     require(settings.bucket_bytes(usize::MAX) == Ok(buckets.len()))?;
     let records = pieces.string()?.into_owned();
     require(records.len() as u64 == u64::from(settings.k) * RECORD_BYTES as u64)?;

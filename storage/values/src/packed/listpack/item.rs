@@ -1,6 +1,6 @@
 //! An element of a listpack. Like a string value, it is either an integer or bytes.
 
-use super::wire;
+use super::{search, wire};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Reply;
 
@@ -57,7 +57,7 @@ impl Item<'_> {
     pub fn same(&self, other: &Item<'_>) -> bool {
         match (self, other) {
             (Self::Int(one), Item::Int(other)) => one == other,
-            (Self::Bytes(one), Item::Bytes(other)) => one == other,
+            (Self::Bytes(one), Item::Bytes(other)) => search::is_equal(one, other),
             (Self::Int(number), Item::Bytes(text)) | (Self::Bytes(text), Item::Int(number)) => {
                 Item::from(*text) == Item::Int(*number)
             }

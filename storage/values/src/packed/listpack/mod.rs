@@ -15,6 +15,7 @@
 //! or a panic, but is memory-safe.
 
 mod item;
+mod search;
 #[cfg(test)]
 mod tests;
 mod wire;
@@ -244,20 +245,11 @@ impl Listpack {
     /// fields of a hash, 3 at those of one whose fields expire.
     #[must_use]
     pub fn find(&self, text: &[u8], stride: usize) -> Option<usize> {
-        self.find_from(FRONT, text, stride)
-    }
-
-    /// As [`Listpack::find`], from the element at `at` on; `at` may be the end.
-    #[must_use]
-    pub fn find_from(&self, at: usize, text: &[u8], stride: usize) -> Option<usize> {
-        let wanted = Item::from(text);
-        let mut iter = self.iter_from(at);
-        loop {
-            let at = iter.position();
-            if iter.next()?.same(&wanted) {
-                return Some(at);
-            }
-            iter.skip_elements(stride.saturating_sub(1));
+        let bytes = &self.as_bytes()[..self.end()];
+        if self.count().is_some_and(|count| search::is_worth_scanning(bytes, count, stride)) {
+            search::scan(bytes, text, stride)
+        } else {
+            search::walk(bytes, text, stride)
         }
     }
 
@@ -432,8 +424,7 @@ impl ListpackIter<'_> {
             if self.front >= self.back {
                 return passed;
             }
-            let length = wire::length(&self.bytes[self.front..]).expect("a position is an element's");
-            self.front += length + wire::backlen_length(length);
+            self.front = search::after(self.bytes, self.front);
         }
         count
     }

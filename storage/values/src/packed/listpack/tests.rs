@@ -402,3 +402,21 @@ proptest! {
         }
     }
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+    /// Few letters make texts recur, also inside other elements. Some of the letters look like heads and backlens.
+    #[test]
+    fn a_scan_finds_what_a_walk_finds(
+        model in prop::collection::vec(prop::collection::vec(prop::sample::select(&b"ab1\x02\x81\x82"[..]), 0..5), 120),
+        others in prop::collection::vec(prop::collection::vec(prop::sample::select(&b"ab1\x02\x81\x82"[..]), 1..6), 40),
+    ) {
+        let mut list = Listpack::new();
+        list.splice(list.end(), 0, &model.iter().map(|text| Item::from(&text[..])).collect::<Vec<_>>());
+        let bytes = &list.as_bytes()[..list.end()];
+        for (text, stride) in model.iter().chain(&others).zip([1, 2, 3].into_iter().cycle()) {
+            prop_assert!(super::search::is_worth_scanning(bytes, model.len(), stride));
+            prop_assert_eq!(list.find(text, stride), super::search::walk(bytes, text, stride));
+        }
+    }
+}

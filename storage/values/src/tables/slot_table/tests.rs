@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::entry::Encoding;
-use crate::string::StringValue;
+use crate::string::{StoredString, StringValue};
 use crate::tables::member::Field;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,7 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
     }
     let mut seen = BTreeMap::new();
     table.for_each(|entry| {
-        let StringValue::Int(value) = entry.string().unwrap() else { panic!("integers went in") };
+        let StoredString::Int(value) = entry.string().unwrap() else { panic!("integers went in") };
         let key = u16::from_be_bytes(entry.key().try_into().expect("two bytes"));
         assert!(seen.insert(key, value).is_none());
     });

@@ -190,6 +190,28 @@ impl<E: Element> SlotTable<E> {
         }
     }
 
+    /// Gives `with` up to `count` elements from the one with this rank on, and prefetches them. Those before are not read.
+    #[inline]
+    pub fn prefetch_ranks<'a>(&'a self, mut rank: usize, mut count: usize, mut with: impl FnMut(UnreadElement<'a, E>)) {
+        for bucket in self.buckets() {
+            let mut used = bucket.used();
+            if let Some(rest) = rank.checked_sub(used.count_ones() as usize) {
+                rank = rest;
+                continue;
+            }
+            (0..std::mem::take(&mut rank)).for_each(|_| used &= used - 1);
+            while used != 0 && count > 0 {
+                let word = bucket.words[used.trailing_zeros() as usize];
+                prefetch((word & ADDRESS) as *const u8);
+                with(UnreadElement { word, table: PhantomData });
+                (used, count) = (used & (used - 1), count - 1);
+            }
+            if count == 0 {
+                return;
+            }
+        }
+    }
+
     /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are leaked.
     pub fn drain(&mut self, mut with: impl FnMut(E)) {
         self.drain_hashed(|_, element| with(element));

@@ -1,0 +1,48 @@
+//! Tells the [throttle](simurgh_store::stream::throttle) how far the link to a replica has come, for as long as that replica is alive.
+
+use simurgh_kernel::time;
+use simurgh_store::stream::ChangeStream;
+use simurgh_store::stream::peers::seconds_since;
+
+/// Writers no longer wait for a replica that has neither taken nor applied anything for this long. It reports once a second.
+const STALL_SECONDS: u64 = 2;
+
+/// A link's part in `repl-throttle-bytes`.
+pub(super) struct LinkPace<'a> {
+    stream: &'a ChangeStream,
+    client: u64,
+    /// The offset that the throttle knows.
+    told: Option<u64>,
+    /// When the replica last reported a higher offset. On a slow link that is far more often than the socket has room again.
+    applied_ns: u64,
+}
+
+impl<'a> LinkPace<'a> {
+    pub fn new(stream: &'a ChangeStream, client: u64) -> Self {
+        Self { stream, client, told: None, applied_ns: 0 }
+    }
+
+    /// The link has taken the stream up to `offset`. With `None`, writers are not to wait for it.
+    pub fn tell(&mut self, offset: Option<u64>) {
+        if std::mem::replace(&mut self.told, offset) != offset {
+            self.stream.pace_for(self.client, offset);
+        }
+    }
+
+    pub fn note_applied(&mut self) {
+        self.applied_ns = time::monotonic_ns();
+    }
+
+    /// The socket has taken nothing of a pending write since `writing_since_ns`.
+    pub fn check_stall(&mut self, writing_since_ns: Option<u64>) {
+        if writing_since_ns.is_some_and(|since_ns| seconds_since(since_ns.max(self.applied_ns)) >= STALL_SECONDS) {
+            self.tell(None);
+        }
+    }
+}
+
+impl Drop for LinkPace<'_> {
+    fn drop(&mut self) {
+        self.tell(None);
+    }
+}
