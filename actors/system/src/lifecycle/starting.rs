@@ -4,7 +4,7 @@ use super::cold_timer::ColdTimer;
 use super::stop::Running;
 use super::supervisor::supervise;
 use super::{NodeOptions, StartError, core_count};
-use simurgh_kernel::actor::{Actor, ActorCell};
+use simurgh_kernel::actor::{Actor, ActorCell, ActorStatus};
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{Address, Listener};
@@ -145,8 +145,11 @@ async fn start_ring(node: Arc<Node>, core: usize) {
 
 fn spawn_supervised<A: Actor>(core: &Core, actor: A, arguments: A::Arguments, supervisor: ActorCell) {
     core.spawn(abort_on_panic(async move {
-        let started = Actor::spawn_linked(None, actor, arguments, supervisor).await;
-        started.expect("an actor without a name starts");
+        let started = Actor::spawn_linked(None, actor, arguments, supervisor.clone()).await;
+        // On a busy machine the supervisor can end before this thread runs. The task that waits for it stops the node.
+        if supervisor.get_status() < ActorStatus::Draining {
+            started.expect("an actor without a name starts");
+        }
     }));
 }
 
