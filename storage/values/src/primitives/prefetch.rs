@@ -17,3 +17,10 @@ pub fn prefetch(address: *const u8) {
     #[cfg(not(target_arch = "x86_64"))]
     let _ = address;
 }
+
+/// Begins to load all of `items`.
+#[inline]
+pub fn prefetch_slice<T>(items: &[T]) {
+    let start = items.as_ptr().cast::<u8>();
+    (0..size_of_val(items)).step_by(CACHE_LINE).for_each(|offset| prefetch(start.wrapping_add(offset)));
+}

@@ -13,7 +13,11 @@
 //! memory) only where scores are equal, and in the last leaf. A full leaf first gives to a neighbour that has room; only then is
 //! it split, at its end when that is where the item goes, so that rising and falling scores leave full leaves behind.
 
-use crate::primitives::prefetch::prefetch;
+mod range;
+
+pub use range::RankRange;
+
+use crate::primitives::prefetch::{prefetch, prefetch_slice};
 use std::ops::Range;
 
 /// Items of a leaf: 512 bytes of pointers.
@@ -24,11 +28,18 @@ const FAN: usize = 32;
 const ROOM_MIN: usize = LEAF / 8;
 /// How many ranks are looked up together.
 const PATHS: usize = 16;
+/// A smaller tree is likely to be in the processor's cache, where prefetching only costs time.
+const UNCACHED_ITEMS_MIN: usize = 16 * 1024;
+/// A search in an uncached leaf has two rounds, each of which reads up to this many items at once.
+const PROBES: usize = LEAF.isqrt();
 
 /// An item of the tree.
 pub trait Ranking: Copy {
     /// The primary sort key. It is never NaN and does not change while the item is in the tree.
     fn score(self) -> f64;
+
+    /// Begins to load what [`Ranking::score`] reads.
+    fn prefetch(self) {}
 }
 
 enum TreeNode<T> {
@@ -180,12 +191,18 @@ impl<T: Ranking> Ranked<T> {
     /// The last item.
     #[must_use]
     pub fn last(&self) -> Option<T> {
-        self.nth(self.len.wrapping_sub(1))
+        let mut branch = self.root.0.last()?;
+        loop {
+            match &branch.node {
+                TreeNode::Leaf(items) => return items[..branch.count].last().copied(),
+                TreeNode::Inner(next) => branch = next.0.last()?,
+            }
+        }
     }
 
     /// How many items `is_before` holds for. It must hold for all items up to some rank, and for none from there on.
     pub fn partition_point(&self, mut is_before: impl FnMut(f64, T) -> bool) -> usize {
-        let (mut inner, mut rank) = (&self.root, 0);
+        let (mut inner, mut rank, is_cached) = (&self.root, 0, self.len < UNCACHED_ITEMS_MIN);
         loop {
             let after = inner.0.partition_point(|branch| is_before(branch.score, branch.first));
             let Some((last, skipped)) = inner.0[..after].split_last() else { return rank };
@@ -193,9 +210,17 @@ impl<T: Ranking> Ranked<T> {
             match &last.node {
                 // The first is known to be before.
                 TreeNode::Leaf(items) => {
-                    return rank + 1 + items[1..last.count].partition_point(|item| is_before(item.score(), *item));
+                    let (rest, is_before) = (&items[1..last.count], |item: &T| is_before(item.score(), *item));
+                    let place =
+                        if is_cached { rest.partition_point(is_before) } else { search_uncached(rest, is_before) };
+                    return rank + 1 + place;
                 }
-                TreeNode::Inner(next) => inner = next,
+                TreeNode::Inner(next) => {
+                    inner = next;
+                    if !is_cached && inner.0[0].is_leaf() {
+                        prefetch_slice(&inner.0);
+                    }
+                }
             }
         }
     }
@@ -203,49 +228,20 @@ impl<T: Ranking> Ranked<T> {
     /// The items of these ranks, in order; may be taken from both ends.
     #[must_use]
     pub fn range(&self, ranks: Range<usize>) -> RankRange<'_, T> {
-        let to = ranks.end.min(self.len);
-        RankRange { tree: self, ranks: ranks.start.min(to)..to, front: [].iter(), back: [].iter() }
+        RankRange::new(self, ranks)
     }
 }
 
-/// Items of a range of ranks.
-pub struct RankRange<'a, T: Ranking> {
-    tree: &'a Ranked<T>,
-    /// The ranks that are still to come.
-    ranks: Range<usize>,
-    front: std::slice::Iter<'a, T>,
-    back: std::slice::Iter<'a, T>,
+/// As `partition_point` of the items. A bisection would wait for six loads in a row, and this waits for two.
+fn search_uncached<T: Ranking>(items: &[T], mut is_before: impl FnMut(&T) -> bool) -> usize {
+    prefetch_slice(items);
+    let (groups, _) = items.as_chunks::<PROBES>();
+    groups.iter().for_each(|[.., last]| last.prefetch());
+    let start = PROBES * groups.partition_point(|[.., last]| is_before(last));
+    let group = &items[start..items.len().min(start + PROBES - 1)];
+    group.iter().for_each(|item| item.prefetch());
+    start + group.partition_point(is_before)
 }
-
-impl<T: Ranking> Iterator for RankRange<'_, T> {
-    type Item = T;
-
-    fn next(&mut self) -> Option<T> {
-        let rank = self.ranks.next()?;
-        if self.front.as_slice().is_empty() {
-            let (leaf, at) = self.tree.leaf(rank);
-            self.front = leaf[at..].iter();
-        }
-        self.front.next().copied()
-    }
-
-    fn size_hint(&self) -> (usize, Option<usize>) {
-        self.ranks.size_hint()
-    }
-}
-
-impl<T: Ranking> DoubleEndedIterator for RankRange<'_, T> {
-    fn next_back(&mut self) -> Option<T> {
-        let rank = self.ranks.next_back()?;
-        if self.back.as_slice().is_empty() {
-            let (leaf, at) = self.tree.leaf(rank);
-            self.back = leaf[..=at].iter();
-        }
-        self.back.next_back().copied()
-    }
-}
-
-impl<T: Ranking> ExactSizeIterator for RankRange<'_, T> {}
 
 impl<T: Ranking> Branch<T> {
     fn of(inner: Inner<T>) -> Self {

@@ -153,6 +153,11 @@ impl Ranking for Handle {
         // SAFETY: `Handle::of` requires a live element at every use, and the view ends here.
         unsafe { self.view() }.score()
     }
+
+    #[inline]
+    fn prefetch(self) {
+        self.0.prefetch();
+    }
 }
 
 /// Members with scores, found by member and by rank. Members of equal score are in the order of their bytes.

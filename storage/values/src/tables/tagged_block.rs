@@ -7,6 +7,7 @@
 //! owned by one element, which knows `size` from the pointer's bits and the block's own first bytes.
 #![allow(unsafe_code)]
 
+use crate::primitives::prefetch::prefetch;
 use crate::tables::element::Element;
 use simurgh_extension::size_class;
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error};
@@ -70,6 +71,12 @@ impl TaggedBlock {
     #[inline]
     fn base(self) -> *mut u8 {
         self.0.as_ptr().wrapping_sub(usize::from(self.tag()))
+    }
+
+    /// Begins to load the start of the block.
+    #[inline]
+    pub fn prefetch(self) {
+        prefetch(self.0.as_ptr());
     }
 
     /// Bytes of the block.

@@ -126,3 +126,21 @@ fn shedding_drops_a_bounded_part_at_a_time() {
     }
     assert!(tree.is_empty());
 }
+
+#[test]
+fn the_search_of_an_uncached_leaf_finds_every_place() {
+    let items: Vec<_> = (0..LEAF as u32).map(|number| RankedItem(1.0, number)).collect();
+    for (length, place) in (0..=LEAF).flat_map(|length| (0..=length).map(move |place| (length, place))) {
+        assert_eq!(search_uncached(&items[..length], |item| (item.1 as usize) < place), place, "of {length}");
+    }
+}
+
+#[test]
+#[cfg_attr(miri, ignore = "too many items")]
+fn an_uncached_tree_finds_every_rank() {
+    let mut tree = Ranked::default();
+    let count = UNCACHED_ITEMS_MIN as u32 * 2;
+    (0..count).for_each(|number| insert_in_order(&mut tree, RankedItem(f64::from(number * 7919 % count), 0)));
+    assert!((0..=count).all(|rank| tree.partition_point(|score, _| score < f64::from(rank)) == rank as usize));
+    assert_eq!(tree.last(), Some(RankedItem(f64::from(count - 1), 0)));
+}
