@@ -5,6 +5,7 @@
 //! list. If hash fields were used, the outcome is recorded instead, because fields can expire. So it is after BY with
 //! ALPHA, whose ties Redis and Valkey leave in another order.
 
+mod lookup;
 mod options;
 mod order;
 mod pattern;
@@ -13,6 +14,7 @@ mod tests;
 
 use crate::context::Context;
 use crate::work_budget::WorkBudget;
+use lookup::PatternValues;
 use options::SortOptions;
 use pattern::SortPattern;
 use simurgh_keyspace::notify::Class;
@@ -90,6 +92,7 @@ fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> 
 /// Answers with the elements, or with what GET finds for each.
 fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
     cx.reply.array(elements.len() * options.get.len().max(1));
+    let mut columns: Vec<_> = options.get.iter().map(|pattern| PatternValues::new(pattern, elements)).collect();
     for element in elements {
         if cx.reply.is_stopped() {
             return;
@@ -97,11 +100,11 @@ fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>)
         if options.get.is_empty() {
             cx.reply.bulk(element);
         }
-        for pattern in &options.get {
-            match pattern.look_up(cx, element) {
-                Some(value) => cx.reply.bulk(&value),
-                None => cx.reply.null(),
-            }
+        for column in &mut columns {
+            column.with_next(cx, |value, reply| match value {
+                Some(value) => reply.bulk(value),
+                None => reply.null(),
+            });
         }
     }
 }
@@ -115,10 +118,13 @@ fn store(
 ) -> Result<(), CommandError> {
     let mut budget = WorkBudget::of(cx);
     let mut found = Vec::new();
-    for (element, pattern) in elements.iter().flat_map(|element| options.get.iter().map(move |it| (element, it))) {
-        let value = pattern.look_up(cx, element).unwrap_or_default();
-        budget.take(size_of::<Vec<u8>>() + value.len())?;
-        found.push(value.into_owned());
+    let mut columns: Vec<_> = options.get.iter().map(|pattern| PatternValues::new(pattern, elements)).collect();
+    for _ in elements {
+        for column in &mut columns {
+            let value = column.with_next(cx, |value, _| value.unwrap_or_default().to_vec());
+            budget.take(size_of::<Vec<u8>>() + value.len())?;
+            found.push(value);
+        }
     }
     let stored = if options.get.is_empty() { elements } else { &found };
     let limit = ListLimit::new(&cx.settings.packing);

@@ -1,10 +1,11 @@
 //! SORT's comparison: numeric or lexical, on the element or on its BY value.
 
+use super::lookup::PatternValues;
 use super::options::SortOptions;
+use super::pattern::SortPattern;
 use crate::context::Context;
 use crate::work_budget::WorkBudget;
 use simurgh_protocol::CommandError;
-use std::borrow::Cow;
 use std::cmp::Ordering;
 
 /// Sorts the elements as the options say.
@@ -18,21 +19,17 @@ pub(super) fn sort(
         (true, None) => Ok(by_text(elements, options.is_descending)),
         (true, Some(pattern)) => {
             let mut budget = WorkBudget::of(cx);
-            let weight = |element: &[u8]| {
-                pattern.look_up(cx, element).filter(|text| budget.take(text.len()).is_ok()).map(Cow::into_owned)
-            };
-            let weighed = weighed(elements, weight);
+            let weights = weights(cx, pattern, &elements, |text| {
+                text.filter(|text| budget.take(text.len()).is_ok()).map(<[u8]>::to_vec)
+            });
             budget.take(0)?;
             // Missing weights sort first.
-            Ok(ordered(weighed, options.is_descending, Option::cmp))
+            Ok(ordered(weights, elements, options.is_descending, Option::cmp))
         }
         (false, by) => {
             let mut is_number = true;
-            let weighed = weighed(elements, |element| {
-                let weight = match by {
-                    Some(pattern) => pattern.look_up(cx, element).map_or(Some(0.0), |text| number(&text)),
-                    None => number(element),
-                };
+            let weights = weights(cx, by.as_ref().unwrap_or(&SortPattern::Element), &elements, |text| {
+                let weight = text.map_or(Some(0.0), number);
                 is_number &= weight.is_some();
                 weight.unwrap_or(0.0)
             });
@@ -40,13 +37,21 @@ pub(super) fn sort(
                 return Err(CommandError::Text("ERR One or more scores can't be converted into double"));
             }
             // Zero equals minus zero, and NaN was refused earlier.
-            Ok(ordered(weighed, options.is_descending, |one, other| one.partial_cmp(other).unwrap_or(Ordering::Equal)))
+            let compare = |one: &f64, other: &f64| one.partial_cmp(other).unwrap_or(Ordering::Equal);
+            Ok(ordered(weights, elements, options.is_descending, compare))
         }
     }
 }
 
-fn weighed<W>(elements: Vec<Vec<u8>>, mut weight: impl FnMut(&[u8]) -> W) -> Vec<(W, Vec<u8>)> {
-    elements.into_iter().map(|element| (weight(&element), element)).collect()
+/// What `weigh` makes of the pattern's value for each element.
+fn weights<W>(
+    cx: &mut Context<'_>,
+    pattern: &SortPattern<'_>,
+    elements: &[Vec<u8>],
+    mut weigh: impl FnMut(Option<&[u8]>) -> W,
+) -> Vec<W> {
+    let mut values = PatternValues::new(pattern, elements);
+    elements.iter().map(|_| values.with_next(cx, |value, _| weigh(value))).collect()
 }
 
 /// Sorts by the elements' own texts.
@@ -72,15 +77,19 @@ fn until_zero(text: &[u8]) -> &[u8] {
 
 /// Sorts by weight, and by text where the weights are equal.
 fn ordered<W>(
-    mut weighed: Vec<(W, Vec<u8>)>,
+    weights: Vec<W>,
+    mut elements: Vec<Vec<u8>>,
     is_descending: bool,
     compare: impl Fn(&W, &W) -> Ordering,
 ) -> Vec<Vec<u8>> {
-    weighed.sort_unstable_by(|one, other| compare(&one.0, &other.0).then_with(|| one.1.cmp(&other.1)));
+    // An index is a third of the size of an element, so it moves faster.
+    let mut weighed: Vec<(W, usize)> = weights.into_iter().zip(0..).collect();
+    weighed
+        .sort_unstable_by(|one, other| compare(&one.0, &other.0).then_with(|| elements[one.1].cmp(&elements[other.1])));
     if is_descending {
         weighed.reverse();
     }
-    weighed.into_iter().map(|(_, element)| element).collect()
+    weighed.into_iter().map(|(_, index)| std::mem::take(&mut elements[index])).collect()
 }
 
 /// A text as a number, as SORT reads one: none is 0, one too large is infinite, one too small 0. It ends at a zero byte.

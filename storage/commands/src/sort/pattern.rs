@@ -4,8 +4,6 @@
 use crate::context::Context;
 use simurgh_keyspace::cold::Need;
 use simurgh_protocol::CommandError;
-use simurgh_values::collection::Collection;
-use std::borrow::Cow;
 
 /// A pattern, taken apart.
 pub(super) enum SortPattern<'a> {
@@ -47,35 +45,6 @@ impl<'a> SortPattern<'a> {
     pub fn load(&self, cx: &mut Context<'_>, elements: &[Vec<u8>]) -> Result<(), CommandError> {
         let (Self::Key { before, after, .. }, Some(_)) = (self, &cx.layout.tier) else { return Ok(()) };
         elements.iter().try_for_each(|element| cx.load(&cx.key(&[before, &element[..], after].concat()), Need::Value))
-    }
-
-    /// The pattern's value for this element.
-    pub fn look_up<'e>(&self, cx: &mut Context<'_>, element: &'e [u8]) -> Option<Cow<'e, [u8]>> {
-        let (before, after, field) = match self {
-            Self::Element => return Some(Cow::Borrowed(element)),
-            Self::Nothing => return None,
-            Self::Key { before, after, field } => (before, after, field),
-        };
-        let name = [before, element, after].concat();
-        let (key, now_ms) = (cx.key(&name), cx.expiry_clock());
-        if let Some(field) = field {
-            crate::hash::forget_read(cx, &key, std::iter::once(*field));
-        }
-        let entry = cx.read(&key)?;
-        let value = match field {
-            None => entry.string().ok()?.with_text(<[u8]>::to_vec),
-            Some(field) => match &*entry.collection()? {
-                Collection::Hash(hash) => hash.get(field, now_ms)?.value.to_vec(),
-                Collection::List(_)
-                | Collection::Set(_)
-                | Collection::SortedSet(_)
-                | Collection::Stream(_)
-                | Collection::Extension(_) => {
-                    return None;
-                }
-            },
-        };
-        Some(Cow::Owned(value))
     }
 }
 
