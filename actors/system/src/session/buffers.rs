@@ -11,6 +11,8 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Room that a read should find, in bytes.
 const READ_ROOM: usize = 16 * 1024;
 const READ_ROOM_UNAUTHENTICATED: usize = 1024;
+/// A client that fills its buffer gets so many times that room. Each read costs a system call, and so does the write of its replies.
+const WIDENING: usize = 3;
 /// Buffers of requests and replies up to this size are kept for the core's next connection.
 const POOLED_BYTES_MAX: usize = 256 * 1024;
 /// How many of each a core keeps.
@@ -30,6 +32,16 @@ thread_local! {
 /// The minimum room for a read. It is small before authentication, to bound the memory of unknown clients.
 pub(crate) fn read_room(client: &Client) -> usize {
     if client.session.authenticated { Knob::ReadRoom.or(READ_ROOM) } else { READ_ROOM_UNAUTHENTICATED }
+}
+
+/// Makes room for longer reads, for a client that sends more than one read takes. A large argument gets room of its own size.
+#[cold]
+pub(crate) fn widen_buffer(client: &mut Client) {
+    let room = read_room(client);
+    if client.session.authenticated && client.incoming.wanted_room() <= room {
+        let buffer = &mut client.incoming.buffer;
+        buffer.reserve_exact((WIDENING * room).saturating_sub(buffer.len()));
+    }
 }
 
 /// Gives an idle client buffers to read into.

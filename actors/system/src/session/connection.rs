@@ -63,6 +63,7 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         client: Some(client),
         at_end: false,
         has_read: false,
+        has_filled_buffer: false,
         turn_bytes: 0,
         turn: ConnectionTurn::default(),
         out_total: 0,
@@ -113,6 +114,8 @@ struct Connection {
     at_end: bool,
     /// The latest attempt to read brought bytes.
     has_read: bool,
+    /// The latest read has used all its room, so the socket probably has more.
+    has_filled_buffer: bool,
     /// The bytes read since the connection last yielded because of its input.
     turn_bytes: usize,
     turn: ConnectionTurn,

@@ -1,7 +1,7 @@
 //! A connection's reads and writes, and the limits on how much it reads ahead.
 
 use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
-use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
+use crate::session::buffers::{lend_buffers, read_room, take_buffers_back, widen_buffer};
 use crate::session::limits;
 use simurgh_kernel::net::AsyncWrite;
 use simurgh_kernel::{core, time};
@@ -187,6 +187,9 @@ impl Connection {
             lend_buffers(client);
         }
         let least = read_room(client);
+        if std::mem::take(&mut self.has_filled_buffer) {
+            widen_buffer(client);
+        }
         let incoming = &mut *client.incoming;
         let missing = incoming.wanted_room();
         make_room(&mut incoming.buffer, missing, least);
@@ -206,6 +209,7 @@ impl Connection {
             Poll::Ready(Ok(0)) | Poll::Ready(Err(_)) => Poll::Ready(ConnectionEvent::Broken),
             Poll::Ready(Ok(count)) => {
                 (self.has_read, self.turn_bytes) = (true, self.turn_bytes + count);
+                self.has_filled_buffer = client.incoming.buffer.len() == client.incoming.buffer.capacity();
                 self.node.stats.total_net_input_bytes.add(count as u64);
                 self.node.stats.total_reads_processed.add(1);
                 // Only this connection writes the counter.
