@@ -1,6 +1,5 @@
 """Reads a workload of Redis's benchmark specification, and shrinks it for a machine with two processors."""
 
-import re
 import shlex
 from dataclasses import dataclass
 from pathlib import Path
@@ -50,11 +49,6 @@ class MemtierLoad:
     # All requests of a load that ends by itself.
     requests: int
     is_paced: bool
-
-    @property
-    def blocks(self) -> bool:
-        """Whether it waits without a timeout for what another load brings."""
-        return any(re.search(r"^(BLPOP|BRPOP|BZPOP\w+) .* 0$| BLOCK 0 ", word) for word in self.words)
 
     @classmethod
     def shrunk(cls, text: str, keys_max: int) -> "MemtierLoad":
