@@ -152,7 +152,7 @@ fn reading_a_large_collection_leaves_most_other_keys_in_memory() {
         ask(&mut client, &format!("LRANGE list {first} {}", first + 999));
         let before = info_number(&mut client, "engine_cold_reads");
         assert_filled(&mut client, HOT_KEYS, 1000);
-        cold_reads = info_number(&mut client, "engine_cold_reads") - before;
+        cold_reads += info_number(&mut client, "engine_cold_reads") - before;
     }
-    assert!(cold_reads < HOT_KEYS as u64 / 5, "{cold_reads}");
+    assert!(cold_reads < 40 * HOT_KEYS as u64 / 5, "{cold_reads} in 40 rounds");
 }

@@ -19,6 +19,10 @@ use std::sync::atomic::Ordering::Relaxed;
 /// A pass frees this share of the limit beyond what it must, so that not every request begins one.
 const MARGIN_SHARE: usize = 256;
 const MARGIN_BYTES_MAX: usize = 64 << 10;
+/// Memory may exceed the limit by this share of it while a large shard is busy.
+const AWAITED_SHARE: usize = 8;
+/// Dropped values that wait for the thread that frees them may take this share of the limit.
+const DISCARDED_SHARE: u64 = 4;
 /// The steps in one hold of a shard.
 const STEPS_PER_HOLD: usize = 4;
 /// The most holds in one pass: about a millisecond.
@@ -40,9 +44,11 @@ pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, live: &Live, m
     let (mut holds, mut in_vain) = (0, 0);
     let mut busy = ShardSet::EMPTY;
     // A request's pages are pinned only until it has run. Others need not make room for them meanwhile.
-    let tolerated = max.saturating_add(engine.pinned_load_bytes());
-    let is_too_full = |in_vain: usize| gauge.used() > target_bytes(if in_vain == 0 { max } else { tolerated });
-    while is_too_full(in_vain) && holds < HOLDS_MAX && in_vain <= store.layout.shards {
+    let mut tolerated = max.saturating_add(engine.pinned_load_bytes());
+    while gauge.used() > target_bytes(if in_vain == 0 { max } else { tolerated })
+        && holds < HOLDS_MAX
+        && in_vain <= store.layout.shards
+    {
         // If all shards gave up equally much, one with a large collection would grow until the others were empty.
         let index = if in_vain == 0 {
             gauge.draw_shard_by_size()
@@ -51,6 +57,10 @@ pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, live: &Live, m
         };
         let dropped = store.shards.try_hold_one(index).map(|mut held| drop_from(store, live, held.get(index)));
         if dropped.is_none() {
+            // Nor do they make the room of a large shard that is busy for a moment. It will give up its own entries.
+            if busy.is_empty() {
+                tolerated = tolerated.saturating_add(gauge.bytes_above_average(index).min(max / AWAITED_SHARE));
+            }
             busy.insert(index);
         }
         (holds, in_vain) = if dropped == Some(true) { (holds + 1, 0) } else { (holds, in_vain + 1) };
@@ -89,7 +99,9 @@ fn drop_from(store: &Arc<Store>, live: &Live, shard: &mut Shard) -> bool {
     let steps = if live.config.max_memory_bytes < 1 << 20 { 1 } else { STEPS_PER_HOLD };
     let dropped: usize = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
     store.memory.publish(shard);
-    if !discarded.is_empty() {
+    // If that thread is late, the values are freed here, so that further loads wait for it.
+    let waiting_bytes = || store.memory.transient.usage(time::monotonic_ns()).discarded_bytes as u64;
+    if !discarded.is_empty() && waiting_bytes() <= live.config.max_memory_bytes / DISCARDED_SHARE {
         store.discard(discarded);
     }
     dropped > 0

@@ -203,6 +203,12 @@ impl Gauge {
         self.published.iter().position(is_drawn).unwrap_or(0)
     }
 
+    /// By how much the published size of shard `index` exceeds the average.
+    pub fn bytes_above_average(&self, index: usize) -> usize {
+        let average = self.keyspace.load(Ordering::Relaxed) / self.published.len();
+        self.published[index].load(Ordering::Relaxed).saturating_sub(average)
+    }
+
     /// Whether shard `index` had at least this stock when it last published.
     pub fn has_stock(&self, index: usize, least: Stock) -> bool {
         self.stocks[index].load(Ordering::Relaxed) >= least as u8
