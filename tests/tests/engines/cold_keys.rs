@@ -96,7 +96,10 @@ fn cold_keys_and_fields_expire_by_the_timer_with_their_events() {
         ask_ok(&mut client, command);
     }
     cool(&mut client);
-    ask_ok(&mut client, "PERSIST extended");
+    // A slow disk may have taken the three seconds. An import source still sees the key.
+    ask_ok(&mut client, "CONFIG SET import-mode yes");
+    ask_ok(&mut client, "CLIENT IMPORT-SOURCE ON");
+    assert_eq!(ask(&mut client, "PERSIST extended"), "1");
     client = restart(&mut server);
     wait_until("the end of all expiring keys", || ask(&mut client, "DBSIZE") == "2");
     wait_for_info(&mut client, "expired_subkeys", "1");

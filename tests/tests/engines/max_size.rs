@@ -25,9 +25,13 @@ fn beyond_engine_max_size_the_policy_evicts_cold_keys() {
         cool(&mut client);
         ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
         wait_until(policy, || info_number(&mut client, "engine_data_bytes") <= 2 << 20);
-        let (kept, evicted) =
-            (ask(&mut client, "DBSIZE").parse::<u64>().unwrap(), info_number(&mut client, "evicted_keys"));
-        assert!(kept + evicted == 4000 && kept > 1700, "{policy}: {kept} kept, {evicted} evicted");
+        // The round may still be evicting its margin.
+        let mut kept = 0;
+        wait_until("each key is either kept or evicted", || {
+            kept = ask(&mut client, "DBSIZE").parse().unwrap();
+            kept + info_number(&mut client, "evicted_keys") == 4000
+        });
+        assert!(kept > 1700, "{policy}: {kept} kept");
         if policy.starts_with("volatile") {
             assert_filled(&mut client, 1000, 1000);
         }

@@ -18,6 +18,8 @@ fn counts_are_exact_at_once_after_cold_keys_of_any_type_were_overwritten() {
     assert!(ask(&mut client, "SET key:0 refused EX -1").contains("invalid expire time"));
     assert_filled(&mut client, 1, 600);
     fill(&mut client, 400, 10);
+    // INFO waits only half a second for a slow disk.
+    assert_eq!(ask(&mut client, "DBSIZE"), "403");
     assert!(info(&mut client, "db0").starts_with("keys=403,expires=0,"));
 
     checkpoint(&mut client);

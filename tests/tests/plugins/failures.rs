@@ -38,7 +38,8 @@ fn a_failure_in_webassembly_changes_no_value() {
 
 #[test]
 fn a_failure_in_lua_changes_no_value() {
-    let (_server, mut client) = server_with("");
+    // On a slow processor, the default fuel would end before the other limits.
+    let (_server, mut client) = server_with("--plugin-fuel 100000000");
     for (body, error) in [
         ("error('mine')", "mine"),
         ("while true do pcall(function() while true do end end) end", "plugin-fuel"),

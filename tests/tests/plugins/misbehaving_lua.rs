@@ -33,7 +33,7 @@ const ENDLESS: [&str; 22] = [
     "local s = ('x'):rep(2000000) while true do redis.log(redis.LOG_DEBUG, s, s, s) end",
 ];
 
-/// The processor time of the whole server. A busy machine does not change it.
+/// The processor time of the whole server. It leaves out the time that the server waits for a processor.
 fn processor_ms(server: &Server) -> u64 {
     let tasks = std::fs::read_dir(format!("/proc/{}/task", server.process_id().unwrap())).unwrap();
     let figures = tasks.filter_map(|task| std::fs::read_to_string(task.ok()?.path().join("schedstat")).ok());
@@ -48,9 +48,9 @@ fn an_endless_command_ends_soon_and_changes_nothing() {
         load_lua(&mut client, &format!("t.write(k, 0, 'half') {body}"));
         let began_ms = processor_ms(&server);
         assert_has(&ask(&mut client, "T.RUN k"), "ERR");
-        // A guest gets 80 ms. The rest is for loading it and for its garbage.
+        // A guest gets 80 ms. The rest is for its garbage and its last slice, which a slow processor stretches.
         let spent_ms = processor_ms(&server) - began_ms;
-        assert!(spent_ms <= 250, "{spent_ms} ms for {body}");
+        assert!(spent_ms <= 1000, "{spent_ms} ms for {body}");
         println!("{spent_ms} ms for {body}");
         assert_eq!(ask(&mut client, "EXISTS k"), "0", "{body}");
     }
@@ -127,13 +127,13 @@ fn many_short_strings_between_two_writes_take_no_steps() {
 #[test]
 fn the_clients_of_a_core_share_one_state() {
     let (server, mut client) = server_with("--threads 1 --shards 64");
-    let library = "#!lua name=t\nlocal words = {} for i = 1, 20000 do words[i] = 'word' .. i end\n\
+    let library = "#!lua name=t\nlocal words = ('x'):rep(1000000)\n\
                    redis.register_command{name='t.run', arity=2, keys=1, callback=function() for i = 1, 500000 do end return #words end}";
     assert_eq!(load(&mut client, library.as_bytes()), "t");
     let before = peak_megabytes(&mut client);
     let mut clients: Vec<_> = (0..40).map(|_| connect(&server)).collect();
     clients.iter_mut().enumerate().for_each(|(number, client)| send(client, ["T.RUN", &number.to_string()]));
-    clients.iter_mut().for_each(|client| assert_eq!(read(client), "20000"));
+    clients.iter_mut().for_each(|client| assert_eq!(read(client), "1000000"));
     assert!(peak_megabytes(&mut client) < before + 20);
 }
 

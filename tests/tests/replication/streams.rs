@@ -129,10 +129,10 @@ fn a_claim_waits_while_writes_are_refused() {
     let mut primary = Peer::ours("");
     run(&mut primary, "XADD x 1 f v;XGROUP CREATE x g 0;XREADGROUP GROUP g first STREAMS x >");
     let mut waiter = connect(&primary.server);
-    send(&mut waiter, "XREADGROUP GROUP g second BLOCK 0 CLAIM 1000 STREAMS x >");
+    send(&mut waiter, "XREADGROUP GROUP g second BLOCK 0 CLAIM 5000 STREAMS x >");
     wait_until("it blocks", || primary.ask("INFO clients").contains("blocked_clients:1"));
     run(&mut primary, "CONFIG SET min-replicas-to-write 1");
-    std::thread::sleep(std::time::Duration::from_millis(1300));
+    std::thread::sleep(std::time::Duration::from_millis(5300));
     assert_eq!(primary.ask("XPENDING x g"), "1 1-0 1-0 first 1");
     run(&mut primary, "CONFIG SET min-replicas-to-write 0");
     assert_has(&read(&mut waiter), "x 1-0 f v");

@@ -38,12 +38,14 @@ fn a_refused_ring_falls_back_and_says_so() {
 #[test]
 fn a_request_wakes_a_sleeping_core() {
     let server = start(&["--io-backend", "uring", "--threads", "1", "--hz", "1"]);
-    let (mut client, started) = (connect(&server), Instant::now());
-    for _ in 0..1000 {
+    let mut client = connect(&server);
+    let is_late = |_: &u32| {
         std::thread::sleep(Duration::from_micros(200));
+        let sent = Instant::now();
         ask_ok(&mut client, "SET k v");
-    }
-    assert!(started.elapsed() < Duration::from_secs(10), "{:?}", started.elapsed());
+        sent.elapsed() > Duration::from_millis(500)
+    };
+    assert!((0..1000).filter(is_late).take(10).count() < 10, "requests wait for the timer");
 }
 
 #[test]

@@ -57,7 +57,7 @@ fn the_log_file_comes_back_after_mv() {
         let mut client = site.start("--logfile log");
         std::fs::rename(site.folder.join("log"), site.folder.join("log.1")).unwrap();
         ask(&mut client, r#"EVAL "redis.log(redis.LOG_WARNING, 'rotated')" 0"#);
-        assert_has(&site.read("log"), "rotated");
+        wait_until("the line", || site.read("log").contains("rotated"));
     }
 }
 

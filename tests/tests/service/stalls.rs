@@ -125,6 +125,7 @@ fn a_hanging_log_stops_nobody_and_says_what_it_has_dropped() {
     let mut client = site.start("--threads 1 --logfile log");
     wait_until("the start", || site.read("log").contains("Ready to accept"));
     assert_eq!(ask(&mut client, &["EVAL", "redis.log(redis.LOG_WARNING, 'before the stall')", "0"]), "Nil");
+    wait_until("the line", || site.read("log").contains("before the stall"));
     replace_with_pipe(&site, "log");
     assert_eq!(ask(&mut client, &["EVAL", FLOOD, "0"]), "Nil");
     assert_serves(&site);

@@ -249,8 +249,9 @@ impl Store {
         self.reaper.spawn(async move {
             drop(discarded);
             store.memory.transient.remove_discarded(bytes);
-            store.stats.lazyfree_pending.fetch_sub(objects, Ordering::Relaxed);
+            // Whoever sees none pending must see them all as freed.
             store.stats.lazyfreed_objects.add(objects);
+            store.stats.lazyfree_pending.fetch_sub(objects, Ordering::Release);
         });
     }
 
