@@ -15,6 +15,8 @@ use std::cell::Cell;
 
 #[cfg(madsim)]
 pub use crate::simulation::threads::{is_serving_thread, mark_serving_thread};
+#[cfg(not(madsim))]
+pub use crate::workers::compute;
 
 #[cfg(not(madsim))]
 thread_local! {
@@ -48,21 +50,6 @@ pub async fn read<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) 
         crate::time::sleep(std::time::Duration::from_micros(crate::random::entropy_u64() % 20_000)).await;
     }
     result
-}
-
-/// Runs a long computation on a new thread, which the system's scheduler interleaves with the cores. If no thread can be started,
-/// the caller's core runs it. A panic in `work` must end the process.
-#[cfg(not(madsim))]
-pub async fn compute<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(work: F) -> T {
-    // The work is sent only once the thread exists, because a failed start would drop it.
-    let (work_sender, work_receiver) = std::sync::mpsc::sync_channel::<F>(1);
-    let (result_sender, result) = tokio::sync::oneshot::channel();
-    let worker = move || work_receiver.recv().map(|work| drop(result_sender.send(work())));
-    let _ = std::thread::Builder::new().name("worker".into()).spawn(worker);
-    match work_sender.send(work) {
-        Ok(()) => result.await.expect("the work does not panic"),
-        Err(unsent) => unsent.0(),
-    }
 }
 
 /// Runs `work` after some time in which the node's other tasks go on.

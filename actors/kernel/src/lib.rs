@@ -5,7 +5,7 @@
 //! | module | what it gives |
 //! | --- | --- |
 //! | [`core`] | a thread with its own event loop, tasks on it, what a panic means |
-//! | [`blocking`] | calls that may block for long, made on another thread |
+//! | [`blocking`] | calls that may block or compute for long, made on another thread |
 //! | [`fiber`] | synchronous code that can be left in the middle |
 //! | [`time`] | monotonic and wall clocks, sleeping, a cycle counter |
 //! | [`random`] | entropy |
@@ -59,6 +59,8 @@ pub mod signal;
 #[cfg(madsim)]
 pub mod simulation;
 pub mod time;
+#[cfg(not(madsim))]
+mod workers;
 
 /// Channels, locks and notifications between tasks: plain data structures that need no runtime, so both worlds share them.
 pub use tokio::sync;
