@@ -11,7 +11,8 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
 
 use socket2::{Domain, SockAddr, Socket, Type};
-use tokio::net::{TcpListener, UnixListener};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 
 use super::inherited::{self, BoundSocket};
 use super::stream::NetStream;
@@ -22,13 +23,7 @@ use crate::service;
 #[derive(Debug)]
 pub struct Listener {
     bound: Arc<BoundSocket>,
-    opened: OnceLock<ListeningSocket>,
-}
-
-#[derive(Debug)]
-enum ListeningSocket {
-    Tcp(TcpListener),
-    Unix(UnixListener, String),
+    opened: OnceLock<AsyncFd<Socket>>,
 }
 
 impl Listener {
@@ -82,19 +77,26 @@ impl Listener {
     /// The next connection. It never comes once the socket is released to another process.
     pub async fn accept(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
         let opened = self.open()?;
-        poll_fn(|cx| if self.bound.is_released.load(Acquire) { Poll::Pending } else { opened.poll_accept(cx) }).await
+        let is_released = || self.bound.is_released.load(Acquire);
+        let (socket, remote) =
+            poll_fn(|cx| if is_released() { Poll::Pending } else { poll_accept(opened, cx) }).await?;
+        match &self.bound.address {
+            Address::Tcp(_) => {
+                AcceptedSocket::tcp(socket.into(), remote.as_socket().ok_or(io::ErrorKind::Unsupported)?)
+            }
+            Address::Unix(path) => Ok(AcceptedSocket::unix(socket.into(), path)),
+        }
     }
 
     /// Registers the socket with the event loop of the first caller.
-    fn open(&self) -> io::Result<&ListeningSocket> {
+    fn open(&self) -> io::Result<&AsyncFd<Socket>> {
         if let Some(opened) = self.opened.get() {
             return Ok(opened);
         }
-        let socket = self.bound.duplicate()?;
-        let opened = match &self.bound.address {
-            Address::Tcp(_) => ListeningSocket::Tcp(TcpListener::from_std(socket.into())?),
-            Address::Unix(path) => ListeningSocket::Unix(UnixListener::from_std(socket.into())?, path.clone()),
-        };
+        let socket = Socket::from(self.bound.duplicate()?);
+        // SAFETY: the socket owns its descriptor, and nothing replaces it.
+        #[allow(unsafe_code)]
+        let opened = unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?;
         Ok(self.opened.get_or_init(|| opened))
     }
 
@@ -120,17 +122,13 @@ impl Listener {
     }
 }
 
-impl ListeningSocket {
-    fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(AcceptedSocket, PeerAddress)>> {
-        Poll::Ready(match self {
-            Self::Tcp(listener) => {
-                let (stream, remote) = ready!(listener.poll_accept(cx))?;
-                AcceptedSocket::tcp(stream.into_std()?, remote)
-            }
-            Self::Unix(listener, path) => {
-                Ok(AcceptedSocket::unix(ready!(listener.poll_accept(cx))?.0.into_std()?, path))
-            }
-        })
+/// tokio's listeners would register each connection with this event loop, although another core serves it.
+fn poll_accept(listener: &AsyncFd<Socket>, cx: &mut Context<'_>) -> Poll<io::Result<(Socket, SockAddr)>> {
+    loop {
+        let accept = |listener: &AsyncFd<Socket>| listener.get_ref().accept4(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);
+        if let Ok(accepted) = ready!(listener.poll_read_ready(cx))?.try_io(accept) {
+            return Poll::Ready(accepted);
+        }
     }
 }
 
