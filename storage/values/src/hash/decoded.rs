@@ -6,9 +6,9 @@ use super::{HashRow, expiry_after};
 use crate::entry::Expiry;
 use crate::packed::listpack::{Item, Listpack};
 
-/// Whether decoding all of so many rows pays for finding or changing so many fields.
+/// Whether decoding all of so many rows pays for finding or changing so many fields. 20 fields pay for 40 rows, and 64 for 512.
 pub(super) fn is_worth_decoding(fields: usize, rows: usize) -> bool {
-    fields >= 16 || (fields >= 4 && rows <= 2 * fields)
+    fields >= 4 && rows / (fields / 8).max(2) <= fields
 }
 
 /// Rows in their packed order. Changes give the same list as `packed.rs` would give one by one.
