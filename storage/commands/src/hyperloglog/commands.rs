@@ -1,7 +1,7 @@
 //! PFADD, PFCOUNT, PFMERGE.
 
 use super::estimate::estimate;
-use super::sketch::{OwnedSketch, Sketch, SketchEncoding, add_dense, set_cache};
+use super::sketch::{HEADER, OwnedSketch, Sketch, SketchEncoding, add_dense, set_cache, set_dense_header};
 use super::{dense, place, sparse};
 use crate::context::Context;
 use simurgh_keyspace::notify::Class;
@@ -62,7 +62,7 @@ pub fn pfadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 pub fn pfcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if args.len() > 2 {
         let (all, _) = union(cx, args)?;
-        reply_count(cx, estimate(&dense::histogram(&all)));
+        reply_count(cx, estimate(&dense::histogram(&all[HEADER..])));
         return Ok(());
     }
     let key = cx.first_key(args);
@@ -91,39 +91,44 @@ fn reply_count(cx: &mut Context<'_>, count: u64) {
     cx.reply.integer(count as i64);
 }
 
-/// The highest registers of all named keys, densely packed, and whether any of the keys is dense.
+/// The highest registers of all named keys, densely packed behind room for a header, and whether any of the keys is dense.
 fn union(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(Vec<u8>, bool), CommandError> {
-    let (mut all, mut has_dense) = (vec![0; dense::BYTES], false);
+    let (mut all, mut has_dense) = (Vec::new(), false);
     for bytes in args.from(1) {
         let Some(entry) = cx.read(&cx.key(bytes)) else { continue };
         let sketch = Sketch::of(entry.string()?)?;
         match sketch.encoding() {
-            SketchEncoding::Dense => {
-                dense::merge(&mut all, sketch.body());
-                has_dense = true;
+            SketchEncoding::Dense if all.is_empty() => all.extend_from_slice(sketch.bytes()),
+            SketchEncoding::Dense => dense::merge(&mut all[HEADER..], sketch.body()),
+            SketchEncoding::Sparse => {
+                all.resize(HEADER + dense::BYTES, 0);
+                sparse::merge_into_dense(sketch.body(), &mut all[HEADER..])?;
             }
-            SketchEncoding::Sparse => sparse::merge_into_dense(sketch.body(), &mut all)?,
         }
+        has_dense |= sketch.encoding() == SketchEncoding::Dense;
     }
+    all.resize(HEADER + dense::BYTES, 0);
     Ok((all, has_dense))
 }
 
 /// `PFMERGE destkey [sourcekey ...]`: the union of all of them, `destkey` included.
 pub fn pfmerge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (target, longest) = (cx.first_key(args), longest(cx));
-    let (all, has_dense) = union(cx, args)?;
-    let mut draft = match cx.peek(&target) {
-        Some(entry) => OwnedSketch::copy(Sketch::of(entry.string()?)?, longest),
-        None => OwnedSketch::empty(longest),
+    let (mut all, has_dense) = union(cx, args)?;
+    let old = match cx.peek(&target) {
+        Some(entry) => Sketch::of(entry.string()?)?,
+        None => Sketch::EMPTY,
     };
     if has_dense {
-        draft.set_dense(all);
+        set_dense_header(&mut all, old);
     } else {
-        for (index, value) in dense::registers(&all).iter().enumerate().filter(|(_, value)| **value > 0) {
+        let mut draft = OwnedSketch::copy(old, longest);
+        for (index, value) in dense::registers(&all[HEADER..]).iter().enumerate().filter(|(_, value)| **value > 0) {
             draft.raise(index, *value)?;
         }
+        all = draft.finish(true);
     }
-    store(cx, &target, &draft.finish(true));
+    store(cx, &target, &all);
     cx.reply.ok();
     Ok(())
 }

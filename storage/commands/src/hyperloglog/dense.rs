@@ -16,9 +16,23 @@ fn pack([a, b, c, d]: [u8; 4]) -> [u8; 3] {
 }
 
 /// Raises each register of `bytes` to that of `other`, without unpacking them.
-///
-/// Six bytes hold eight registers. Six of these lie within a 16-bit word, and the other two within a word at an odd offset.
+#[allow(unsafe_code)]
 pub fn merge(bytes: &mut [u8], other: &[u8]) {
+    #[cfg(target_arch = "x86_64")]
+    if is_x86_feature_detected!("avx2") {
+        #[target_feature(enable = "avx2")]
+        fn with_avx2(bytes: &mut [u8], other: &[u8]) {
+            merge_words(bytes, other);
+        }
+        // SAFETY: the function needs the feature that was just detected.
+        return unsafe { with_avx2(bytes, other) };
+    }
+    merge_words(bytes, other);
+}
+
+/// Six bytes hold eight registers. Six of these lie within a 16-bit word, and the other two within a word at an odd offset.
+#[inline(always)]
+fn merge_words(bytes: &mut [u8], other: &[u8]) {
     const EVEN: [Masks; 2] = [repeated([63, 63 << 2, 63 << 4]), repeated([63 << 6, 63 << 8, 63 << 10])];
     const ODD: [Masks; 1] = [repeated([63 << 4, 63 << 6, 0])];
     raise_masked(bytes, other, &EVEN);
@@ -39,6 +53,7 @@ const fn repeated(period: [u16; 3]) -> Masks {
     masks
 }
 
+#[inline(always)]
 fn raise_masked<const N: usize>(bytes: &mut [u8], other: &[u8], masks: &[Masks; N]) {
     let blocks = bytes.as_chunks_mut().0.chunks_mut(BLOCK_WORDS).zip(other.as_chunks().0.chunks(BLOCK_WORDS));
     for (own, other) in blocks {

@@ -33,6 +33,9 @@ pub enum SketchEncoding {
 pub struct Sketch<'a>(&'a [u8]);
 
 impl<'a> Sketch<'a> {
+    /// One run of zeros.
+    pub const EMPTY: Self = Self(b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\0\x7f\xff");
+
     /// The string, if it has the form.
     pub fn parse(bytes: &'a [u8]) -> Result<Self, CommandError> {
         let length = match bytes {
@@ -113,6 +116,13 @@ pub fn forget_cache(bytes: &mut [u8]) {
     bytes[HEADER - 1] |= STALE;
 }
 
+/// Writes the header that `old` has once its registers are dense and have changed.
+pub fn set_dense_header(bytes: &mut [u8], old: Sketch<'_>) {
+    bytes[..HEADER].copy_from_slice(&old.0[..HEADER]);
+    bytes[ENCODING] = 0;
+    forget_cache(bytes);
+}
+
 /// Adds elements to a dense sketch where it lies; whether any register was raised.
 pub fn add_dense<'e>(bytes: &mut [u8], elements: impl Iterator<Item = &'e [u8]>) -> bool {
     let mut raised = false;
@@ -150,7 +160,7 @@ impl OwnedSketch {
 
     /// An empty one.
     pub fn empty(longest: usize) -> Self {
-        Self::copy(Sketch(b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\0\x7f\xff"), longest)
+        Self::copy(Sketch::EMPTY, longest)
     }
 
     /// Raises a register to `value`; whether it was lower. A sparse sketch that has no room for it turns dense.
@@ -165,15 +175,11 @@ impl OwnedSketch {
         Ok(dense::raise(&mut self.body, index, value))
     }
 
-    /// Replaces all registers with densely packed ones.
-    pub fn set_dense(&mut self, body: Vec<u8>) {
-        (self.body, self.encoding, self.header[ENCODING]) = (body, SketchEncoding::Dense, 0);
-    }
-
     /// Stores the registers densely.
     pub fn make_dense(&mut self) -> Result<(), CommandError> {
         if self.encoding == SketchEncoding::Sparse {
-            self.set_dense(dense::bytes(&*sparse::registers(&self.body)?));
+            self.body = dense::bytes(&*sparse::registers(&self.body)?);
+            (self.encoding, self.header[ENCODING]) = (SketchEncoding::Dense, 0);
         }
         Ok(())
     }
