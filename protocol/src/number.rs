@@ -137,17 +137,29 @@ pub fn format_f64_17(value: f64) -> String {
     if !value.is_finite() || value == 0.0 || (value.abs() < 1e17 && whole_f64(value).is_some()) {
         return format_f64(value);
     }
-    let scientific = format!("{value:.16e}");
-    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or(0);
-    let without_zeros = |text: &str| text.trim_end_matches('0').trim_end_matches('.').to_owned();
-    if (-4..DIGITS).contains(&exponent) {
-        let decimals = usize::try_from(DIGITS - 1 - exponent).unwrap_or(0);
-        let plain = format!("{value:.decimals$}");
-        return if decimals == 0 { plain } else { without_zeros(&plain) };
+    // Finding the digits is most of the work, so the plain form is made from the scientific one.
+    let mut text = String::with_capacity(32);
+    let _ = write!(text, "{value:.16e}");
+    let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
+    let (length, exponent) = (mantissa.len(), exponent.parse::<i32>().unwrap_or(0));
+    let (first, shift) = (usize::from(value < 0.0), exponent.unsigned_abs() as usize);
+    text.truncate(length);
+    match exponent {
+        -4..0 => {
+            text.remove(first + 1);
+            text.insert_str(first, &"0.000"[..=shift]);
+        }
+        0..DIGITS => {
+            text.remove(first + 1);
+            text.insert(first + 1 + shift, '.');
+        }
+        _ => {}
     }
-    let sign = if exponent < 0 { '-' } else { '+' };
-    format!("{}e{sign}{:02}", without_zeros(mantissa), exponent.unsigned_abs())
+    text.truncate(text.trim_end_matches('0').trim_end_matches('.').len());
+    if !(-4..DIGITS).contains(&exponent) {
+        let _ = write!(text, "e{exponent:+03}");
+    }
+    text
 }
 
 #[cfg(test)]
@@ -169,6 +181,7 @@ mod tests {
             (0.00001, "1.0000000000000001e-05"),
             (1e-300, "1e-300"),
             (-2.5, "-2.5"),
+            (-0.025, "-0.025000000000000001"),
             (-0.0, "-0"),
             (f64::INFINITY, "inf"),
         ] {
