@@ -16,13 +16,16 @@ use simurgh_values::collection::Collection;
 use simurgh_values::packed::listpack::Item;
 use simurgh_values::set::Set;
 use simurgh_values::sorted_set::SortedSet;
+use simurgh_values::sorted_set::probe::ScoreProbe;
 use std::borrow::Cow;
 use std::cmp::Ordering;
+use std::collections::VecDeque;
 
 /// Members and scores that one ZADD of the log holds at most.
 const LOGGED_AT_ONCE: usize = 1024;
 /// A union collects so many members before it looks for equal ones.
 const UNMERGED_MAX: usize = 1 << 16;
+const PROBED_TOGETHER: usize = 16;
 
 /// A member of a result with its score. The text is borrowed, unless it is an integer of a packed source.
 type CombinedMember<'a> = (Cow<'a, [u8]>, f64);
@@ -63,11 +66,24 @@ impl<'a> CombineSource<'a> {
         }
     }
 
-    fn score_of(self, member: &Item<'_>) -> Option<f64> {
+    /// The members, ready to be looked up in `next` and further sources. They are hashed and prefetched in batches.
+    fn probes(self, next: Option<Self>) -> impl Iterator<Item = (ScoreProbe<'a>, f64)> + use<'a> {
+        let next_set = if let Some(Self::Sorted(set)) = next { Some(set) } else { None };
+        let mut probes = self.members().map(move |(member, score)| (ScoreProbe::new(member, next_set), score));
+        let mut batch = VecDeque::with_capacity(PROBED_TOGETHER);
+        std::iter::from_fn(move || {
+            if batch.is_empty() {
+                batch.extend(probes.by_ref().take(PROBED_TOGETHER));
+            }
+            batch.pop_front()
+        })
+    }
+
+    fn score_of(self, probe: &ScoreProbe<'_>) -> Option<f64> {
         match self {
             Self::Absent => None,
-            Self::Sorted(set) => member.with_text(|text| set.score_of(text)),
-            Self::Plain(set) => set.contains(member).then_some(1.0),
+            Self::Sorted(set) => probe.score_in(set),
+            Self::Plain(set) => set.contains(&probe.member).then_some(1.0),
         }
     }
 }
@@ -145,19 +161,19 @@ fn intersection<'a, 's>(
     aggregate: Aggregate,
 ) -> impl Iterator<Item = (Item<'a>, f64)> + use<'a, 's> {
     let (smallest, others) = sources.split_first().expect("a command has a key");
-    smallest.0.members().filter_map(move |(member, score)| {
+    smallest.0.probes(others.first().map(|(source, _)| *source)).filter_map(move |(probe, score)| {
         let mut joined = aggregate.weigh(score, smallest.1);
         for (source, weight) in others {
-            joined = aggregate.join(joined, aggregate.weigh_further(source.score_of(&member)?, *weight));
+            joined = aggregate.join(joined, aggregate.weigh_further(source.score_of(&probe)?, *weight));
         }
-        Some((member, joined))
+        Some((probe.member, joined))
     })
 }
 
 fn difference<'a>(sources: &[CombineSource<'a>]) -> Vec<CombinedMember<'a>> {
     let (first, others) = sources.split_first().expect("a command has a key");
-    let is_left = |(member, _): &(Item<'_>, f64)| !others.iter().any(|other| other.score_of(member).is_some());
-    first.members().filter(is_left).map(|(member, score)| (text(member), score)).collect()
+    let is_left = |(probe, _): &(ScoreProbe<'_>, f64)| !others.iter().any(|other| other.score_of(probe).is_some());
+    first.probes(others.first().copied()).filter(is_left).map(|(probe, score)| (text(probe.member), score)).collect()
 }
 
 /// Reads keys and options and calls `with` with the sources.

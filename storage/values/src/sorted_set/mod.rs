@@ -11,6 +11,7 @@
 
 pub mod packed;
 pub(crate) mod paged;
+pub mod probe;
 #[cfg(test)]
 mod tests;
 

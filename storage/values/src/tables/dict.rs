@@ -137,11 +137,12 @@ impl<E: SnapshotElement> Dict<E> {
         }
     }
 
-    /// Prefetches the bucket of a key.
+    /// Prefetches the bucket of a key, and returns its hash.
     #[inline]
-    pub fn prefetch(&self, key: &[u8]) {
+    pub fn prefetch(&self, key: &[u8]) -> u64 {
         let hash = self.hash(key);
         self.parts[self.index(hash)].table.prefetch_bucket_at(hash as usize);
+        hash
     }
 
     /// The element with this key.

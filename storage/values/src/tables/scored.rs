@@ -222,6 +222,18 @@ impl ScoredDict {
         self.dict.get(member).map(|found| found.score())
     }
 
+    /// Begins to load the member's bucket. Returns the hash, which is the same in every set of this process.
+    #[must_use]
+    pub fn prefetch(&self, member: &[u8]) -> u64 {
+        self.dict.prefetch(member)
+    }
+
+    /// The score of a member whose hash is known.
+    #[must_use]
+    pub fn score_of_hashed(&self, hash: u64, member: &[u8]) -> Option<f64> {
+        self.dict.get_hashed(hash, member).map(|found| found.score())
+    }
+
     /// How many members are before this one, or would be if it had this score.
     fn place(&self, score: f64, member: &[u8]) -> usize {
         // SAFETY: the table owns the block of every handle in the tree, and `&self` keeps both unchanged.
@@ -354,7 +366,7 @@ impl Clone for ScoredDict {
         copy.reserve(self.len());
         let mut ahead = self.range(COPY_AHEAD..self.len());
         for found in self.range(0..self.len()) {
-            ahead.next().inspect(|later| copy.dict.prefetch(later.member()));
+            ahead.next().inspect(|later| _ = copy.prefetch(later.member()));
             copy.insert(found.member(), found.score());
         }
         copy
