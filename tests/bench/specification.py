@@ -56,7 +56,10 @@ class MemtierLoad:
         connections = int(arguments.take(50, "-c", "--clients")) * int(arguments.take(4, "-t", "--threads"))
         requests, pipeline = arguments.take(KEYS_MAX, "-n"), int(arguments.take(1, "--pipeline"))
         low, high = int(arguments.take(1, "--key-minimum")), int(arguments.take(10**7, "--key-maximum"))
-        arguments.take(0, "--test-time", "--run-count")
+        arguments.take(0, "--test-time", "--run-count", "--thread-conn-start-max-jitter-micros")
+        # Newer versions of the tool refuse the pattern of its own commands beside a given one.
+        if "--command" in arguments.words and (pattern := arguments.take("", "--key-pattern")):
+            arguments.words += ["--command-key-pattern", pattern[0]]
         keys = min(high - low + 1, keys_max)
         words = [*arguments.words, "--key-minimum", str(low), "--key-maximum", str(low + keys - 1), "-t", "1"]
         total = keys if requests == "allkeys" else min(int(requests) * connections, keys_max)
@@ -74,6 +77,8 @@ class Workload:
     # For each connection that only listens, the requests that it sends first.
     listeners: list[list[Request]]
     has_replica: bool
+    # Its commands fail on a key that exists.
+    needs_new_keys: bool
 
     @property
     def is_one_request(self) -> bool:
@@ -81,12 +86,15 @@ class Workload:
         return self.loads[0].requests == 1
 
     @property
+    def is_paced(self) -> bool:
+        return any(load.is_paced for load in self.loads)
+
+    @property
     def may_be_pipelined(self) -> bool:
         """Whether a pipeline of 16 is the same work."""
         reconnects = any("--reconnect-interval" in load.words for load in self.loads)
         scans = any("--scan-incremental-iteration" in load.words for load in self.loads)
-        is_paced = any(load.is_paced for load in self.loads)
-        return not (self.is_one_request or reconnects or scans or is_paced)
+        return not (self.is_one_request or reconnects or scans or self.is_paced)
 
 
 def subscribers(arguments: Arguments) -> list[list[Request]]:
@@ -144,8 +152,9 @@ def read(path: Path) -> Workload:
     listeners = [it for text in arguments_of(SUBSCRIBER_TOOL) for it in subscribers(Arguments(text))]
     listeners += [it for text in arguments_of(TRACKING_TOOL) for it in trackers(Arguments(text))]
     preload = database.get("preload_tool")
-    # A cache must get new keys all the time.
-    load_keys_max = 10**9 if "maxmemory" in settings else keys_max
+    needs_new_keys = "load-new-keys" in path.stem
+    # A cache must get new keys all the time. Beside one huge value, the numbers of the keys are offsets.
+    load_keys_max = 10**9 if "maxmemory" in settings or needs_new_keys or keys_max == 1 else keys_max
     return Workload(
         name=name_of(path),
         settings=settings,
@@ -154,4 +163,5 @@ def read(path: Path) -> Workload:
         loads=[MemtierLoad.shrunk(text, load_keys_max) for text in arguments_of(LOAD_TOOL)],
         listeners=listeners,
         has_replica="replicas" in topology,
+        needs_new_keys=needs_new_keys,
     )
