@@ -1,4 +1,4 @@
-//! Finds what a pattern names for each element. The keys of several elements are prefetched together.
+//! Finds what patterns name for each element. Several keys are prefetched together.
 
 use super::pattern::SortPattern;
 use crate::context::Context;
@@ -12,48 +12,56 @@ use std::ops::Range;
 const BATCH_KEYS_MAX: usize = 16;
 const BATCH_BYTES_MAX: usize = 4096;
 
-/// The values of one pattern, in the order of the elements.
+/// The values of all patterns for the first element, then for the second, and so on.
 pub(super) struct PatternValues<'a> {
-    pattern: &'a SortPattern<'a>,
-    /// The elements whose values are still to come.
+    patterns: &'a [SortPattern<'a>],
     elements: &'a [Vec<u8>],
+    /// The indexes of the element and the pattern whose value comes next.
+    next: (usize, usize),
     names: Vec<u8>,
-    /// For the first of these elements, where the key lies in `names`, and its hash.
+    /// For the next keys, where each lies in `names`, and its hash.
     batch: VecDeque<(Range<usize>, u64)>,
 }
 
 impl<'a> PatternValues<'a> {
-    pub fn new(pattern: &'a SortPattern<'a>, elements: &'a [Vec<u8>]) -> Self {
-        Self { pattern, elements, names: Vec::new(), batch: VecDeque::new() }
+    pub fn new(patterns: &'a [SortPattern<'a>], elements: &'a [Vec<u8>]) -> Self {
+        Self { patterns, elements, next: (0, 0), names: Vec::new(), batch: VecDeque::new() }
     }
 
-    /// Gives `with` the value for the next element. Call it once for each element.
+    /// Gives `with` the next value. Call it once for each pair of an element and a pattern.
     pub fn with_next<R>(&mut self, cx: &mut Context<'_>, with: impl FnOnce(Option<&[u8]>, &mut Reply) -> R) -> R {
-        let elements = self.elements;
-        self.elements = &elements[1..];
-        let (before, after, field) = match *self.pattern {
-            SortPattern::Element => return with(Some(&elements[0]), cx.reply),
+        let (element, pattern) = self.next;
+        self.next = self.place_after(self.next);
+        let field = match self.patterns[pattern] {
+            SortPattern::Element => return with(Some(&self.elements[element]), cx.reply),
             SortPattern::Nothing => return with(None, cx.reply),
-            SortPattern::Key { before, after, field } => (before, after, field),
+            SortPattern::Key { field, .. } => field,
         };
         if self.batch.is_empty() {
-            self.prefetch_batch(cx, elements, [before, after]);
+            self.prefetch_batch(cx, (element, pattern));
         }
         let (name, hash) = self.batch.pop_front().expect("a batch has at least one key");
         with_value(cx, &Key { bytes: &self.names[name], hash }, field, with)
     }
 
-    fn prefetch_batch(&mut self, cx: &mut Context<'_>, elements: &[Vec<u8>], [before, after]: [&[u8]; 2]) {
+    fn place_after(&self, (element, pattern): (usize, usize)) -> (usize, usize) {
+        if pattern + 1 < self.patterns.len() { (element, pattern + 1) } else { (element + 1, 0) }
+    }
+
+    fn prefetch_batch(&mut self, cx: &mut Context<'_>, mut place: (usize, usize)) {
         self.names.clear();
-        for element in elements.iter().take(BATCH_KEYS_MAX) {
-            let start = self.names.len();
-            [before, element, after].iter().for_each(|part| self.names.extend_from_slice(part));
-            let key = cx.key(&self.names[start..]);
-            cx.database_of(&key).prefetch_bucket(key.hash);
-            self.batch.push_back((start..self.names.len(), key.hash));
-            if self.names.len() >= BATCH_BYTES_MAX {
-                break;
+        while let Some(element) = self.elements.get(place.0)
+            && self.batch.len() < BATCH_KEYS_MAX
+            && self.names.len() < BATCH_BYTES_MAX
+        {
+            if let SortPattern::Key { before, after, .. } = self.patterns[place.1] {
+                let start = self.names.len();
+                [before, element, after].iter().for_each(|part| self.names.extend_from_slice(part));
+                let key = cx.key(&self.names[start..]);
+                cx.database_of(&key).prefetch_bucket(key.hash);
+                self.batch.push_back((start..self.names.len(), key.hash));
             }
+            place = self.place_after(place);
         }
         for (name, hash) in self.batch.iter().cloned() {
             cx.database_of(&Key { bytes: &self.names[name], hash }).prefetch_bucket(hash).prefetch_entry(hash);

@@ -92,7 +92,7 @@ fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> 
 /// Answers with the elements, or with what GET finds for each.
 fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
     cx.reply.array(elements.len() * options.get.len().max(1));
-    let mut columns: Vec<_> = options.get.iter().map(|pattern| PatternValues::new(pattern, elements)).collect();
+    let mut values = PatternValues::new(&options.get, elements);
     for element in elements {
         if cx.reply.is_stopped() {
             return;
@@ -100,8 +100,8 @@ fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>)
         if options.get.is_empty() {
             cx.reply.bulk(element);
         }
-        for column in &mut columns {
-            column.with_next(cx, |value, reply| match value {
+        for _ in &options.get {
+            values.with_next(cx, |value, reply| match value {
                 Some(value) => reply.bulk(value),
                 None => reply.null(),
             });
@@ -118,13 +118,11 @@ fn store(
 ) -> Result<(), CommandError> {
     let mut budget = WorkBudget::of(cx);
     let mut found = Vec::new();
-    let mut columns: Vec<_> = options.get.iter().map(|pattern| PatternValues::new(pattern, elements)).collect();
-    for _ in elements {
-        for column in &mut columns {
-            let value = column.with_next(cx, |value, _| value.unwrap_or_default().to_vec());
-            budget.take(size_of::<Vec<u8>>() + value.len())?;
-            found.push(value);
-        }
+    let mut values = PatternValues::new(&options.get, elements);
+    for _ in elements.iter().flat_map(|_| &options.get) {
+        let value = values.with_next(cx, |value, _| value.unwrap_or_default().to_vec());
+        budget.take(size_of::<Vec<u8>>() + value.len())?;
+        found.push(value);
     }
     let stored = if options.get.is_empty() { elements } else { &found };
     let limit = ListLimit::new(&cx.settings.packing);

@@ -50,7 +50,7 @@ fn weights<W>(
     elements: &[Vec<u8>],
     mut weigh: impl FnMut(Option<&[u8]>) -> W,
 ) -> Vec<W> {
-    let mut values = PatternValues::new(pattern, elements);
+    let mut values = PatternValues::new(std::slice::from_ref(pattern), elements);
     elements.iter().map(|_| values.with_next(cx, |value, _| weigh(value))).collect()
 }
 
