@@ -1,7 +1,7 @@
 //! Memory and buffer limits, with clients that misbehave.
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, connect, connect_raw, info_number, start, wait_until};
+use simurgh_tests::kit::{ask, connect, connect_raw, info_number, peak_megabytes, start, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::io::{Read, Write};
@@ -345,4 +345,29 @@ fn the_timer_evicts_no_key_for_a_large_reply_inside_a_script() {
     assert_eq!(ask(&mut client, &format!("CONFIG SET maxmemory {limit}")), "OK");
     (0..200).for_each(|_| assert_eq!(ask(&mut client, &script), "40"));
     assert_eq!(info_number(&mut client, "evicted_keys"), 0);
+}
+
+#[test]
+fn many_patterns_of_a_sort_share_one_copy_of_a_large_element() {
+    let server = start(&["--appendonly", "no"]);
+    let mut client = connect(&server);
+    assert_eq!(ask(&mut client, &["RPUSH", "list", &"x".repeat(1 << 20)]), "1");
+    let before = peak_megabytes(&mut client);
+    assert_eq!(ask(&mut client, &format!("SORT list BY nosort{} STORE sorted", " GET a*".repeat(200))), "200");
+    assert!(peak_megabytes(&mut client) < before + 50);
+}
+
+#[test]
+fn a_client_that_stops_inside_a_request_keeps_no_wide_buffer() {
+    let server = start(&["--appendonly", "no"]);
+    let (mut client, mut writer) = (connect(&server), stream(&server));
+    let request = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000\r\n{}\r\n", "v".repeat(1000));
+    writer.write_all([&request.repeat(100), "*2\r\n$3\r\nGE"].concat().as_bytes()).unwrap();
+    writer.read_exact(&mut [0; 500]).unwrap();
+    wait_until("the buffer is narrow", || {
+        let list = ask(&mut client, "CLIENT LIST");
+        let line = list.lines().find(|line| line.contains("cmd=set")).unwrap().to_owned();
+        let free = line.split(' ').find_map(|field| field.strip_prefix("qbuf-free=")).unwrap();
+        free.parse::<usize>().unwrap() < 30_000
+    });
 }

@@ -1,6 +1,7 @@
 //! Each core's pool of connection buffers. A connection borrows them only while it has requests or replies, so idle
 //! connections hold none.
 
+use super::limits;
 use simurgh_node::client::Client;
 use simurgh_node::client::incoming::LentIncoming;
 use simurgh_protocol::knobs::Knob;
@@ -35,12 +36,21 @@ pub(crate) fn read_room(client: &Client) -> usize {
 }
 
 /// Makes room for longer reads, for a client that sends more than one read takes. A large argument gets room of its own size.
+/// Under `maxmemory-clients` no buffer is widened, because that could close a client.
 #[cold]
 pub(crate) fn widen_buffer(client: &mut Client) {
     let room = read_room(client);
-    if client.session.authenticated && client.incoming.wanted_room() <= room {
+    if client.session.authenticated && client.incoming.wanted_room() <= room && !limits::counts_all(client) {
         let buffer = &mut client.incoming.buffer;
         buffer.reserve_exact((WIDENING * room).saturating_sub(buffer.len()));
+    }
+}
+
+/// A client may keep its buffer for long, while it waits for a key or for the rest of a request.
+fn narrow_buffer(client: &mut Client) {
+    let (room, incoming) = (read_room(client), &mut *client.incoming);
+    if incoming.buffer.capacity() == WIDENING * room && incoming.buffer.len() + incoming.wanted_room() <= room {
+        incoming.buffer.shrink_to(room);
     }
 }
 
@@ -61,7 +71,11 @@ pub(crate) fn lend_buffers(client: &mut Client) {
 /// Takes the buffers back from a client that has nothing to execute, and the replies' too if they have been sent.
 #[inline(never)]
 pub(crate) fn take_buffers_back(client: &mut Client) {
-    if !client.incoming.is_lent() || !client.incoming.is_at_rest() {
+    if !client.incoming.is_lent() {
+        return client.publish_input();
+    }
+    if !client.incoming.is_at_rest() {
+        narrow_buffer(client);
         return client.publish_input();
     }
     let is_given_back = !client.node.debug.keeps_reply_buffers.load(Relaxed);
