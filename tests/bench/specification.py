@@ -86,6 +86,11 @@ class Workload:
         return self.loads[0].requests == 1
 
     @property
+    def is_full_sync(self) -> bool:
+        """Whether it measures a replica's full sync, and no requests."""
+        return self.has_replica and "fullsync" in self.name
+
+    @property
     def is_paced(self) -> bool:
         return any(load.is_paced for load in self.loads)
 
@@ -94,7 +99,7 @@ class Workload:
         """Whether a pipeline of 16 is the same work."""
         reconnects = any("--reconnect-interval" in load.words for load in self.loads)
         scans = any("--scan-incremental-iteration" in load.words for load in self.loads)
-        return not (self.is_one_request or reconnects or scans or self.is_paced)
+        return not (self.is_one_request or self.is_full_sync or reconnects or scans or self.is_paced)
 
 
 def subscribers(arguments: Arguments) -> list[list[Request]]:
