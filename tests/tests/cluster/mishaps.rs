@@ -88,10 +88,12 @@ fn a_migration_that_is_cancelled_leaves_the_keys_that_its_target_had_before() {
 
 #[test]
 fn a_safe_stop_is_refused_until_the_primary_has_handed_over() {
-    let cluster = LocalCluster::start_with(2, 1, "shutdown-on-sigterm safe");
+    let cluster = LocalCluster::start_with(2, 1, "");
     let is_primary = |node| cluster.ask(node, "ROLE").starts_with("master");
     let (primary, replica) = if is_primary(1) { (1, 2) } else { (2, 1) };
     let first_run = cluster.run_ids();
+    // Only for this run of this node. Otherwise the last primary would refuse to stop at the end of the test.
+    assert_eq!(cluster.ask(primary, "CONFIG SET shutdown-on-sigterm safe"), "OK");
 
     assert_has(&ask(&mut cluster.client(primary), "SHUTDOWN SAFE"), "Errors trying to SHUTDOWN");
     cluster.signal(primary, "TERM");

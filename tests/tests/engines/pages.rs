@@ -125,7 +125,9 @@ fn pending_entries_stop_growing_before_they_fill_the_cache() {
     let read = "XREADGROUP GROUP readers first COUNT 2000 STREAMS events >";
     assert_has(&for_each(&mut client, 25, |_| read.to_owned())[24], "OOM the stream's pending entries");
     ask_ok(&mut client, "XREADGROUP GROUP readers first COUNT 1 STREAMS events 0");
-    assert_eq!(for_each(&mut client, 4000, |number| format!("XACK events readers {number}-1")), ["1"; 4000]);
+    // The cache is so small that each write waits for a checkpoint.
+    let ids: String = (0..4000).map(|number| format!(" {number}-1")).collect();
+    assert_eq!(ask(&mut client, &format!("XACK events readers{ids}")), "4000");
     ask_ok(&mut client, read);
 }
 
