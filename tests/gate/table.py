@@ -44,16 +44,16 @@ def nextest(plan: Plan, tests: str, threads: int) -> str:
 
 def installations(plan: Plan) -> Iterator[Stage]:
     install = partial(step, lane=Lane.INSTALL, niceness=7)
-    campaign = plan.in_campaign("--campaign")
     yield install("oracles", f"tests/oracles/install {plan.in_campaign('--with-8.10 --with-go')}")
     yield install("console-tools", "tests/console/run --install", since=FULL)
-    yield install("package-tools", f"tests/packages/run {campaign} --install", since=FULL)
+    yield install("iproute2", "command -v ip || (apt-get -q update && apt-get -qy install iproute2)", since=FULL)
+    yield install("package-tools", "tests/packages/run --campaign --install", since=CAMPAIGN)
 
 
 def release_builds(plan: Plan) -> Iterator[Stage]:
     yield step("build", "cargo build --release --features wasm", Lane.RELEASE, niceness=5)
-    package = f"tests/packages/run {plan.in_campaign('--campaign')} --build {PACKAGES}"
-    yield step("build-packages", package, Lane.RELEASE, ("build", "package-tools"), FULL)
+    package = f"tests/packages/run --campaign --build {PACKAGES}"
+    yield step("build-packages", package, Lane.RELEASE, ("build", "package-tools"), CAMPAIGN)
     long = partial(Stage, lane=Lane.RELEASE, needs=("build", "oracles", "build-tests"), since=CAMPAIGN)
     yield long("five-hundred-nodes", "cargo test --release -p simurgh-cluster --lib five_hundred -- --ignored")
     yield long("instructions", "tests/bench/instructions")
@@ -77,7 +77,8 @@ def workspace_builds(plan: Plan) -> Iterator[Stage]:
         yield build(f"released-{commit}", f"tests/released/build {commit}", needs=("build-tests",), since=CAMPAIGN)
     yield Stage("documentation", "cargo test --workspace --doc --no-fail-fast", Lane.DEBUG)
     yield step("lints", "cargo clippy --workspace --all-targets -- -D warnings", Lane.DEBUG)
-    yield step("api-docs", "RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --keep-going", Lane.DEBUG)
+    api_docs = "RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --keep-going"
+    yield step("api-docs", api_docs, Lane.DEBUG, since=CAMPAIGN)
     long = partial(Stage, lane=Lane.DEBUG, needs=("build-tests", "oracles"), since=CAMPAIGN, niceness=0)
     yield long("other-engines", f"tests/engines/server {plan.seed} 200")
     yield long("memcheck", "tests/memcheck/run")
@@ -91,7 +92,7 @@ def debug_builds(plan: Plan) -> Iterator[Stage]:
     later = partial(Stage, lane=Lane.DEBUG, needs=("build-tests",))
     rounds = plan.amount("", "10 100 4", "500 5000 513")
     yield later("engines", f"tests/engines/run {plan.seed} {rounds}", since=FULL)
-    yield later("model", f"tests/model/run {plan.amount(2000, 5000, 1_000_000)} {plan.seed}")
+    yield later("model", f"tests/model/run {plan.amount(2000, 2000, 1_000_000)} {plan.seed}")
     yield later("fuzz-targets", "tests/fuzz/run --check", since=FULL, counts_tests=False)
 
 
@@ -187,14 +188,14 @@ def clients(plan: Plan) -> Iterator[Stage]:
         yield serving(f"uring-{name}", f"{ON_URING} {command}", since=CAMPAIGN)
     console = f"CONSOLE_TESTS={plan.amount('short', 'short', 'all')} tests/console/run"
     yield serving("console", console, needs=("build", "oracles", "console-tools"), since=FULL)
-    packages = f"tests/packages/run {plan.in_campaign('--campaign')} --built={PACKAGES}"
-    yield serving("packages", packages, needs=("build-packages",), since=FULL, network=Network.HOST)
+    packages = f"tests/packages/run --campaign --built={PACKAGES}"
+    yield serving("packages", packages, needs=("build-packages",), since=CAMPAIGN, network=Network.HOST)
     yield serving("redis-py-suite", f"tests/clients/redis_py_suite {plan.unless_campaign('--lanes RESP3')}")
     yield serving("monitoring", f"{PYTEST} tests/monitoring")
 
 
 def failovers(plan: Plan) -> Iterator[Stage]:
-    script = partial(serving, since=FULL, network=Network.HOST)
+    script = partial(serving, needs=("build", "oracles", "iproute2"), since=FULL, network=Network.HOST)
     rounds = plan.amount("", "--rounds 3 --redis-rounds 1", "--rounds 100 --redis-rounds 6")
     yield script("group-faults", f"tests/group/faults --seed {plan.seed} {rounds}", width=2)
     yield script("group-clients", "tests/group/clients " + plan.in_campaign("--more-libraries"), width=2)

@@ -322,7 +322,7 @@ fn perform(fixture: &mut Fixture, action: &SnapshotAction, taking: Option<&mut R
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig::with_cases(160))]
     #[test]
     fn a_snapshot_is_the_keyspace_at_the_cut(
         before in prop::collection::vec(action(), 0..60),

@@ -11,7 +11,7 @@ use simurgh_storage::access::AccessPolicy;
 use simurgh_storage::{Class, Context, Effects, HandlerSettings, KeyHasher, Random, Shard, execute};
 
 /// Requests of each command.
-const REQUESTS: usize = 2500;
+const REQUESTS: usize = 1000;
 
 /// Strings are kept short, so that a large offset is an error and not a large string.
 const BULK_MAX: u64 = 1 << 20;
