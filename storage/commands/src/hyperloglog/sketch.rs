@@ -85,7 +85,7 @@ impl<'a> Sketch<'a> {
     pub fn count(&self) -> Result<u64, CommandError> {
         match self.encoding() {
             SketchEncoding::Dense => Ok(estimate(&dense::histogram(self.body()))),
-            SketchEncoding::Sparse => Ok(count(&*self.registers()?)),
+            SketchEncoding::Sparse => Ok(estimate(&sparse::histogram(self.body())?)),
         }
     }
 }

@@ -8,6 +8,7 @@
 //!
 //! Lengths and values are stored less one. How runs are split and merged decides the bytes, so it is done as Redis does it.
 
+use super::estimate::VALUES;
 use super::{CORRUPT, REGISTERS, Registers, dense};
 use simurgh_protocol::CommandError;
 
@@ -62,6 +63,16 @@ pub fn registers(bytes: &[u8]) -> Result<Box<Registers>, CommandError> {
         index += run.length;
     }
     if index == REGISTERS { Ok(registers) } else { Err(CORRUPT) }
+}
+
+/// How many registers have each value. The runs must cover all registers exactly.
+pub fn histogram(bytes: &[u8]) -> Result<[u32; VALUES], CommandError> {
+    let (mut histogram, mut index) = ([0; VALUES], 0);
+    for run in runs(bytes) {
+        index = Some(index + run.length).filter(|end| *end <= REGISTERS).ok_or(CORRUPT)?;
+        histogram[usize::from(run.value)] += run.length as u32;
+    }
+    if index == REGISTERS { Ok(histogram) } else { Err(CORRUPT) }
 }
 
 /// Raises densely packed registers to those of the runs, which must cover all registers exactly.
