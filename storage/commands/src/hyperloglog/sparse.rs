@@ -11,6 +11,7 @@
 use super::estimate::VALUES;
 use super::{CORRUPT, REGISTERS, Registers, dense};
 use simurgh_protocol::CommandError;
+use std::ops::Range;
 
 /// The highest value that a run can have.
 const VALUE_MAX: u8 = 32;
@@ -54,40 +55,40 @@ pub fn runs(mut bytes: &[u8]) -> impl Iterator<Item = RegisterRun> {
     })
 }
 
-/// All registers; there must be neither too few nor too many.
-pub fn registers(bytes: &[u8]) -> Result<Box<Registers>, CommandError> {
-    let mut registers = Box::new([0; REGISTERS]);
-    let mut index = 0;
-    for run in runs(bytes) {
-        registers.get_mut(index..index + run.length).ok_or(CORRUPT)?.fill(run.value);
-        index += run.length;
-    }
-    if index == REGISTERS { Ok(registers) } else { Err(CORRUPT) }
-}
-
-/// How many registers have each value. The runs must cover all registers exactly.
-pub fn histogram(bytes: &[u8]) -> Result<[u32; VALUES], CommandError> {
-    let (mut histogram, mut index) = ([0; VALUES], 0);
-    for run in runs(bytes) {
-        index = Some(index + run.length).filter(|end| *end <= REGISTERS).ok_or(CORRUPT)?;
-        histogram[usize::from(run.value)] += run.length as u32;
-    }
-    if index == REGISTERS { Ok(histogram) } else { Err(CORRUPT) }
-}
-
-/// Raises densely packed registers to those of the runs, which must cover all registers exactly.
-pub fn merge_into_dense(bytes: &[u8], packed: &mut [u8]) -> Result<(), CommandError> {
+/// Gives `with` the registers and the value of each run. The runs must cover all registers exactly.
+fn for_each_run(bytes: &[u8], mut with: impl FnMut(Range<usize>, u8)) -> Result<(), CommandError> {
     let mut index = 0;
     for run in runs(bytes) {
         let end = Some(index + run.length).filter(|end| *end <= REGISTERS).ok_or(CORRUPT)?;
-        if run.value > 0 {
-            for register in index..end {
-                dense::raise(packed, register, run.value);
-            }
-        }
+        with(index..end, run.value);
         index = end;
     }
     if index == REGISTERS { Ok(()) } else { Err(CORRUPT) }
+}
+
+/// All registers.
+pub fn registers(bytes: &[u8]) -> Result<Box<Registers>, CommandError> {
+    let mut registers = Box::new([0; REGISTERS]);
+    for_each_run(bytes, |indexes, value| registers[indexes].fill(value))?;
+    Ok(registers)
+}
+
+/// How many registers have each value.
+pub fn histogram(bytes: &[u8]) -> Result<[u32; VALUES], CommandError> {
+    let mut histogram = [0; VALUES];
+    for_each_run(bytes, |indexes, value| histogram[usize::from(value)] += indexes.len() as u32)?;
+    Ok(histogram)
+}
+
+/// Raises densely packed registers to those of the runs.
+pub fn merge_into_dense(bytes: &[u8], packed: &mut [u8]) -> Result<(), CommandError> {
+    for_each_run(bytes, |indexes, value| {
+        if value > 0 {
+            for register in indexes {
+                dense::raise(packed, register, value);
+            }
+        }
+    })
 }
 
 /// The outcome of raising a register.
