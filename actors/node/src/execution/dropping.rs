@@ -57,7 +57,7 @@ pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, live: &Live, m
         };
         let dropped = store.shards.try_hold_one(index).map(|mut held| drop_from(store, live, held.get(index)));
         if dropped.is_none() {
-            // Nor do they make the room of a large shard that is busy for a moment. It will give up its own entries.
+            // While a large shard is busy, the small ones keep their entries. A later pass takes the room from the large one.
             if busy.is_empty() {
                 tolerated = tolerated.saturating_add(gauge.bytes_above_average(index).min(max / AWAITED_SHARE));
             }
@@ -99,7 +99,7 @@ fn drop_from(store: &Arc<Store>, live: &Live, shard: &mut Shard) -> bool {
     let steps = if live.config.max_memory_bytes < 1 << 20 { 1 } else { STEPS_PER_HOLD };
     let dropped: usize = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
     store.memory.publish(shard);
-    // If that thread is late, the values are freed here, so that further loads wait for it.
+    // If the thread that frees values is behind, this thread frees them. Otherwise further loads would pile them up.
     let waiting_bytes = || store.memory.transient.usage(time::monotonic_ns()).discarded_bytes as u64;
     if !discarded.is_empty() && waiting_bytes() <= live.config.max_memory_bytes / DISCARDED_SHARE {
         store.discard(discarded);

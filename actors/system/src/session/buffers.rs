@@ -46,7 +46,7 @@ pub(crate) fn widen_buffer(client: &mut Client) {
     }
 }
 
-/// A client may keep its buffer for long, while it waits for a key or for the rest of a request.
+/// Undoes [`widen_buffer`], because a client may keep its buffer for long while it waits for a key or for the rest of a request.
 fn narrow_buffer(client: &mut Client) {
     let (room, incoming) = (read_room(client), &mut *client.incoming);
     if incoming.buffer.capacity() == WIDENING * room && incoming.buffer.len() + incoming.wanted_room() <= room {
