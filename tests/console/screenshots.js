@@ -1,4 +1,4 @@
-// Writes the pictures of docs/console.md.
+// Writes the pictures of docs/operators/console.md.
 
 import { join } from "node:path";
 import { after } from "node:test";

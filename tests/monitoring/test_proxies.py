@@ -1,4 +1,4 @@
-"""The examples of docs/monitoring.md, with Debian's nginx and HAProxy."""
+"""The examples of docs/operators/monitoring.md, with Debian's nginx and HAProxy."""
 
 import re
 import socket
@@ -12,7 +12,7 @@ NAME = "cache.example.com"
 
 
 def example(language, replacements):
-    manual = (REPOSITORY / "docs/monitoring.md").read_text()
+    manual = (REPOSITORY / "docs/operators/monitoring.md").read_text()
     text = re.search(rf"```{language}\n(.*?)```", manual, re.S)[1]
     for old, new in replacements.items():
         assert old in text

@@ -94,7 +94,7 @@ def test_the_manual_has_every_command_and_directive(prefix):
     for command in commands:
         for line in run(program, command, "--help").removeprefix("Usage: simurgh ").splitlines():
             assert " ".join(line.replace("`", "").split()) in page
-    directives = set(re.findall(r"^\| `([\w-]+)", (ROOT / "docs/configuration.md").read_text(), re.M))
+    directives = set(re.findall(r"^\| `([\w-]+)", (ROOT / "docs/operators/configuration.md").read_text(), re.M))
     assert "port" in directives and directives <= set(re.split("[ ,]", manual(prefix / "share/man/man5/simurgh.conf.5.gz")))
 
 

@@ -1,4 +1,4 @@
-"""Groups with TLS: the text of docs/secure-group.md, and what Sentinel's clients are told on each port."""
+"""Groups with TLS: the text of docs/operators/secure-group.md, and what Sentinel's clients are told on each port."""
 
 import os
 import re
@@ -13,7 +13,7 @@ import redis
 from pykit import ENVIRONMENT, OURS, REPOSITORY, free_port, wait_for
 from pykit.server import PANIC
 
-PAGE = (REPOSITORY / "docs/secure-group.md").read_text()
+PAGE = (REPOSITORY / "docs/operators/secure-group.md").read_text()
 CERTIFICATES, CONFIGURATION, STATUS, APPLICATION = re.findall(r"```\w+\n(.*?)```", PAGE, re.S)
 TLS = {"ssl": True, "ssl_ca_certs": "ca.crt"}
 ADMIN = {"username": "admin", "password": "ADMIN_PASSWORD"}

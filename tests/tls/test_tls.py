@@ -249,7 +249,7 @@ def start_replica(start, primary, options="", program=OURS):
 
 
 def test_the_hardened_example_works_as_it_stands(start):
-    section = (REPOSITORY / "docs/security.md").read_text().split("## A hardened configuration")[1]
+    section = (REPOSITORY / "docs/operators/security.md").read_text().split("## A hardened configuration")[1]
     setup, configuration = re.findall(r"```\w+\n(.*?)```", section, re.S)[:2]
     subprocess.run(["bash", "-ec", setup], check=True)
     pathlib.Path("simurgh.conf").write_text(configuration)

@@ -24,7 +24,7 @@ const REFUSED: CommandError = CommandError::Text(
 );
 
 const NO_MODULES: CommandError = CommandError::Text(
-    "ERR modules in C are not supported. FUNCTION LOAD takes plug-ins in Lua or WebAssembly: see docs/plugins.md",
+    "ERR modules in C are not supported. FUNCTION LOAD takes plug-ins in Lua or WebAssembly: see docs/applications/plugins.md",
 );
 
 /// MODULE HELP.

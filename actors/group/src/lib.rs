@@ -1,4 +1,4 @@
-//! A node in a group: the actor around `simurgh_cluster::group`, and its sockets. `docs/groups.md` has the promises.
+//! A node in a group: the actor around `simurgh_cluster::group`, and its sockets. `docs/operators/groups.md` has the promises.
 //!
 //! | file | subject |
 //! | --- | --- |

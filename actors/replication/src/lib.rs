@@ -1,4 +1,4 @@
-//! Replication: the links to replicas, the link to a primary, and changes of role. `docs/replication.md` has the promises.
+//! Replication: the links to replicas, the link to a primary, and changes of role. `docs/operators/replication.md` has the promises.
 //!
 //! | file | subject |
 //! | --- | --- |

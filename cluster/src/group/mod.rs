@@ -1,4 +1,4 @@
-//! A group: nodes with the same data that elect their primary. `docs/groups.md` has the promises, and
+//! A group: nodes with the same data that elect their primary. `docs/operators/groups.md` has the promises, and
 //! `docs/decisions/0011-groups.md` the protocol.
 //!
 //! Raft agrees on a small *map*: the nodes, the primary, and the members whose copies count. Data does not go through Raft.

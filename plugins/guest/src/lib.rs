@@ -1,4 +1,4 @@
-//! Write a plug-in for Simurgh in Rust, without unsafe code. docs/plugins.md is the guide.
+//! Write a plug-in for Simurgh in Rust, without unsafe code. docs/applications/plugins.md is the guide.
 //!
 //! A plug-in lists its commands and types in [`plugin!`]. A command reads its [arguments](argument), works on [values](ValueType), and
 //! gives exactly one [reply]. An error or a panic ends the command, and its values stay as they were.

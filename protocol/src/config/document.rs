@@ -1,4 +1,4 @@
-//! Generates `docs/configuration.md` from the table. A test fails if the committed page differs.
+//! Generates `docs/operators/configuration.md` from the table. A test fails if the committed page differs.
 
 use super::row::{ConfigRow, ConfigSupport, Mutability};
 use super::table::{DIRECTIVES, TABLE};
@@ -102,7 +102,7 @@ fn code(text: &str) -> String {
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the test compares a file of the repository")]
 fn the_document_says_what_the_table_says() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/configuration.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operators/configuration.md");
     let wanted = document();
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(path, &wanted).unwrap();
@@ -110,6 +110,6 @@ fn the_document_says_what_the_table_says() {
     let found = std::fs::read(path).unwrap_or_default();
     assert!(
         found == wanted.as_bytes(),
-        "docs/configuration.md is not what the table says: run UPDATE_DOCS=1 cargo test -p simurgh-protocol document"
+        "docs/operators/configuration.md is not what the table says: run UPDATE_DOCS=1 cargo test -p simurgh-protocol document"
     );
 }

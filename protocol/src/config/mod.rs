@@ -1,5 +1,5 @@
 //! Configuration. One table of keys drives redis.conf, options, environment variables, `CONFIG GET`, `CONFIG SET`,
-//! `CONFIG REWRITE` and `docs/configuration.md`.
+//! `CONFIG REWRITE` and `docs/operators/configuration.md`.
 //!
 //! ```text
 //! redis.conf  --lines-->  +----------+  --config()-->   Config: plain fields for the code that needs them

@@ -352,7 +352,7 @@ mod tests {
             ("include a", "no files here"),
             (
                 "loadmodule a.so",
-                "modules in C are not supported, but plug-ins are (docs/plugins.md); remove this line if clients do not use the module",
+                "modules in C are not supported, but plug-ins are (docs/applications/plugins.md); remove this line if clients do not use the module",
             ),
             ("sentinel monitor x", "sentinel directive while not in sentinel mode; run this file with redis-sentinel"),
             ("supervised foo", "argument(s) must be one of the following: upstart, systemd, auto, no"),

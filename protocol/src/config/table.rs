@@ -1,7 +1,7 @@
 //! The table of config keys: every directive of Redis 8.2, those of Valkey 9.1 that it lacks, and our own.
 //!
 //! To add a key, add its row here in its group, and run `UPDATE_DOCS=1 cargo test -p simurgh-protocol document` to
-//! bring `docs/configuration.md` up to date. The text above a row is its documentation. A key that requests read also gets
+//! bring `docs/operators/configuration.md` up to date. The text above a row is its documentation. A key that requests read also gets
 //! a field in `typed.rs`.
 //! Defaults and bounds were taken from a running Redis 8.2.3.
 
@@ -26,7 +26,7 @@ const PORT: Bounds = Bounds::new(0, 65535);
 /// From -1, which switches a threshold off.
 const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 
-const NO_CLUSTER: &str = "see docs/cluster.md for what a cluster does instead";
+const NO_CLUSTER: &str = "see docs/operators/cluster.md for what a cluster does instead";
 const NO_GOSSIP: &str = "nodes agree by Raft and have no gossip; see the group-* directives";
 const NO_TYPE: &str = "this data type is not built yet";
 const NO_RDMA: &str = "RDMA is not supported";
@@ -660,7 +660,7 @@ rows! {
     /// At how few elements a slice of an array becomes sparse again.
     ArraySparseKmin => integer("array-sparse-kmin", "5", Bounds::new(0, 256)).hidden();
     /// How large a damaged end of the append-only file may be cut off.
-    AofLoadCorruptTailMaxSize => memory("aof-load-corrupt-tail-max-size", "0", LONG).hidden().no_meaning("damage is handled as docs/durability.md describes; see simurgh check-aof");
+    AofLoadCorruptTailMaxSize => memory("aof-load-corrupt-tail-max-size", "0", LONG).hidden().no_meaning("damage is handled as docs/applications/durability.md describes; see simurgh check-aof");
     /// How many bytes of changes a migration's target may lack when the source stops serving the slots.
     ClusterSlotMigrationHandoffMaxLagBytes => memory("cluster-slot-migration-handoff-max-lag-bytes", "1mb", LONG).hidden();
     /// After how many milliseconds a migration fails whose target has not taken the last changes.
@@ -778,7 +778,7 @@ pub const DIRECTIVES: &[Directive] = &[
         least_words: 1,
         summary: "Load a module.",
         state: ConfigSupport::Refused(
-            "modules in C are not supported, but plug-ins are (docs/plugins.md); remove this line if clients do not use the module",
+            "modules in C are not supported, but plug-ins are (docs/applications/plugins.md); remove this line if clients do not use the module",
         ),
     },
     Directive {

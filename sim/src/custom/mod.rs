@@ -1,5 +1,5 @@
 //! A user's own workload: a Lua file with clients and invariants, on a chosen topology and configuration.
-//! `docs/testing-your-application.md` is its guide.
+//! `docs/applications/testing-your-application.md` is its guide.
 //!
 //! The nodes and their faults are those of [`crate::group`]. Its clients and judges stay out, because they would write
 //! into the user's data and assume their own settings.

@@ -1,4 +1,4 @@
-//! The judges of what nodes testify, at the moment at which it becomes true. `docs/simulation.md` lists the invariants.
+//! The judges of what nodes testify, at the moment at which it becomes true. `docs/contributors/simulation.md` lists the invariants.
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};

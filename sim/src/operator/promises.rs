@@ -1,4 +1,4 @@
-//! Which write the next start must have, by the replies so far: the sentences of `docs/durability.md` as a state machine.
+//! Which write the next start must have, by the replies so far: the sentences of `docs/applications/durability.md` as a state machine.
 //! Only the last promised write is kept, because `judge::journal` demands everything before it.
 
 use simurgh_protocol::resp::decode::Value;

@@ -1,5 +1,5 @@
 //! Rules that hold in every topology, judged at the moment at which a node relies on them. A breach then shows without the crash
-//! or the failover that would turn it into a loss. `docs/simulation-reach.md` lists them.
+//! or the failover that would turn it into a loss. `docs/contributors/simulation-reach.md` lists them.
 
 mod elections;
 mod files;

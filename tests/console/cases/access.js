@@ -93,7 +93,7 @@ slowBrowserTest(
 
 slowBrowserTest("the documented viewer opens every view without a refusal", async ({ server, tab }) => {
   const [rule] = /^ACL SETUSER viewer .*/m.exec(
-    readFileSync(new URL("../../../docs/console.md", import.meta.url), "utf8"),
+    readFileSync(new URL("../../../docs/operators/console.md", import.meta.url), "utf8"),
   );
   await server.run("HSET h f v", rule, "ACL SETUSER default off");
   await tab.open("keys?key=h");

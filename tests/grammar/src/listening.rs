@@ -126,7 +126,7 @@ impl CommandGenerator {
             b"WATCH",
             b"UNWATCH",
         ];
-        // BITFIELD that lengthens a string and then writes nothing has changed it, and we say so: see docs/compatibility.md.
+        // BITFIELD that lengthens a string and then writes nothing has changed it, and we say so: see docs/applications/compatibility.md.
         let lengthens = words.iter().any(|word| word == b"BITFIELD") && words.iter().any(|word| word == b"FAIL");
         lengthens
             || PRIVATE.contains(&words[0].as_slice())

@@ -1,7 +1,7 @@
 //! Where Valkey 9.1 and Redis 8.2 differ: we answer as Redis does, so the streams for Valkey leave these out.
 //!
 //! Errors also differ in wording and order, and doubles in their digits; the comparison ignores these.
-//! `docs/compatibility.md` lists the visible differences.
+//! `docs/applications/compatibility.md` lists the visible differences.
 
 use super::RequestWords;
 

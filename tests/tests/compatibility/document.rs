@@ -1,4 +1,4 @@
-//! Generates `docs/compatibility.md` from the command table, the known differences and the Tcl exclusions.
+//! Generates `docs/applications/compatibility.md` from the command table, the known differences and the Tcl exclusions.
 //! `UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility` rewrites it.
 
 use simurgh_protocol::command::{CommandSpec, top_level};
@@ -86,7 +86,7 @@ fn built<'a>(specs: &[&'a CommandSpec], name: &str) -> Option<&'a CommandSpec> {
 /// `built`, `built but for X Y`, or `not built`.
 fn state(known: &Known, group: &DocumentedGroup) -> String {
     if known.name == PARTLY_BUILT {
-        return "built, with [differences](cluster.md#differences-from-redis-cluster)".into();
+        return "built, with [differences](../operators/cluster.md#differences-from-redis-cluster)".into();
     }
     let Some(spec) = built(top_level(), &known.name) else { return "not built".into() };
     let none = Vec::new();
@@ -214,8 +214,8 @@ fn document() -> String {
          `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
          has are compared with those. Where Redis 8.8 has mended a bug of 8.2, the mend holds: `~` trims with DELREF and ACKED, and\n\
          bounds of scores and numbers for SORT are read as in 8.8. A command that is not built is unknown, and says so. CLUSTER, ASKING, READONLY and\n\
-         READWRITE need [cluster mode](cluster.md); the last two also work after\n\
-         [CLIENT CAPA REDIRECT](replication.md#redirects).\n\n"
+         READWRITE need [cluster mode](../operators/cluster.md); the last two also work after\n\
+         [CLIENT CAPA REDIRECT](../operators/replication.md#redirects).\n\n"
     );
     command_tables(&mut out, &groups(&read("compatibility/commands.txt")));
     differences(&mut out, &read("compatibility/differences.txt"));
@@ -233,13 +233,13 @@ fn document() -> String {
 
 #[test]
 fn the_compatibility_page_is_up_to_date() {
-    let path = tests_folder().join("../docs/compatibility.md");
+    let path = tests_folder().join("../docs/applications/compatibility.md");
     let document = document();
     if std::env::var_os("UPDATE_DOCS").is_some() {
         std::fs::write(&path, &document).expect("docs/ can be written to");
     }
     let stored = std::fs::read_to_string(&path).unwrap_or_default();
-    assert!(stored == document, "docs/compatibility.md is not what it is made from: run {HOW_TO_UPDATE}");
+    assert!(stored == document, "docs/applications/compatibility.md is not what it is made from: run {HOW_TO_UPDATE}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The command table, compared with real servers, the differential grammar and `docs/compatibility.md`.
+//! The command table, compared with real servers, the differential grammar and `docs/applications/compatibility.md`.
 
 mod command_table;
 mod document;

@@ -1,5 +1,5 @@
 //! A disk that fails a real process: what is refused, what goes on, and the way back without a restart, as
-//! docs/durability.md has it. Errors come from a library before libc, a full disk from a file system of two megabytes where that may be
+//! docs/applications/durability.md has it. Errors come from a library before libc, a full disk from a file system of two megabytes where that may be
 //! mounted. Files that cannot grow are in `full_disk.rs`.
 
 use simurgh_tests::client::TestClient;

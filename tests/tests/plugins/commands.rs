@@ -22,7 +22,7 @@ fn loading_needs_its_own_permission() {
         assert_eq!(ask(&mut source, "HIST.ADD h 1"), "OK");
     }
     assert_has(&ask(&mut client, "LIMIT.TAKE k 1 1"), "unknown command");
-    assert_has(&ask(&mut source, "MODULE LOAD x.so"), "docs/plugins.md");
+    assert_has(&ask(&mut source, "MODULE LOAD x.so"), "docs/applications/plugins.md");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Runs the sessions of docs/plugins.md from top to bottom, and compares their output.
+//! Runs the sessions of docs/applications/plugins.md from top to bottom, and compares their output.
 
 use simurgh_tests::kit::start;
 use simurgh_tests::server::{oracles, repository};
@@ -27,7 +27,7 @@ fn steps(guide: &str) -> Vec<(String, Vec<&str>)> {
 
 #[test]
 fn the_guide_runs_as_it_is_written() {
-    let guide = std::fs::read_to_string(repository().join("docs/plugins.md")).unwrap();
+    let guide = std::fs::read_to_string(repository().join("docs/applications/plugins.md")).unwrap();
     let steps = steps(&guide);
     assert!(steps.len() > 15, "only {} commands were found", steps.len());
     let options =

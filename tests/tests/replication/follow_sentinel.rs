@@ -1,4 +1,4 @@
-//! The move from Redis with Sentinel that `docs/sentinel.md` describes.
+//! The move from Redis with Sentinel that `docs/operators/sentinel.md` describes.
 
 use crate::group::{Peer, rounds};
 use crate::sentinel::start_sentinel;

@@ -1,4 +1,4 @@
-//! Each row of a table in `docs/limits.md` has a test. The tests that have no other home are here.
+//! Each row of a table in `docs/applications/limits.md` has a test. The tests that have no other home are here.
 
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, connect_raw, info_number, read, start};
@@ -55,7 +55,7 @@ const TESTS: &[(&str, &str)] = &[
 
 #[test]
 fn each_row_of_the_manual_names_a_test_that_exists() {
-    let manual = std::fs::read_to_string(repository().join("docs/limits.md")).unwrap();
+    let manual = std::fs::read_to_string(repository().join("docs/applications/limits.md")).unwrap();
     // The last table explains copies, and sets no limit.
     let lines: Vec<&str> = manual.split("## Large strings").next().unwrap().lines().collect();
     let is_rule = |line: &str| line.starts_with("| ---");

@@ -1,4 +1,4 @@
-//! Input beyond the limits in `docs/limits.md` is refused before memory is taken for it.
+//! Input beyond the limits in `docs/applications/limits.md` is refused before memory is taken for it.
 
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, peak_megabytes, read, start};
 

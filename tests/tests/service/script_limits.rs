@@ -1,4 +1,4 @@
-//! The limits of scripts in `docs/limits.md`, and the memory of idle Lua states.
+//! The limits of scripts in `docs/applications/limits.md`, and the memory of idle Lua states.
 
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, start};
 

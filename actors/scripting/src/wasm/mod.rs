@@ -1,4 +1,4 @@
-//! Plug-ins in WebAssembly, run by `wasmi`. docs/plugins.md describes the interface, which `imports.rs` implements.
+//! Plug-ins in WebAssembly, run by `wasmi`. docs/applications/plugins.md describes the interface, which `imports.rs` implements.
 //!
 //! A guest has no clock, file or socket of its own. Fuel bounds its time, and a guest that has trapped gets a new instance.
 

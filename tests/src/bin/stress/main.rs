@@ -1,4 +1,4 @@
-//! Looks for faults between the threads of the real binary. `docs/stress.md` describes the workloads and their checks.
+//! Looks for faults between the threads of the real binary. `docs/contributors/stress.md` describes the workloads and their checks.
 //!
 //! ```text
 //! stress [--seconds N] [--seed N] [--findings N] [--only WORKLOAD] [--patience SECONDS] [--think-us N]
