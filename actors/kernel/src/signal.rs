@@ -37,6 +37,28 @@ impl Signals {
     }
 }
 
+/// Catches only SIGINT, for a tool in which Ctrl-C ends a step and not the process.
+#[cfg(not(madsim))]
+#[derive(Debug)]
+pub struct Interrupts(tokio::signal::unix::Signal);
+
+#[cfg(not(madsim))]
+impl Interrupts {
+    /// Starts catching. Earlier interrupts do not count. Must run on a core.
+    pub fn catch() -> std::io::Result<Self> {
+        tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt()).map(Self)
+    }
+
+    /// Runs `work` until it ends. `None` if an interrupt comes first.
+    pub async fn unless_interrupted<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            Some(()) = self.0.recv() => None,
+            result = work => Some(result),
+        }
+    }
+}
+
 /// Catches the simulated node's "ctrl-c".
 #[cfg(madsim)]
 #[derive(Debug)]

@@ -72,7 +72,7 @@ pub fn parse(
     // A configuration file may be called `help`.
     let subcommand = Subcommand::named(first).filter(|found| found.name != "help" || !is_file(first));
     match subcommand {
-        Some(subcommand) if rest.iter().any(|word| is_help(word)) => Ok(Start::Help(subcommand.help())),
+        Some(subcommand) if subcommand.asks_for_help(rest) => Ok(Start::Help(subcommand.help())),
         Some(Subcommand { name: "check-config", .. }) => serve(RequestedTask::CheckConfig, rest),
         Some(Subcommand { name: "health", .. }) => serve(RequestedTask::Health, rest),
         Some(subcommand) => parse_subcommand(subcommand, rest),
@@ -126,10 +126,6 @@ impl RequestedTask {
             RequestedTask::Version => Start::Version,
         }
     }
-}
-
-fn is_help(word: &[u8]) -> bool {
-    word == b"--help" || word == b"-h"
 }
 
 fn flag(word: &[u8]) -> Result<Option<RequestedTask>, ArgumentsError> {

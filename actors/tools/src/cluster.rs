@@ -23,11 +23,11 @@ mod survey;
 mod together;
 mod weights;
 
+use super::connect_options::ConnectOptions;
 use super::group::access::GroupAccess;
 use super::group::{RESTART_TIMEOUT_DEFAULT, TIMEOUT_DEFAULT};
-use super::tls_options::TlsOptions;
 use super::url::ServerUrl;
-use crate::subcommands::path;
+use crate::argument_kinds::path;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::ArgMatches;
 use rebalance::Rebalance;
@@ -46,10 +46,8 @@ const WATCH_DEFAULT: Duration = Duration::from_secs(10);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterOrder {
     action: String,
-    /// The address and the folder. `restore` takes them in the reverse order.
-    places: (PathBuf, Option<PathBuf>),
-    /// The addresses after the first, for `recover`.
-    further: Vec<String>,
+    /// The addresses and the folder, in the order in which they were typed.
+    places: Vec<PathBuf>,
     accepts_loss: bool,
     slots: Option<String>,
     group: Option<String>,
@@ -59,17 +57,16 @@ pub struct ClusterOrder {
     is_confirmed: bool,
     command: Option<String>,
     timeout: Option<Duration>,
-    tls: TlsOptions,
+    connect: ConnectOptions,
 }
 
 impl ClusterOrder {
     /// The order in the arguments of `cluster`.
     pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
-        let further = matches.get_many::<OsString>("FOLDER").into_iter().flatten();
+        let further = matches.get_many::<OsString>("FOLDER").into_iter().flatten().map(PathBuf::from);
         Some(Self {
             action: matches.get_one("ACTION").cloned()?,
-            places: (path(matches, "ADDRESS")?, path(matches, "FOLDER")),
-            further: further.map(|address| address.to_string_lossy().into_owned()).collect(),
+            places: path(matches, "ADDRESS").into_iter().chain(further).collect(),
             accepts_loss: matches.get_flag("accept-loss"),
             slots: matches.get_one("slots").cloned(),
             group: matches.get_one("group").cloned(),
@@ -79,17 +76,16 @@ impl ClusterOrder {
             is_confirmed: matches.get_flag("yes"),
             command: matches.get_one("command").cloned(),
             timeout: matches.get_one("timeout").copied(),
-            tls: TlsOptions::from_matches(matches),
+            connect: ConnectOptions::from_matches(matches),
         })
     }
 
     /// Returns false if `status` finds a problem, if a plan was not carried out, or if keys were evicted or left out.
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
         self.check_options()?;
-        let (address, folder) = self.address_and_folder()?;
-        let url =
-            ServerUrl::parse(&address.to_string_lossy(), self.tls.is_forced).context("cannot read the address")?;
-        let tls = self.tls.client(url.is_tls, out)?;
+        let (addresses, folder) = self.addresses_and_folder()?;
+        let url = self.connect.required_server(addresses.first().map(String::as_str))?;
+        let tls = self.connect.tls.client(url.is_tls, out)?;
         let default = if self.action == "restart" { RESTART_TIMEOUT_DEFAULT } else { TIMEOUT_DEFAULT };
         let access = GroupAccess::new(url, tls, self.timeout.unwrap_or(default));
         core::run(self.act(&access, folder, out))?
@@ -120,19 +116,26 @@ impl ClusterOrder {
         Ok(())
     }
 
-    /// The folder is empty for an action that takes none.
-    fn address_and_folder(&self) -> Result<(&Path, &Path)> {
-        match (self.action.as_str(), &self.places) {
-            ("recover", (address, _)) => Ok((address, Path::new(""))),
-            (action, _) if self.further.len() > 1 => {
-                bail!("`cluster {action}` has too many arguments. See `simurgh help cluster`")
+    /// The addresses on the command line, and the folder. That is empty for an action that takes none.
+    fn addresses_and_folder(&self) -> Result<(Vec<String>, &Path)> {
+        let action = self.action.as_str();
+        let lacks_folder = self.places.len() < if self.connect.names_server() { 1 } else { 2 };
+        let (addresses, folder) = match (action, self.places.as_slice()) {
+            ("backup", _) if lacks_folder => bail!("name the folder: simurgh cluster backup ADDRESS FOLDER"),
+            ("restore", _) if lacks_folder => {
+                bail!("name the folder and a node: simurgh cluster restore FOLDER ADDRESS")
             }
-            ("backup", (address, Some(folder))) | ("restore", (folder, Some(address))) => Ok((address, folder)),
-            ("backup", (_, None)) => bail!("name the folder: simurgh cluster backup ADDRESS FOLDER"),
-            ("restore", (_, None)) => bail!("name the folder and a node: simurgh cluster restore FOLDER ADDRESS"),
-            (_, (address, None)) => Ok((address, Path::new(""))),
-            (action, (_, Some(_))) => bail!("`cluster {action}` takes one address. See `simurgh help cluster`"),
-        }
+            ("backup", [addresses @ .., folder]) | ("restore", [folder, addresses @ ..]) => {
+                ensure!(addresses.len() <= 1, "`cluster {action}` has too many arguments. See `simurgh help cluster`");
+                (addresses, folder.as_path())
+            }
+            (_, addresses) => (addresses, Path::new("")),
+        };
+        ensure!(
+            addresses.len() <= 1 || action == "recover",
+            "`cluster {action}` takes one address. See `simurgh help cluster`"
+        );
+        Ok((addresses.iter().map(|address| address.to_string_lossy().into_owned()).collect(), folder))
     }
 
     fn measure(&self) -> Measure {
@@ -156,7 +159,8 @@ impl ClusterOrder {
 
     /// All addresses on the command line. The login of the first serves for all.
     fn addresses(&self, access: &GroupAccess) -> Result<Vec<HostPort>> {
-        let further = self.further.iter().map(|text| Ok(ServerUrl::parse(text, self.tls.is_forced)?.address));
+        let further =
+            self.places.iter().skip(1).map(|text| Ok(ServerUrl::parse(&text.to_string_lossy(), false)?.address));
         let all: Result<_> = std::iter::once(Ok(access.entry().clone())).chain(further).collect();
         all.context("cannot read an address")
     }

@@ -12,6 +12,7 @@ mod sentinel_switch;
 mod sentinels;
 mod users;
 
+use super::connect_options::ConnectOptions;
 use super::folder::shell_word;
 use super::remote::{RemoteInfo, RemoteServer, text_of};
 use super::tls_options::TlsOptions;
@@ -34,7 +35,7 @@ pub struct FollowOrder {
     target: String,
     /// The Sentinel by which to switch.
     sentinel: Option<String>,
-    tls: TlsOptions,
+    connect: ConnectOptions,
 }
 
 impl FollowOrder {
@@ -44,18 +45,19 @@ impl FollowOrder {
             source: matches.get_one("SOURCE").cloned()?,
             target: matches.get_one("TARGET").cloned()?,
             sentinel: matches.get_one("switch-by").cloned(),
-            tls: TlsOptions::from_matches(matches),
+            connect: ConnectOptions::from_matches(matches),
         })
     }
 
     /// Returns false if a switch would lose data or break clients.
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
-        let source = ServerUrl::parse(&self.source, self.tls.is_forced).context("cannot read the source's address")?;
-        let target = ServerUrl::parse(&self.target, self.tls.is_forced).context("cannot read the target's address")?;
-        let sentinel = self.sentinel.as_ref().map(|text| ServerUrl::parse(text, self.tls.is_forced));
+        let source = self.connect.server_at(&self.source).context("cannot read the source's address")?;
+        let target = self.connect.server_at(&self.target).context("cannot read the target's address")?;
+        // Sentinels have passwords of their own, so only their address gives a login.
+        let sentinel = self.sentinel.as_ref().map(|text| ServerUrl::parse(text, self.connect.tls.is_forced));
         let sentinel = sentinel.transpose().context("cannot read the Sentinel's address")?;
         let uses_tls = [&source, &target].into_iter().chain(&sentinel).any(|url| url.is_tls);
-        let tls = self.tls.client(uses_tls, out)?;
+        let tls = self.connect.tls.client(uses_tls, out)?;
         core::run(async {
             let mut source = RemoteServer::connect(source, tls.as_ref()).await?;
             let mut target = RemoteServer::connect(target, tls.as_ref()).await?;
@@ -64,7 +66,7 @@ impl FollowOrder {
                 // A closed terminal must not end a copy that has taken hours.
                 let out = RefCell::new(out);
                 let print = |line: &str| drop(writeln!(out.borrow_mut(), "{line}"));
-                let planned = ClusterMove::plan(source, target, (tls.as_ref(), &self.tls), &print).await?;
+                let planned = ClusterMove::plan(source, target, (tls.as_ref(), &self.connect.tls), &print).await?;
                 return planned.run().await.map(|()| true);
             }
             self.follow(ServerPair::new(source, target, tls), sentinel, out).await
@@ -142,7 +144,7 @@ impl FollowOrder {
                 )?;
             }
             writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
-            writeln!(out, "  {} replicaof no one", client_command(target, &self.tls))?;
+            writeln!(out, "  {} replicaof no one", client_command(target, &self.connect.tls))?;
         } else if is_watched {
             let sentinel = sentinels::overhear_address(&pair.source, pair.tls.as_ref()).await;
             let sentinel = sentinel.map_or_else(|| "SENTINEL:PORT".to_owned(), |address| address.to_string());
@@ -156,7 +158,7 @@ impl FollowOrder {
         } else {
             let has_others = original.info.number("connected_slaves") > 1;
             let choice = if has_others { " to HOST PORT   # as ROLE lists the target" } else { "" };
-            writeln!(out, "  {} failover{choice}", client_command(source, &self.tls))?;
+            writeln!(out, "  {} failover{choice}", client_command(source, &self.connect.tls))?;
         }
         Ok(writeln!(out, "Then point the clients at {}.", target.address)?)
     }
@@ -190,11 +192,11 @@ async fn are_clusters(source: &mut RemoteServer, target: &mut RemoteServer) -> R
     Ok(false)
 }
 
-/// The call of redis-cli that reaches a server, without the password.
+/// The call of `simurgh cli` that reaches a server, without the password.
 fn client_command(url: &ServerUrl, tls: &TlsOptions) -> String {
-    let mut command = format!("redis-cli -h {} -p {}", shell_word(&url.address.host), url.address.port);
+    let mut command = format!("simurgh cli -h {} -p {}", shell_word(&url.address.host), url.address.port);
     if url.is_tls {
-        command += &format!(" --tls{}", tls.for_redis_cli());
+        command += &format!(" --tls{}", tls.as_typed());
     }
     if !url.login.user.is_empty() {
         command += &format!(" --user {}", shell_word(&String::from_utf8_lossy(&url.login.user)));

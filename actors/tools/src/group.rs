@@ -4,11 +4,10 @@ pub mod access;
 pub mod restart;
 mod switchover;
 
+use super::connect_options::ConnectOptions;
 use super::remote::text_of;
-use super::tls_options::TlsOptions;
-use super::url::ServerUrl;
 use access::{GroupAccess, view_of};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use clap::ArgMatches;
 use restart::RollingRestart;
 use simurgh_kernel::core;
@@ -23,35 +22,42 @@ pub const RESTART_TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupOrder {
     action: String,
-    address: String,
+    address: Option<String>,
     node: Option<String>,
     successor: Option<String>,
     command: Option<String>,
     accepts_loss: bool,
     timeout: Option<Duration>,
-    tls: TlsOptions,
+    connect: ConnectOptions,
 }
 
 impl GroupOrder {
     /// The order in the arguments of `group`.
     pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
+        let action: String = matches.get_one("ACTION").cloned()?;
+        let connect = ConnectOptions::from_matches(matches);
+        let mut address = matches.get_one("ADDRESS").cloned();
+        let mut node = matches.get_one("NODE").cloned();
+        if action == "remove" && connect.names_server() && node.is_none() {
+            node = address.take();
+        }
         Some(Self {
-            action: matches.get_one("ACTION").cloned()?,
-            address: matches.get_one("ADDRESS").cloned()?,
-            node: matches.get_one("NODE").cloned(),
+            action,
+            address,
+            node,
             successor: matches.get_one("to").cloned(),
             command: matches.get_one("command").cloned(),
             accepts_loss: matches.get_flag("accept-loss"),
             timeout: matches.get_one("timeout").copied(),
-            tls: TlsOptions::from_matches(matches),
+            connect,
         })
     }
 
     /// Returns false if `status` finds a problem, or if `recover` has only said what it would do.
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
         self.check_arguments()?;
-        let url = ServerUrl::parse(&self.address, self.tls.is_forced).context("cannot read the address")?;
-        let tls = self.tls.client(url.is_tls, out)?;
+        let url = self.connect.required_server(self.address.as_deref())?;
+        let tls = self.connect.tls.client(url.is_tls, out)?;
         let default = if self.action == "restart" { RESTART_TIMEOUT_DEFAULT } else { TIMEOUT_DEFAULT };
         let group = GroupAccess::new(url, tls, self.timeout.unwrap_or(default));
         core::run(self.act(&group, out))?

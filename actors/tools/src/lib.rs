@@ -2,11 +2,14 @@
 
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
+mod argument_kinds;
 pub mod arguments;
 mod check_aof;
 mod check_engine;
 mod check_rdb;
+mod cli;
 mod cluster;
+mod connect_options;
 mod continued_backup;
 mod convert;
 pub mod copy_engine;

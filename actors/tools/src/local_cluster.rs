@@ -4,7 +4,7 @@ mod layout;
 mod node;
 
 use super::group_view::GroupView;
-use crate::subcommands::path;
+use crate::argument_kinds::path;
 use anyhow::{Context as _, Result};
 use clap::ArgMatches;
 use layout::ClusterLayout;

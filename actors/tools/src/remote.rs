@@ -96,7 +96,9 @@ impl RemoteInfo {
 /// The text of a string reply, and else nothing.
 pub fn text_of(value: &Value) -> String {
     match value {
-        Value::Bulk(bytes) | Value::Simple(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+        Value::Bulk(bytes) | Value::Simple(bytes) | Value::Verbatim(_, bytes) => {
+            String::from_utf8_lossy(bytes).into_owned()
+        }
         _ => String::new(),
     }
 }
@@ -105,6 +107,34 @@ pub fn text_of(value: &Value) -> String {
 pub fn fields_of(value: &Value) -> BTreeMap<String, String> {
     let Value::Array(items) = value else { return BTreeMap::new() };
     items.chunks_exact(2).map(|pair| (text_of(&pair[0]), text_of(&pair[1]))).collect()
+}
+
+/// Connects, and completes the TLS handshake if the URL asks for TLS.
+pub async fn open_stream(url: &ServerUrl, tls: Option<&TlsClient>) -> Result<NetStream> {
+    let address = &url.address;
+    let mut stream = time::timeout(CONNECT_TIMEOUT, connect_host(&address.host, address.port, None))
+        .await
+        .map_err(|_| anyhow!("cannot connect to {address} within {CONNECT_TIMEOUT:?}"))?
+        .with_context(|| format!("cannot connect to {address}"))?;
+    stream.set_nodelay(true)?;
+    if let Some(tls) = tls.filter(|_| url.is_tls) {
+        stream = time::timeout(CONNECT_TIMEOUT, tls.connect(stream, &address.host))
+            .await
+            .map_err(|_| anyhow!("{address} does not answer the TLS handshake. Check that it is the tls-port"))?
+            .map_err(|error| {
+                anyhow!("the TLS handshake with {address} failed: {error}. Check the port and --cacert")
+            })?;
+    }
+    Ok(stream)
+}
+
+/// What to check if a server closes a new connection.
+pub fn advice_on_silence(url: &ServerUrl) -> &'static str {
+    if url.is_tls {
+        "If it wants a client certificate, check --cert and --key"
+    } else {
+        "If it wants TLS, use rediss://"
+    }
 }
 
 pub struct RemoteServer {
@@ -118,11 +148,7 @@ impl RemoteServer {
     pub async fn connect(url: ServerUrl, tls: Option<&TlsClient>) -> Result<Self> {
         let typed = url.login.clone();
         let mut server = Self::open(url, tls).await?;
-        let hint = if server.url.is_tls {
-            "If it wants a client certificate, check --cert and --key"
-        } else {
-            "If it wants TLS, use rediss://"
-        };
+        let hint = advice_on_silence(&server.url);
         let address = server.url.address.clone();
         let greeting = server.exchange(&["PING"]).await.map_err(|error| anyhow!("{error:#}. {hint}"))?;
         let mut login = typed.decoded();
@@ -146,20 +172,7 @@ impl RemoteServer {
     }
 
     async fn open(url: ServerUrl, tls: Option<&TlsClient>) -> Result<Self> {
-        let address = &url.address;
-        let mut stream = time::timeout(CONNECT_TIMEOUT, connect_host(&address.host, address.port, None))
-            .await
-            .map_err(|_| anyhow!("cannot connect to {address} within {CONNECT_TIMEOUT:?}"))?
-            .with_context(|| format!("cannot connect to {address}"))?;
-        stream.set_nodelay(true)?;
-        if let Some(tls) = tls.filter(|_| url.is_tls) {
-            stream = time::timeout(CONNECT_TIMEOUT, tls.connect(stream, &address.host))
-                .await
-                .map_err(|_| anyhow!("{address} does not answer the TLS handshake. Check that it is the tls-port"))?
-                .map_err(|error| {
-                    anyhow!("the TLS handshake with {address} failed: {error}. Check the port and --cacert")
-                })?;
-        }
+        let stream = open_stream(&url, tls).await?;
         Ok(Self { url, stream, input: Vec::new() })
     }
 

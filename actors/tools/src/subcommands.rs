@@ -1,16 +1,14 @@
 //! The subcommands with their arguments and help. `clap` parses them; the server's own arguments are Redis's.
 
+use crate::argument_kinds::{option, path_argument, path_option, seconds, switch};
 use crate::sources::path_of;
+use crate::{cli, connect_options};
 use clap::builder::PossibleValuesParser;
 use clap::error::ContextKind;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use std::ffi::OsString;
-use std::path::PathBuf;
-use std::time::Duration;
 
 const FOLDER: &str = "The data folder (dir), its appendonlydir, or the manifest in that";
 const COPY: &str = "A new folder. The output ends with how to start a server on it";
-const SECONDS_MAX: f64 = 86_400.0;
 
 /// A word that may follow `simurgh`.
 pub struct Subcommand {
@@ -23,6 +21,17 @@ pub struct Subcommand {
 }
 
 pub const SUBCOMMANDS: &[Subcommand] = &[
+    Subcommand {
+        name: "cli",
+        summary: "Send commands to a server, as redis-cli does",
+        arguments: Some(cli::arguments),
+        details: &[
+            "Without COMMAND it reads commands line by line. On a terminal, Tab completes them and `help` describes them.",
+            "In a group, commands on keys go to the primary. In a cluster, they go to the node that has the key.",
+            "REDISCLI_AUTH may hold the password. The exit code is 1 if the connection fails, and with -e after an error reply.",
+        ],
+        example: "-p 7000 SET greeting hello",
+    },
     Subcommand {
         name: "check-config",
         summary: "List the lines of a configuration that stop the start or have no effect",
@@ -250,14 +259,14 @@ fn follow_arguments() -> Vec<Arg> {
         Arg::new("TARGET").required(true).help("The empty server that becomes its replica"),
         option("switch-by", "SENTINEL", "Also switch, by a failover of the Sentinels. Name one of them, with its port"),
     ];
-    [own, tls_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
+    [own, connect_options::login_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
 }
 
 fn group_arguments() -> Vec<Arg> {
     let actions = ["status", "switchover", "restart", "remove", "recover"];
     let own = vec![
         Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
-        Arg::new("ADDRESS").required(true).help("Any node of the group"),
+        Arg::new("ADDRESS").help("Any node of the group. Leave it out after -h, -p or -u"),
         Arg::new("NODE").help("With remove: the node's name, as status prints it"),
         option("to", "NODE", "With switchover: the name of the new primary. Default: the group chooses"),
         option("command", "COMMAND", "With restart: run this in sh, with NODE_NAME, NODE_HOST and NODE_PORT set"),
@@ -265,14 +274,18 @@ fn group_arguments() -> Vec<Arg> {
         option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
             .value_parser(|text: &str| seconds(text, 0.1)),
     ];
-    [own, tls_arguments("Use TLS, as rediss:// does")].concat()
+    [own, connect_options::arguments()].concat()
 }
 
 fn cluster_arguments() -> Vec<Arg> {
     let actions = ["status", "rebalance", "restart", "backup", "restore", "recover"];
     let own = vec![
         Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
-        path_argument("ADDRESS", "Any node of the cluster. With restore, FOLDER comes first"),
+        path_argument(
+            "ADDRESS",
+            "Any node of the cluster. Leave it out after -h, -p or -u. With restore, FOLDER comes first",
+        )
+        .required(false),
         path_argument("FOLDER", "With backup and restore: the backup's folder. With recover: further addresses")
             .required(false)
             .num_args(1..),
@@ -294,7 +307,7 @@ fn cluster_arguments() -> Vec<Arg> {
         option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
             .value_parser(|text: &str| seconds(text, 0.1)),
     ];
-    [own, tls_arguments("Use TLS, as rediss:// does")].concat()
+    [own, connect_options::arguments()].concat()
 }
 
 fn local_cluster_arguments() -> Vec<Arg> {
@@ -310,21 +323,6 @@ fn local_cluster_arguments() -> Vec<Arg> {
         .value_parser(value_parser!(u16).range(1..=32)),
         option("port", "PORT", "The first node's port; the others follow. Default: 7000")
             .value_parser(value_parser!(u16).range(1..)),
-    ]
-}
-
-/// `summary` describes `--tls`.
-fn tls_arguments(summary: &'static str) -> Vec<Arg> {
-    vec![
-        switch("tls", summary),
-        path_option(
-            "cacert",
-            "FILE",
-            "The trusted certificates. Default: the system's, and the host's name is checked",
-        ),
-        path_option("cacertdir", "FOLDER", "A folder of trusted certificates, under hashed names"),
-        path_option("cert", "FILE", "The certificate to present").requires("key"),
-        path_option("key", "FILE", "Its private key").requires("cert"),
     ]
 }
 
@@ -350,32 +348,6 @@ fn help_arguments() -> Vec<Arg> {
     vec![Arg::new("COMMAND").help("The command to describe").value_parser(names).hide_possible_values(true)]
 }
 
-fn switch(name: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).long(name).action(ArgAction::SetTrue).help(help)
-}
-
-fn option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).long(name).value_name(value).allow_hyphen_values(true).help(help)
-}
-
-fn path_option(name: &'static str, value: &'static str, help: &'static str) -> Arg {
-    option(name, value, help).value_parser(value_parser!(OsString))
-}
-
-fn path_argument(name: &'static str, help: &'static str) -> Arg {
-    Arg::new(name).required(true).value_parser(value_parser!(OsString)).help(help)
-}
-
-/// The value of an argument or option that is a path.
-pub fn path(matches: &ArgMatches, name: &str) -> Option<PathBuf> {
-    matches.get_one::<OsString>(name).map(PathBuf::from)
-}
-
-fn seconds(text: &str, least: f64) -> Result<Duration, String> {
-    let number = text.parse().ok().filter(|number| (least..=SECONDS_MAX).contains(number));
-    number.map(Duration::from_secs_f64).ok_or_else(|| format!("name a number from {least} to {SECONDS_MAX}"))
-}
-
 impl Subcommand {
     pub fn named(name: &[u8]) -> Option<&'static Self> {
         SUBCOMMANDS.iter().find(|subcommand| subcommand.name.as_bytes() == name)
@@ -384,6 +356,21 @@ impl Subcommand {
     /// Whether it takes the server's arguments, which `arguments.rs` parses.
     pub fn takes_configuration(&self) -> bool {
         self.arguments.is_none()
+    }
+
+    /// Whether `-h` names a host, as it does for redis-cli.
+    fn takes_host(&self) -> bool {
+        self.arguments.is_some_and(|arguments| arguments().iter().any(|argument| argument.get_short() == Some('h')))
+    }
+
+    /// Whether the words after the name ask for help. In `cli -h db1 ECHO --help`, no word does.
+    pub fn asks_for_help(&self, words: &[Vec<u8>]) -> bool {
+        if !self.takes_host() {
+            return words.iter().any(|word| word == b"--help" || word == b"-h");
+        }
+        let lacks_host = |index: usize| words.get(index + 1).is_none_or(|next| next.starts_with(b"-"));
+        let is_help = |(index, word): (usize, &Vec<u8>)| word == b"--help" || (word == b"-h" && lacks_host(index));
+        words.iter().enumerate().any(is_help) && self.parse(words).is_err()
     }
 
     pub fn command(&self) -> Command {
@@ -396,6 +383,10 @@ impl Subcommand {
             .after_help(format!("{}\n\nExample:\n  simurgh {name} {example}", self.details.join("\n")))
             .help_template("Usage: {usage}\n\n{about}.\n\n{all-args}{after-help}");
         match self.arguments {
+            Some(arguments) if self.takes_host() => {
+                let help = Arg::new("help").long("help").action(ArgAction::Help).help("Print help");
+                command.args(arguments()).disable_help_flag(true).arg(help)
+            }
             Some(arguments) => command.args(arguments()),
             None => command.override_usage(format!("simurgh {name} [FILE] [--NAME VALUE...]...")),
         }

@@ -1,9 +1,9 @@
 //! The options with which a tool reaches servers over TLS.
 
 use super::folder::shell_word;
-use crate::subcommands::path;
+use crate::argument_kinds::{path, path_option, switch};
 use anyhow::{Context as _, Result, ensure};
-use clap::ArgMatches;
+use clap::{Arg, ArgMatches};
 use simurgh_kernel::net::tls::{IdentityFiles, TlsClient, TlsClientSettings};
 use std::io::Write;
 use std::path::PathBuf;
@@ -19,6 +19,21 @@ pub struct TlsOptions {
 }
 
 impl TlsOptions {
+    /// `summary` describes `--tls`.
+    pub fn arguments(summary: &'static str) -> Vec<Arg> {
+        vec![
+            switch("tls", summary),
+            path_option(
+                "cacert",
+                "FILE",
+                "The trusted certificates. Default: the system's, and the host's name is checked",
+            ),
+            path_option("cacertdir", "FOLDER", "A folder of trusted certificates, under hashed names"),
+            path_option("cert", "FILE", "The certificate to present").requires("key"),
+            path_option("key", "FILE", "Its private key").requires("cert"),
+        ]
+    }
+
     pub fn from_matches(matches: &ArgMatches) -> Self {
         Self {
             is_forced: matches.get_flag("tls"),
@@ -31,7 +46,7 @@ impl TlsOptions {
 
     /// Loads the certificates if a server `uses_tls`, and prints the warnings about them.
     pub fn client(&self, uses_tls: bool, out: &mut impl Write) -> Result<Option<TlsClient>> {
-        ensure!(uses_tls || self.for_redis_cli().is_empty(), "certificates need TLS. Add --tls, or use rediss://");
+        ensure!(uses_tls || self.as_typed().is_empty(), "certificates need TLS. Add --tls, or use rediss://");
         let tls = uses_tls.then(|| self.load_certificates()).transpose()?;
         for warning in tls.iter().flat_map(TlsClient::warnings) {
             writeln!(out, "warning: {warning}")?;
@@ -55,8 +70,8 @@ impl TlsOptions {
         Ok(TlsClient::load(&settings)?)
     }
 
-    /// The options about certificates, as redis-cli takes them.
-    pub fn for_redis_cli(&self) -> String {
+    /// The options about certificates, as they are typed in a shell.
+    pub fn as_typed(&self) -> String {
         let options = [
             ("cacert", &self.authority_file),
             ("cacertdir", &self.authority_folder),

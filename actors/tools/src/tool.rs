@@ -1,8 +1,10 @@
 //! The subcommands that work on data files or running servers: their arguments and dispatch.
 
+use crate::argument_kinds::path;
 use crate::check_aof::{Repair, check_aof};
 use crate::check_engine::check_engine;
 use crate::check_rdb::check_rdb;
+use crate::cli::CliOrder;
 use crate::cluster::ClusterOrder;
 use crate::convert::convert;
 use crate::copy_log::copy_log;
@@ -10,7 +12,6 @@ use crate::follow::FollowOrder;
 use crate::group::GroupOrder;
 use crate::local_cluster::LocalClusterOrder;
 use crate::seed::SeedOrder;
-use crate::subcommands::path;
 use crate::upgrade_order::UpgradeOrder;
 use crate::{moment, rebuild_manifest};
 use clap::ArgMatches;
@@ -21,6 +22,8 @@ use std::path::PathBuf;
 /// A tool with its arguments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Tool {
+    /// Sends commands to a server.
+    Cli(CliOrder),
     /// The state of a log, which may be mended.
     CheckAof {
         /// What may be cut off.
@@ -90,6 +93,7 @@ impl Tool {
             Some(Self::Copy { source: path("FOLDER")?, backup, target: path("TARGET")?, until, allows_outdated })
         };
         Some(match name {
+            "cli" => Self::Cli(CliOrder::from_matches(matches)),
             "check-aof" => {
                 let repair = match (matches.get_flag("fix"), matches.get_flag("discard-after-damage")) {
                     (false, _) => Repair::No,
@@ -125,6 +129,7 @@ impl Tool {
     pub fn run(&self, mut out: &mut dyn Write) -> anyhow::Result<bool> {
         let out = &mut out;
         match self {
+            Self::Cli(order) => Ok(order.run(out)),
             Self::CheckAof { repair, file } => check_aof(file, *repair, out),
             Self::CheckRdb { file } => check_rdb(file, out),
             Self::CheckEngine { folder } => check_engine(folder, out),

@@ -1,8 +1,8 @@
 //! The command `simurgh upgrade`. It reads the binary once, and the server runs a sealed copy of exactly the verified bytes.
 #![expect(clippy::disallowed_methods, reason = "a tool works on the real disk")]
 
+use crate::argument_kinds::path;
 use crate::meeting::{CONTACT_MIN, ToolSocket};
-use crate::subcommands::path;
 use anyhow::{Context as _, bail, ensure};
 use clap::ArgMatches;
 use simurgh_kernel::channel::ProcessChannel;

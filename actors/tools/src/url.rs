@@ -8,17 +8,27 @@ use simurgh_protocol::config::HostPort;
 const SCHEMES: [(&str, bool); 4] = [("redis", false), ("rediss", true), ("valkey", false), ("valkeys", true)];
 
 /// An absent user or password is empty.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Login {
     pub user: Vec<u8>,
     pub password: Vec<u8>,
 }
 
 impl Login {
+    /// The form in a URL of a login that is meant literally.
+    pub fn encoded(&self) -> Self {
+        Self { user: encoded(&self.user), password: encoded(&self.password) }
+    }
+
     /// With `%40` turned into `@`, and so on.
     pub fn decoded(&self) -> Self {
         Self { user: percent_decode(&self.user).collect(), password: percent_decode(&self.password).collect() }
     }
+}
+
+/// The text that is decoded to `literal`.
+pub fn encoded(literal: &[u8]) -> Vec<u8> {
+    literal.split(|&byte| byte == b'%').collect::<Vec<_>>().join(&b"%25"[..])
 }
 
 /// `[redis[s]://][[USER]:PASSWORD@]HOST[:PORT][/DB]`.
@@ -28,6 +38,8 @@ pub struct ServerUrl {
     pub is_tls: bool,
     /// As it was typed. Once connected, as the server has accepted it.
     pub login: Login,
+    /// Only `simurgh cli` selects it. The other tools work on all databases.
+    pub database: Option<u32>,
 }
 
 impl ServerUrl {
@@ -44,7 +56,8 @@ impl ServerUrl {
         ensure!(!place.contains("://"), "the scheme is neither redis:// nor rediss://");
         ensure!(!place.contains('?'), "leave out the options after '?'. `--help` lists those for TLS");
         let (address, database) = place.trim_end().split_once('/').unwrap_or((place.trim_end(), ""));
-        ensure!(database.bytes().all(|byte| byte.is_ascii_digit()), "only a database's number may follow the '/'");
+        let database = (!database.is_empty()).then(|| database.parse()).transpose();
+        let database = database.ok().context("only a database's number may follow the '/'")?;
         let (host, port) = address.rsplit_once(':').filter(|_| !address.ends_with(']')).unwrap_or((address, "6379"));
         let port = port.parse().context("the port is not a number up to 65535")?;
         let (user, password) = login.split_once(':').unwrap_or(("", login));
@@ -52,6 +65,7 @@ impl ServerUrl {
             address: HostPort { host: host.trim_matches(['[', ']']).into(), port },
             is_tls,
             login: Login { user: user.into(), password: password.into() },
+            database,
         })
     }
 }

@@ -195,7 +195,7 @@ impl NodeProcess {
             return Ok(info);
         }
         let login = Login { user: Vec::new(), password: self.password.clone() };
-        let url = ServerUrl { address: place.address.clone(), is_tls: false, login };
+        let url = ServerUrl { address: place.address.clone(), is_tls: false, login, database: None };
         let mut server = RemoteServer::connect(url, None).await?;
         let info = server.info().await?;
         self.connection = Some(server);

@@ -1,0 +1,149 @@
+//! One socket to one node. A reply may take any time, because a command may block.
+
+use super::reply_buffer::ReplyBuffer;
+use crate::remote::{advice_on_silence, open_stream};
+use crate::url::ServerUrl;
+use anyhow::{Context as _, Result, anyhow};
+use simurgh_kernel::net::tls::TlsClient;
+use simurgh_kernel::net::{AsyncWrite, NetStream, WriteExt, connect_unix};
+use simurgh_kernel::time;
+use simurgh_protocol::config::HostPort;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_protocol::resp::encode_command;
+use std::fmt;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+const MOMENT: Duration = Duration::from_millis(1);
+
+/// Where a node listens.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Place {
+    Host(HostPort),
+    Socket(String),
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Host(address) => address.fmt(formatter),
+            Self::Socket(path) => formatter.write_str(path),
+        }
+    }
+}
+
+/// Opens connections with the TLS settings of the command line.
+pub struct Dialer {
+    pub url: ServerUrl,
+    tls: Option<TlsClient>,
+}
+
+impl Dialer {
+    pub fn new(url: ServerUrl, tls: Option<TlsClient>) -> Self {
+        Self { url, tls }
+    }
+
+    pub async fn open(&self, place: &Place) -> Result<Connection> {
+        let (stream, advice) = match place {
+            Place::Socket(path) => {
+                (connect_unix(path).await.with_context(|| format!("cannot connect to {path}"))?, None)
+            }
+            Place::Host(address) => {
+                let url = ServerUrl { address: address.clone(), ..self.url.clone() };
+                (open_stream(&url, self.tls.as_ref()).await?, Some(advice_on_silence(&url)))
+            }
+        };
+        Ok(Connection { place: place.clone(), stream, input: ReplyBuffer::default(), advice })
+    }
+}
+
+pub struct Connection {
+    place: Place,
+    stream: NetStream,
+    input: ReplyBuffer,
+    /// What to check if the node closes the connection before its first reply.
+    advice: Option<&'static str>,
+}
+
+impl Connection {
+    pub async fn send(&mut self, words: &[impl AsRef<[u8]>]) -> Result<()> {
+        let mut request = Vec::new();
+        encode_command(&mut request, words.iter().map(AsRef::as_ref));
+        self.send_bytes(&request).await
+    }
+
+    /// Collects replies meanwhile, because a server stops reading from a client that does not read.
+    pub async fn send_bytes(&mut self, mut bytes: &[u8]) -> Result<()> {
+        while !bytes.is_empty() {
+            let sent = poll_fn(|cx| self.poll_send(cx, bytes)).await?;
+            bytes = &bytes[sent..];
+        }
+        self.stream.flush().await.with_context(|| format!("cannot send to {}", self.place))
+    }
+
+    /// Ready with 0 if it has received bytes and sent none.
+    fn poll_send(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<Result<usize>> {
+        match Pin::new(&mut self.stream).poll_write(cx, bytes) {
+            Poll::Ready(sent) => Poll::Ready(sent.with_context(|| format!("cannot send to {}", self.place))),
+            Poll::Pending => self.poll_receive(cx).map_ok(|()| 0),
+        }
+    }
+
+    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<Result<()>> {
+        let reason = match ready!(self.stream.poll_read_into(cx, self.input.room())) {
+            Ok(1..) => return Poll::Ready(Ok(())),
+            Ok(0) => format!("{} closed the connection", self.place),
+            Err(error) => format!("lost the connection to {}: {error}", self.place),
+        };
+        Poll::Ready(Err(self.advice.map_or_else(|| anyhow!("{reason}"), |advice| anyhow!("{reason}. {advice}"))))
+    }
+
+    /// The next reply or push. Nothing is lost if the future is dropped.
+    pub async fn read(&mut self) -> Result<Value> {
+        loop {
+            if let Some(reply) = self.take_received()? {
+                return Ok(reply);
+            }
+            poll_fn(|cx| self.poll_receive(cx)).await?;
+        }
+    }
+
+    /// A reply that an earlier read has brought along.
+    pub fn take_received(&mut self) -> Result<Option<Value>> {
+        let reply = self.input.take().with_context(|| format!("{} does not speak RESP", self.place))?;
+        if reply.is_some() {
+            self.advice = None;
+        }
+        Ok(reply)
+    }
+
+    /// Reads what has arrived, if anything has. Fails if the node has closed the connection.
+    pub async fn receive_arrived(&mut self) -> Result<()> {
+        // Only a turn of the event loop tells which sockets are readable, so the first read waits a moment.
+        let Ok(first) = time::timeout(MOMENT, poll_fn(|cx| self.poll_receive(cx))).await else { return Ok(()) };
+        first?;
+        poll_fn(|cx| {
+            while self.poll_receive(cx)?.is_ready() {}
+            Poll::Ready(Ok(()))
+        })
+        .await
+    }
+
+    /// A command of the client's own. Pushes before its reply are dropped.
+    pub async fn ask(&mut self, words: &[impl AsRef<[u8]>]) -> Result<Value> {
+        self.send(words).await?;
+        loop {
+            match self.read().await? {
+                Value::Push(_) => {}
+                reply => return Ok(reply),
+            }
+        }
+    }
+}
+
+/// Fails if `work` takes longer than `limit`, as it does on a frozen node.
+pub async fn within<T>(limit: Duration, place: &Place, work: impl Future<Output = Result<T>>) -> Result<T> {
+    time::timeout(limit, work).await.map_err(|_| anyhow!("no reply from {place} within {limit:?}"))?
+}

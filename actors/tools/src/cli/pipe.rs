@@ -1,0 +1,78 @@
+//! `--pipe`: sends standard input without waiting for replies, and counts them.
+
+use super::connection::{Connection, within};
+use super::runner::Runner;
+use super::screen;
+use anyhow::{Context as _, Result};
+use simurgh_kernel::time;
+use simurgh_protocol::resp::decode::Value;
+use std::io::{self, Read};
+use std::time::Duration;
+
+const CHUNK_BYTES: usize = 64 << 10;
+
+#[derive(Default)]
+struct Tally {
+    replies: u64,
+    errors: u64,
+}
+
+impl Tally {
+    fn count(&mut self, reply: &Value) {
+        self.replies += 1;
+        if let Value::Error(text) = reply {
+            self.errors += 1;
+            screen::complain(text);
+        }
+    }
+
+    fn count_received(&mut self, connection: &mut Connection) -> Result<()> {
+        while let Some(reply) = connection.take_received()? {
+            self.count(&reply);
+        }
+        Ok(())
+    }
+}
+
+/// Returns false if a command has failed, or if the last reply has not come.
+pub async fn pipe(runner: &mut Runner<'_>, timeout: Option<Duration>) -> Result<bool> {
+    runner.session.connection().await?;
+    if runner.session.is_replica {
+        runner.session.move_to_primary().await?;
+    }
+    let mut tally = Tally::default();
+    let result = transfer(runner, timeout, &mut tally).await;
+    if let Err(error) = &result {
+        // Before it closes the connection, a server says what was wrong with the input.
+        let _ = tally.count_received(runner.session.connection().await?);
+        screen::complain(format!("{error:#}"));
+    }
+    runner.printer.screen.print_line(format!("errors: {}, replies: {}", tally.errors, tally.replies))?;
+    Ok(result.is_ok() && tally.errors == 0)
+}
+
+async fn transfer(runner: &mut Runner<'_>, timeout: Option<Duration>, tally: &mut Tally) -> Result<()> {
+    let place = runner.session.place().clone();
+    let connection = runner.session.connection().await?;
+    let mut chunk = vec![0; CHUNK_BYTES];
+    while let count @ 1.. = io::stdin().read(&mut chunk).context("cannot read standard input")? {
+        connection.send_bytes(&chunk[..count]).await?;
+        connection.receive_arrived().await?;
+        tally.count_received(connection)?;
+    }
+    // The echo of a text that no input has marks the last reply. The line end completes a last line that lacks one.
+    let mark = format!("end of pipe {} {}", std::process::id(), time::wall_us()).into_bytes();
+    connection.send_bytes(b"\r\n").await?;
+    connection.send(&[b"ECHO", mark.as_slice()]).await?;
+    runner.printer.screen.print_line("All data transferred. Waiting for the last reply...")?;
+    loop {
+        let reply = match timeout {
+            Some(limit) => within(limit, &place, connection.read()).await?,
+            None => connection.read().await?,
+        };
+        if matches!(&reply, Value::Bulk(text) if *text == mark) {
+            return runner.printer.screen.print_line("Last reply received from server.");
+        }
+        tally.count(&reply);
+    }
+}
