@@ -20,6 +20,7 @@ pub mod pattern;
 pub mod resp;
 pub mod server;
 pub mod signal;
+pub mod terminal;
 pub mod text;
 pub mod writes;
 

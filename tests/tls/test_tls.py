@@ -87,8 +87,9 @@ def test_clients_connect_with_and_without_a_certificate(start, identity):
     server = start("" if identity else "--tls-auth-clients no")
     assert server.client(identity).ping()
     own = ["--cert", "client.crt", "--key", "client.key"] if identity else []
-    cli = [ORACLES / "redis-7.0.15/redis-cli", "-p", str(server.port), "--tls", "--cacert", "ca.crt", *own, "PING"]
-    assert subprocess.check_output(cli, timeout=60) == b"PONG\n"
+    words = ["-p", str(server.port), "--tls", "--cacert", "ca.crt", *own, "PING"]
+    for cli in [ORACLES / "redis-7.0.15/redis-cli"], [OURS, "cli"]:
+        assert subprocess.check_output([*cli, *words], timeout=60) == b"PONG\n"
     subprocess.run(["node", HERE / "clients.mjs", ORACLES / "node", str(server.port), *own[1::2]], check=True, timeout=60)
     assert subprocess.check_output([ORACLES / "rust/debug/redis-rs-tls", str(server.port), *own[1::2]], timeout=60) == b"PONG\n"
 

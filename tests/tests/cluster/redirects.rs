@@ -2,6 +2,7 @@
 
 use crate::local::LocalCluster;
 use simurgh_tests::kit::{ask, wait_until};
+use simurgh_tests::terminal::{our_cli, run_in_pipe};
 use std::sync::atomic::AtomicU32;
 use std::sync::atomic::Ordering::SeqCst;
 use std::thread;
@@ -63,4 +64,26 @@ fn the_importer_of_an_open_slot_sends_nobody_back() {
             assert_eq!(cluster.ask(node, &format!("CLUSTER SETSLOT {SLOT} {action} {id}")), "OK");
         }
     });
+}
+
+#[test]
+fn simurgh_cli_follows_moved_and_ask() {
+    let cluster = LocalCluster::start_with(NODES, NODES, "");
+    let output = |node: u16, words: &str, input: &str| {
+        run_in_pipe(&format!("{} -u {} {words}", our_cli(), cluster.address(node)), input.as_bytes()).output
+    };
+    let source = (1..=NODES).find(|node| cluster.ask(*node, "EXISTS b") == "0").unwrap();
+    let target = source % NODES + 1;
+    assert_eq!(output(target, "", "set a 1\nset b 2\nset c 3\nmulti\nincr b\nexec\n"), "OK\nOK\nOK\nOK\nQUEUED\n3\n");
+    assert_eq!(output(target, "--no-follow get b", ""), format!("MOVED {SLOT} {}\n\n", cluster.address(source)));
+    let notice = format!("-> Redirected to slot [{SLOT}] located at {}", cluster.address(source));
+    assert_eq!(output(target, "-c", "get b\n"), format!("{notice}\n3\n"));
+    assert_eq!(output(target, "-c --scan | sort", ""), "a\nb\nc\n");
+    assert_eq!(output(source, "--scan", ""), "b\n");
+
+    let [from, to] = [source, target].map(|node| cluster.ask(node, "CLUSTER MYID"));
+    assert_eq!(cluster.ask(target, &format!("CLUSTER SETSLOT {SLOT} IMPORTING {from}")), "OK");
+    assert_eq!(cluster.ask(source, &format!("CLUSTER SETSLOT {SLOT} MIGRATING {to}")), "OK");
+    assert_eq!(output(target, "", "incr {b}new\nincr {b}new\nget b\n"), "1\n2\n3\n");
+    assert_eq!(cluster.ask(target, &format!("CLUSTER COUNTKEYSINSLOT {SLOT}")), "1");
 }

@@ -9,7 +9,7 @@ use super::transaction::Transaction;
 use crate::group_view::GroupView;
 use crate::remote::{RemoteInfo, text_of};
 use crate::url::Login;
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::Protocol;
@@ -209,7 +209,7 @@ impl Session {
             // The named primary may have died, and then its successor is awaited.
             if let Some(primary) = view.primary_node() {
                 let place = Place::Host(primary.address.clone());
-                if within(OTHER_NODE_TIMEOUT, &place, self.move_to(primary.address.clone())).await.is_ok() {
+                if within(OTHER_NODE_TIMEOUT, &place, self.move_if_primary(&primary.address)).await.is_ok() {
                     return Ok(true);
                 }
             }
@@ -217,6 +217,13 @@ impl Session {
             time::sleep(ELECTION_POLL).await;
         }
         Ok(false)
+    }
+
+    /// Asks the node itself: after a quick restart it accepts connections, while the others still take it for the primary.
+    async fn move_if_primary(&mut self, address: &HostPort) -> Result<()> {
+        let view = group_view(&mut self.open(&Place::Host(address.clone())).await?).await?;
+        ensure!(view.is_some_and(|view| view.is_from_primary()), "{address} is not the primary");
+        self.move_to(address.clone()).await
     }
 
     /// Moves to the node that `reply` names, and returns a line that says so. `None` leaves the reply to the user.
