@@ -191,6 +191,7 @@ def clients(plan: Plan) -> Iterator[Stage]:
     packages = f"tests/packages/run --campaign --built={PACKAGES}"
     yield serving("packages", packages, needs=("build-packages",), since=CAMPAIGN, network=Network.HOST)
     yield serving("redis-py-suite", f"tests/clients/redis_py_suite {plan.unless_campaign('--lanes RESP3')}")
+    yield serving("getting-started", "tests/getting_started.py", network=Network.HOST)
     yield serving("monitoring", f"{PYTEST} tests/monitoring")
 
 

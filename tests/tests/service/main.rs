@@ -21,6 +21,7 @@ mod large_values;
 mod limits;
 mod listening;
 mod loading_memory;
+mod manual;
 mod memory_limits;
 mod network;
 mod passwords;
