@@ -1,7 +1,7 @@
 //! Runs the sessions of docs/applications/plugins.md from top to bottom, and compares their output.
 
 use simurgh_tests::kit::start;
-use simurgh_tests::server::{oracles, repository};
+use simurgh_tests::server::{HARNESS_VARIABLES, Program, repository};
 use std::process::Command;
 
 /// Each command of the `console` blocks, with the lines that follow it.
@@ -34,13 +34,19 @@ fn the_guide_runs_as_it_is_written() {
         steps[0].0.strip_prefix("simurgh ").and_then(|rest| rest.strip_suffix(" &")).expect("it starts a server");
     let server = start(&options.split(' ').collect::<Vec<_>>());
     std::os::unix::fs::symlink(repository().join("plugins"), server.folder().join("plugins")).unwrap();
-    // `--no-raw` gives the output of a terminal.
-    let (cli, port) = (oracles().join("redis-7.0.15/redis-cli"), server.address.port());
-    let prelude = format!("set -eo pipefail; redis-cli() {{ '{}' --no-raw -p {port} \"$@\"; }}", cli.display());
+    // A shell function sends `simurgh cli` to this test's server. `--no-raw` gives the output of a terminal.
+    let binary = Program::Ours.path().unwrap();
+    let port = server.address.port();
+    let function = format!("simurgh() {{ '{}' \"$1\" --no-raw -p {port} \"${{@:2}}\"; }}", binary.display());
+    let prelude = format!("set -eo pipefail; {function}");
 
     for (command, expected) in &steps[1..] {
         let script = format!("{prelude}\n{command}");
-        let output = Command::new("bash").args(["-c", &script]).current_dir(server.folder()).output().unwrap();
+        let mut shell = Command::new("bash");
+        for variable in HARNESS_VARIABLES {
+            shell.env_remove(variable);
+        }
+        let output = shell.args(["-c", &script]).current_dir(server.folder()).output().unwrap();
         assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
         let printed = String::from_utf8(output.stdout).unwrap();
         let matches = |(line, wanted): (&str, &&str)| {
