@@ -46,10 +46,25 @@ pub async fn export_engine(
     prefix: &str,
     engine: (EngineKind, EngineOpener),
     on_damage: OnDamage,
+    write: impl FnMut(&[u8]) -> io::Result<()>,
+) -> Result<Exported, RecoveryError> {
+    export_with_settings(ConfigValues::default(), disk, prefix, engine, on_damage, write).await
+}
+
+/// As [`export_engine`]. With `maxmemory` and `storage-engine` in `settings`, an append-only file that has no engine yet is
+/// replayed into a new one in its folder, in bounded memory.
+///
+/// # Errors
+/// [`RecoveryError`].
+pub async fn export_with_settings(
+    settings: ConfigValues,
+    disk: Arc<dyn Disk>,
+    prefix: &str,
+    engine: (EngineKind, EngineOpener),
+    on_damage: OnDamage,
     mut write: impl FnMut(&[u8]) -> io::Result<()>,
 ) -> Result<Exported, RecoveryError> {
-    let (settings, place) =
-        (ConfigValues::default(), AofLocation { folder: ".".to_owned(), prefix: prefix.to_owned() });
+    let place = AofLocation { folder: ".".to_owned(), prefix: prefix.to_owned() };
     let opened = open_engine(engine, &settings.config(), disk.as_ref(), &place).await?;
     let highest = opened.root().and_then(|root| root.spaces.keys().last().copied()).unwrap_or(0);
     let databases = u32::try_from(highest).unwrap_or(0).saturating_add(DATABASES.into());
