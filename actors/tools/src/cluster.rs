@@ -2,25 +2,25 @@
 
 pub mod audit;
 mod backup;
-mod chart;
-mod figures;
+pub mod chart;
+pub mod figures;
 mod inventory;
-mod manifest;
+pub mod manifest;
 mod migrations;
 mod mover;
 mod plan;
-mod progress;
+pub mod progress;
 mod rebalance;
-mod receiver;
+pub mod receiver;
 mod recover;
-mod replies;
+pub mod replies;
 mod resilience;
 mod restart;
 mod restore;
-mod snapshot_file;
+pub mod snapshot_file;
 mod status;
 mod survey;
-mod together;
+pub mod together;
 mod weights;
 
 use super::connect_options::ConnectOptions;

@@ -21,6 +21,7 @@ mod group;
 mod group_view;
 pub mod health;
 mod help;
+mod import;
 pub mod load;
 pub mod local_cluster;
 pub mod meeting;

@@ -2,7 +2,7 @@
 
 use crate::argument_kinds::{option, path_argument, path_option, seconds, switch};
 use crate::sources::path_of;
-use crate::{cli, connect_options};
+use crate::{cli, connect_options, import};
 use clap::builder::PossibleValuesParser;
 use clap::error::ContextKind;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
@@ -98,6 +98,18 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         arguments: Some(seed_arguments),
         details: &["A folder with files is left alone, and the exit code is 0. So this can run before every start."],
         example: "/backups/monday /var/lib/simurgh",
+    },
+    Subcommand {
+        name: "import",
+        summary: "Load a snapshot or a backup into a running node, group or cluster",
+        arguments: Some(import::arguments),
+        details: &[
+            "It keeps databases, expiries and function libraries. Keys that exist are kept and reported, unless you add --replace.",
+            "It checks the whole file, the user's rights and the target's room before the first write, and follows failovers.",
+            "The exit code is 0 only if every chosen key was imported or existed. After a failure, run it again for the rest.",
+            "ADDRESS is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT] of any node. REDISCLI_AUTH may hold the password.",
+        ],
+        example: "dump.rdb db1:6379 --pattern 'user:*'",
     },
     Subcommand {
         name: "follow",

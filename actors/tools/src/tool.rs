@@ -10,6 +10,7 @@ use crate::convert::convert;
 use crate::copy_log::copy_log;
 use crate::follow::FollowOrder;
 use crate::group::GroupOrder;
+use crate::import::ImportOrder;
 use crate::local_cluster::LocalClusterOrder;
 use crate::seed::SeedOrder;
 use crate::upgrade_order::UpgradeOrder;
@@ -67,6 +68,8 @@ pub enum Tool {
     },
     /// Puts a backup into an empty data folder.
     Seed(SeedOrder),
+    /// Loads a snapshot or a backup into a running node, group or cluster.
+    Import(ImportOrder),
     /// Makes one running server the replica of another.
     Follow(FollowOrder),
     /// Shows or changes a running group.
@@ -113,6 +116,7 @@ impl Tool {
             "backup" => copy(None, None)?,
             "restore" => copy(matches.get_one("to").cloned(), path("from"))?,
             "seed" => Self::Seed(SeedOrder::from_matches(matches)?),
+            "import" => Self::Import(ImportOrder::from_matches(matches)?),
             "follow" => Self::Follow(FollowOrder::from_matches(matches)?),
             "group" => Self::Group(GroupOrder::from_matches(matches)?),
             "cluster" => Self::Cluster(ClusterOrder::from_matches(matches)?),
@@ -141,6 +145,7 @@ impl Tool {
                 copy_log(source, backup.as_deref(), target, until, *allows_outdated, out)
             }
             Self::Seed(order) => order.run(out).map(|()| true),
+            Self::Import(order) => order.run(out).map(|()| true),
             Self::Follow(order) => order.run(out),
             Self::Group(order) => order.run(out),
             Self::Cluster(order) => order.run(out),

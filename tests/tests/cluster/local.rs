@@ -2,7 +2,7 @@
 
 use simurgh_protocol::HashSlot;
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, info, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, info, text, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, our_tool};
 pub use simurgh_tests::signal::signal;
 use std::fs;
@@ -91,19 +91,28 @@ pub struct LocalCluster {
 impl LocalCluster {
     /// As a user starts it.
     pub fn start(nodes: u16, groups: u16) -> Self {
-        Self::run(nodes, groups, |_, _| {})
+        Self::run(nodes, Some(groups), |_, _| {})
     }
 
     /// As if an earlier run had left files, to which the user has added `settings`.
     pub fn start_with(nodes: u16, groups: u16, settings: &str) -> Self {
+        let sharding = format!("cluster-enabled yes\ncluster-groups {groups}\ngroup-timeout-ms 3000");
+        Self::resume(nodes, Some(groups), &format!("{sharding}\n{settings}"))
+    }
+
+    /// The same for one group that does not speak the cluster protocol.
+    pub fn start_group(nodes: u16, settings: &str) -> Self {
+        Self::resume(nodes, None, settings)
+    }
+
+    fn resume(nodes: u16, groups: Option<u16>, settings: &str) -> Self {
         Self::run(nodes, groups, |folder, first_port| {
-            fs::write(folder.join("local-cluster.txt"), format!("nodes {nodes}\ngroups {groups}\nport {first_port}\n"))
-                .unwrap();
+            let groups = groups.map(|groups| format!("groups {groups}\n")).unwrap_or_default();
+            fs::write(folder.join("local-cluster.txt"), format!("nodes {nodes}\n{groups}port {first_port}\n")).unwrap();
             let peers: String = (first_port..first_port + nodes).map(|port| format!(" 127.0.0.1:{port}")).collect();
             for (node, port) in (1..=nodes).zip(first_port..) {
                 let config = format!(
                     "dir .\nbind 127.0.0.1\nport {port}\ngroup-node-name node-{node}\ngroup-peers{peers}\n\
-                     cluster-enabled yes\ncluster-groups {groups}\ngroup-timeout-ms 3000\n\
                      repl-diskless-sync-delay 0\n{settings}\n"
                 );
                 fs::create_dir(folder.join(format!("node-{node}"))).unwrap();
@@ -112,12 +121,13 @@ impl LocalCluster {
         })
     }
 
-    fn run(nodes: u16, groups: u16, prepare: impl FnOnce(&Path, u16)) -> Self {
+    fn run(nodes: u16, groups: Option<u16>, prepare: impl FnOnce(&Path, u16)) -> Self {
         let first_port = free_ports();
         let folder = Folder(std::env::temp_dir().join(format!("simurgh-tools-{}-{first_port}", std::process::id())));
         fs::create_dir_all(&folder.0).unwrap();
         prepare(&folder.0, first_port);
-        let options = format!("local-cluster --nodes {nodes} --groups {groups} --port {first_port} --dir");
+        let groups = groups.map(|groups| format!(" --groups {groups}")).unwrap_or_default();
+        let options = format!("local-cluster --nodes {nodes}{groups} --port {first_port} --dir");
         let words: Vec<&str> = options.split(' ').chain(folder.0.to_str()).collect();
         let runner = RunningTool::start(&words, &folder.0.join("output"));
         let mut cluster = Self { runner, folder, first_port, nodes };
@@ -147,6 +157,21 @@ impl LocalCluster {
 
     pub fn ask_all(&self, request: &str) -> Vec<String> {
         (1..=self.nodes).map(|node| self.ask(node, request)).collect()
+    }
+
+    /// Waits for the primary of the only group. Nodes may be down.
+    pub fn primary(&self) -> u16 {
+        let is_primary = |node: &u16| {
+            let asked = TestClient::connect(self.address(*node).parse().unwrap())
+                .and_then(|mut client| client.ask(&["INFO", "group"]));
+            asked.is_ok_and(|reply| text(&reply).contains("group_role:primary"))
+        };
+        let mut found = None;
+        wait_until("a primary", || {
+            found = (1..=self.nodes).find(is_primary);
+            found.is_some()
+        });
+        found.unwrap()
     }
 
     pub fn run_ids(&self) -> Vec<String> {

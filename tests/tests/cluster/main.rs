@@ -1,6 +1,7 @@
 //! A cluster of real nodes, with `simurgh cluster` and `simurgh local-cluster --groups`.
 
 mod backup;
+mod import;
 mod local;
 mod mishaps;
 mod rebalance;

@@ -1,9 +1,10 @@
 //! Sends keys to one primary by RESTORE, in batches. The primary works on one batch while the next is gathered.
 
 use super::chart::ChartGroup;
+use super::figures::size_text;
 use super::replies::number_of;
 use crate::remote::RemoteServer;
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::resp::encode_command;
@@ -48,19 +49,11 @@ impl Receiver {
 
     pub async fn add(&mut self, key: &RawKey<'_>) -> Result<()> {
         if self.database.replace(key.database) != Some(key.database) {
-            self.gather(key, &[b"SELECT", key.database.to_string().as_bytes()]);
+            encode_command(&mut self.batch, [b"SELECT", key.database.to_string().as_bytes()].into_iter());
+            self.note(key);
         }
-        // 0 would mean that the key never expires.
-        let expiry = key.expire_at_ms.map_or(0, |at_ms| at_ms.max(1)).to_string();
-        let access = match key.access {
-            Access::Unknown => Vec::new(),
-            Access::IdleSeconds(seconds) => vec!["IDLETIME".to_owned(), seconds.to_string()],
-            Access::Frequency(count) => vec!["FREQ".to_owned(), count.to_string()],
-        };
-        let payload = payload_of(key);
-        let mut words: Vec<&[u8]> = vec![b"RESTORE", &key.key, expiry.as_bytes(), &payload, b"ABSTTL"];
-        words.extend(access.iter().map(String::as_bytes));
-        self.gather(key, &words);
+        encode_restore(&mut self.batch, (&key.key, &payload_of(key)), key.expire_at_ms, key.access, false);
+        self.note(key);
         if self.batch.len() >= BATCH_BYTES { self.flush().await } else { Ok(()) }
     }
 
@@ -78,8 +71,7 @@ impl Receiver {
         HashSlot::all().map(|slot| receivers.iter().position(|receiver| receiver.group.slots.contains(slot))).collect()
     }
 
-    fn gather(&mut self, key: &RawKey<'_>, words: &[&[u8]]) {
-        encode_command(&mut self.batch, words.iter().copied());
+    fn note(&mut self, key: &RawKey<'_>) {
         self.gathered.push(key.key[..key.key.len().min(KEY_BYTES_SHOWN)].to_vec());
     }
 
@@ -104,8 +96,39 @@ impl Receiver {
     }
 }
 
+/// Appends the RESTORE that gives a key its payload, its absolute expiry, and what is known of its use.
+pub fn encode_restore(
+    out: &mut Vec<u8>,
+    (key, payload): (&[u8], &[u8]),
+    expire_at_ms: Option<i64>,
+    access: Access,
+    replaces: bool,
+) {
+    // 0 would mean that the key never expires.
+    let expiry = expire_at_ms.map_or(0, |at_ms| at_ms.max(1)).to_string();
+    let access = match access {
+        Access::Unknown => Vec::new(),
+        Access::IdleSeconds(seconds) => vec!["IDLETIME".to_owned(), seconds.to_string()],
+        Access::Frequency(count) => vec!["FREQ".to_owned(), count.to_string()],
+    };
+    let mut words: Vec<&[u8]> = vec![b"RESTORE", key, expiry.as_bytes(), payload, b"ABSTTL"];
+    words.extend(access.iter().map(String::as_bytes));
+    words.extend(replaces.then_some(&b"REPLACE"[..]));
+    encode_command(out, words.into_iter());
+}
+
+/// Fails if the server's settings forbid an argument of so many bytes.
+pub async fn check_request_size(server: &mut RemoteServer, bytes: usize) -> Result<()> {
+    for setting in ["proto-max-bulk-len", "client-query-buffer-limit"] {
+        let limit = server.setting(setting).await?.and_then(|limit| limit.parse::<usize>().ok());
+        let (size, address) = (size_text(bytes as u64), &server.url.address);
+        ensure!(limit.is_none_or(|limit| bytes <= limit), "the largest value has {size}. Raise {setting} on {address}");
+    }
+    Ok(())
+}
+
 /// What DUMP would reply. The value stays as it is in the file.
-fn payload_of(key: &RawKey<'_>) -> Vec<u8> {
+pub fn payload_of(key: &RawKey<'_>) -> Vec<u8> {
     let mut payload = Vec::with_capacity(key.value.len() + PAYLOAD_FRAME_BYTES);
     payload.push(key.kind);
     payload.extend_from_slice(key.value);

@@ -1,10 +1,10 @@
 //! `simurgh cluster restore`: checks a backup and a cluster, and sends each key to the owner of its slot.
 
 use super::audit::Audit;
-use super::figures::{counted, ranges_text, size_text};
+use super::figures::{counted, ranges_text};
 use super::manifest::BackupManifest;
 use super::progress::Progress;
-use super::receiver::{PAYLOAD_FRAME_BYTES, Receiver};
+use super::receiver::{PAYLOAD_FRAME_BYTES, Receiver, check_request_size};
 use super::snapshot_file::{BackupContents, BackupItem, read_part};
 use super::survey::{Survey, SurveyedGroup};
 use super::together::together;
@@ -154,15 +154,7 @@ async fn open(group: &SurveyedGroup, contents: &BackupContents, access: &GroupAc
         let needed = u64::from(database) + 1;
         return Err(anyhow!("{name} refuses database {database}. Start the nodes with cluster-databases {needed}"));
     }
-    let bytes = contents.largest_value_bytes + PAYLOAD_FRAME_BYTES;
-    for setting in ["proto-max-bulk-len", "client-query-buffer-limit"] {
-        let limit = server.setting(setting).await?.and_then(|limit| limit.parse::<usize>().ok());
-        let size = size_text(bytes as u64);
-        ensure!(
-            limit.is_none_or(|limit| bytes <= limit),
-            "the backup has a value of {size}. Raise {setting} on {name}"
-        );
-    }
+    check_request_size(&mut server, contents.largest_value_bytes + PAYLOAD_FRAME_BYTES).await?;
     Ok(Receiver::new(server, group.charted.clone()))
 }
 

@@ -3,11 +3,11 @@
 
 use super::manifest::{BackupPart, sum_text};
 use crate::folder::cannot;
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use sha2::{Digest, Sha256};
 use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_storage::LENGTH_MAX;
-use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem, RdbReader};
+use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem, RdbReader, ReadError};
 use std::fmt::Display;
 use std::fs::File;
 use std::io::Read;
@@ -21,6 +21,14 @@ pub enum BackupItem<'a> {
     Library(&'a [u8]),
 }
 
+/// The next item that the reader has whole. `source` names the snapshot.
+pub fn next_item<'a>(reader: &'a mut RdbReader, source: &impl Display) -> Result<Option<RawItem<'a>>> {
+    reader.next_raw(LENGTH_MAX).map_err(|error| {
+        let is_foreign = matches!(error, ReadError::Version(_) | ReadError::Unsupported { .. });
+        anyhow!("{source} {}: {error}", if is_foreign { "cannot be read" } else { "is damaged" })
+    })
+}
+
 /// Passes on the libraries and the keys of `slots` that the reader has whole. `source` names the snapshot.
 pub async fn take_items(
     reader: &mut RdbReader,
@@ -28,7 +36,7 @@ pub async fn take_items(
     slots: &SlotSet,
     take: &mut impl AsyncFnMut(BackupItem<'_>) -> Result<()>,
 ) -> Result<()> {
-    while let Some(item) = reader.next_raw(LENGTH_MAX).with_context(|| format!("{source} is damaged"))? {
+    while let Some(item) = next_item(reader, source)? {
         match item {
             RawItem::Key(key) => {
                 let slot = HashSlot::of_key(&key.key);
@@ -51,22 +59,37 @@ pub async fn read_part(
     mut take: impl AsyncFnMut(BackupItem<'_>) -> Result<()>,
 ) -> Result<()> {
     let path = folder.join(&part.file);
+    let file = File::open(&path).with_context(|| cannot("read", &path))?;
+    let drain = async |reader: &mut RdbReader| take_items(reader, &path.display(), &part.slots, &mut take).await;
+    read_snapshot(&file, &path, Some(&part.sha256), drain).await
+}
+
+/// Feeds a reader piece by piece, and lets `drain` take its items after each. `sha256` is the sum in a manifest.
+pub async fn read_snapshot(
+    mut file: &File,
+    path: &Path,
+    sha256: Option<&str>,
+    mut drain: impl AsyncFnMut(&mut RdbReader) -> Result<()>,
+) -> Result<()> {
     let damaged = || format!("{} is damaged", path.display());
-    let mut file = File::open(&path).with_context(|| cannot("read", &path))?;
-    let (mut reader, mut sum, mut piece) = (RdbReader::new(), Sha256::new(), vec![0; PIECE_BYTES]);
+    let (mut reader, mut piece) = (RdbReader::new(), vec![0; PIECE_BYTES]);
+    let mut sum = sha256.map(|_| Sha256::new());
     loop {
-        let count = file.read(&mut piece).with_context(|| cannot("read", &path))?;
-        ensure!(count == 0 || !reader.is_ended(), "{}: it has bytes after its end", damaged());
-        sum.update(&piece[..count]);
+        let count = file.read(&mut piece).with_context(|| cannot("read", path))?;
+        sum.iter_mut().for_each(|sum| sum.update(&piece[..count]));
         if count == 0 {
             reader.finish()
         } else {
             reader.feed(&piece[..count])
         }
-        take_items(&mut reader, &path.display(), &part.slots, &mut take).await?;
+        drain(&mut reader).await?;
+        if reader.is_ended() && !reader.rest().is_empty() {
+            bail!("{}, or is an append-only file: it has bytes after its end", damaged());
+        }
         if count == 0 {
             ensure!(reader.is_ended(), "{}: it ends early", damaged());
-            ensure!(sum_text(sum) == part.sha256, "{}: its SHA-256 is not that in the manifest", damaged());
+            let is_as_listed = sum.map(sum_text).as_deref() == sha256;
+            ensure!(is_as_listed, "{}: its SHA-256 is not that in the manifest", damaged());
             return Ok(());
         }
     }

@@ -1,0 +1,229 @@
+//! `simurgh import FILE ADDRESS`: loads a snapshot or a backup into a running node, group or cluster.
+//!
+//! The file is read at least twice: once to check it and to learn what it needs, and once to send its keys by RESTORE.
+#![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
+
+mod checks;
+mod contents;
+mod job;
+mod layout;
+mod libraries;
+mod link;
+mod payload;
+mod replay;
+mod room;
+mod sender;
+mod source;
+mod tally;
+mod watch;
+
+use crate::argument_kinds::{bytes_option, option, path, path_argument, path_option, seconds, switch};
+use crate::cluster::progress::Progress;
+use crate::connect_options::{self, ConnectOptions};
+use crate::group::access::GroupAccess;
+use anyhow::{Context as _, Result, anyhow, ensure};
+use checks::CheckedPrimary;
+use clap::{Arg, ArgAction, ArgMatches};
+use contents::{Contents, KeyFilter, Sorting};
+use job::SendMode;
+use layout::TargetLayout;
+use libraries::FileLibraries;
+use payload::ValueCodec;
+use sender::KeySender;
+use simurgh_kernel::{core, time};
+use simurgh_storage::rdb::read::RawItem;
+use source::Source;
+use std::ffi::OsString;
+use std::io::Write;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+use std::time::Duration;
+use tally::Tally;
+
+const TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
+const REFUSED: &str = "nothing was imported";
+const PARTIAL_ADVICE: &str = "The target may hold a part of the file. Run the command again for the rest";
+
+pub fn arguments() -> Vec<Arg> {
+    let own = vec![
+        path_argument("FILE", "An RDB file, or a folder that `backup` or `cluster backup` has made"),
+        Arg::new("ADDRESS").help("Any node of the target. Leave it out after -h, -p or -u"),
+        bytes_option("pattern", "GLOB", "Import only the keys that match. It may be repeated")
+            .action(ArgAction::Append),
+        switch("dry-run", "Write nothing, and report what would happen"),
+        switch("replace", "Overwrite keys and function libraries that exist"),
+        path_option("existing", "LIST", "Write the names of all keys that existed into this new file"),
+        switch("skip-functions", "Leave out the function libraries"),
+        switch("skip-room-check", "Import although the estimate says that the target has no room"),
+        option("timeout", "SECONDS", "How long to wait for a primary after a failure. Default: 60")
+            .value_parser(|text: &str| seconds(text, 0.1)),
+    ];
+    [own, connect_options::arguments()].concat()
+}
+
+/// The arguments of the tool.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ImportOrder {
+    file: PathBuf,
+    address: Option<String>,
+    patterns: Vec<Vec<u8>>,
+    is_dry_run: bool,
+    replaces: bool,
+    existing_list: Option<PathBuf>,
+    skips_functions: bool,
+    skips_room_check: bool,
+    timeout: Duration,
+    connect: ConnectOptions,
+}
+
+impl ImportOrder {
+    /// The order in the arguments of `import`.
+    pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
+        let patterns = matches.get_many::<OsString>("pattern").into_iter().flatten();
+        Some(Self {
+            file: path(matches, "FILE")?,
+            address: matches.get_one("ADDRESS").cloned(),
+            patterns: patterns.cloned().map(OsString::into_vec).collect(),
+            is_dry_run: matches.get_flag("dry-run"),
+            replaces: matches.get_flag("replace"),
+            existing_list: path(matches, "existing"),
+            skips_functions: matches.get_flag("skip-functions"),
+            skips_room_check: matches.get_flag("skip-room-check"),
+            timeout: matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT),
+            connect: ConnectOptions::from_matches(matches),
+        })
+    }
+
+    /// Succeeds only if every chosen key is in the target, or would be after a dry run.
+    pub fn run(&self, out: &mut impl Write) -> Result<()> {
+        let url = self.connect.required_server(self.address.as_deref())?;
+        ensure!(url.database.is_none(), "leave the database out of the address: each key keeps its own");
+        ensure!(
+            self.existing_list.is_none() || !self.replaces || self.is_dry_run,
+            "--replace does not learn which keys existed. For that list, add --dry-run"
+        );
+        if let Some(list) = &self.existing_list {
+            ensure!(!list.exists(), "{} is there already. Name a file that does not exist yet", list.display());
+        }
+        let tls = self.connect.tls.client(url.is_tls, out)?;
+        let access = GroupAccess::new(url, tls, self.timeout);
+        // A wrong address should not show only after a large file was read.
+        core::run(TargetLayout::discover(&access))?.context(REFUSED)?;
+        let source = Source::open(&self.file, out).context(REFUSED)?;
+        let import = Import { order: self, access, source, filter: KeyFilter::new(&self.patterns) };
+        core::run(import.run(&mut Progress::new(out)))?
+    }
+}
+
+struct Import<'a> {
+    order: &'a ImportOrder,
+    access: GroupAccess,
+    source: Source,
+    filter: KeyFilter,
+}
+
+/// What is known once nothing speaks against the import.
+struct Plan {
+    contents: Contents,
+    layout: TargetLayout,
+    libraries: FileLibraries,
+    /// The number of libraries that some primary lacks.
+    new_libraries: usize,
+}
+
+impl Import<'_> {
+    async fn run(&self, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+        let (plan, primaries) = self.plan(progress).await.context(REFUSED)?;
+        if !self.order.is_dry_run {
+            self.check_keys(&plan, &primaries, progress).await.context(REFUSED)?;
+        }
+        let mut tally = Tally::new(self.order.existing_list.as_deref()).context(REFUSED)?;
+        if self.order.is_dry_run {
+            self.rehearse(&plan, &primaries, &mut tally, progress).await.context("the import would fail")?;
+        } else {
+            self.write(&plan, &mut tally, progress).await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
+        }
+        tally.report(self.order, plan.new_libraries).iter().for_each(|line| progress.say(line));
+        Ok(())
+    }
+
+    async fn plan(&self, progress: &mut Progress<'_, impl Write>) -> Result<(Plan, Vec<CheckedPrimary>)> {
+        let contents = Contents::read(&self.source, &self.filter, progress).await?;
+        progress.say(&contents.summary());
+        let sources = if self.order.skips_functions { &[][..] } else { &contents.libraries };
+        let libraries = FileLibraries::compile(sources, self.order.replaces)?;
+        // Reading may have taken long.
+        let layout = TargetLayout::discover(&self.access).await?;
+        let mut primaries = checks::check_target(&self.access, &layout, &contents).await?;
+        let new_libraries = libraries.check(&mut primaries).await?;
+        Ok((Plan { contents, layout, libraries, new_libraries }, primaries))
+    }
+
+    /// Checks the rights to the keys and the room for them. A rehearsal costs a pass, so it runs only if it can tell more.
+    async fn check_keys(
+        &self,
+        plan: &Plan,
+        primaries: &[CheckedPrimary],
+        progress: &mut Progress<'_, impl Write>,
+    ) -> Result<()> {
+        let room = self.check_room(plan, primaries, &plan.contents.demand);
+        // Keys that exist need no room, as when an interrupted import is run again.
+        let may_need_less = !self.order.replaces && primaries.iter().any(|primary| primary.info.keys() > 0);
+        let may_restrict_keys = primaries.iter().any(|primary| primary.may_restrict_keys);
+        let needs_rehearsal = if room.is_ok() { may_restrict_keys } else { may_need_less };
+        if needs_rehearsal { self.rehearse(plan, primaries, &mut Tally::default(), progress).await } else { room }
+    }
+
+    fn check_room(&self, plan: &Plan, primaries: &[CheckedPrimary], demand: &room::Demand) -> Result<()> {
+        let mut checked = primaries.iter().filter(|_| !self.order.skips_room_check);
+        checked.try_for_each(|primary| room::check(primary, demand, plan.contents.largest_bytes))
+    }
+
+    /// Asks for each key whether it may be written and whether it exists, and checks the room for the others.
+    async fn rehearse(
+        &self,
+        plan: &Plan,
+        primaries: &[CheckedPrimary],
+        tally: &mut Tally,
+        progress: &mut Progress<'_, impl Write>,
+    ) -> Result<()> {
+        self.send_keys(plan, SendMode::Rehearse, tally, progress).await?;
+        self.check_room(plan, primaries, if self.order.replaces { &plan.contents.demand } else { &tally.demand })
+    }
+
+    async fn write(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+        // The values of a plug-in's types need their library.
+        plan.libraries.load(&self.access, &mut plan.layout.clone()).await?;
+        let mode = if self.order.replaces { SendMode::Replace } else { SendMode::Keep };
+        self.send_keys(plan, mode, tally, progress).await
+    }
+
+    async fn send_keys(
+        &self,
+        plan: &Plan,
+        mode: SendMode,
+        tally: &mut Tally,
+        progress: &mut Progress<'_, impl Write>,
+    ) -> Result<()> {
+        let mut sender = KeySender::new(&self.access, plan.layout.clone(), mode, tally);
+        let codec = ValueCodec::new();
+        // Only a built value shows its size, and whether it is empty.
+        let builds_all = mode == SendMode::Rehearse || plan.contents.has_empty_values;
+        let send = async |item: RawItem<'_>| {
+            let now_ms = time::wall_ms();
+            match self.filter.sort(item, now_ms)? {
+                Sorting::Chosen(key) => match codec.prepare(&key, builds_all, now_ms)? {
+                    Some(value) => sender.add(&key, value).await?,
+                    None => sender.tally.expired += 1,
+                },
+                Sorting::Expired => sender.tally.expired += 1,
+                Sorting::Unmatched => sender.tally.unmatched += 1,
+                Sorting::Library(_) | Sorting::Other => {}
+            }
+            Ok(())
+        };
+        let label = if mode == SendMode::Rehearse { "Looking for the keys in the target" } else { "Importing" };
+        self.source.read(label, progress, send).await?;
+        sender.finish().await
+    }
+}

@@ -1,0 +1,78 @@
+//! Which primary takes which slots, for a single node, a group and a cluster alike.
+
+use crate::cluster::chart::{Chart, promptly};
+use crate::group::access::GroupAccess;
+use crate::group_view::GroupView;
+use anyhow::{Context as _, Result, anyhow, ensure};
+use simurgh_protocol::config::HostPort;
+use simurgh_protocol::{HashSlot, SlotSet};
+
+#[derive(Clone)]
+pub struct TargetLayout {
+    pub primaries: Vec<(HostPort, SlotSet)>,
+    /// The nodes that can tell the layout, in the order in which they are asked.
+    nodes: Vec<HostPort>,
+}
+
+impl TargetLayout {
+    /// Asks the node on the command line.
+    pub async fn discover(access: &GroupAccess) -> Result<Self> {
+        promptly(access.entry(), Self::told_by(access.entry(), access)).await
+    }
+
+    async fn told_by(address: &HostPort, access: &GroupAccess) -> Result<Self> {
+        let mut server = access.connect(address).await?;
+        let info = server.info().await?;
+        ensure!(info.text("redis_mode") != "sentinel", "{address} is a Sentinel. Name a node that holds data");
+        ensure!(info.is_in_group() || info.number("loading") == 0, "{address} is still loading its data");
+        if info.number("cluster_enabled") == 1 {
+            return Ok(Self::of_cluster(&Chart::of(&mut server).await?));
+        }
+        if let Some(view) = GroupView::of(&info) {
+            return Self::of_group(&view, address);
+        }
+        let primary = format!("{}:{}", info.text("master_host"), info.text("master_port"));
+        ensure!(info.text("role") == "master", "{address} is a replica. Name its primary, {primary}");
+        Ok(Self { primaries: vec![(address.clone(), SlotSet::all())], nodes: vec![address.clone()] })
+    }
+
+    fn of_cluster(chart: &Chart) -> Self {
+        // Redis lists a failed primary as a group of its own, without slots.
+        let groups = chart.groups.iter().filter(|group| !group.slots.is_empty() || group.primary.health == "online");
+        Self {
+            primaries: groups.map(|group| (group.primary.address.clone(), group.slots.clone())).collect(),
+            nodes: chart.groups.iter().flat_map(|group| group.nodes()).map(|node| node.address.clone()).collect(),
+        }
+    }
+
+    /// The node that has answered keeps the address under which it was reached. Its own may not work from here.
+    fn of_group(view: &GroupView, asked: &HostPort) -> Result<Self> {
+        let state = &view.state;
+        let primary = view.primary_node().with_context(|| format!("the group of {asked} takes no writes: {state}"))?;
+        let primary = if view.is_from_primary() { asked } else { &primary.address };
+        let nodes = view.nodes.iter().map(|node| node.address.clone()).collect();
+        Ok(Self { primaries: vec![(primary.clone(), SlotSet::all())], nodes })
+    }
+
+    /// Asks one node. Each call asks another, because a node may be dead or may hold an old view.
+    pub async fn refresh(&mut self, access: &GroupAccess) -> Result<()> {
+        self.nodes.rotate_left(1);
+        let address = self.nodes.first().ok_or_else(|| anyhow!("the target names no nodes"))?;
+        let told = promptly(address, Self::told_by(address, access)).await?;
+        self.primaries = told.primaries;
+        for node in told.nodes {
+            if !self.nodes.contains(&node) {
+                self.nodes.push(node);
+            }
+        }
+        Ok(())
+    }
+
+    pub fn owner(&self, slot: HashSlot) -> Option<&HostPort> {
+        self.primaries.iter().find(|(_, slots)| slots.contains(slot)).map(|(address, _)| address)
+    }
+
+    pub fn unowned(&self) -> SlotSet {
+        self.primaries.iter().fold(SlotSet::all(), |rest, (_, slots)| rest.without(slots))
+    }
+}

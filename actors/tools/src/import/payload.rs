@@ -1,0 +1,119 @@
+//! Turns the values of a file into payloads for RESTORE, and compares payloads.
+
+use super::room::Footprint;
+use crate::cluster::receiver::payload_of;
+use anyhow::{Context as _, Result};
+use sha2::{Digest, Sha256};
+use simurgh_kernel::random;
+use simurgh_protocol::config::{ConfigValues, Packing};
+use simurgh_storage::rdb::dump::{dump, restore};
+use simurgh_storage::rdb::read::{RawKey, build_value};
+use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
+use simurgh_storage::{Collection, KeyHasher, LENGTH_MAX};
+
+const TYPE_MODULE: u8 = 7;
+/// The last type byte of Redis 7.0.
+const TYPE_CLASSIC_MAX: u8 = 19;
+
+/// Whether every server from Redis 7.0 on reads values with this type byte.
+pub fn is_classic(kind: u8) -> bool {
+    kind <= TYPE_CLASSIC_MAX && kind != TYPE_MODULE
+}
+
+pub struct PreparedValue {
+    pub payload: Vec<u8>,
+    /// Zero unless the value was built.
+    pub footprint: Footprint,
+    /// Empty unless the value was built.
+    pub type_name: &'static str,
+}
+
+pub struct ValueCodec {
+    packing: Packing,
+    hasher: KeyHasher,
+}
+
+impl ValueCodec {
+    pub fn new() -> Self {
+        Self { packing: ConfigValues::default().config().packing, hasher: KeyHasher::new(random::entropy_u64()) }
+    }
+
+    fn loading(&self) -> LoadOptions<'_> {
+        LoadOptions { packing: &self.packing, hasher: &self.hasher, string_bytes_max: LENGTH_MAX }
+    }
+
+    /// `None` for a collection without live elements.
+    ///
+    /// Redis and Valkey disagree about the newer forms, so such a value is written anew in the oldest form that holds it.
+    pub fn prepare(&self, key: &RawKey<'_>, must_build: bool, now_ms: i64) -> Result<Option<PreparedValue>> {
+        let is_rewritten = key.kind > TYPE_CLASSIC_MAX;
+        if !must_build && !is_rewritten {
+            return Ok(Some(PreparedValue {
+                payload: payload_of(key),
+                footprint: Footprint::default(),
+                type_name: "",
+            }));
+        }
+        let value = match build_value(key.kind, key.value, key.offset, &self.loading()) {
+            Err(error) if error.is_empty_value() => return Ok(None),
+            Ok(LoadedValue::Collection(Collection::Hash(hash))) if hash.live_len(now_ms) == 0 => return Ok(None),
+            built => built.with_context(|| format!("cannot read the key {}", super::tally::shown(&key.key)))?,
+        };
+        let entry = value.into_entry(&key.key, key.expire_at_ms, 0);
+        let (footprint, type_name) = (Footprint::of(key, entry.view().memory()), entry.view().type_name());
+        let rewritten = is_rewritten.then(|| {
+            let mut payload = Vec::new();
+            dump(&mut payload, entry.view());
+            payload
+        });
+        entry.free();
+        Ok(Some(PreparedValue { payload: rewritten.unwrap_or_else(|| payload_of(key)), footprint, type_name }))
+    }
+
+    /// Whether two payloads hold the same value. Their bytes may differ in compression, encoding and order.
+    pub fn is_same(&self, one: &[u8], other: &[u8]) -> bool {
+        one == other || self.digest(one).is_some_and(|digest| Some(digest) == self.digest(other))
+    }
+
+    fn digest(&self, payload: &[u8]) -> Option<(&'static str, u128)> {
+        let collection = match restore(payload, &self.loading()).ok()? {
+            LoadedValue::String(text) => return Some(("string", digest_of(0, &[&text]))),
+            LoadedValue::Collection(collection) => collection,
+        };
+        let (is_list, mut place, mut sum) = (matches!(collection, Collection::List(_)), 0, 0_u128);
+        collection.for_each(&mut |parts| {
+            place += u64::from(is_list);
+            sum = sum.wrapping_add(digest_of(place, parts));
+        });
+        Some((collection.type_name(), sum))
+    }
+}
+
+fn digest_of(place: u64, parts: &[&[u8]]) -> u128 {
+    let mut sum = Sha256::new_with_prefix(place.to_le_bytes());
+    for part in parts {
+        sum.update(part.len().to_le_bytes());
+        sum.update(part);
+    }
+    sum.finalize().iter().fold(0, |digest, &byte| digest << 8 | u128::from(byte))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simurgh_storage::rdb::crc64::crc64;
+
+    fn payload(body: &[u8]) -> Vec<u8> {
+        let summed = [body, &[10, 0]].concat();
+        [&summed[..], &crc64(0, &summed).to_le_bytes()].concat()
+    }
+
+    #[test]
+    fn order_counts_in_a_list_and_not_in_a_set() {
+        let is_same = |one: &[u8], other: &[u8]| ValueCodec::new().is_same(&payload(one), &payload(other));
+        assert!(is_same(b"\x02\x02\x01a\x01b", b"\x02\x02\x01b\x01a"));
+        assert!(!is_same(b"\x01\x02\x01a\x01b", b"\x01\x02\x01b\x01a"));
+        assert!(!is_same(b"\x01\x01\x01a", b"\x02\x01\x01a"));
+        assert!(is_same(b"\x00\x017", b"\x00\xc0\x07"));
+    }
+}

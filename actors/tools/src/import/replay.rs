@@ -1,0 +1,103 @@
+//! Turns an append-only file into a snapshot in bounded memory, by way of a storage engine in a temporary folder.
+//!
+//! The backup itself is only read. An engine changes the files that it opens, so it works on a copy.
+#![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
+
+use super::source::Snapshot;
+use crate::check_aof::{Condition, Repair, check_files};
+use crate::copy_log::copy_log;
+use crate::engines::opener;
+use crate::folder::{AofFolder, cannot, shell_word};
+use crate::usage::AofUsage;
+use anyhow::{Context as _, Result, bail, ensure};
+use simurgh_engines::EngineKind;
+use simurgh_kernel::disk::PlainDisk;
+use simurgh_kernel::{core, random};
+use simurgh_protocol::config::ConfigValues;
+use simurgh_storage::aof::manifest::Manifest;
+use simurgh_store::persistence::offline::{OnDamage, check_folder, export_with_settings};
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, symlink};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The `maxmemory` of the replay.
+const REPLAY_MEMORY: &str = "128mb";
+
+/// A folder that only this user can enter. It is deleted with its contents.
+struct ScratchFolder(PathBuf);
+
+impl ScratchFolder {
+    fn create() -> Result<Self> {
+        let path = std::env::temp_dir().join(format!("simurgh-import-{:016x}", random::entropy_u64()));
+        DirBuilder::new().mode(0o700).create(&path).with_context(|| cannot("create", &path))?;
+        Ok(Self(path))
+    }
+}
+
+impl Drop for ScratchFolder {
+    fn drop(&mut self) {
+        let _ = fs::remove_dir_all(&self.0);
+    }
+}
+
+/// The snapshot has no name in the file system any more, so nothing is left if the import is interrupted later.
+pub fn snapshot_of_log(path: &Path, out: &mut impl Write) -> Result<Snapshot> {
+    let folder = AofFolder::find(path)?;
+    let manifest = folder.manifest()?;
+    check(&folder, &manifest, out)?;
+    let scratch = ScratchFolder::create()?;
+    writeln!(out, "Replaying the append-only file in {}. TMPDIR chooses the place.", scratch.0.display())?;
+    let copy = AofFolder { path: scratch.0.join("log"), prefix: folder.prefix.clone() };
+    let engine = folder.engine(&manifest)?;
+    if engine.is_some() {
+        copy_log(&folder.manifest_path(), None, &copy.path, None, true, &mut io::sink())?;
+    } else {
+        link_files(&folder, &manifest, &copy)?;
+    }
+    let target = scratch.0.join("replayed.rdb");
+    export(&copy, engine.unwrap_or(EngineKind::Fjall), &target).with_context(|| cannot("replay", path))?;
+    Snapshot::open(&target)
+}
+
+/// Refuses an unfinished last write too, which a server would cut off: in a backup it means that the file was truncated.
+fn check(folder: &AofFolder, manifest: &Manifest, out: &mut impl Write) -> Result<()> {
+    let shown = folder.path.display().to_string();
+    core::run(check_folder(&PlainDisk::new(&folder.path), &folder.prefix, manifest, shown.clone()))??;
+    let (condition, _) = check_files(folder, manifest, Repair::No, &mut io::sink())?;
+    ensure!(
+        condition == Condition::Good,
+        "{shown} is damaged or truncated. See `simurgh check-aof {}`. If a server writes to it, import a copy that \
+         `simurgh backup` has made",
+        shell_word(&shown)
+    );
+    if let AofUsage::Outdated(reason) = AofUsage::of(folder, manifest, manifest.lineage.is_some()) {
+        writeln!(out, "warning: the append-only file may lack the latest data: {reason}")?;
+    }
+    Ok(())
+}
+
+fn link_files(folder: &AofFolder, manifest: &Manifest, copy: &AofFolder) -> Result<()> {
+    let original = folder.path.canonicalize().with_context(|| cannot("read", &folder.path))?;
+    fs::create_dir(&copy.path).with_context(|| cannot("create", &copy.path))?;
+    for file in manifest.data_files() {
+        let link = copy.path.join(&file.name);
+        symlink(original.join(&file.name), &link).with_context(|| cannot("create", &link))?;
+    }
+    copy.install(manifest)
+}
+
+fn export(folder: &AofFolder, engine: EngineKind, target: &Path) -> Result<()> {
+    let mut settings = ConfigValues::default();
+    for (variable, value) in [("SIMURGH_MAXMEMORY", REPLAY_MEMORY), ("SIMURGH_STORAGE_ENGINE", engine.name())] {
+        if let Err(error) = settings.apply_variable(variable, value.as_bytes()) {
+            bail!("{}", error.reason);
+        }
+    }
+    let mut file = File::create(target).with_context(|| cannot("create", target))?;
+    let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
+    let write = |piece: &[u8]| file.write_all(piece);
+    core::run(export_with_settings(settings, disk, &folder.prefix, engine, OnDamage::Fail, write))??;
+    Ok(())
+}

@@ -1,0 +1,98 @@
+//! Estimates what keys will take in a primary, and compares that with its limit.
+
+use super::checks::CheckedPrimary;
+use crate::cluster::figures::size_text;
+use anyhow::{Result, ensure};
+use simurgh_protocol::{HashSlot, SlotSet};
+use simurgh_storage::rdb::read::RawKey;
+
+/// A key's share of a table that has just grown.
+const TABLE_BYTES: u64 = 20;
+const EXPIRY_BYTES: u64 = 24;
+/// What a storage engine counts beside a key's name and value.
+const ENGINE_KEY_BYTES: u64 = 32;
+/// What Redis and Valkey need beyond Simurgh for each key. Their values count half as much again.
+const FOREIGN_KEY_BYTES: u64 = 48;
+/// The target's buffers for the requests of the import.
+const BUFFER_BYTES: u64 = 1 << 20;
+
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Footprint {
+    keys: u64,
+    pub memory_bytes: u64,
+    stored_bytes: u64,
+}
+
+impl Footprint {
+    /// `entry_bytes` is the memory of the key's entry with its value.
+    pub fn of(key: &RawKey<'_>, entry_bytes: usize) -> Self {
+        let expiry_bytes = if key.expire_at_ms.is_some() { EXPIRY_BYTES } else { 0 };
+        Self {
+            keys: 1,
+            memory_bytes: entry_bytes as u64 + TABLE_BYTES + expiry_bytes,
+            stored_bytes: (key.key.len() + key.unpacked_bytes) as u64 + ENGINE_KEY_BYTES,
+        }
+    }
+
+    fn plus(self, other: Self) -> Self {
+        Self {
+            keys: self.keys + other.keys,
+            memory_bytes: self.memory_bytes + other.memory_bytes,
+            stored_bytes: self.stored_bytes + other.stored_bytes,
+        }
+    }
+}
+
+/// The footprint of keys, by slot.
+pub struct Demand(Vec<Footprint>);
+
+impl Default for Demand {
+    fn default() -> Self {
+        Self(HashSlot::all().map(|_| Footprint::default()).collect())
+    }
+}
+
+impl Demand {
+    pub fn add(&mut self, slot: HashSlot, footprint: Footprint) {
+        self.0[slot.index()] = self.0[slot.index()].plus(footprint);
+    }
+
+    pub fn total(&self) -> Footprint {
+        self.within(&SlotSet::all())
+    }
+
+    pub fn has_keys_in(&self, slots: &SlotSet) -> bool {
+        self.within(slots).keys > 0
+    }
+
+    fn within(&self, slots: &SlotSet) -> Footprint {
+        let chosen = HashSlot::all().filter(|&slot| slots.contains(slot));
+        chosen.fold(Footprint::default(), |sum, slot| sum.plus(self.0[slot.index()]))
+    }
+}
+
+/// Fails if the keys of the primary's slots would take it beyond its limit. `largest_bytes` is the longest request.
+pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) -> Result<()> {
+    let (info, keys) = (&primary.info, demand.within(&primary.slots));
+    let (setting, limit, used, needed) = if matches!(info.text("storage_engine"), "" | "none") {
+        let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
+        let foreign_bytes =
+            if primary.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
+        let buffer_bytes = BUFFER_BYTES.max(largest_bytes as u64).min(keys.stored_bytes);
+        ("maxmemory", info.number("maxmemory"), used, keys.memory_bytes + foreign_bytes + buffer_bytes)
+    } else {
+        ("engine-max-size", info.number("engine_max_size"), info.number("engine_data_bytes"), keys.stored_bytes)
+    };
+    let free = limit.saturating_sub(used);
+    let outcome = if info.text("maxmemory_policy") == "noeviction" { "refuse" } else { "evict" };
+    ensure!(
+        limit == 0 || needed <= free,
+        "{} has no room: the keys need about {}, and {} of its {setting} of {} are free, so it would {outcome} keys. \
+         Raise {setting}, choose fewer keys with --pattern, or add --skip-room-check",
+        primary.server.url.address,
+        size_text(needed),
+        size_text(free),
+        size_text(limit)
+    );
+    Ok(())
+}

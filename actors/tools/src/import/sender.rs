@@ -1,0 +1,279 @@
+//! Sends keys to their primaries in batches, and sends again what a redirect, a failover or a broken connection has stopped.
+//!
+//! The primaries work on one batch while the next is gathered. A batch has keys of one database, and SELECT is confirmed
+//! before it, so that no key can land in another database.
+
+use super::checks::smallest_payload;
+use super::job::{JobOutcome, KeyJob, SendMode};
+use super::layout::TargetLayout;
+use super::link::connect_durably;
+use super::payload::{PreparedValue, ValueCodec};
+use super::tally::Tally;
+use super::watch::LossWatch;
+use crate::group::access::GroupAccess;
+use crate::remote::{Refusal, RemoteServer};
+use anyhow::{Result, ensure};
+use simurgh_kernel::time;
+use simurgh_protocol::config::HostPort;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_storage::rdb::read::RawKey;
+use std::collections::BTreeMap;
+use std::mem::take;
+use std::time::Duration;
+
+const BATCH_BYTES: usize = 512 << 10;
+const BATCH_KEYS: usize = 2048;
+/// A first redirect is followed at once. After this many rounds without a result, each further one waits.
+const ROUNDS_WITHOUT_PAUSE: u32 = 2;
+const ROUND_PAUSE: Duration = Duration::from_millis(50);
+
+/// The jobs that wait for a batch, by database. Simurgh's snapshots change the database often, because they go shard by shard.
+#[derive(Default)]
+struct GatheredJobs {
+    by_database: BTreeMap<u32, Vec<KeyJob>>,
+    count: usize,
+    bytes: usize,
+}
+
+impl GatheredJobs {
+    fn add(&mut self, database: u32, job: KeyJob) {
+        self.count += 1;
+        self.bytes += job.bytes();
+        self.by_database.entry(database).or_default().push(job);
+    }
+
+    fn is_full(&self) -> bool {
+        self.count >= BATCH_KEYS || self.bytes >= BATCH_BYTES
+    }
+
+    fn take_largest(&mut self) -> Option<(u32, Vec<KeyJob>)> {
+        let (&database, _) = self.by_database.iter().max_by_key(|(_, jobs)| jobs.len())?;
+        let jobs = self.by_database.remove(&database)?;
+        self.count -= jobs.len();
+        self.bytes -= jobs.iter().map(KeyJob::bytes).sum::<usize>();
+        Some((database, jobs))
+    }
+}
+
+struct PrimaryLink {
+    server: RemoteServer,
+    database: u32,
+    /// The jobs whose replies are due, in order.
+    awaited: Vec<KeyJob>,
+}
+
+impl PrimaryLink {
+    async fn select(&mut self, database: u32) -> Result<()> {
+        if self.database != database {
+            self.server.ask(&["SELECT", &database.to_string()]).await?;
+            self.database = database;
+        }
+        Ok(())
+    }
+
+    async fn reply_to(&mut self, job: &KeyJob) -> Result<Value> {
+        let mut replies = self.server.replies(1 + usize::from(job.needs_asking())).await?;
+        Ok(replies.pop().unwrap_or(Value::Null))
+    }
+}
+
+pub struct KeySender<'a> {
+    pub tally: &'a mut Tally,
+    access: &'a GroupAccess,
+    layout: TargetLayout,
+    mode: SendMode,
+    codec: ValueCodec,
+    links: Vec<PrimaryLink>,
+    watch: LossWatch,
+    /// The payload of a rehearsal.
+    stand_in: Vec<u8>,
+    gathered: GatheredJobs,
+    /// The database of the batch under way.
+    database: u32,
+    /// Jobs of the batch under way that need another request.
+    unfinished: Vec<KeyJob>,
+    /// Why the last of them was stopped. `None` if all have advanced.
+    trouble: Option<String>,
+}
+
+impl<'a> KeySender<'a> {
+    pub fn new(access: &'a GroupAccess, layout: TargetLayout, mode: SendMode, tally: &'a mut Tally) -> Self {
+        Self {
+            tally,
+            access,
+            layout,
+            mode,
+            codec: ValueCodec::new(),
+            links: Vec::new(),
+            watch: LossWatch::default(),
+            stand_in: smallest_payload(),
+            gathered: GatheredJobs::default(),
+            database: 0,
+            unfinished: Vec::new(),
+            trouble: None,
+        }
+    }
+
+    pub async fn add(&mut self, key: &RawKey<'_>, mut value: PreparedValue) -> Result<()> {
+        if self.mode == SendMode::Rehearse {
+            value.payload = self.stand_in.clone();
+        }
+        let job = KeyJob::new(key, value, self.mode);
+        if job.bytes() > BATCH_BYTES {
+            // It must not stay in memory beside the next large value.
+            self.begin_batch(key.database, vec![job]).await?;
+            return self.settle().await;
+        }
+        self.gathered.add(key.database, job);
+        if self.gathered.is_full()
+            && let Some((database, jobs)) = self.gathered.take_largest()
+        {
+            self.begin_batch(database, jobs).await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until every key is in the target, and checks that none was lost there.
+    pub async fn finish(mut self) -> Result<()> {
+        while let Some((database, jobs)) = self.gathered.take_largest() {
+            self.begin_batch(database, jobs).await?;
+        }
+        self.settle().await?;
+        self.tally.flush_list()?;
+        if self.mode == SendMode::Rehearse { Ok(()) } else { self.watch.check(self.access).await }
+    }
+
+    async fn begin_batch(&mut self, database: u32, jobs: Vec<KeyJob>) -> Result<()> {
+        self.settle().await?;
+        self.database = database;
+        self.dispatch(jobs).await;
+        Ok(())
+    }
+
+    /// Brings the batch under way to its end.
+    async fn settle(&mut self) -> Result<()> {
+        self.collect().await?;
+        let (start_ns, timeout, mut rounds) = (time::monotonic_ns(), self.access.timeout, 0);
+        while !self.unfinished.is_empty() {
+            if let Some(trouble) = self.trouble.take() {
+                let waited = Duration::from_nanos(time::monotonic_ns().saturating_sub(start_ns));
+                ensure!(waited < timeout, "the target has not taken the keys within {timeout:?}: {trouble}");
+                rounds += 1;
+                if rounds > ROUNDS_WITHOUT_PAUSE {
+                    time::sleep(ROUND_PAUSE).await;
+                }
+                if !self.unfinished.iter().all(KeyJob::needs_asking) {
+                    // The next round asks another node.
+                    let _ = self.layout.refresh(self.access).await;
+                }
+            }
+            let jobs = take(&mut self.unfinished);
+            self.dispatch(jobs).await;
+            self.collect().await?;
+        }
+        Ok(())
+    }
+
+    async fn dispatch(&mut self, jobs: Vec<KeyJob>) {
+        let mut shares: Vec<(HostPort, Vec<KeyJob>)> = Vec::new();
+        for job in jobs {
+            let Some(address) = job.detour.as_ref().map(|detour| &detour.address).or(self.layout.owner(job.slot))
+            else {
+                self.trouble = Some(format!("no group owns slot {}", job.slot));
+                self.unfinished.push(job);
+                continue;
+            };
+            match shares.iter_mut().find(|(known, _)| known == address) {
+                Some((_, share)) => share.push(job),
+                None => shares.push((address.clone(), vec![job])),
+            }
+        }
+        for (address, share) in shares {
+            self.send(&address, share).await;
+        }
+    }
+
+    async fn send(&mut self, address: &HostPort, mut jobs: Vec<KeyJob>) {
+        let mut link = match self.take_link(address).await {
+            Ok(link) => link,
+            Err(error) => {
+                self.trouble = Some(format!("{error:#}"));
+                jobs.iter_mut().for_each(|job| job.detour = None);
+                return self.unfinished.append(&mut jobs);
+            }
+        };
+        let mut requests = Vec::with_capacity(jobs.iter().map(|job| job.bytes() + 128).sum());
+        jobs.iter().for_each(|job| job.encode(&mut requests));
+        match link.server.send(&requests).await {
+            Ok(()) => self.links.push(PrimaryLink { awaited: jobs, ..link }),
+            Err(error) => self.lose_replies(jobs.into_iter(), &error),
+        }
+    }
+
+    /// A link that is in the batch's database. It counts as broken unless it is put back.
+    async fn take_link(&mut self, address: &HostPort) -> Result<PrimaryLink> {
+        let mut link = match self.links.iter().position(|link| link.server.url.address == *address) {
+            Some(index) => self.links.swap_remove(index),
+            None => {
+                let (server, info) = connect_durably(self.access, address).await?;
+                self.watch.note(address, info);
+                PrimaryLink { server, database: 0, awaited: Vec::new() }
+            }
+        };
+        let selected = link.select(self.database).await;
+        self.tally.broken_connections += u64::from(selected.as_ref().is_err_and(|error| !error.is::<Refusal>()));
+        selected?;
+        Ok(link)
+    }
+
+    fn lose_replies(&mut self, jobs: impl Iterator<Item = KeyJob>, error: &anyhow::Error) {
+        self.tally.broken_connections += 1;
+        self.trouble = Some(format!("{error:#}"));
+        for mut job in jobs {
+            job.lose_reply();
+            self.unfinished.push(job);
+        }
+    }
+
+    /// Reads all replies that are due.
+    async fn collect(&mut self) -> Result<()> {
+        'links: for mut link in take(&mut self.links) {
+            let mut jobs = take(&mut link.awaited).into_iter();
+            while let Some(job) = jobs.next() {
+                match link.reply_to(&job).await {
+                    Ok(reply) => self.take_reply(job, reply, &link.server.url.address)?,
+                    Err(error) => {
+                        self.lose_replies(std::iter::once(job).chain(jobs), &error);
+                        continue 'links;
+                    }
+                }
+            }
+            self.links.push(link);
+        }
+        Ok(())
+    }
+
+    fn take_reply(&mut self, mut job: KeyJob, reply: Value, from: &HostPort) -> Result<()> {
+        match job.take_reply(reply, from, &self.codec)? {
+            JobOutcome::Imported => {
+                self.tally.imported += 1;
+                self.tally.demand.add(job.slot, job.footprint);
+            }
+            JobOutcome::Confirmed => {
+                self.tally.imported += 1;
+                self.tally.confirmed += 1;
+            }
+            JobOutcome::Existed => self.tally.note_existing(self.database, &job.key)?,
+            JobOutcome::Uncertain => {
+                self.tally.uncertain += 1;
+                self.tally.note_existing(self.database, &job.key)?;
+            }
+            JobOutcome::Advanced => self.unfinished.push(job),
+            JobOutcome::Delayed(reason) => {
+                self.trouble = Some(reason);
+                self.unfinished.push(job);
+            }
+        }
+        Ok(())
+    }
+}
