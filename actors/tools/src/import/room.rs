@@ -13,6 +13,8 @@ const EXPIRY_BYTES: u64 = 24;
 const ENGINE_KEY_BYTES: u64 = 32;
 /// What Redis and Valkey need beyond Simurgh for each key. Their values count half as much again.
 const FOREIGN_KEY_BYTES: u64 = 48;
+/// The allocator rounds the parts of a collection up, so a sixteenth is added.
+const MARGIN_DIVISOR: u64 = 16;
 /// The target's buffers for the requests of the import.
 const BUFFER_BYTES: u64 = 1 << 20;
 
@@ -78,8 +80,9 @@ pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) ->
         let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
         let foreign_bytes =
             if primary.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
+        let margin_bytes = keys.memory_bytes / MARGIN_DIVISOR;
         let buffer_bytes = BUFFER_BYTES.max(largest_bytes as u64).min(keys.stored_bytes);
-        ("maxmemory", info.number("maxmemory"), used, keys.memory_bytes + foreign_bytes + buffer_bytes)
+        ("maxmemory", info.number("maxmemory"), used, keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes)
     } else {
         ("engine-max-size", info.number("engine_max_size"), info.number("engine_data_bytes"), keys.stored_bytes)
     };

@@ -1,5 +1,4 @@
 //! Counts what has become of the keys, lists those that existed, and words the report.
-#![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
 use super::ImportOrder;
 use super::room::Demand;
