@@ -6,13 +6,14 @@ mod connection;
 mod editor;
 mod fields;
 mod format;
+mod handshake;
 mod help;
 mod history;
 mod options;
 mod pipe;
 mod printer;
-mod redirect;
 mod reply_buffer;
+mod request;
 mod runner;
 mod scan;
 mod screen;
@@ -26,6 +27,7 @@ pub use options::{CliOrder, arguments};
 
 use anyhow::{Context as _, Result, ensure};
 use connection::{Dialer, Place};
+use handshake::Handshake;
 use options::Task;
 use printer::Printer;
 use runner::{Listening, Runner};
@@ -84,7 +86,9 @@ impl CliOrder {
         let tls = self.connect.tls.client(url.is_tls, &mut io::stderr())?;
         let place = self.socket.clone().map_or_else(|| Place::Host(url.address.clone()), Place::Socket);
         let database = self.database.or(url.database).unwrap_or(0);
-        Ok(Session::new(Dialer::new(url, tls), place, database, self.protocol, self.follows))
+        let handshake =
+            Handshake { login: url.login.clone(), database, protocol: self.protocol, follows: self.follows };
+        Ok(Session::new(Dialer { url, tls, timeout: self.connect_timeout }, handshake, place))
     }
 
     /// The command on the command line, with the script of `--eval` or the value of `-x`.
@@ -121,7 +125,7 @@ impl CliOrder {
 #[expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 fn script_call(file: &Path, words: &[Vec<u8>]) -> Result<Words> {
     let script = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
-    let script = script.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&script);
+    let script = without_byte_order_mark(&script);
     let key_count = words.iter().position(|word| word == b",").unwrap_or(words.len());
     let mut call = vec![b"EVAL".to_vec(), script.to_vec(), key_count.to_string().into_bytes()];
     call.extend_from_slice(&words[..key_count]);
@@ -133,4 +137,9 @@ fn script_call(file: &Path, words: &[Vec<u8>]) -> Result<Words> {
 fn is_command(words: &[Vec<u8>], name: &str) -> bool {
     let mut words = words.iter();
     name.split(' ').all(|part| words.next().is_some_and(|word| word.eq_ignore_ascii_case(part.as_bytes())))
+}
+
+/// Editors on Windows put that mark before the text of a file.
+fn without_byte_order_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }

@@ -11,8 +11,8 @@ use std::io::IsTerminal;
 /// The options of a tool that talks to one server, group or cluster.
 pub fn arguments() -> Vec<Arg> {
     let address = vec![
-        option("host", "HOST", "The server's host. Default: 127.0.0.1").short('h').allow_hyphen_values(false),
-        option("port", "PORT", "The server's port. Default: 6379").short('p').value_parser(value_parser!(u16)),
+        option("host", "HOST", "The server's host, if it is not 127.0.0.1").short('h').allow_hyphen_values(false),
+        option("port", "PORT", "The server's port, if it is not 6379").short('p').value_parser(value_parser!(u16)),
         option("url", "URL", "The server, as [redis[s]://][[USER]:PASSWORD@]HOST[:PORT][/DB]").short('u'),
     ];
     [address, login_arguments("Use TLS, as rediss:// does")].concat()

@@ -30,6 +30,7 @@ pub mod other_server;
 mod permissions;
 pub mod print_config;
 mod rebuild_manifest;
+mod redirect;
 mod remote;
 mod seed;
 pub mod sources;

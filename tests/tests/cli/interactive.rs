@@ -1,7 +1,7 @@
 //! The line editor, in a pseudo-terminal.
 
 use simurgh_tests::kit::{ask, connect, start, wait_for_info, wait_for_reply};
-use simurgh_tests::server::Server;
+use simurgh_tests::server::{Server, free_address};
 use simurgh_tests::terminal::{Terminal, our_cli};
 use std::os::unix::fs::PermissionsExt;
 
@@ -96,4 +96,26 @@ fn the_rest_of_a_transaction_is_not_sent_on_a_new_connection() {
     terminal.ask("not connected> ", "incr c", "not sent");
     terminal.ask("not connected> ", "exec", "None of it has run");
     terminal.ask("not connected> ", "dbsize", "(integer) 0");
+}
+
+#[test]
+fn each_pasted_line_is_a_command_of_its_own() {
+    let server = start(&[]);
+    let (mut terminal, prompt) = open(&server);
+    let paste = "\x1b[200~set keep 1\rdel old\rget keep\rauth hidden\x1b[201~";
+    terminal.ask(&prompt, paste, "OK\r\n(integer) 0\r\n\"1\"\r\n(error)");
+    // Some terminals do not mark a paste.
+    terminal.ask(&prompt, "incr n\rincr n\rincr n", "(integer) 3");
+    assert!(!std::fs::read_to_string(server.folder().join("history")).unwrap().contains("hidden"));
+}
+
+#[test]
+fn a_new_connection_gets_the_database_that_the_server_had_selected() {
+    let server = start(&[]);
+    let (mut terminal, prompt) = open(&server);
+    terminal.ask(&prompt, "multi\rselect 3\rselect 99\rexec\rmulti\rselect 5\rdiscard\recho done", "\"done\"");
+    let prompt = format!("{}[3]> ", server.address);
+    terminal.ask(&prompt, &format!("connect 127.0.0.1 {}", free_address().unwrap().port()), "cannot connect");
+    terminal.ask(&prompt, &format!("connect 127.0.0.1 {}", server.address.port()), "");
+    terminal.ask(&prompt, "client info", " db=3 ");
 }

@@ -147,3 +147,20 @@ fn subscribe_and_monitor_print_until_they_are_ended() {
     );
     assert_eq!(monitor.wait(), Some(1));
 }
+
+#[test]
+fn files_from_windows_run_and_a_bad_line_counts_as_an_error() {
+    let server = start(&[]);
+    assert_eq!(ours(&server, "CLI", "\u{feff}incr n\r\nincr n\r\n").output, "1\n2\n");
+    assert_has(&ours(&server, "CLI --pipe", "\u{feff}incr n\r\nincr n\r\n").output, "errors: 0, replies: 2");
+    assert_eq!(ours(&server, "CLI -e", "set a \"open\nincr n\n").code, Some(1));
+    assert_eq!(ask(&mut connect(&server), "GET n"), "4");
+}
+
+#[test]
+fn a_timeout_ends_the_wait_for_a_silent_server() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let done = run_in_pipe(&format!("{} -p {} -t 0.1 ping", our_cli(), silent.local_addr().unwrap().port()), b"");
+    assert_eq!(done.code, Some(1));
+    assert_has(&done.errors, "no reply from");
+}

@@ -80,6 +80,10 @@ fn simurgh_cli_follows_moved_and_ask() {
     assert_eq!(output(target, "-c", "get b\n"), format!("{notice}\n3\n"));
     assert_eq!(output(target, "-c --scan | sort", ""), "a\nb\nc\n");
     assert_eq!(output(source, "--scan", ""), "b\n");
+    let made_up = format!("MOVED {SLOT} {}", cluster.address(target));
+    let script = format!("eval \"redis.call('incr', KEYS[1]) return {{err = '{made_up}'}}\" 1 {{b}}runs");
+    assert_eq!(output(target, &script, ""), format!("{made_up}\n\n"));
+    assert_eq!(cluster.ask(source, "GETDEL {b}runs"), "1");
 
     let [from, to] = [source, target].map(|node| cluster.ask(node, "CLUSTER MYID"));
     assert_eq!(cluster.ask(target, &format!("CLUSTER SETSLOT {SLOT} IMPORTING {from}")), "OK");

@@ -14,7 +14,8 @@ fn commands_on_keys_go_to_the_primary_and_others_stay() {
     assert_eq!(output(&replica, "-n 1 set k v", ""), "OK\n");
     assert_eq!(output(&replica, "", "multi\nincr n\nincr n\nexec\n"), "OK\nQUEUED\nQUEUED\n1\n2\n");
     assert_has(&output(&replica, "--pipe", "incr n\n"), "errors: 0, replies: 1");
-    assert_eq!(primary.ask("GET n"), "3");
+    assert_eq!(output(&replica, "", "watch n\nmulti\nincr n\nexec\n"), "OK\nOK\nQUEUED\n4\n");
+    assert_eq!(primary.ask("GET n"), "4");
     assert_has(&output(&replica, "info group", ""), "group_node_name:b");
     assert_has(&output(&replica, "", "get n\ninfo group\n"), "group_node_name:a");
     assert_has(&output(&replica, "--no-follow set k v", ""), "READONLY");
@@ -30,10 +31,23 @@ fn a_session_goes_on_after_its_primary_has_died() {
     let prompt = format!("{}[1]> ", primary.server.address);
     let mut terminal = Terminal::start(&format!("{} -p {} -n 1", our_cli(), primary.server.address.port()));
     terminal.ask(&prompt, "incr n", "(integer) 1");
+    terminal.ask(&prompt, "blpop list 0", "");
+    wait_for_info(&mut connect(&primary.server), "blocked_clients", "1");
     primary.server.kill();
-    // A command that meets the broken connection fails, and is not sent again.
-    terminal.ask(&prompt, "ping", "");
-    terminal.ask("> ", "incr n", "(integer) 2");
+    terminal.ask("not connected> ", "shutdown", "not sent");
+    terminal.ask("[1]> ", "incr n", "(integer) 2");
+}
+
+#[test]
+fn a_session_leaves_a_frozen_primary_after_ctrl_c() {
+    let [primary, _second, _third] = three("");
+    let prompt = format!("{}> ", primary.server.address);
+    let mut terminal = Terminal::start(&format!("{} -p {}", our_cli(), primary.server.address.port()));
+    terminal.ask(&prompt, "blpop list 0", "");
+    wait_for_info(&mut connect(&primary.server), "blocked_clients", "1");
+    primary.signal("-STOP");
+    terminal.press("\x03");
+    terminal.ask("> ", "incr n", "(integer) 1");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! `simurgh follow`, and the move without downtime that `docs/operators/operating.md` describes.
+//! `simurgh follow`, and the move without downtime that `docs/operators/moving.md` describes.
 
 use crate::group::Peer;
 use simurgh_tests::kit::{assert_has, failing_tool, tool};

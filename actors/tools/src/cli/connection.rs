@@ -37,14 +37,12 @@ impl fmt::Display for Place {
 /// Opens connections with the TLS settings of the command line.
 pub struct Dialer {
     pub url: ServerUrl,
-    tls: Option<TlsClient>,
+    pub tls: Option<TlsClient>,
+    /// The limit for a connection and its handshake.
+    pub timeout: Option<Duration>,
 }
 
 impl Dialer {
-    pub fn new(url: ServerUrl, tls: Option<TlsClient>) -> Self {
-        Self { url, tls }
-    }
-
     pub async fn open(&self, place: &Place) -> Result<Connection> {
         let (stream, advice) = match place {
             Place::Socket(path) => {
@@ -68,6 +66,10 @@ pub struct Connection {
 }
 
 impl Connection {
+    pub fn place(&self) -> &Place {
+        &self.place
+    }
+
     pub async fn send(&mut self, words: &[impl AsRef<[u8]>]) -> Result<()> {
         let mut request = Vec::new();
         encode_command(&mut request, words.iter().map(AsRef::as_ref));

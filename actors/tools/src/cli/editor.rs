@@ -13,6 +13,8 @@ use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor, Helper};
 use simurgh_protocol::quoted::split_quoted;
 use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::io::ErrorKind;
 use std::rc::Rc;
 
 const HISTORY_LINES: usize = 1000;
@@ -21,6 +23,8 @@ pub struct LineEditor {
     editor: Editor<Assistant, FileHistory>,
     file: Option<HistoryFile>,
     pub catalog: Rc<Catalog>,
+    /// The lines of a paste that have not run yet.
+    pub pasted: VecDeque<String>,
 }
 
 impl LineEditor {
@@ -33,19 +37,36 @@ impl LineEditor {
         {
             screen::complain(format!("cannot read the history in {}: {error}", path.display()));
         }
-        Ok(Self { editor, file, catalog: Rc::new(Catalog::built_in()) })
+        Ok(Self { editor, file, catalog: Rc::new(Catalog::built_in()), pasted: VecDeque::new() })
     }
 
     /// `None` after Ctrl-D, and after Ctrl-C.
     pub fn read_line(&mut self, prompt: &str) -> Result<Option<String>> {
         self.editor.set_helper(Some(Assistant(self.catalog.clone())));
-        match self.editor.readline(prompt) {
-            Ok(line) => {
+        loop {
+            if let Some(line) = self.pasted.pop_front() {
                 self.editor.add_history_entry(line.as_str())?;
-                Ok(Some(line))
+                return Ok(Some(line));
             }
-            Err(ReadlineError::Eof | ReadlineError::Interrupted) => Ok(None),
-            Err(error) => Err(error).context("cannot read from the terminal"),
+            match self.editor.readline(prompt) {
+                // The editor returns a paste as one text, but each of its lines is a command of its own.
+                Ok(text) => self.pasted.extend(text.split(['\r', '\n']).map(str::to_owned)),
+                Err(ReadlineError::Eof | ReadlineError::Interrupted) => return Ok(None),
+                Err(ReadlineError::Io(error)) if error.kind() == ErrorKind::InvalidData => self.skip_rest_of_line()?,
+                Err(error) => return Err(error).context("cannot read from the terminal"),
+            }
+        }
+    }
+
+    /// What follows a byte that is not UTF-8 must not be taken for a command.
+    fn skip_rest_of_line(&mut self) -> Result<()> {
+        screen::complain("\nThe terminal does not send UTF-8. Write other bytes in quotes, as in \"caf\\xe9\".");
+        loop {
+            match self.editor.readline("This line is dropped. Press Enter: ") {
+                Err(ReadlineError::Io(error)) if error.kind() == ErrorKind::InvalidData => {}
+                Ok(_) | Err(ReadlineError::Eof | ReadlineError::Interrupted) => return Ok(()),
+                Err(error) => return Err(error).context("cannot read from the terminal"),
+            }
         }
     }
 

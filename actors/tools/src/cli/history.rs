@@ -1,10 +1,9 @@
 //! The file of earlier lines. It keeps no line that may hold a password.
 
 use super::catalog::Catalog;
-use super::is_command;
+use super::{is_command, request};
 use rustyline::history::{FileHistory, History as _};
 use simurgh_protocol::command::{Lookup, lookup};
-use simurgh_protocol::resp::WordBuffer;
 use simurgh_store::stats::redaction::{REDACTED, shown};
 use std::path::{Path, PathBuf};
 
@@ -40,12 +39,13 @@ impl HistoryFile {
 /// Whether the command hides an argument from MONITOR, or may be a misspelt one that does.
 pub fn may_hold_secret(words: &[Vec<u8>], catalog: &Catalog) -> bool {
     let Some(name) = words.first() else { return false };
-    // Real Sentinels take passwords in these.
-    if ["sentinel set", "sentinel config"].iter().any(|name| is_command(words, name)) {
+    // Real Sentinels take passwords in the first two. In the others, a forgotten argument shifts the password.
+    let has_auth = words.iter().any(|word| word.to_ascii_lowercase().starts_with(b"auth"));
+    let is_among = |names: [&str; 2]| names.iter().any(|name| is_command(words, name));
+    if is_among(["sentinel set", "sentinel config"]) || (has_auth && is_among(["hello", "migrate"])) {
         return true;
     }
-    let mut request = WordBuffer::default();
-    words.iter().for_each(|word| request.push(word));
+    let request = request::buffer_of(words);
     let args = request.args();
     match lookup(name, args.get(1)) {
         Lookup::Found(command) => (0..args.len()).any(|index| shown(command, &args, index) == REDACTED),
@@ -69,6 +69,7 @@ mod tests {
             "auht p",
             "p",
             "hello 3 auth u p",
+            "hello auth u p",
             "acl setuser u >p",
             "acl setusr u >p",
             "config set requirepass p",

@@ -32,6 +32,9 @@ fn session_arguments() -> Vec<Arg> {
     vec![
         option("socket", "PATH", "The server's Unix socket, in place of host and port").short('s'),
         option("db", "NUMBER", "The database. Default: 0").short('n').value_parser(value_parser!(u32)),
+        option("timeout", "SECONDS", "How long to wait for a connection and the server's greeting")
+            .short('t')
+            .value_parser(|text: &str| seconds(text, 0.0)),
         switch("resp2", "Speak RESP2, which is the default").short('2').overrides_with("resp3"),
         switch("resp3", "Speak RESP3").short('3'),
         switch("follow", "Follow redirects, which is the default. With --scan, list the keys of the whole cluster")
@@ -92,6 +95,7 @@ pub enum Task {
 pub struct CliOrder {
     pub(super) connect: ConnectOptions,
     pub(super) socket: Option<String>,
+    pub(super) connect_timeout: Option<Duration>,
     pub(super) database: Option<u32>,
     pub(super) protocol: Protocol,
     pub(super) follows: bool,
@@ -125,6 +129,7 @@ impl CliOrder {
         Self {
             connect: ConnectOptions::from_matches(matches),
             socket: matches.get_one("socket").cloned(),
+            connect_timeout: matches.get_one::<Duration>("timeout").copied().filter(|timeout| !timeout.is_zero()),
             database: matches.get_one("db").copied(),
             protocol: if implies_resp3 || matches.get_flag("resp3") { Protocol::Resp3 } else { Protocol::Resp2 },
             follows: !matches.get_flag("no-follow"),

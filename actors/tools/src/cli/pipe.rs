@@ -2,7 +2,7 @@
 
 use super::connection::{Connection, within};
 use super::runner::Runner;
-use super::screen;
+use super::{screen, without_byte_order_mark};
 use anyhow::{Context as _, Result};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
@@ -37,7 +37,7 @@ impl Tally {
 /// Returns false if a command has failed, or if the last reply has not come.
 pub async fn pipe(runner: &mut Runner<'_>, timeout: Option<Duration>) -> Result<bool> {
     runner.session.connection().await?;
-    if runner.session.is_replica {
+    if runner.session.kind.is_replica {
         runner.session.move_to_primary().await?;
     }
     let mut tally = Tally::default();
@@ -55,8 +55,12 @@ async fn transfer(runner: &mut Runner<'_>, timeout: Option<Duration>, tally: &mu
     let place = runner.session.place().clone();
     let connection = runner.session.connection().await?;
     let mut chunk = vec![0; CHUNK_BYTES];
+    let mut is_start = true;
     while let count @ 1.. = io::stdin().read(&mut chunk).context("cannot read standard input")? {
-        connection.send_bytes(&chunk[..count]).await?;
+        let bytes = &chunk[..count];
+        connection
+            .send_bytes(if std::mem::take(&mut is_start) { without_byte_order_mark(bytes) } else { bytes })
+            .await?;
         connection.receive_arrived().await?;
         tally.count_received(connection)?;
     }
@@ -64,6 +68,8 @@ async fn transfer(runner: &mut Runner<'_>, timeout: Option<Duration>, tally: &mu
     let mark = format!("end of pipe {} {}", std::process::id(), time::wall_us()).into_bytes();
     connection.send_bytes(b"\r\n").await?;
     connection.send(&[b"ECHO", mark.as_slice()]).await?;
+    // If the server refuses ECHO, as it does before a login, the end of the connection ends the wait.
+    connection.send(&["QUIT"]).await?;
     runner.printer.screen.print_line("All data transferred. Waiting for the last reply...")?;
     loop {
         let reply = match timeout {

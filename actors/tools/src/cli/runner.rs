@@ -3,9 +3,9 @@
 use super::catalog::Catalog;
 use super::printer::Printer;
 use super::screen;
-use super::session::Session;
+use super::session::{Followed, Session};
 use super::transaction::Transaction;
-use super::{Words, help, is_command};
+use super::{Words, help, is_command, request};
 use anyhow::{Result, bail};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::Protocol;
@@ -31,7 +31,7 @@ pub struct Runner<'a> {
     pub session: Session,
     pub printer: Printer<'a>,
     pub announces_redirects: bool,
-    stops_at_error: bool,
+    pub stops_at_error: bool,
     idle_from_ns: u64,
 }
 
@@ -44,6 +44,7 @@ impl<'a> Runner<'a> {
     pub async fn run(&mut self, words: &Words) -> Result<bool> {
         self.drop_closed_connection().await;
         self.refuse_rest_of_transaction(words)?;
+        self.connect_for(words).await?;
         let result = self.exchange(words).await;
         self.idle_from_ns = time::monotonic_in(IDLE_MS);
         if result.is_err() {
@@ -83,23 +84,45 @@ impl<'a> Runner<'a> {
 
     /// The reply, unless the command has none or its confirmations are printed already.
     async fn exchange(&mut self, words: &Words) -> Result<Option<Value>> {
+        if let Followed::Yes(notice) = self.session.prepare_for(words).await? {
+            self.announce(&notice)?;
+        }
+        let deadline_ns = Session::election_deadline_ns();
         let mut redirects = 0;
         loop {
             self.session.connection().await?.send(words).await?;
             let Some(reply) = self.await_reply(words).await? else { return Ok(None) };
-            let notice = if redirects < REDIRECTS_MAX { self.session.follow(&reply).await? } else { None };
-            let Some(notice) = notice else {
-                self.session.note(words, &reply).await?;
-                return Ok(Some(reply));
+            let followed = if redirects < REDIRECTS_MAX {
+                self.session.follow(words, &reply, deadline_ns).await?
+            } else {
+                Followed::No
             };
-            if self.announces_redirects {
-                self.printer.screen.print_line(notice)?;
+            match followed {
+                Followed::No => return self.session.note(words, &reply).await.map(|()| Some(reply)),
+                Followed::Later => {}
+                Followed::Yes(notice) => {
+                    self.announce(&notice)?;
+                    if redirects > 0 {
+                        time::sleep(REDIRECT_PAUSE * redirects).await;
+                    }
+                    redirects += 1;
+                }
             }
-            if redirects > 0 {
-                time::sleep(REDIRECT_PAUSE * redirects).await;
-            }
-            redirects += 1;
         }
+    }
+
+    fn announce(&mut self, notice: &str) -> Result<()> {
+        if self.announces_redirects { self.printer.screen.print_line(notice) } else { Ok(()) }
+    }
+
+    /// A command without keys, such as SHUTDOWN, is meant for the node that the user has seen in the prompt.
+    async fn connect_for(&mut self, words: &Words) -> Result<()> {
+        let meant = self.session.place().clone();
+        let reached = self.session.connection().await?.place().clone();
+        if reached != meant && request::keys_of(words).is_empty() {
+            bail!("not sent: {meant} does not answer. The client is now connected to {reached}");
+        }
+        Ok(())
     }
 
     async fn await_reply(&mut self, words: &Words) -> Result<Option<Value>> {
@@ -115,7 +138,7 @@ impl<'a> Runner<'a> {
                 Err(error) => return Err(error),
             };
             let is_subscribed = confirmations > 0 || !self.session.subscriptions.is_empty();
-            let expects_array = is_subscribed && self.session.protocol == Protocol::Resp2;
+            let expects_array = is_subscribed && self.session.handshake.protocol == Protocol::Resp2;
             match self.session.subscriptions.note(&value, expects_array) {
                 Some(name) => {
                     self.printer.print(&value)?;

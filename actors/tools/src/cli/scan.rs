@@ -4,7 +4,7 @@ use super::CliOrder;
 use super::fields::items;
 use super::format::Format;
 use super::runner::Runner;
-use super::session::Session;
+use super::session::{Followed, Session};
 use crate::remote::text_of;
 use anyhow::{Context as _, Result, bail};
 use simurgh_kernel::time;
@@ -16,7 +16,7 @@ const COUNT_DEFAULT: u32 = 1000;
 
 pub async fn scan(order: &CliOrder, runner: &mut Runner<'_>) -> Result<()> {
     runner.session.connection().await?;
-    if !(order.has_cluster_option && runner.session.is_cluster) {
+    if !(order.has_cluster_option && runner.session.kind.is_cluster) {
         return scan_node(order, runner).await;
     }
     for primary in primaries(&mut runner.session).await? {
@@ -54,7 +54,7 @@ async fn scan_node(order: &CliOrder, runner: &mut Runner<'_>) -> Result<()> {
         words.extend(order.pattern.iter().flat_map(|pattern| [b"MATCH", pattern.as_slice()]));
         let reply = runner.session.connection().await?.ask(&words).await?;
         // A cursor means nothing on another node, so only the first request follows a redirect.
-        if std::mem::take(&mut may_move) && runner.session.follow(&reply).await?.is_some() {
+        if std::mem::take(&mut may_move) && matches!(runner.session.follow(&[], &reply, 0).await?, Followed::Yes(_)) {
             continue;
         }
         if let Value::Error(text) = &reply {

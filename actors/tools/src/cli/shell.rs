@@ -4,7 +4,7 @@ use super::catalog::Catalog;
 use super::editor::LineEditor;
 use super::runner::{Listening, Runner};
 use super::screen::{self, OutputClosed, harmless};
-use super::{Words, help, history, is_command};
+use super::{Words, help, history, is_command, without_byte_order_mark};
 use anyhow::{Context as _, Result};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use simurgh_kernel::signal::Interrupts;
@@ -16,7 +16,6 @@ use std::rc::Rc;
 
 /// Larger than the buffer inside `Stdin`, which is then bypassed. So `has_input` sees all bytes that were read.
 const INPUT_BYTES: usize = 64 << 10;
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 /// After these, the server may have other commands, or may tell more about them.
 const CATALOG_CHANGES: [&str; 6] =
     ["auth", "hello", "function load", "function delete", "function flush", "function restore"];
@@ -105,7 +104,7 @@ impl<'a> Shell<'a> {
             Input::File(reader) => {
                 let mut line = Vec::new();
                 let count = reader.read_until(b'\n', &mut line).context("cannot read standard input")?;
-                Ok((count > 0).then(|| line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line).to_vec()))
+                Ok((count > 0).then(|| without_byte_order_mark(&line).to_vec()))
             }
         }
     }
@@ -116,7 +115,8 @@ impl<'a> Shell<'a> {
             return "not connected> ".into();
         }
         let place = harmless(session.place().to_string().as_bytes());
-        let database = if session.database == 0 { String::new() } else { format!("[{}]", session.database) };
+        let number = session.handshake.database;
+        let database = if number == 0 { String::new() } else { format!("[{number}]") };
         let transaction = if session.transaction.is_in_multi() { "(TX)" } else { "" };
         let subscribed = if session.subscriptions.is_empty() { "" } else { "(subscribed mode)" };
         format!("{place}{database}{transaction}{subscribed}> ")
@@ -169,6 +169,10 @@ impl<'a> Shell<'a> {
                 Interrupts::catch()?.unless_interrupted(self.runner.session.connection()).await;
             }
         }
+        // The later lines of a paste may depend on this one.
+        if let Input::Terminal(editor) = &mut self.input {
+            editor.pasted.clear();
+        }
         self.is_catalog_stale = true;
         Ok(true)
     }
@@ -178,6 +182,10 @@ impl<'a> Shell<'a> {
         match (step, &mut self.input) {
             (Step::Send { words, repeats }, _) => return self.send(&words, repeats).await,
             (Step::Connect(address), _) => self.runner.session.switch_to(address).await?,
+            (Step::Invalid(reason), _) if self.runner.stops_at_error => {
+                screen::complain(reason);
+                return Ok(false);
+            }
             (Step::Invalid(reason), _) => screen.print_line(reason)?,
             (Step::Help(topic), Input::Terminal(editor)) => screen.print(help::text(&topic, &editor.catalog))?,
             (Step::Help(topic), Input::File(_)) => self.runner.help(&topic).await?,
@@ -210,7 +218,10 @@ impl<'a> Shell<'a> {
 /// Whether a line, or the end of the input, can be read without waiting.
 fn has_input(input: &Input) -> bool {
     let stdin = io::stdin();
-    let is_buffered = matches!(input, Input::File(reader) if !reader.buffer().is_empty());
+    let is_buffered = match input {
+        Input::File(reader) => !reader.buffer().is_empty(),
+        Input::Terminal(editor) => !editor.pasted.is_empty(),
+    };
     is_buffered
         || poll(&mut [PollFd::new(&stdin, PollFlags::IN)], Some(&Timespec::default())).is_ok_and(|count| count > 0)
 }

@@ -2,13 +2,14 @@
 
 use super::contents::Contents;
 use super::layout::TargetLayout;
-use super::link::{Detour, connect_durably, printable};
+use super::link::{connect_durably, printable};
 use super::tally::shown;
 use crate::cluster::figures::ranges_text;
 use crate::cluster::receiver::check_request_size;
 use crate::cluster::replies::{field, items_of};
 use crate::cluster::together::together;
 use crate::group::access::GroupAccess;
+use crate::redirect::SlotRedirect;
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
 use anyhow::{Result, bail, ensure};
 use simurgh_kernel::random;
@@ -104,7 +105,7 @@ impl CheckedPrimary {
     async fn probe(&mut self, key: &[u8], payload: &[u8]) -> Result<Option<String>> {
         let reply = self.server.exchange(&[b"RESTORE", key, LONG_AGO, payload, b"ABSTTL"]).await?;
         let Value::Error(text) = reply else { return Ok(None) };
-        let is_moving = Detour::of(&text, &self.server.url.address).is_some() || text.starts_with(b"TRYAGAIN");
+        let is_moving = SlotRedirect::of(&text, "").is_some() || text.starts_with(b"TRYAGAIN");
         self.may_restrict_keys |= text.starts_with(b"NOPERM");
         Ok((!is_moving && !text.starts_with(b"NOPERM")).then(|| printable(&text)))
     }

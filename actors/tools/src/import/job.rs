@@ -4,11 +4,12 @@
 //! are compared with those of the file, to tell our own write from a key that existed.
 
 use super::checks::LONG_AGO;
-use super::link::{Detour, is_passing, printable};
+use super::link::{is_passing, printable};
 use super::payload::{PreparedValue, ValueCodec};
 use super::room::Footprint;
 use super::tally::shown;
 use crate::cluster::receiver::encode_restore;
+use crate::redirect::SlotRedirect;
 use anyhow::{Result, bail};
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::config::HostPort;
@@ -52,7 +53,7 @@ pub struct KeyJob {
     pub slot: HashSlot,
     pub footprint: Footprint,
     /// Where the last reply has sent it.
-    pub detour: Option<Detour>,
+    pub detour: Option<SlotRedirect>,
     payload: Vec<u8>,
     expire_at_ms: Option<i64>,
     access: Access,
@@ -136,7 +137,7 @@ impl KeyJob {
     }
 
     fn take_error(&mut self, text: &[u8], from: &HostPort) -> Result<JobOutcome> {
-        self.detour = Detour::of(text, from);
+        self.detour = SlotRedirect::of(text, &from.host);
         if self.detour.is_some() || is_passing(text) {
             return Ok(JobOutcome::Delayed(format!("{from} answers {}", printable(text))));
         }

@@ -3,7 +3,6 @@
 use crate::cluster::chart::promptly;
 use crate::group::access::GroupAccess;
 use crate::remote::{RemoteInfo, RemoteServer};
-use crate::url::ServerUrl;
 use anyhow::{Result, ensure};
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
@@ -40,23 +39,4 @@ pub fn printable(reply: &[u8]) -> String {
 pub fn is_passing(reply: &[u8]) -> bool {
     let code = reply.split(|&byte| byte == b' ').next().unwrap_or_default();
     PASSING_CODES.iter().any(|passing| passing.as_bytes() == code)
-}
-
-/// The node that MOVED or ASK names.
-pub struct Detour {
-    pub address: HostPort,
-    pub needs_asking: bool,
-}
-
-impl Detour {
-    /// `from` has sent the reply. An empty host means its own.
-    pub fn of(reply: &[u8], from: &HostPort) -> Option<Self> {
-        let words: Vec<&str> = std::str::from_utf8(reply).ok()?.split(' ').collect();
-        let [code @ ("MOVED" | "ASK"), _, address] = words[..] else { return None };
-        let mut address = ServerUrl::parse(address, false).ok()?.address;
-        if matches!(address.host.as_str(), "" | "?") {
-            address.host.clone_from(&from.host);
-        }
-        Some(Self { address, needs_asking: code == "ASK" })
-    }
 }
