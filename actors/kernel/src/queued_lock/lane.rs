@@ -42,6 +42,11 @@ impl Lane {
         unsafe {
             std::arch::asm!("prefetchw [{}]", in(reg) std::ptr::from_ref(self), options(nostack, readonly, preserves_flags));
         }
+        #[cfg(target_arch = "aarch64")]
+        // SAFETY: a prefetch has no effect but on the caches.
+        unsafe {
+            std::arch::asm!("prfm pstl1keep, [{}]", in(reg) std::ptr::from_ref(self), options(nostack, readonly, preserves_flags));
+        }
     }
 
     #[inline]

@@ -34,7 +34,8 @@ fn count(bytes: &[u8], range: Option<(i64, i64, OffsetUnit)>) -> usize {
     ones(&bytes[first / 8..=last / 8]) - (head.count_ones() + tail.count_ones()) as usize
 }
 
-/// Counts with the best instructions that the processor has. Baseline x86-64 has none for it.
+/// Counts with the best instructions that the processor has. Baseline x86-64 has none for it. On arm64 the plain
+/// loop compiles to NEON.
 #[allow(unsafe_code)]
 fn ones(bytes: &[u8]) -> usize {
     #[cfg(target_arch = "x86_64")]

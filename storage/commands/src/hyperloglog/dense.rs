@@ -15,7 +15,7 @@ fn pack([a, b, c, d]: [u8; 4]) -> [u8; 3] {
     [a | b << 6, b >> 2 | c << 4, c >> 4 | d << 2]
 }
 
-/// Raises each register of `bytes` to that of `other`, without unpacking them.
+/// Raises each register of `bytes` to that of `other`, without unpacking them. On arm64 the plain loop compiles to NEON.
 #[allow(unsafe_code)]
 pub fn merge(bytes: &mut [u8], other: &[u8]) {
     #[cfg(target_arch = "x86_64")]
