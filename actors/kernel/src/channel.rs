@@ -5,6 +5,7 @@
 //! ```
 
 use crate::lock::Lock;
+use crate::os::sockets::{CLOSE_ON_EXEC, NO_SIGNAL, SENDS_HEED_DONTWAIT};
 use rustix::net::{
     RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, ReturnFlags, SendAncillaryBuffer, SendAncillaryMessage,
     SendFlags,
@@ -52,8 +53,9 @@ impl ProcessChannel {
     /// Uses a connected socket.
     #[expect(unsafe_code, reason = "the event loop knows a descriptor only by number")]
     pub fn new(socket: UnixStream) -> io::Result<Self> {
-        // Calls that must not block say so themselves, because a `BlockingSender` shares the socket's mode.
-        socket.set_nonblocking(false)?;
+        // Calls that must not block say so themselves, because a `BlockingSender` shares the socket's mode. Only an upgrade
+        // has such a sender, so on macOS the socket itself can be non-blocking.
+        socket.set_nonblocking(!SENDS_HEED_DONTWAIT)?;
         // SAFETY: the stream owns its descriptor and is never replaced.
         let socket = unsafe { AsyncFd::register(socket) }?;
         Ok(Self { socket, scratch: vec![0; READ_BYTES], input: Vec::new(), start: 0, descriptors: VecDeque::new() })
@@ -69,7 +71,7 @@ impl ProcessChannel {
         let socket = self.socket.get_ref();
         socket.set_nonblocking(true)?;
         let credentials = tokio::net::UnixStream::from_std(socket.try_clone()?)?.peer_cred();
-        socket.set_nonblocking(false)?;
+        socket.set_nonblocking(!SENDS_HEED_DONTWAIT)?;
         Ok(credentials?.uid())
     }
 
@@ -171,13 +173,13 @@ fn send_some(socket: &UnixStream, bytes: &[u8], descriptor: Option<BorrowedFd<'_
     if descriptor.is_some() {
         control.push(SendAncillaryMessage::ScmRights(descriptor.as_slice()));
     }
-    Ok(rustix::net::sendmsg(socket, &[IoSlice::new(bytes)], &mut control, SendFlags::DONTWAIT | SendFlags::NOSIGNAL)?)
+    Ok(rustix::net::sendmsg(socket, &[IoSlice::new(bytes)], &mut control, SendFlags::DONTWAIT | NO_SIGNAL)?)
 }
 
 fn receive_some(socket: &UnixStream, into: &mut [u8], descriptors: &mut VecDeque<OwnedFd>) -> io::Result<usize> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
-    let flags = RecvFlags::DONTWAIT | RecvFlags::CMSG_CLOEXEC;
+    let flags = RecvFlags::DONTWAIT | CLOSE_ON_EXEC;
     let received = rustix::net::recvmsg(socket, &mut [IoSliceMut::new(into)], &mut control, flags)?;
     if received.flags.contains(ReturnFlags::CTRUNC) {
         return Err(io::Error::other("a descriptor was lost; raise the limit of open files"));

@@ -31,14 +31,15 @@ impl Suspension {
         self.is_active = self.is_wanted();
     }
 
-    /// If the system refuses, only latency suffers.
+    /// If the system refuses, only latency suffers. Huge pages that would waste much memory stay off after the last guard.
     #[cfg(not(madsim))]
     fn apply(&mut self) {
-        use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
-        if self.is_wanted() && !self.is_active && transparent_huge_pages_are_disabled() == Ok(false) {
-            self.is_active = disable_transparent_huge_pages(true).is_ok();
-        } else if !self.is_wanted() && self.is_active {
-            self.is_active = disable_transparent_huge_pages(false).is_err();
+        use crate::os::pages;
+        let is_wanted = self.is_wanted() || (self.is_allowed && pages::are_huge_pages_too_large());
+        if is_wanted && !self.is_active {
+            self.is_active = pages::suspend_huge_pages();
+        } else if !is_wanted && self.is_active {
+            self.is_active = !pages::resume_huge_pages();
         }
     }
 }
@@ -75,24 +76,4 @@ pub fn without_suspension<T>(spawn: impl FnOnce() -> T) -> T {
     suspension.is_allowed = was_allowed;
     suspension.apply();
     child
-}
-
-#[cfg(all(test, not(madsim)))]
-mod tests {
-    use super::*;
-    use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
-
-    /// One test, because the switch belongs to the whole process.
-    #[test]
-    fn the_last_guard_restores_the_setting_and_a_child_inherits_only_that() {
-        for was_disabled in [true, false] {
-            disable_transparent_huge_pages(was_disabled).unwrap();
-            let (first, second) = (SmallPages::begin(), SmallPages::begin());
-            drop(first);
-            assert_eq!(without_suspension(transparent_huge_pages_are_disabled), Ok(was_disabled));
-            assert_eq!(transparent_huge_pages_are_disabled(), Ok(true));
-            drop(second);
-            assert_eq!(transparent_huge_pages_are_disabled(), Ok(was_disabled));
-        }
-    }
 }

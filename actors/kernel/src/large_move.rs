@@ -4,7 +4,6 @@
 //! memory on demand. If the old pages go back to the system as the copy advances, it can use them for the new buffer.
 #![allow(unsafe_code)]
 
-use rustix::mm::{Advice, madvise};
 use std::mem::MaybeUninit;
 
 /// A multiple of every size of ordinary pages, and the usual size of a huge page.
@@ -26,9 +25,7 @@ pub fn discard(bytes: &mut [MaybeUninit<u8>]) {
     const PAGE_BYTES_MAX: usize = 64 << 10;
     let unaligned = bytes.as_ptr().align_offset(PAGE_BYTES_MAX).min(bytes.len());
     let pages = &mut bytes[unaligned..];
-    // SAFETY: these are whole pages of an exclusive slice that may hold any bytes, and they stay mapped.
-    // If the system refuses, only time is lost.
-    let _ = unsafe {
-        madvise(pages.as_mut_ptr().cast(), pages.len() / PAGE_BYTES_MAX * PAGE_BYTES_MAX, Advice::LinuxDontNeed)
-    };
+    let length = pages.len() / PAGE_BYTES_MAX * PAGE_BYTES_MAX;
+    // SAFETY: both the address and the length are multiples of a page.
+    unsafe { crate::os::pages::discard(&mut pages[..length]) };
 }

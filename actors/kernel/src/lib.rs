@@ -16,7 +16,7 @@
 //! | `large_move` | moving a large buffer without holding it twice |
 //! | `service` | going to the background, the limit of open files, syslog |
 //! | `program`, `channel` | for an upgrade: verifying and running a binary, messages and descriptors between processes |
-//! | `secrecy` | hiding the command line, and memory from core dumps |
+//! | `os` | all that differs between Linux and macOS, such as io_uring and `/proc` |
 //! | [`rotating_file`] | a file of lines that moves aside when it is full |
 //! | `log_queue` | lines of the text log, written by a thread of their own |
 //! | [`signal`] | requests to end, from outside |
@@ -41,6 +41,8 @@ pub mod lock;
 #[cfg(not(madsim))]
 pub mod log_queue;
 pub mod net;
+#[cfg(not(madsim))]
+pub mod os;
 #[cfg_attr(madsim, path = "probe/simulated.rs")]
 pub mod probe;
 pub mod process;
@@ -51,8 +53,6 @@ pub mod queued_lock;
 pub mod random;
 pub mod rehearsal;
 pub mod rotating_file;
-#[cfg(not(madsim))]
-pub mod secrecy;
 #[cfg(not(madsim))]
 pub mod service;
 pub mod signal;

@@ -70,36 +70,18 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     source::replace_file(path, bytes)
 }
 
-/// The value of a line like `VmRSS:     8572 kB`, in bytes.
-#[cfg_attr(madsim, allow(dead_code, reason = "only a real process has one"))]
-fn parse_kilobytes(text: &str, name: &str) -> Option<u64> {
-    let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))?;
-    line.split_whitespace().next()?.parse::<u64>().ok()?.checked_mul(1024)
-}
-
 #[cfg(not(madsim))]
 mod source {
-    //! Linux's `/proc` and file system.
+    //! The operating system and its files.
     #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
-    use super::{About, CpuTimes, parse_kilobytes};
+    use super::{About, CpuTimes};
+    use crate::os::figures;
     use std::fs::{self, File};
-    use std::io::{self, Read, Write};
+    use std::io::{self, Write};
     use std::path::Path;
 
-    fn text(path: &str) -> String {
-        fs::read_to_string(path).unwrap_or_default()
-    }
-
-    #[allow(unsafe_code)]
-    pub fn resident_bytes() -> u64 {
-        let mut line = [0; 128];
-        let length = File::open("/proc/self/statm").and_then(|mut file| file.read(&mut line)).unwrap_or(0);
-        let pages = str::from_utf8(&line[..length]).ok().and_then(|line| line.split(' ').nth(1)?.parse::<u64>().ok());
-        // SAFETY: the call takes no pointer and changes nothing.
-        let page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
-        pages.unwrap_or(0) * u64::try_from(page_bytes).unwrap_or(0)
-    }
+    pub(super) use figures::{main_thread_cpu_times, resident_bytes};
 
     /// User and system seconds of this process or of its children.
     #[allow(unsafe_code)]
@@ -120,21 +102,6 @@ mod source {
         CpuTimes { user, system, children_user, children_system }
     }
 
-    #[allow(unsafe_code)]
-    pub fn main_thread_cpu_times() -> CpuTimes {
-        // Linux numbers a thread's clocks by the inverted thread id and these bits. The first thread has the id of the process.
-        const TOTAL: libc::clockid_t = 4;
-        const USER: libc::clockid_t = 5;
-        let thread = !std::process::id().cast_signed() << 3;
-        let [user, total] = [USER, TOTAL].map(|clock| {
-            let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-            // SAFETY: the call writes only to `time`.
-            unsafe { libc::clock_gettime(thread | clock, &raw mut time) };
-            time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
-        });
-        CpuTimes { user, system: (total - user).max(0.0), ..CpuTimes::default() }
-    }
-
     pub fn about() -> About {
         // After an upgrade the program is a file in memory, and the first argument names the installed one.
         let on_disk = std::env::current_exe().ok().filter(|path| !path.to_string_lossy().starts_with("/memfd:"));
@@ -142,12 +109,11 @@ mod source {
             .or_else(|| std::env::args_os().next().map(Into::into))
             .map(|path| path.display().to_string())
             .unwrap_or_default();
-        let (kind, release) = (text("/proc/sys/kernel/ostype"), text("/proc/sys/kernel/osrelease"));
         About {
             id: std::process::id(),
             executable,
-            os: format!("{} {} {}", kind.trim(), release.trim(), std::env::consts::ARCH),
-            machine_memory: parse_kilobytes(&text("/proc/meminfo"), "MemTotal").unwrap_or(0),
+            os: format!("{} {}", figures::name_and_release(), std::env::consts::ARCH),
+            machine_memory: figures::machine_memory(),
         }
     }
 
@@ -222,14 +188,6 @@ mod tests {
         let total = |times: CpuTimes| times.user + times.system;
         let before = total(cpu_times());
         assert!((0..10_000_000).any(|_| total(cpu_times()) > before + 0.001));
-    }
-
-    #[test]
-    fn sizes_are_read_by_their_whole_name() {
-        let text = "VmPeak:\t  10 kB\nVmRSS:\t   8 kB\n";
-        assert_eq!(parse_kilobytes(text, "VmRSS"), Some(8192));
-        assert_eq!(parse_kilobytes(text, "Vm"), None);
-        assert!(resident_bytes() > 100_000);
     }
 
     #[test]

@@ -1,25 +1,19 @@
-//! Running another program in an upgrade: checking and sealing its bytes, starting it, and standing in for it.
+//! Running another program in an upgrade: checking its bytes, starting it, and standing in for it.
 #![allow(unsafe_code)]
 
+use crate::os::{checked, programs};
 use rustls::pki_types::SubjectPublicKeyInfoDer;
 use rustls::pki_types::pem::PemObject;
-use std::fs::File;
-use std::io::{self, Write};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::io;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Command, ExitStatus};
 use std::sync::atomic::{AtomicI32, Ordering::Relaxed};
 
-const SEALS: libc::c_int = libc::F_SEAL_WRITE | libc::F_SEAL_GROW | libc::F_SEAL_SHRINK;
 /// What precedes the 32 bytes of an Ed25519 public key in DER.
 const ED25519_PREFIX: &[u8] = b"\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00";
 
 /// The process group that gets this process's signals.
 static FORWARDED_TO: AtomicI32 = AtomicI32::new(0);
-
-fn checked(result: libc::c_int) -> io::Result<libc::c_int> {
-    if result < 0 { Err(io::Error::last_os_error()) } else { Ok(result) }
-}
 
 /// SHA-256 as `sha256sum` prints it.
 pub fn sha256_hex(bytes: &[u8]) -> String {
@@ -31,37 +25,6 @@ pub fn is_signed(bytes: &[u8], signature: &[u8], key_pem: &[u8]) -> Option<bool>
     let key = SubjectPublicKeyInfoDer::from_pem_slice(key_pem).ok()?;
     let key = ring::signature::UnparsedPublicKey::new(&ring::signature::ED25519, key.strip_prefix(ED25519_PREFIX)?);
     Some(key.verify(bytes, signature).is_ok())
-}
-
-/// An executable file in memory that no process can change.
-pub fn seal(bytes: &[u8]) -> io::Result<OwnedFd> {
-    let flags = libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING;
-    // SAFETY: the name is a C string.
-    let create = |flags| checked(unsafe { libc::memfd_create(c"simurgh".as_ptr(), flags) });
-    // Linux before 6.3 does not know the last flag.
-    let raw = create(flags | libc::MFD_EXEC).or_else(|_| create(flags))?;
-    // SAFETY: the descriptor is new.
-    let mut file = unsafe { File::from_raw_fd(raw) };
-    file.write_all(bytes)?;
-    // SAFETY: the call takes no pointers.
-    checked(unsafe { libc::fcntl(raw, libc::F_ADD_SEALS, SEALS) })?;
-    Ok(file.into())
-}
-
-/// A command that runs a file made by [`seal`]. `program` must stay open until the command is started.
-pub fn sealed_command(program: &File) -> io::Result<Command> {
-    let raw = program.as_raw_fd();
-    // SAFETY: the call takes no pointers.
-    if checked(unsafe { libc::fcntl(raw, libc::F_GET_SEALS) }).unwrap_or(0) & SEALS != SEALS {
-        return Err(io::Error::other("its bytes are not sealed"));
-    }
-    let mut front = [0; 2];
-    std::os::unix::fs::FileExt::read_at(program, &mut front, 0)?;
-    if front == *b"#!" {
-        // SAFETY: the call takes no pointers. It lets the script's interpreter open the file.
-        checked(unsafe { libc::fcntl(raw, libc::F_SETFD, 0) })?;
-    }
-    Ok(Command::new(format!("/proc/self/fd/{raw}")))
 }
 
 /// Whether `user` is root or the user of this process.
@@ -107,12 +70,12 @@ fn mask_stop_signals(how: libc::c_int) {
 pub fn stand_in_for(group: u32) {
     assert!(group.cast_signed() > 1, "to kill, smaller numbers mean other sets of processes");
     FORWARDED_TO.store(group.cast_signed(), Relaxed);
-    // SAFETY: the handler only reads an atomic and calls `kill`; `prctl` takes no pointers here.
+    // SAFETY: the handler only reads an atomic and calls `kill`.
     unsafe {
         libc::signal(libc::SIGTERM, forward as *const () as libc::sighandler_t);
         libc::signal(libc::SIGINT, forward as *const () as libc::sighandler_t);
-        libc::prctl(libc::PR_SET_CHILD_SUBREAPER, libc::c_ulong::from(true));
     }
+    programs::adopt_orphans();
     mask_stop_signals(libc::SIG_UNBLOCK);
 }
 

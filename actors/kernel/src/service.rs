@@ -9,8 +9,12 @@ use std::mem::MaybeUninit;
 /// Continues in a child with its own session and the standard streams on `/dev/null`; the parent exits with code 0.
 /// Call it before the first thread is started: the child has the calling thread only.
 pub fn daemonize() -> io::Result<()> {
-    // SAFETY: the call takes no pointers, and the standard descriptors stay open.
-    if unsafe { libc::daemon(1, 0) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    // The crate libc leaves this out on macOS, whose C library has it too.
+    unsafe extern "C" {
+        fn daemon(keeps_folder: libc::c_int, keeps_streams: libc::c_int) -> libc::c_int;
+    }
+    // SAFETY: the declaration is the C library's. The call takes no pointers, and the standard descriptors stay open.
+    crate::os::checked(unsafe { daemon(1, 0) }).map(drop)
 }
 
 /// Ignores the signals that redis-server survives. A closed terminal and many logrotate scripts send SIGHUP.
@@ -33,7 +37,9 @@ pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
         // SAFETY: the pointer is to a live `rlimit`.
         count == limit.rlim_cur || unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) } == 0
     };
-    Ok([wanted.max(limit.rlim_max), limit.rlim_max].into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
+    let counts =
+        [wanted.max(limit.rlim_max), limit.rlim_max].map(|count| count.min(crate::os::figures::open_files_max()));
+    Ok(counts.into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
 }
 
 /// The limit of address space (`ulimit -v`) in bytes, if there is one. This allocates nothing.

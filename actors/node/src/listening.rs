@@ -13,7 +13,7 @@ pub use gate::AcceptPause;
 use gate::AcceptGate;
 use simurgh_kernel::actor::{ActorCell, ActorRef};
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::net::{Address, Listener, UnixAccess};
+use simurgh_kernel::net::{Address, Listener, UnixAccess, lacks_protocol};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -232,11 +232,6 @@ pub fn close_unused() -> Result<(), BindError> {
     unused
         .and_then(|listener| listener.local_address().ok())
         .map_or(Ok(()), |address| Err(BindError::Unexpected(address)))
-}
-
-/// ENOPROTOOPT, EPROTONOSUPPORT, ESOCKTNOSUPPORT, EPFNOSUPPORT, EAFNOSUPPORT: a kernel without IPv6, for example.
-fn lacks_protocol(error: &io::Error) -> bool {
-    matches!(error.raw_os_error(), Some(92 | 93 | 94 | 96 | 97))
 }
 
 /// The next step for an operator whose address could not be bound.

@@ -4,6 +4,7 @@
 #![allow(unsafe_code)]
 
 use simurgh_kernel::large_move::{discard, move_bytes};
+use simurgh_kernel::os::IS_LINUX;
 use simurgh_system::{Allocator, AllocatorFigures};
 use std::alloc::{GlobalAlloc, Layout};
 use std::slice;
@@ -95,7 +96,8 @@ pub static MALLOC_CONF: Option<&'static std::ffi::c_char> = Some(CONF.first());
 
 struct Conf(&'static std::ffi::CStr);
 
-const CONF: Conf = Conf(c"thp:always,metadata_thp:auto,narenas:2");
+/// On macOS jemalloc would complain that there are no huge pages.
+const CONF: Conf = Conf(if IS_LINUX { c"thp:always,metadata_thp:auto,narenas:2" } else { c"narenas:2" });
 
 impl Conf {
     const fn first(&self) -> &'static std::ffi::c_char {
@@ -105,9 +107,9 @@ impl Conf {
 }
 
 /// Starts jemalloc's background thread. Without it, freed pages go back to the system only during later allocations, so an idle
-/// server keeps them. It is not in [`CONF`] because it would not survive `daemonize`.
+/// server keeps them. It is not in [`CONF`] because it would not survive `daemonize`. On macOS jemalloc has no such thread.
 pub fn start_background_thread() {
-    if let Err(error) = background_thread::write(true) {
+    if IS_LINUX && let Err(error) = background_thread::write(true) {
         tracing::warn!(
             "cannot start the allocator's background thread: {error}. Use MEMORY PURGE to give freed memory back"
         );

@@ -1,8 +1,8 @@
 //! Every check of the settings before a start. The start and `check-config` both call [`enter_and_check`], so they agree.
 
 use crate::data_folder;
-use simurgh_kernel::probe;
-use simurgh_protocol::config::{Config, ConfigValues, LineError, Supervised};
+use simurgh_kernel::{os, probe};
+use simurgh_protocol::config::{Config, ConfigValues, IoBackend, LineError, Supervised};
 use simurgh_system::Preflight;
 use simurgh_tools::sources::path_of;
 use std::path::{Path, PathBuf};
@@ -26,6 +26,7 @@ pub fn enter_and_check(settings: &mut ConfigValues) -> Result<(PathBuf, Prefligh
             )
         });
     }
+    found.errors.extend(platform_refusals(&config));
     found.errors.extend(crate::address_space::refusal(&config));
     found.warnings.extend(crate::memory_room::warnings(&config));
     let engine = config.storage_engine.and_then(|name| name.parse().ok());
@@ -35,6 +36,16 @@ pub fn enter_and_check(settings: &mut ConfigValues) -> Result<(PathBuf, Prefligh
     check_data_folder(&folder, &config, &mut found);
     found.check_node(settings, is_activated());
     Ok((folder, found))
+}
+
+/// The settings that only Linux can follow, each with its remedy.
+fn platform_refusals(config: &Config) -> impl Iterator<Item = String> {
+    let settings = [
+        (config.io_backend == IoBackend::Uring, "io-backend uring", "Set io-backend epoll, which uses kqueue here"),
+        (config.log_io_uring, "log-io-uring yes", "Set log-io-uring no"),
+    ];
+    let chosen = settings.into_iter().filter(|(is_chosen, ..)| *is_chosen);
+    chosen.filter_map(|(_, setting, remedy)| os::require_linux(setting).err().map(|error| format!("{error}. {remedy}")))
 }
 
 /// A server that keeps no append-only file starts in a folder that it may only read.

@@ -1,6 +1,6 @@
 //! Hides passwords from `ps` and from core dumps.
 
-use simurgh_kernel::secrecy;
+use simurgh_kernel::os::secrecy;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
 /// Call it once the configuration has been read.

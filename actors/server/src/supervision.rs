@@ -2,9 +2,9 @@
 #![expect(clippy::disallowed_methods, reason = "these files belong to the process, not to the simulated disk")]
 
 use simurgh_kernel::net::inherited;
+use simurgh_kernel::os::sockets::abstract_address;
 use simurgh_protocol::config::{Config, Supervised};
 use simurgh_tools::sources::path_of;
-use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -76,7 +76,7 @@ pub fn notify(config: &Config, state: &str) {
     let Some(path) = notify_socket(config) else { return };
     // A name that begins with `@` is in the abstract namespace.
     let address = match path.strip_prefix('@') {
-        Some(name) => SocketAddr::from_abstract_name(name),
+        Some(name) => abstract_address(name),
         None => SocketAddr::from_pathname(&path),
     };
     let sent = address.and_then(|address| {

@@ -5,10 +5,10 @@
 #![expect(clippy::disallowed_methods, reason = "the socket is not part of the simulated disk")]
 
 use simurgh_kernel::channel::{ChannelFrame, ProcessChannel};
+use simurgh_kernel::os::files::socket_path;
 use simurgh_kernel::{program, time};
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
@@ -18,11 +18,6 @@ use std::time::Duration;
 const LOOK: Duration = Duration::from_millis(250);
 /// The server looks several times in this time.
 pub const CONTACT_MIN: Duration = Duration::from_secs(3);
-
-/// The folder's own path may be too long for a socket.
-fn short_path(folder: &File, name: &str) -> PathBuf {
-    format!("/proc/self/fd/{}/{name}", folder.as_raw_fd()).into()
-}
 
 fn is_socket(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket())
@@ -34,7 +29,7 @@ pub async fn next_tool(folder: &Path, name: &str) -> ProcessChannel {
         time::sleep(LOOK).await;
         if is_socket(&folder.join(name))
             && let Ok(opened) = File::open(folder)
-            && let Ok(channel) = ProcessChannel::connect(&short_path(&opened, name)).await
+            && let Ok(channel) = ProcessChannel::connect(&socket_path(folder, &opened, name)).await
         {
             return channel;
         }
@@ -51,8 +46,8 @@ pub struct ToolSocket {
 impl ToolSocket {
     /// Creates the socket. `purpose` names the tool's work in an error, such as "upgrade".
     pub fn bind(folder: &Path, name: &str, purpose: &str) -> io::Result<Self> {
-        let folder = File::open(folder)?;
-        let path = short_path(&folder, name);
+        let opened = File::open(folder)?;
+        let path = socket_path(folder, &opened, name);
         if is_socket(&path) {
             if UnixStream::connect(&path).is_ok() {
                 return Err(io::Error::other(format!("another {purpose} is waiting there")));
@@ -61,7 +56,7 @@ impl ToolSocket {
         }
         // The server must be able to connect to root's socket. Each side checks the other's user instead.
         let listener = program::without_umask(|| UnixListener::bind(&path))?;
-        let socket = Self { folder, path, listener };
+        let socket = Self { folder: opened, path, listener };
         socket.listener.set_nonblocking(true)?;
         Ok(socket)
     }

@@ -3,10 +3,10 @@
 
 use crate::argument_kinds::path;
 use crate::meeting::{CONTACT_MIN, ToolSocket};
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::ArgMatches;
 use simurgh_kernel::channel::ProcessChannel;
-use simurgh_kernel::{core, program};
+use simurgh_kernel::{core, os, program};
 use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::os::fd::AsFd;
@@ -50,9 +50,11 @@ impl UpgradeOrder {
 
     /// Returns whether the new binary serves.
     pub fn run(&self, out: &mut impl Write) -> anyhow::Result<bool> {
+        os::require_linux("`simurgh upgrade`")
+            .map_err(|error| anyhow!("{error}. Restart the server with the new binary"))?;
         let bytes = read(&self.file)?;
         let sum = self.verify(&bytes)?;
-        let sealed = program::seal(&bytes).context("cannot copy the binary into memory")?;
+        let sealed = os::programs::seal(&bytes).context("cannot copy the binary into memory")?;
         writeln!(out, "{} has the SHA-256 sum {sum}", self.file.display())?;
         core::run(async {
             let mut server = self.meet_server().await?;

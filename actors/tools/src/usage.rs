@@ -1,13 +1,14 @@
 //! Whether an append-only file is still in use. After `appendonly no` its files stay, and look as sound as ever.
 
 use super::folder::{AofFolder, name_of, names_in};
-use crate::other_server::{entries, is_same, is_server_name};
+use crate::other_server::{entries, is_server_name};
 use simurgh_cluster::group::{STATE_FILE, SavedState};
+use simurgh_kernel::os::neighbours::{Neighbour, working_in};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::fs::File;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// A node notes a new epoch in `cluster/state` about a second late.
@@ -32,13 +33,13 @@ impl AofUsage {
         // While a first base is written, the server has temporary files open, and the manifest still names the old ones.
         // A rewrite may have added files since the manifest was read.
         let is_own = |name: String| manifest.names(&name) || name.starts_with(&format!("{}.", folder.prefix));
-        let is_part = |open: &Path| entries(&folder.path).any(|file| is_own(name_of(&file)) && is_same(&file, open));
-        let has_open = |server: &PathBuf| entries(&server.join("fd")).any(|open| open.is_file() && is_part(&open));
+        let parts = || entries(&folder.path).filter(|file| is_own(name_of(file)) && file.is_file());
+        let has_open = |server: &Neighbour| parts().any(|file| server.has_open(&file));
         if servers.iter().any(has_open) {
             return Self::Current;
         }
         if let Some(server) = servers.first() {
-            let process = name_of(server);
+            let process = server.id;
             return Self::Outdated(format!("the server in its folder (process {process}) does not write to it"));
         }
         let last = manifest.data_files().last().map(|file| folder.path.join(&file.name));
@@ -67,21 +68,11 @@ pub fn is_served(folder: &AofFolder) -> bool {
     !servers_in(&folder.data_folder()).is_empty()
 }
 
-/// The folders under /proc of the servers that work in `folder`. Other users' processes are visible only to root.
-fn servers_in(folder: &Path) -> Vec<PathBuf> {
-    let is_server = |process: &PathBuf| {
-        let name = read_front(&process.join("comm")).unwrap_or_default();
-        let name = String::from_utf8_lossy(&name);
-        // Simurgh may run under any name, but it holds the lock of its folder.
-        let is_locking = |open: PathBuf| {
-            let details = || read_front(&process.join("fdinfo").join(name_of(&open))).unwrap_or_default();
-            is_same(&open, folder) && String::from_utf8_lossy(&details()).contains("FLOCK")
-        };
-        is_server_name(&name) || entries(&process.join("fd")).any(is_locking)
-    };
-    let is_other = |process: &PathBuf| name_of(process).parse().is_ok_and(|id: u32| id != std::process::id());
-    let processes = entries(Path::new("/proc")).filter(is_other);
-    processes.filter(|process| is_same(&process.join("cwd"), folder)).filter(is_server).collect()
+/// The servers that work in `folder`. Other users' processes are visible only to root.
+fn servers_in(folder: &Path) -> Vec<Neighbour> {
+    // Simurgh may run under any name, but it holds the lock of its folder.
+    let is_server = |process: &Neighbour| is_server_name(&process.name) || process.has_locked(folder);
+    working_in(folder).into_iter().filter(is_server).collect()
 }
 
 /// The name of a snapshot that was saved at or after `since`, and that records no position in an append-only file.

@@ -1,7 +1,7 @@
 //! INFO server, clients, cpu, hotkeys, cluster.
 
 use super::{InfoSource, Lines};
-use simurgh_kernel::{process, time};
+use simurgh_kernel::{net, process, time};
 use simurgh_protocol::config::Supervised;
 use std::sync::LazyLock;
 use std::sync::atomic::Ordering::Relaxed;
@@ -24,7 +24,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("redis_mode", if config.cluster.is_some() { "cluster" } else { "standalone" });
     lines.field("os", &about().os);
     lines.field("arch_bits", usize::BITS);
-    lines.field("multiplexing_api", if node.stats.rings.get() > 0 { "io_uring" } else { "epoll" });
+    lines.field("multiplexing_api", if node.stats.rings.get() > 0 { "io_uring" } else { net::READINESS_CALL });
     lines.field("process_id", about().id);
     lines
         .field("process_supervised", if config.supervised == Supervised::No { "no" } else { config.supervised.name() });

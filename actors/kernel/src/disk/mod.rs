@@ -20,10 +20,8 @@ use std::pin::Pin;
 pub mod conformance;
 mod log_file;
 #[cfg(not(madsim))]
-mod plain;
+pub(crate) mod plain;
 pub mod transfer;
-#[cfg(not(madsim))]
-mod uring;
 
 pub use log_file::{Done, Failure, LogFile, RawDone, RawFile, Sync, SyncHandle};
 #[cfg(not(madsim))]

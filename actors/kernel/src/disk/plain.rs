@@ -15,8 +15,9 @@ use std::task::{Context, Poll};
 use rustix::io::Errno;
 
 use super::log_file::{Failure, LogFile, RawDone, RawFile, Sync};
-use super::{DirectoryLock, Disk, Operation, transfer, uring};
+use super::{DirectoryLock, Disk, Operation, transfer};
 use crate::blocking;
+use crate::os::{files, log_ring};
 
 /// A directory of the real file system as a disk's root.
 #[derive(Debug, Clone)]
@@ -33,7 +34,7 @@ impl PlainDisk {
 
     /// A disk that appends through io_uring, if the kernel allows it. A refusal is logged.
     pub fn with_ring(root: impl Into<PathBuf>) -> Self {
-        Self { root: root.into(), ring: uring::available() }
+        Self { root: root.into(), ring: log_ring::available() }
     }
 
     fn at(&self, path: &str) -> PathBuf {
@@ -53,10 +54,8 @@ impl PlainDisk {
     fn open(&self, path: &str, fresh: bool) -> io::Result<LogFile> {
         let file = OpenOptions::new().read(true).write(true).create(fresh).truncate(fresh).open(self.at(path))?;
         let length = file.metadata()?.len();
-        let raw: Box<dyn RawFile> = match self.ring.then(uring::new_queues).flatten() {
-            Some(queues) => Box::new(uring::RingFile::new(file, queues)),
-            None => Box::new(PlainFile { file, done: None }),
-        };
+        let on_ring = if self.ring { log_ring::open(file) } else { Err(file) };
+        let raw = on_ring.unwrap_or_else(|file| Box::new(PlainFile { file, done: None }));
         Ok(LogFile::new(raw, length))
     }
 }
@@ -104,27 +103,16 @@ fn create_directory(directory: &Path) -> io::Result<()> {
     }
 }
 
-/// Whether the mount table (`/proc/self/mounts`) puts a folder on a file system that other hosts may share.
-fn is_shared(mounts: &str, directory: &Path) -> bool {
-    let above = mounts.lines().filter_map(|line| {
-        let mut fields = line.split(' ').skip(1);
-        let (point, kind) = (fields.next()?.replace("\\040", " "), fields.next()?);
-        directory.starts_with(&point).then_some((point.len(), kind))
-    });
-    let nearest = above.max_by_key(|(length, _)| *length);
-    nearest.is_some_and(|(_, kind)| ["nfs", "cifs", "smb", "9p", "fuse."].iter().any(|name| kind.starts_with(name)))
-}
-
 fn has_no_locks(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::NOLCK | Errno::NOSYS | Errno::OPNOTSUPP | Errno::BADF))
+    let refusals = [Errno::NOLCK, Errno::NOSYS, Errno::NOTSUP, Errno::OPNOTSUPP, Errno::BADF];
+    Errno::from_io_error(error).is_some_and(|code| refusals.contains(&code))
 }
 
 fn lock_directory(directory: &Path) -> io::Result<DirectoryLock> {
     let held = File::open(directory)?;
     let folder = directory.display();
-    let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     match held.try_lock().map_err(io::Error::from) {
-        Ok(()) if is_shared(&mounts, directory) => tracing::warn!(
+        Ok(()) if files::may_be_shared(directory) => tracing::warn!(
             "{folder} is on a network or FUSE file system, where its lock may hold on this host only. Make sure that no \
              server on another host uses it"
         ),
@@ -197,12 +185,17 @@ impl Disk for PlainDisk {
 }
 
 /// A log file by system calls: everything is done when `start` returns.
-struct PlainFile {
+pub(crate) struct PlainFile {
     file: File,
     done: Option<RawDone>,
 }
 
 impl PlainFile {
+    /// A second handle of an open file, used by plain system calls.
+    pub fn duplicate_of(file: &File) -> io::Result<Box<dyn RawFile>> {
+        Ok(Box::new(Self { file: file.try_clone()?, done: None }))
+    }
+
     fn append(&self, offset: u64, bytes: &[u8], sync: Sync) -> Result<(), Failure> {
         transfer::write_all(bytes, offset, |bytes, offset| self.file.write_at(bytes, offset))
             .map_err(Failure::Write)?;
@@ -228,24 +221,6 @@ impl RawFile for PlainFile {
     }
 
     fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
-        duplicate(&self.file)
-    }
-}
-
-/// A second handle of an open file, used by plain system calls.
-pub(super) fn duplicate(file: &File) -> io::Result<Box<dyn RawFile>> {
-    Ok(Box::new(PlainFile { file: file.try_clone()?, done: None }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_nearest_mount_says_whether_a_folder_is_shared() {
-        let mounts = "/dev/a / ext4 rw 0 0\nhost:/x /my\\040data nfs4 rw 0 0\n/dev/b /my\\040data/local xfs rw 0 0\n";
-        for (folder, expected) in [("/my data/db", true), ("/my data/local/db", false), ("/my database", false)] {
-            assert_eq!(is_shared(mounts, Path::new(folder)), expected, "{folder}");
-        }
+        Self::duplicate_of(&self.file)
     }
 }

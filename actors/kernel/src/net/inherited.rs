@@ -4,6 +4,7 @@
 
 use super::Address;
 use crate::lock::Lock;
+use crate::os::sockets::is_listener;
 use socket2::{Socket, Type};
 use std::io;
 use std::os::fd::{FromRawFd, OwnedFd, RawFd};
@@ -45,14 +46,14 @@ impl BoundSocket {
 
     /// False once any process has stopped the socket.
     pub fn is_listening(&self) -> bool {
-        self.socket.is_listener().unwrap_or(false)
+        is_listener(&self.socket).unwrap_or(false)
     }
 }
 
 /// Offers a listening socket to the next start.
 pub fn offer(descriptor: OwnedFd, is_activated: bool) -> io::Result<()> {
     let socket = Socket::from(descriptor);
-    if socket.r#type()? != Type::STREAM || !socket.is_listener()? {
+    if socket.r#type()? != Type::STREAM || !is_listener(&socket)? {
         return Err(io::Error::other("it is not a listening stream socket"));
     }
     socket.set_nonblocking(true)?;

@@ -16,8 +16,6 @@ pub mod inherited;
 #[cfg(not(madsim))]
 mod real;
 mod resolve;
-#[cfg(not(madsim))]
-mod ring;
 #[cfg(madsim)]
 mod simulated;
 #[cfg(not(madsim))]
@@ -27,15 +25,33 @@ pub mod tls;
 pub mod wires;
 
 #[cfg(not(madsim))]
+pub use crate::os::ring::start as start_ring;
+#[cfg(not(madsim))]
 pub use real::{AcceptedSocket, Listener};
 pub use resolve::connect_host;
-#[cfg(not(madsim))]
-pub use ring::start as start_ring;
 #[cfg(madsim)]
 pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix, start_ring};
 #[cfg(not(madsim))]
 pub use stream::{NetStream, connect_tcp, connect_unix};
 pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf, split};
+
+/// What a core without a ring waits in: `epoll`, or `kqueue` on macOS.
+#[cfg(not(madsim))]
+pub const READINESS_CALL: &str = crate::os::sockets::READINESS_CALL;
+/// A simulated machine claims to be Linux.
+#[cfg(madsim)]
+pub const READINESS_CALL: &str = "epoll";
+
+/// Whether binding failed because the system lacks the protocol: a kernel without IPv6, for example.
+pub fn lacks_protocol(error: &io::Error) -> bool {
+    use libc::{EAFNOSUPPORT, ENOPROTOOPT, EPFNOSUPPORT, EPROTONOSUPPORT, ESOCKTNOSUPPORT};
+    matches!(error.raw_os_error(), Some(ENOPROTOOPT | EPROTONOSUPPORT | ESOCKTNOSUPPORT | EPFNOSUPPORT | EAFNOSUPPORT))
+}
+
+/// Whether accepting failed because the process lacks descriptors or memory.
+pub fn is_exhausted(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOBUFS | libc::ENOMEM))
+}
 
 /// The bytes that a ring held for a socket which has left it.
 #[derive(Debug, Default, PartialEq, Eq)]

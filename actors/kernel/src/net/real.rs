@@ -2,28 +2,28 @@
 
 use std::future::poll_fn;
 use std::io;
-use std::net::{Shutdown, SocketAddr};
+use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
-use std::sync::{Arc, OnceLock};
-use std::task::{Context, Poll, ready};
+use std::task::Poll;
 
 use socket2::{Domain, SockAddr, Socket, Type};
-use tokio::io::Interest;
-use tokio::io::unix::AsyncFd;
 
 use super::inherited::{self, BoundSocket};
 use super::stream::NetStream;
 use super::{Address, Leftovers, PeerAddress, UnixAccess};
+use crate::os::sockets::{self, Acceptor};
 use crate::service;
 
 /// A listening socket. It belongs to the event loop of the core that first accepts from it.
 #[derive(Debug)]
 pub struct Listener {
     bound: Arc<BoundSocket>,
-    opened: OnceLock<AsyncFd<Socket>>,
+    /// tokio's listeners would register each connection with this event loop, although another core serves it.
+    acceptor: Acceptor,
 }
 
 impl Listener {
@@ -61,7 +61,7 @@ impl Listener {
     }
 
     fn of(bound: Arc<BoundSocket>) -> Self {
-        Self { bound, opened: OnceLock::new() }
+        Self { bound, acceptor: Acceptor::default() }
     }
 
     /// Takes the inherited sockets whose address `is_wanted`.
@@ -76,28 +76,19 @@ impl Listener {
 
     /// The next connection. It never comes once the socket is released to another process.
     pub async fn accept(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
-        let opened = self.open()?;
         let is_released = || self.bound.is_released.load(Acquire);
         let (socket, remote) =
-            poll_fn(|cx| if is_released() { Poll::Pending } else { poll_accept(opened, cx) }).await?;
+            poll_fn(|cx| if is_released() { Poll::Pending } else { self.acceptor.poll_accept(&self.bound.socket, cx) })
+                .await?;
         match &self.bound.address {
             Address::Tcp(_) => {
-                AcceptedSocket::tcp(socket.into(), remote.as_socket().ok_or(io::ErrorKind::Unsupported)?)
+                let accepted =
+                    AcceptedSocket::tcp(socket.into(), remote.as_socket().ok_or(io::ErrorKind::Unsupported)?);
+                // On macOS, asking a reset connection for its address gives the error of a stopped listener.
+                accepted.map_err(|error| io::Error::new(io::ErrorKind::ConnectionAborted, error))
             }
             Address::Unix(path) => Ok(AcceptedSocket::unix(socket.into(), path)),
         }
-    }
-
-    /// Registers the socket with the event loop of the first caller.
-    fn open(&self) -> io::Result<&AsyncFd<Socket>> {
-        if let Some(opened) = self.opened.get() {
-            return Ok(opened);
-        }
-        let socket = Socket::from(self.bound.duplicate()?);
-        // SAFETY: the socket owns its descriptor, and nothing replaces it.
-        #[allow(unsafe_code)]
-        let opened = unsafe { AsyncFd::register_with_interest(socket, Interest::READABLE) }?;
-        Ok(self.opened.get_or_init(|| opened))
     }
 
     /// The bound address, with the actual port if 0 was requested.
@@ -108,7 +99,7 @@ impl Listener {
     /// Stops a TCP listener and frees its address. Pending and later accepts fail.
     pub fn stop(&self) -> io::Result<()> {
         match &self.bound.address {
-            Address::Tcp(_) => self.bound.socket.shutdown(Shutdown::Both),
+            Address::Tcp(_) => self.acceptor.stop(&self.bound.socket),
             Address::Unix(_) => Err(io::ErrorKind::Unsupported.into()),
         }
     }
@@ -118,16 +109,6 @@ impl Listener {
         match &self.bound.address {
             Address::Tcp(_) => Ok(()),
             Address::Unix(path) => remove_unix_socket(path),
-        }
-    }
-}
-
-/// tokio's listeners would register each connection with this event loop, although another core serves it.
-fn poll_accept(listener: &AsyncFd<Socket>, cx: &mut Context<'_>) -> Poll<io::Result<(Socket, SockAddr)>> {
-    loop {
-        let accept = |listener: &AsyncFd<Socket>| listener.get_ref().accept4(libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC);
-        if let Ok(accepted) = ready!(listener.poll_read_ready(cx))?.try_io(accept) {
-            return Poll::Ready(accepted);
         }
     }
 }
@@ -161,7 +142,7 @@ enum IncomingKind {
 impl AcceptedSocket {
     /// Both ends of a connection within this process.
     pub fn pair() -> io::Result<(Self, Self)> {
-        let (one, other) = Socket::pair(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
+        let (one, other) = sockets::pair()?;
         let end = |socket: Socket| Self(IncomingKind::Unix(socket.into(), String::new()));
         Ok((end(one), end(other)))
     }

@@ -9,14 +9,15 @@ use std::time::Duration;
 
 use rustix::buffer::spare_capacity;
 use rustix::io::Errno;
-use rustix::net::{RecvFlags, SendFlags, recv, send};
+use rustix::net::{RecvFlags, recv, send};
 use socket2::{SockRef, Socket, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 
-use super::ring::{self, RingSocket};
 use super::tls::stream::TlsStream;
 use super::{Address, Leftovers};
+use crate::os::ring::{self, RingSocket};
+use crate::os::sockets::NO_SIGNAL;
 
 /// A connection.
 #[derive(Debug)]
@@ -150,7 +151,7 @@ impl NetStream {
     #[inline(always)]
     pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         if let Self::Tcp(stream) = self {
-            match stream.try_io(Interest::WRITABLE, || Ok(send(&*stream, bytes, SendFlags::NOSIGNAL)?)) {
+            match stream.try_io(Interest::WRITABLE, || Ok(send(&*stream, bytes, NO_SIGNAL)?)) {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 written => return Poll::Ready(written),
             }

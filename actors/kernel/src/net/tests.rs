@@ -87,8 +87,10 @@ fn a_stopped_listener_accepts_nothing_and_frees_its_address() {
         let (_client, _served, _) = pair(&listener).await;
         let Address::Tcp(address) = listener.local_address().unwrap() else { panic!("a TCP address") };
         assert!(Listener::bind_tcp(address, 16).is_err(), "taken");
-        listener.stop().unwrap();
-        assert!(listener.accept().await.is_err());
+        let stop = async { listener.stop().unwrap() };
+        let (pending, ()) = tokio::join!(listener.accept(), stop);
+        assert_eq!(pending.unwrap_err().kind(), io::ErrorKind::InvalidInput);
+        assert_eq!(listener.accept().await.unwrap_err().kind(), io::ErrorKind::InvalidInput);
         assert!(connect_tcp(address).await.is_err());
         let next = Listener::bind_tcp(address, 16).unwrap();
         let (_client, _served, _) = pair(&next).await;

@@ -1,6 +1,7 @@
 //! Finds out whether the addresses of a configuration could be bound, without listening on them.
 
-use super::{BindError, Wanted, addresses, http_port, lacks_protocol, resolve_all};
+use super::{BindError, Wanted, addresses, http_port, resolve_all};
+use simurgh_kernel::net::lacks_protocol;
 use simurgh_kernel::probe;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use std::io;

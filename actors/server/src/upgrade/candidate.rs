@@ -5,7 +5,8 @@ use super::{PROTOCOL, successor};
 use crate::server_process::ServerProcess;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::channel::{ChannelFrame, ProcessChannel};
-use simurgh_kernel::{huge_pages, program, time};
+use simurgh_kernel::os::programs;
+use simurgh_kernel::{huge_pages, time};
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -25,7 +26,7 @@ impl CandidateProcess {
     pub fn start(process: &ServerProcess, request: UpgradeRequest) -> anyhow::Result<Self> {
         let (ours, theirs) = UnixStream::pair()?;
         let channel = ProcessChannel::new(ours)?;
-        let mut command = program::sealed_command(&request.program).context("the binary is refused")?;
+        let mut command = programs::sealed_command(&request.program).context("the binary is refused")?;
         command.arg0(&process.installed).arg(successor::FLAG).arg(&process.folder).stdin(OwnedFd::from(theirs));
         if process.is_first() {
             // All later processes share this group, and get signals from the stand-in only.

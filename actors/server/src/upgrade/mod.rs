@@ -17,6 +17,7 @@ mod request;
 pub mod stand_in;
 pub mod successor;
 
+use simurgh_kernel::os::programs;
 use simurgh_kernel::time;
 use simurgh_tools::upgrade_order::{PROTOCOL, SOCKET_NAME};
 use std::time::Duration;
@@ -26,8 +27,7 @@ fn elapsed_since(then_ns: u64) -> Duration {
 }
 
 /// Gives the process the name of its first argument. The kernel names it after the descriptor that it was started from.
-#[expect(clippy::disallowed_methods, reason = "the name of the process is not part of the simulated disk")]
 fn restore_process_name() {
     let program = std::path::PathBuf::from(std::env::args_os().next().unwrap_or_default());
-    let _ = std::fs::write("/proc/self/comm", program.file_name().unwrap_or_default().as_encoded_bytes());
+    programs::set_process_name(program.file_name().unwrap_or_default().as_encoded_bytes());
 }

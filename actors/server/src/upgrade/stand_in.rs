@@ -5,11 +5,12 @@ use super::restore_process_name;
 use crate::server_process::ServerProcess;
 use crate::stop_requests::StopRequests;
 use anyhow::Context as _;
+use simurgh_kernel::os::programs;
 use simurgh_kernel::{program, time};
 use std::ffi::OsStr;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 use std::time::Duration;
 
 /// The first argument of this role. The second is the process group of the servers.
@@ -22,7 +23,7 @@ pub async fn retire(process: ServerProcess, mut stops: StopRequests, successor: 
     if let Ok(signal) = time::timeout(Duration::from_millis(1), stops.next()).await {
         program::signal_child(successor, signal);
     }
-    let mut command = Command::new("/proc/self/exe");
+    let mut command = programs::own_command();
     command.arg0(&process.installed).args([FLAG, &successor.to_string()]).stdin(OwnedFd::from(anchor));
     let error = program::replace_process(&mut command);
     tracing::warn!("upgrade: the old process cannot free its memory: {error}. Restart the server to get it back");

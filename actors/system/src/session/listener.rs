@@ -9,7 +9,7 @@ use crate::session::spare_seats;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt};
+use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt, is_exhausted};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::access::audit_line::AuditLine;
@@ -151,11 +151,6 @@ pub(crate) async fn admit_relayed(
         }),
         None => turn_away(&node, &remote, incoming.open().ok(), FULL).await,
     }
-}
-
-/// EMFILE, ENFILE, ENOBUFS, ENOMEM: the process lacks resources.
-fn is_exhausted(error: &io::Error) -> bool {
-    matches!(error.raw_os_error(), Some(24 | 23 | 105 | 12))
 }
 
 /// Serves a connection on its core.

@@ -32,7 +32,7 @@ impl std::fmt::Debug for RingSocket {
 
 impl RingSocket {
     /// The socket must be non-blocking and in no epoll set.
-    pub(in crate::net) fn new(ring: SharedRing, socket: Socket, leftovers: Leftovers) -> Self {
+    pub(crate) fn new(ring: SharedRing, socket: Socket, leftovers: Leftovers) -> Self {
         let mut locked = ring.lock();
         let index = locked.channels.insert(Channel::new(socket.as_raw_fd(), leftovers.unread, leftovers.unsent));
         locked.schedule(index);
@@ -40,19 +40,19 @@ impl RingSocket {
         Self { socket: Some(socket), ring, index }
     }
 
-    pub(in crate::net) fn socket(&self) -> &Socket {
+    pub(crate) fn socket(&self) -> &Socket {
         self.socket.as_ref().expect("the socket has not left the ring")
     }
 
     /// Ready if a read would not wait.
     #[inline]
-    pub(in crate::net) fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<()> {
+    pub(crate) fn poll_readable(&self, cx: &mut Context<'_>) -> Poll<()> {
         poll_input(&mut self.ring.lock(), self.index, cx)
     }
 
     /// Passes at most `room` received bytes to `with`, and returns their number. 0 is the end of the stream.
     #[inline]
-    pub(in crate::net) fn poll_read(
+    pub(crate) fn poll_read(
         &self,
         cx: &mut Context<'_>,
         room: usize,
@@ -75,7 +75,7 @@ impl RingSocket {
     }
 
     #[inline]
-    pub(in crate::net) fn poll_write(&self, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+    pub(crate) fn poll_write(&self, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
         let mut ring = self.ring.lock();
         let channel = &mut ring.channels[self.index];
         if let Some(error) = channel.send_error {
@@ -106,7 +106,7 @@ impl RingSocket {
     }
 
     /// Ready once the kernel has all that was written.
-    pub(in crate::net) fn poll_flush(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    pub(crate) fn poll_flush(&self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let channel = &mut self.ring.lock().channels[self.index];
         if channel.send == Stage::Idle {
             return Poll::Ready(channel.send_error.map_or(Ok(()), |error| Err(error.into())));
@@ -116,7 +116,7 @@ impl RingSocket {
     }
 
     /// Takes the socket out of the ring, with the bytes that the ring holds. This never waits for the peer.
-    pub(in crate::net) async fn leave(mut self) -> (Socket, Leftovers) {
+    pub(crate) async fn leave(mut self) -> (Socket, Leftovers) {
         self.begin_leaving(None);
         let channel = poll_fn(|cx| {
             let mut ring = self.ring.lock();

@@ -19,7 +19,8 @@ use io_uring::types::{Fd, FsyncFlags};
 use io_uring::{IoUring, Probe, opcode, squeue};
 use rustix::io::Errno;
 
-use super::log_file::{Failure, RawDone, RawFile, Sync};
+use crate::disk::plain::PlainFile;
+use crate::disk::{Failure, RawDone, RawFile, Sync};
 
 /// A write and a sync.
 const ENTRIES: u32 = 2;
@@ -36,8 +37,16 @@ pub fn available() -> bool {
     *AVAILABLE
 }
 
-/// A ring for one file. A refusal is logged, and the caller falls back to plain system calls.
-pub fn new_queues() -> Option<IoUring> {
+/// Gives the file a ring of its own. If the system refuses, the caller gets the file back for plain system calls.
+pub fn open(file: File) -> Result<Box<dyn RawFile>, File> {
+    match new_queues() {
+        Some(ring) => Ok(Box::new(RingFile { file, ring, done: None })),
+        None => Err(file),
+    }
+}
+
+/// A ring for one file. A refusal is logged.
+fn new_queues() -> Option<IoUring> {
     let warn = |error: &io::Error| {
         tracing::warn!(
             "log-io-uring: the system refuses io_uring: {error}. The append-only file uses plain system calls"
@@ -114,13 +123,6 @@ impl Answers {
             Some(_) => Ok(is_written && !self.is_split),
             None => Ok(false),
         }
-    }
-}
-
-impl RingFile {
-    /// `ring` comes from [`new_queues`].
-    pub fn new(file: File, ring: IoUring) -> Self {
-        Self { file, ring, done: None }
     }
 }
 
@@ -222,7 +224,7 @@ impl RawFile for RingFile {
     }
 
     fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
-        super::plain::duplicate(&self.file)
+        PlainFile::duplicate_of(&self.file)
     }
 }
 

@@ -57,13 +57,13 @@ pub fn start() -> io::Result<()> {
 }
 
 /// The ring of the calling core, if it has one.
-pub(super) fn current() -> Option<SharedRing> {
+pub(crate) fn current() -> Option<SharedRing> {
     CURRENT.with_borrow(Clone::clone)
 }
 
 /// Sockets share their ring with its driver. The lock is contended only while a socket moves to another core.
 #[derive(Clone)]
-pub(super) struct SharedRing(Arc<Lock<Ring>>);
+pub(crate) struct SharedRing(Arc<Lock<Ring>>);
 
 impl SharedRing {
     #[inline]

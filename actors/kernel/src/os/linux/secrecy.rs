@@ -1,5 +1,4 @@
 //! Keeps secrets out of what the operating system shows of this process: its command line and its core dumps.
-#![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
 use std::fs::{self, File};
 use std::io;
