@@ -3,7 +3,6 @@
 import functools
 import hashlib
 import json
-import platform
 import re
 import tomllib
 from pathlib import Path
@@ -25,10 +24,10 @@ def reference(name, number):
 
 
 @functools.cache
-def graph(edges):
+def graph(arch, edges):
     """Each crate with those that it uses. `cargo metadata` would add the features of the tests and the simulator."""
     uses, path = {}, []
-    server = ["-p", "simurgh", "--features", "wasm"]
+    server = ["-p", "simurgh", "--features", "wasm", "--target", arch.rust_target]
     tree = run("cargo", "tree", "--locked", *server, "--edges", edges, "--prefix=depth", "--color=never")
     for depth, name, number in re.findall(r"^(\d+)(\S+) v(\S+)", tree, re.M):
         path[int(depth) :] = [reference(name, number)]
@@ -38,11 +37,11 @@ def graph(edges):
     return uses
 
 
-def crates():
+def crates(arch):
     """Each crate of the build: its reference, its metadata, and whether its code is in the binary."""
-    packages = {reference(package["name"], package["version"]): package for package in metadata()["packages"]}
-    for key in sorted(graph("normal,build")):
-        yield key, packages[key], key in graph("normal,no-proc-macro") or packages[key]["name"] in BUNDLED
+    packages = {reference(package["name"], package["version"]): package for package in metadata(arch.rust_target)["packages"]}
+    for key in sorted(graph(arch, "normal,build")):
+        yield key, packages[key], key in graph(arch, "normal,no-proc-macro") or packages[key]["name"] in BUNDLED
 
 
 def library(name, number, licence):
@@ -59,13 +58,13 @@ def bundled_library(package):
     return library(name, number, licence)
 
 
-def bill(binary, static):
+def bill(arch, binary, static):
     locked = tomllib.loads((ROOT / "Cargo.lock").read_text())["package"]
     sums = {reference(package["name"], package["version"]): package.get("checksum") for package in locked}
     server = reference("simurgh", version())
     sums[server] = hashlib.sha256(binary.read_bytes()).hexdigest()
     components = {}
-    for key, package, is_linked in crates():
+    for key, package, is_linked in crates(arch):
         component = components[key] = library(package["name"], package["version"], package["license"])
         component |= {"bom-ref": key, "scope": "required" if is_linked else "excluded"}
         # Our own crates are in no registry, where the same name may mean other code.
@@ -77,15 +76,15 @@ def bill(binary, static):
             component["components"] = [bundled_library(package)]
     runtime = [library("rust-std", run("rustc", "--version").split()[1], "MIT OR Apache-2.0")]
     if static:
-        runtime.append(library("glibc", platform.libc_ver()[1], "LGPL-2.1-or-later"))
-        runtime.append(library("libgcc", run("cc", "-dumpversion").strip(), "GPL-3.0-or-later WITH GCC-exception-3.1"))
+        runtime.append(library("glibc", arch.glibc_version(), "LGPL-2.1-or-later"))
+        runtime.append(library("libgcc", run(arch.tool("gcc"), "-dumpversion").strip(), "GPL-3.0-or-later WITH GCC-exception-3.1"))
     document = {
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
         "version": 1,
         "metadata": {"component": components.pop(server) | {"type": "application"}},
         "components": [*components.values(), *runtime],
-        "dependencies": [{"ref": key, "dependsOn": sorted(used)} for key, used in sorted(graph("normal,build").items())],
+        "dependencies": [{"ref": key, "dependsOn": sorted(used)} for key, used in sorted(graph(arch, "normal,build").items())],
     }
     return json.dumps(document, indent=1) + "\n"
 
@@ -99,15 +98,15 @@ def licence_texts(package):
         yield header[header.rindex("/****") : header.rindex("*/") + 2]
 
 
-def notices(static):
+def notices(arch, static):
     users = {}
-    for _, package, is_linked in crates():
+    for _, package, is_linked in crates(arch):
         if is_linked and package["source"]:
             for text in list(licence_texts(package)) or ["These crates name their licence but do not include its text."]:
                 users.setdefault(text, set()).add(f"{package['name']} {package['version']} ({package['license']})")
     head = "Simurgh contains Rust's standard library (MIT OR Apache-2.0) and the software below.\n"
     if static:
-        head += STATIC_NOTICE.format(platform.libc_ver()[1])
+        head += STATIC_NOTICE.format(arch.glibc_version())
         if (lgpl := Path("/usr/share/common-licenses/LGPL-2.1")).exists():
             users[lgpl.read_text()] = {"glibc"}
     return head + "".join("\n".join(["", "=" * 79, *sorted(names), "", text, ""]) for text, names in users.items())

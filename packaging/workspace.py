@@ -15,9 +15,10 @@ def run(*words, cwd=ROOT, **options):
 
 
 @functools.cache
-def metadata():
-    host = run("rustc", "--print", "host-tuple").strip()
-    return json.loads(run("cargo", "metadata", "--locked", "--format-version=1", f"--filter-platform={host}"))
+def metadata(*targets):
+    """About the crates for this machine, which build scripts use, and for `targets`."""
+    platforms = [f"--filter-platform={name}" for name in (run("rustc", "--print", "host-tuple").strip(), *targets)]
+    return json.loads(run("cargo", "metadata", "--locked", "--format-version=1", *platforms))
 
 
 def version():
@@ -45,9 +46,9 @@ def maintainer():
     return f"{name} <{address}>"
 
 
-def compile_server(profile, static, quick=False):
+def compile_server(arch, profile, static, quick=False):
     command = ["cargo", "rustc", "--locked", "-p", "simurgh", "--bin", "simurgh", "--profile", profile]
-    command += ["--features", "wasm"]
+    command += ["--features", "wasm", *arch.cargo_options()]
     command += ["--message-format=json-render-diagnostics"]
     if static:
         # Only the last crate is compiled again. Its own target folder keeps it from replacing the dynamic binary.
