@@ -15,7 +15,7 @@ concurrency:
 jobs:
   gate:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     # The oracles are packages of Debian 12. The tests create namespaces and boot a Debian tree, which needs privileges.
     container:
       image: rust:1.95.0-bookworm
@@ -43,3 +43,32 @@ jobs:
         with:
           name: logs
           path: target/tests/*.log
+
+  # The gate's oracles exist only for x86-64 Linux, so these jobs run the checks that need none.
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: cargo build --locked --features wasm
+      - run: tests/platforms/first_keys target/debug/simurgh
+      - run: cargo test --locked -p simurgh-kernel --lib
+
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install
+      - run: packaging/build --profile release deb tarball image
+      - run: tests/platforms/first_keys target/release/simurgh
+      - run: cargo test --locked --lib -p simurgh-kernel -p simurgh-values -p simurgh-commands -p simurgh-protocol
+      - run: cargo build --locked -p simurgh-tests --bin cases --bin stress
+      - run: tests/platforms/arm64_cases
+      # An emulator on x86-64 keeps that processor's order of memory accesses. Only real cores can show a missing barrier.
+      - run: target/debug/stress --seed 1 --seconds 120

@@ -48,6 +48,8 @@ def installations(plan: Plan) -> Iterator[Stage]:
     yield install("console-tools", "tests/console/run --install", since=FULL)
     yield install("iproute2", "command -v ip || (apt-get -q update && apt-get -qy install iproute2)", since=FULL)
     yield install("package-tools", "tests/packages/run --campaign --install", since=CAMPAIGN)
+    cross_compilers = "tests/platforms/arm64 --install\ntests/platforms/macos --install"
+    yield install("platform-tools", cross_compilers, since=CAMPAIGN)
 
 
 def release_builds(plan: Plan) -> Iterator[Stage]:
@@ -61,6 +63,8 @@ def release_builds(plan: Plan) -> Iterator[Stage]:
     yield long("plugin-sources", "plugins/build --check")
     yield long("stress-finds-faults", "tests/stress/planted", niceness=0)
     yield long("fuzz", f"tests/fuzz/run 1200 {plan.seed}")
+    yield long("arm64", "tests/platforms/arm64", needs=("build", "build-tests", "platform-tools"))
+    yield long("macos", "tests/platforms/macos", needs=("platform-tools",))
 
 
 def workspace_builds(plan: Plan) -> Iterator[Stage]:

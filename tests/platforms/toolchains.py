@@ -1,0 +1,121 @@
+"""Cross-compilers for the other platforms. They and their builds lie in target/platforms."""
+
+import os
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+from pykit import REPOSITORY
+
+FOLDER = REPOSITORY / "target/platforms"
+ARM64 = "aarch64-unknown-linux-gnu"
+MACOS = "aarch64-apple-darwin"
+EMULATOR = ["qemu-aarch64", "-L", "/usr/aarch64-linux-gnu"]
+
+ARM64_PACKAGES = ["gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "qemu-user", "dpkg-dev"]
+ZIG = "zig=0.15.2"
+# zig has the headers and the stub of macOS's C library. It spells the target differently, takes no list of exports,
+# and has no libiconv, which Rust names but does not call.
+ZIG_CC = """#!/bin/sh
+for word; do
+  shift
+  case $word in --target=* | -liconv | -Wl,-exported_symbols_list | -Wl,*/list) ;; *) set -- "$@" "$word" ;; esac
+done
+exec {zig} cc -target aarch64-macos -fno-sanitize=undefined -idirafter {headers} "$@"
+"""
+
+Environment = dict[str, str]
+
+
+def run(*words: object, environment: Environment | None = None) -> None:
+    subprocess.run([str(word) for word in words], cwd=REPOSITORY, env=environment, check=True)
+
+
+def output(*words: str) -> str:
+    return subprocess.run(words, cwd=REPOSITORY, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
+
+
+def write_script(path: Path, text: str) -> Path:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(text)
+    path.chmod(0o755)
+    return path
+
+
+def install_debian(packages: list[str]) -> None:
+    if subprocess.run(["dpkg", "--status", *packages], capture_output=True, check=False).returncode != 0:
+        run("apt-get", "-q", "update")
+        run("apt-get", "-qy", "install", "--no-install-recommends", *packages)
+
+
+def install_conda(package: str) -> Path:
+    """Returns the folder that holds the package."""
+    folder = FOLDER / package.replace("=", "-")
+    if not (folder / "installed").exists():
+        run("micromamba", "create", "-qy", "-p", folder, "-c", "conda-forge", package)
+        (folder / "installed").touch()
+    return folder
+
+
+def has_standard_library(target: str) -> bool:
+    if Path(output("rustc", "--print", "target-libdir", "--target", target)).exists():
+        return True
+    add = ["rustup", "target", "add", target]
+    return bool(shutil.which("rustup")) and subprocess.run(add, cwd=REPOSITORY, check=False).returncode == 0
+
+
+def compile_standard_library(target: str, version: str, sysroot: Path) -> None:
+    """For machines on which rustup cannot download. conda-forge has the sources of each version, but few builds."""
+    sources, built = FOLDER / "std-sources", FOLDER / "std-build"
+    shutil.rmtree(sources, ignore_errors=True)
+    shutil.copytree(install_conda(f"rust-src={version}") / "lib/rustlib/src/rust/library", sources)
+    # Nothing links the shared library.
+    manifest = sources / "std/Cargo.toml"
+    manifest.write_text(manifest.read_text().replace('["dylib", "rlib"]', '["rlib"]'))
+    # The library uses unstable features. The flag keeps its own dependencies from being taken for ours.
+    unstable = os.environ | {"RUSTC_BOOTSTRAP": "1", "RUSTFLAGS": "-Zforce-unstable-if-unmarked"}
+    build = ["cargo", "build", "--release", "--locked", "--features", "backtrace,panic-unwind", "--target", target]
+    run(*build, "--manifest-path", sources / "sysroot/Cargo.toml", "--target-dir", built, environment=unstable)
+    libraries = sysroot / "lib/rustlib" / target / "lib"
+    libraries.mkdir(parents=True, exist_ok=True)
+    for pattern in "*.rlib", "*.rmeta":
+        for library in (built / target / "release/deps").glob(pattern):
+            shutil.copy(library, libraries)
+    (sysroot / "installed").touch()
+    shutil.rmtree(built)
+
+
+def cargo_environment(target: str, settings: Environment) -> Environment:
+    """`settings` are cargo's for this target, such as LINKER."""
+    version = output("rustc", "--version").split()[1]
+    sysroot = FOLDER / f"sysroot-{version}-{target}"
+    if not (sysroot / "installed").exists() and not has_standard_library(target):
+        compile_standard_library(target, version, sysroot)
+    if sysroot.exists():
+        settings = settings | {"RUSTFLAGS": f"--sysroot={sysroot}"}
+    prefix = f"CARGO_TARGET_{target.upper().replace('-', '_')}_"
+    # The gate's other builds share a jemalloc that is compiled for this machine.
+    environment = {name: value for name, value in os.environ.items() if name != "JEMALLOC_OVERRIDE"}
+    environment |= {"CARGO_TARGET_DIR": str(FOLDER), "CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "false"}
+    return environment | {prefix + name: value for name, value in settings.items()}
+
+
+def for_arm64() -> Environment:
+    install_debian(ARM64_PACKAGES)
+    return cargo_environment(ARM64, {"LINKER": "aarch64-linux-gnu-gcc", "RUNNER": " ".join(EMULATOR)})
+
+
+def for_macos() -> Environment:
+    zig = shlex.quote(str(install_conda(ZIG) / "bin/zig"))
+    # zig lacks this header. jemalloc includes it, and does without its numbers.
+    headers = FOLDER / "macos-headers"
+    write_script(headers / "sys/syscall.h", "")
+    compiler = write_script(FOLDER / "macos-cc", ZIG_CC.format(zig=zig, headers=shlex.quote(str(headers))))
+    archiver = write_script(FOLDER / "macos-ar", f'#!/bin/sh\nexec {zig} ar "$@"\n')
+    indexer = write_script(FOLDER / "macos-ranlib", f'#!/bin/sh\nexec {zig} ranlib "$@"\n')
+    name = MACOS.replace("-", "_")
+    tools = {f"CC_{name}": compiler, f"AR_{name}": archiver, "AR": archiver, "RANLIB": indexer}
+    tools["ZIG_GLOBAL_CACHE_DIR"] = FOLDER / "zig-cache"
+    environment = cargo_environment(MACOS, {"LINKER": str(compiler)})
+    return environment | {variable: str(path) for variable, path in tools.items()}
