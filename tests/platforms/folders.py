@@ -14,7 +14,8 @@ STORAGES = {
     "append-only file": ["--appendonly", "yes"],
     "snapshot": ["--appendonly", "no"],
     "fjall": [*ON_ENGINE, "fjall"],
-    "lmdb": [*ON_ENGINE, "lmdb"],
+    # The emulator cannot map the default of a terabyte.
+    "lmdb": [*ON_ENGINE, "lmdb", "--engine-map-size", "1gb"],
 }
 FUNCTION = "#!lua name=library\nredis.register_function('remainder', function() return tostring(1e17 % 0.3) end)"
 # Reads that depend on a hash, or on arithmetic with floats.
