@@ -49,13 +49,9 @@ impl Interrupts {
         tokio::signal::unix::signal(tokio::signal::unix::SignalKind::interrupt()).map(Self)
     }
 
-    /// Runs `work` until it ends. `None` if an interrupt comes first.
-    pub async fn unless_interrupted<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
-        tokio::select! {
-            biased;
-            Some(()) = self.0.recv() => None,
-            result = work => Some(result),
-        }
+    /// Waits for the next interrupt.
+    pub async fn next(&mut self) {
+        self.0.recv().await;
     }
 }
 

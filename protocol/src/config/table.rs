@@ -180,7 +180,7 @@ rows! {
     Databases => integer("databases", "16", POSITIVE).start_only();
     /// How many databases there are in cluster mode.
     ClusterDatabases => integer("cluster-databases", "1", POSITIVE).own_start_only();
-    /// The folder of the data files; it must exist.
+    /// The folder of the data files; it must exist. `CONFIG SET` cannot change it.
     Dir => text("dir", "./").protected().effect(ConfigEffect::MoveData);
     /// Go to the background, unless systemd supervises the server. The pid file then defaults to `/var/run/redis.pid`.
     Daemonize => switch("daemonize", "no").start_only();
@@ -566,7 +566,7 @@ rows! {
     GroupSecret => text("group-secret", "").secret();
     /// A further secret that is accepted from peers, so that `group-secret` can change node by node.
     GroupSecondSecret => text("group-second-secret", "").secret();
-    /// The name by which Sentinel's clients ask for the group. It cannot change in a group.
+    /// The name by which Sentinel's clients ask for the group. In a group, it changes only with a restart of all nodes.
     GroupName => text("group-name", "mymaster");
     /// This node's name in its group; empty takes its address at the first start.
     GroupNodeName => text("group-node-name", "").own_start_only();
@@ -725,7 +725,7 @@ rows! {
     TlsAuthClientsUser => choice("tls-auth-clients-user", "off", &["CN", "URI", "off"]);
     /// Look for changed certificate files every so many seconds; 0 never looks.
     TlsAutoReloadInterval => integer("tls-auto-reload-interval", "5", COUNT);
-    /// Use TLS to the master.
+    /// Use TLS to the master, and on the group port and the Sentinel port.
     TlsReplication => switch("tls-replication", "no");
     /// Use TLS for MIGRATE, for migrations of slots, and on the group port between nodes that both set it. This also needs `tls-port` or `tls-replication`.
     TlsCluster => switch("tls-cluster", "no");

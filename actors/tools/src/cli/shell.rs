@@ -7,6 +7,7 @@ use super::screen::{self, OutputClosed, harmless};
 use super::{Words, help, history, is_command, without_byte_order_mark};
 use anyhow::{Context as _, Result};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Interrupts;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
@@ -134,7 +135,7 @@ impl<'a> Shell<'a> {
             Catalog::fetch(session.connection().await?).await
         };
         let Ok(mut interrupts) = Interrupts::catch() else { return };
-        match interrupts.unless_interrupted(fetch).await {
+        match unless(interrupts.next(), fetch).await {
             Some(Ok(Some(catalog))) => editor.catalog = Rc::new(catalog),
             Some(Ok(None)) => {}
             Some(Err(_)) | None => session.disconnect(),
@@ -156,7 +157,7 @@ impl<'a> Shell<'a> {
     /// Ctrl-C and a failed connection end only this step.
     async fn take_at_terminal(&mut self, step: Step) -> Result<bool> {
         let place = self.runner.session.place().clone();
-        let result = Interrupts::catch()?.unless_interrupted(self.take(step)).await;
+        let result = unless(Interrupts::catch()?.next(), self.take(step)).await;
         self.is_catalog_stale |= place != *self.runner.session.place();
         match result {
             Some(Ok(goes_on)) => return Ok(goes_on),
@@ -166,7 +167,7 @@ impl<'a> Shell<'a> {
                 // The reply that is still due would be taken for that of the next command.
                 self.runner.session.disconnect();
                 self.runner.printer.screen.print_line("")?;
-                Interrupts::catch()?.unless_interrupted(self.runner.session.connection()).await;
+                unless(Interrupts::catch()?.next(), self.runner.session.connection()).await;
             }
         }
         // The later lines of a paste may depend on this one.
