@@ -1,14 +1,35 @@
 //! Asks the system whether something would work, without doing it.
 
+use crate::os;
 use socket2::{Domain, SockAddr, Socket, Type};
 use std::ffi::CString;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::fs::FileTypeExt;
 use std::path::Path;
 
 /// Whether a listener could bind `address`. The probe never listens, so it takes no connection and hinders no server.
 pub fn tcp_address(address: SocketAddr) -> io::Result<()> {
+    no_overlap(address)?;
+    bind(address)
+}
+
+/// Linux refuses a listener on all addresses beside one on loopback, and the reverse. macOS allows both, and local clients
+/// would then reach whichever server has loopback, such as a Redis that was installed earlier.
+pub(crate) fn no_overlap(address: SocketAddr) -> io::Result<()> {
+    let pairs: [(IpAddr, IpAddr); 2] = [
+        (Ipv4Addr::UNSPECIFIED.into(), Ipv4Addr::LOCALHOST.into()),
+        (Ipv6Addr::UNSPECIFIED.into(), Ipv6Addr::LOCALHOST.into()),
+    ];
+    let both_ways = pairs.into_iter().flat_map(|(all, loopback)| [(all, loopback), (loopback, all)]);
+    let other = both_ways.filter(|_| !os::IS_LINUX).find(|(own, _)| *own == address.ip());
+    match other.map(|(_, other)| bind(SocketAddr::new(other, address.port()))) {
+        Some(Err(error)) if error.kind() == io::ErrorKind::AddrInUse => Err(error),
+        Some(_) | None => Ok(()),
+    }
+}
+
+fn bind(address: SocketAddr) -> io::Result<()> {
     let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
     socket.set_reuse_address(true)?;
     if address.is_ipv6() {

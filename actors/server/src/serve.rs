@@ -41,9 +41,9 @@ pub fn serve_in_local_cluster(small_pages: SmallPages) -> anyhow::Result<ExitCod
 /// The end of `lifeline` counts as SIGTERM.
 fn serve_with(sources: &Sources, lifeline: Option<UnixStream>, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     inherited::offer_activated().map_err(|error| {
-        anyhow!(
-            "cannot use the sockets of the service manager: {error}. The socket unit needs ListenStream and Accept=no"
-        )
+        let advice =
+            if simurgh_kernel::os::IS_LINUX { ". The socket unit needs ListenStream and Accept=no" } else { "" };
+        anyhow!("cannot use the sockets of the service manager: {error}{advice}")
     })?;
     let mut loaded = load(sources)?;
     let config = loaded.settings.config();

@@ -144,7 +144,9 @@ async fn is_sound_now(from: &AofFolder, to: &AofFolder) -> bool {
 
 async fn meet_server(folder: &Path) -> Result<(ProcessChannel, EngineKind)> {
     let socket = ToolSocket::bind(folder, SOCKET_NAME, "backup").with_context(|| {
-        format!("{}. Run as the server's user or root", cannot("create", &folder.join(SOCKET_NAME)))
+        let on_macos =
+            if simurgh_kernel::os::IS_LINUX { "" } else { ", and inside the data folder if its path is long" };
+        format!("{}. Run as the server's user or root{on_macos}", cannot("create", &folder.join(SOCKET_NAME)))
     })?;
     let (server, greeting) = socket.meet_server(CONTACT_MIN).await?.context(
         "the server has not answered. It must run on this machine, and have finished loading and any other backup",

@@ -67,11 +67,10 @@ impl ToolSocket {
         while Duration::from_nanos(time::monotonic_ns().saturating_sub(began_ns)) < patience {
             if let Ok((stream, _)) = self.listener.accept() {
                 let mut peer = ProcessChannel::new(stream)?;
-                let user = peer.peer_user()?;
+                // macOS no longer knows the user of a peer that has closed.
+                let is_trusted = peer.peer_user().is_ok_and(|user| user == owner || program::is_trusted_user(user));
                 // Another tool connects too, to see whether the socket is in use. Only a server greets.
-                if (user == owner || program::is_trusted_user(user))
-                    && let Ok(Ok(greeting)) = time::timeout(CONTACT_MIN, peer.receive()).await
-                {
+                if is_trusted && let Ok(Ok(greeting)) = time::timeout(CONTACT_MIN, peer.receive()).await {
                     return Ok(Some((peer, greeting)));
                 }
             }

@@ -29,6 +29,7 @@ pub struct Listener {
 impl Listener {
     /// Listens on an internet address. An IPv6 address takes IPv6 connections only, so that `*` and `::*` can both be bound.
     pub fn bind_tcp(address: SocketAddr, backlog: u32) -> io::Result<Self> {
+        crate::probe::no_overlap(address)?;
         let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
         socket.set_nonblocking(true)?;
         socket.set_reuse_address(true)?;
