@@ -18,8 +18,10 @@ mod tally;
 mod watch;
 
 use crate::argument_kinds::{bytes_option, option, path, path_argument, path_option, seconds, switch};
+use crate::cluster::figures::counted;
 use crate::cluster::progress::Progress;
 use crate::connect_options::{self, ConnectOptions};
+use crate::folder::cannot;
 use crate::group::access::GroupAccess;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use checks::CheckedPrimary;
@@ -30,6 +32,8 @@ use layout::TargetLayout;
 use libraries::FileLibraries;
 use payload::ValueCodec;
 use sender::KeySender;
+use simurgh_kernel::interruption::unless;
+use simurgh_kernel::signal::Signals;
 use simurgh_kernel::{core, time};
 use simurgh_storage::rdb::read::RawItem;
 use source::Source;
@@ -42,7 +46,8 @@ use tally::Tally;
 
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(60);
 const REFUSED: &str = "nothing was imported";
-const PARTIAL_ADVICE: &str = "The target may hold a part of the file. Run the command again for the rest";
+const PARTIAL_ADVICE: &str = "The target may hold a part of the file. Remove the cause, and run the command again for the rest. \
+It will report the keys of this run as existing";
 
 pub fn arguments() -> Vec<Arg> {
     let own = vec![
@@ -105,6 +110,8 @@ impl ImportOrder {
         if let Some(list) = &self.existing_list {
             ensure!(!list.exists(), "{} is there already. Name a file that does not exist yet", list.display());
         }
+        // Swapped arguments should not look like a wrong address.
+        self.file.metadata().with_context(|| cannot("read", &self.file)).context(REFUSED)?;
         let tls = self.connect.tls.client(url.is_tls, out)?;
         let access = GroupAccess::new(url, tls, self.timeout);
         // A wrong address should not show only after a large file was read.
@@ -141,7 +148,10 @@ impl Import<'_> {
         if self.order.is_dry_run {
             self.rehearse(&plan, &primaries, &mut tally, progress).await.context("the import would fail")?;
         } else {
-            self.write(&plan, &mut tally, progress).await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
+            let written = unless(Signals::catch()?.next(), self.write(&plan, &mut tally, progress)).await;
+            let written =
+                written.unwrap_or_else(|| Err(anyhow!("interrupted after {}", counted(tally.imported, "key"))));
+            written.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
         }
         tally.report(self.order, plan.new_libraries).iter().for_each(|line| progress.say(line));
         Ok(())

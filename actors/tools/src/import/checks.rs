@@ -57,6 +57,7 @@ impl CheckedPrimary {
             for &database in contents.databases.iter().rev() {
                 primary.check_database(database).await?;
             }
+            primary.check_asking().await?;
             check_request_size(&mut primary.server, contents.largest_bytes).await?;
             primary.may_restrict_keys = !primary.may_write_all_keys().await?;
             primary.check_values(&probe_key(first_key, slots), contents).await?;
@@ -80,6 +81,14 @@ impl CheckedPrimary {
         bail!("{address} lacks database {database}: {reason}. It needs {setting} {}", u64::from(database) + 1)
     }
 
+    /// A slot may begin to move at any time, and its new keys then need ASKING.
+    async fn check_asking(&mut self) -> Result<()> {
+        if self.info.number("cluster_enabled") == 1 {
+            self.server.ask(&["ASKING"]).await?;
+        }
+        Ok(())
+    }
+
     async fn may_write_all_keys(&mut self) -> Result<bool> {
         let name = text_of(&self.server.exchange(&["ACL", "WHOAMI"]).await?);
         let user = self.server.exchange(&["ACL", "GETUSER", &name]).await?;
@@ -95,7 +104,9 @@ impl CheckedPrimary {
         for (&(kind, name), sample) in &contents.samples {
             if let Some(reason) = self.probe(key, &sample.payload).await? {
                 let (key, form) = (shown(&sample.key), type_name(kind).unwrap_or(name));
-                bail!("{address} cannot read the type of the key {key} ({form}, TYPE {name}): {reason}");
+                bail!(
+                    "{address} cannot read the type of the key {key} ({form}, TYPE {name}): {reason}. Choose the other keys with --pattern"
+                );
             }
         }
         Ok(())

@@ -4,8 +4,14 @@ use crate::cluster::chart::{Chart, promptly};
 use crate::group::access::GroupAccess;
 use crate::group_view::GroupView;
 use anyhow::{Context as _, Result, anyhow, ensure};
+use simurgh_kernel::interruption::unless;
+use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::{HashSlot, SlotSet};
+use std::time::Duration;
+
+/// After this time without a reply, a node may be frozen.
+const PATIENCE: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub struct TargetLayout {
@@ -58,7 +64,8 @@ impl TargetLayout {
     pub async fn refresh(&mut self, access: &GroupAccess) -> Result<()> {
         self.nodes.rotate_left(1);
         let address = self.nodes.first().ok_or_else(|| anyhow!("the target names no nodes"))?;
-        let told = promptly(address, Self::told_by(address, access)).await?;
+        let told = time::timeout(PATIENCE, Self::told_by(address, access)).await;
+        let told = told.map_err(|_| anyhow!("no reply from {address} within {PATIENCE:?}"))??;
         self.primaries = told.primaries;
         for node in told.nodes {
             if !self.nodes.contains(&node) {
@@ -66,6 +73,24 @@ impl TargetLayout {
             }
         }
         Ok(())
+    }
+
+    /// Runs `work` on the primary at `address`. Fails once that has a successor, because a frozen primary closes no connection.
+    pub async fn unless_replaced<T>(
+        &mut self,
+        access: &GroupAccess,
+        address: &HostPort,
+        work: impl Future<Output = Result<T>>,
+    ) -> Result<T> {
+        let replaced = async {
+            loop {
+                time::sleep(PATIENCE).await;
+                if self.refresh(access).await.is_ok() && self.primaries.iter().all(|(primary, _)| primary != address) {
+                    break;
+                }
+            }
+        };
+        unless(replaced, work).await.unwrap_or_else(|| Err(anyhow!("{address} is silent, and no longer a primary")))
     }
 
     pub fn owner(&self, slot: HashSlot) -> Option<&HostPort> {

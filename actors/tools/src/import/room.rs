@@ -17,6 +17,8 @@ const FOREIGN_KEY_BYTES: u64 = 48;
 const MARGIN_DIVISOR: u64 = 16;
 /// The target's buffers for the requests of the import.
 const BUFFER_BYTES: u64 = 1 << 20;
+/// A storage engine takes a value of this size however small its cache is.
+const ALWAYS_TAKEN_BYTES: u64 = 64 << 10;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Footprint {
@@ -84,6 +86,7 @@ pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) ->
         let buffer_bytes = BUFFER_BYTES.max(largest_bytes as u64).min(keys.stored_bytes);
         ("maxmemory", info.number("maxmemory"), used, keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes)
     } else {
+        check_value_fits_cache(primary, largest_bytes as u64)?;
         ("engine-max-size", info.number("engine_max_size"), info.number("engine_data_bytes"), keys.stored_bytes)
     };
     let free = limit.saturating_sub(used);
@@ -96,6 +99,21 @@ pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) ->
         size_text(needed),
         size_text(free),
         size_text(limit)
+    );
+    Ok(())
+}
+
+/// With a storage engine, a server refuses an argument that takes over half of its `maxmemory`.
+fn check_value_fits_cache(primary: &CheckedPrimary, largest_bytes: u64) -> Result<()> {
+    let limit = primary.info.number("maxmemory");
+    ensure!(
+        limit == 0 || largest_bytes <= (limit / 2).max(ALWAYS_TAKEN_BYTES),
+        "{} has no room for the largest value, of {}: one RESTORE may take half of maxmemory, which is {}. \
+         Raise maxmemory to {} for the import",
+        primary.server.url.address,
+        size_text(largest_bytes),
+        size_text(limit),
+        2 * largest_bytes
     );
     Ok(())
 }

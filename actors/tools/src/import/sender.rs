@@ -71,9 +71,12 @@ impl PrimaryLink {
         Ok(())
     }
 
-    async fn reply_to(&mut self, job: &KeyJob) -> Result<Value> {
-        let mut replies = self.server.replies(1 + usize::from(job.needs_asking())).await?;
-        Ok(replies.pop().unwrap_or(Value::Null))
+    /// Adds one reply for each awaited job. After a failure, `replies` has those that came before it.
+    async fn read_replies(&mut self, replies: &mut Vec<Value>) -> Result<()> {
+        for job in &self.awaited {
+            replies.extend(self.server.replies(1 + usize::from(job.needs_asking())).await?.pop());
+        }
+        Ok(())
     }
 }
 
@@ -204,7 +207,7 @@ impl<'a> KeySender<'a> {
         };
         let mut requests = Vec::with_capacity(jobs.iter().map(|job| job.bytes() + 128).sum());
         jobs.iter().for_each(|job| job.encode(&mut requests));
-        match link.server.send(&requests).await {
+        match self.layout.unless_replaced(self.access, address, link.server.send(&requests)).await {
             Ok(()) => self.links.push(PrimaryLink { awaited: jobs, ..link }),
             Err(error) => self.lose_replies(jobs.into_iter(), &error),
         }
@@ -220,7 +223,7 @@ impl<'a> KeySender<'a> {
                 PrimaryLink { server, database: 0, awaited: Vec::new() }
             }
         };
-        let selected = link.select(self.database).await;
+        let selected = self.layout.unless_replaced(self.access, address, link.select(self.database)).await;
         self.tally.broken_connections += u64::from(selected.as_ref().is_err_and(|error| !error.is::<Refusal>()));
         selected?;
         Ok(link)
@@ -237,18 +240,18 @@ impl<'a> KeySender<'a> {
 
     /// Reads all replies that are due.
     async fn collect(&mut self) -> Result<()> {
-        'links: for mut link in take(&mut self.links) {
+        for mut link in take(&mut self.links) {
+            let address = link.server.url.address.clone();
+            let mut replies = Vec::with_capacity(link.awaited.len());
+            let read = self.layout.unless_replaced(self.access, &address, link.read_replies(&mut replies)).await;
             let mut jobs = take(&mut link.awaited).into_iter();
-            while let Some(job) = jobs.next() {
-                match link.reply_to(&job).await {
-                    Ok(reply) => self.take_reply(job, reply, &link.server.url.address)?,
-                    Err(error) => {
-                        self.lose_replies(std::iter::once(job).chain(jobs), &error);
-                        continue 'links;
-                    }
-                }
+            for (reply, job) in replies.into_iter().zip(jobs.by_ref()) {
+                self.take_reply(job, reply, &address)?;
             }
-            self.links.push(link);
+            match read {
+                Ok(()) => self.links.push(link),
+                Err(error) => self.lose_replies(jobs, &error),
+            }
         }
         Ok(())
     }

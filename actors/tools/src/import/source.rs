@@ -80,6 +80,12 @@ impl Source {
         } else if path.is_dir() || name_of(path).ends_with(".manifest") {
             Ok(Self(vec![snapshot_of_log(path, out)?]))
         } else {
+            if name_of(path).ends_with(".base.rdb") {
+                writeln!(
+                    out,
+                    "warning: the writes after this base are in the files beside it. To get them, name the folder."
+                )?;
+            }
             Ok(Self(vec![Snapshot::open(path)?]))
         }
     }

@@ -4,14 +4,16 @@ use super::{save, server_with};
 use crate::local::{LocalCluster, RunningTool};
 use simurgh_protocol::HashSlot;
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask_ok, assert_has, connect, read, send_pipeline, start_program, tool, wait_for_info};
+use simurgh_tests::kit::{ask_ok, assert_has, connect, info, read, send_pipeline, start_program, tool, wait_for_info};
 use simurgh_tests::server::Server;
+use simurgh_tests::signal::signal;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
-const SETTINGS: &str = "group-durability async\ngroup-timeout-ms 1500";
+/// With one thread, the client that pauses a node gets its turn before the import's next batches.
+const SETTINGS: &str = "group-durability async\ngroup-timeout-ms 1500\nthreads 1";
 const DATABASES: usize = 16;
 const KEYS_EACH: usize = 50;
 
@@ -62,12 +64,15 @@ fn strings_of(primaries: &mut [TestClient]) -> Vec<String> {
 }
 
 #[test]
-fn a_failover_of_an_async_group_loses_no_key() {
+fn a_frozen_primary_of_an_async_group_loses_no_key() {
     let (source, group) = (source(), LocalCluster::start_group(3, SETTINGS));
     let primary = group.primary();
     let import = import_until_trigger(&save(&source), &group, primary);
-    group.signal(primary, "KILL");
+    assert_has(&group.ask(primary, "INFO commandstats"), "cmdstat_client|durability");
+    let process = info(&mut group.client(primary), "process_id");
+    signal("STOP", &process);
     assert_has(&assert_complete(import), "broken connection");
+    signal("KILL", &process);
     assert!(strings_of(&mut [group.client(group.primary())]) == strings_of(&mut [connect(&source)]));
 }
 
@@ -83,7 +88,7 @@ fn a_failover_in_a_cluster_loses_no_key() {
 
 #[test]
 fn keys_follow_slots_that_move() {
-    let (source, cluster) = (source(), LocalCluster::start_with(2, 2, "cluster-databases 16"));
+    let (source, cluster) = (source(), LocalCluster::start_with(2, 2, "cluster-databases 16\nthreads 1"));
     let slot = |key: &str| HashSlot::of_key(key.as_bytes()).index();
     let held = if slot("trigger") < 8192 { 1 } else { 2 };
     let (other, held_id) = (3 - held, cluster.ask(held, "CLUSTER MYID"));
