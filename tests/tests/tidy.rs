@@ -20,7 +20,7 @@ enum Uses {
 const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-protocol", "protocol", Uses::AllBelow),
     ("simurgh-engines", "storage/engines", Uses::Only(&[])),
-    ("simurgh-extension", "storage/types/extension", Uses::Only(&[])),
+    ("simurgh-extension", "storage/types/extension", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-sketches", "storage/types/sketches", Uses::Only(&["simurgh-extension"])),
     ("simurgh-arrays", "storage/types/arrays", Uses::Only(&["simurgh-protocol", "simurgh-extension"])),
     ("simurgh-values", "storage/values", Uses::AllBelow),

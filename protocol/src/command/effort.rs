@@ -67,4 +67,6 @@ pub enum Effort {
     ArrayRange,
     /// The elements of a ring whose size changes.
     ArrayRing,
+    /// The bytes of its arguments, and what the value under argument 1 says: see `Extension::request_steps`.
+    ByValue,
 }

@@ -7,6 +7,7 @@ pub mod dump;
 pub mod effort;
 pub mod execute;
 pub mod expire;
+pub mod family;
 #[cfg(test)]
 mod fixture;
 pub mod generic;

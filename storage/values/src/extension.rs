@@ -23,6 +23,14 @@ impl ExtensionValue {
         Self(Box::new(value))
     }
 
+    pub fn get(&self) -> &dyn Extension {
+        &**self.0
+    }
+
+    pub fn get_mut(&mut self) -> &mut dyn Extension {
+        &mut **self.0
+    }
+
     pub fn extension_type(&self) -> &'static ExtensionType {
         self.0.extension_type()
     }
@@ -49,8 +57,11 @@ impl ExtensionValue {
         self.0.free_effort()
     }
 
-    /// Calls `with` once, with a hash of the stored form.
+    /// Calls `with` once, with the value's own digest or else a hash of its stored form.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        if let Some(digest) = self.0.digest() {
+            return with(&[&digest.to_le_bytes()]);
+        }
         let (mut frozen, mut hash, mut part) = (self.freeze(), Xxh3::new(), Vec::new());
         let mut is_done = false;
         while !is_done {
@@ -78,6 +89,16 @@ impl ExtensionValue {
 impl<T: Extension> From<T> for Collection {
     fn from(value: T) -> Self {
         Self::Extension(ExtensionValue::new(Box::new(value)))
+    }
+}
+
+impl CollectionKind for ExtensionValue {
+    fn of(collection: &Collection) -> Option<&Self> {
+        if let Collection::Extension(value) = collection { Some(value) } else { None }
+    }
+
+    fn of_mut(collection: &mut Collection) -> Option<&mut Self> {
+        if let Collection::Extension(value) = collection { Some(value) } else { None }
     }
 }
 

@@ -80,7 +80,7 @@ fn steps_in_data(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
         Effort::Always => Some(usize::MAX),
         Effort::Keyspace => values::keyspace(request),
         Effort::Flush => values::flushed(request),
-        Effort::Payload => Some(args.from(1).map(<[u8]>::len).sum::<usize>() / DECODED_BYTES_PER_STEP),
+        Effort::Payload => Some(payload_steps(&args)),
         Effort::FirstValue => request.size(1).map(|size| size.steps),
         Effort::AllSources => values::combined(request, ValueSize::plus),
         Effort::FirstSource => values::combined(request, |first, _| first),
@@ -107,5 +107,10 @@ fn steps_in_data(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
         Effort::Pending => stream::pending(request),
         Effort::ArrayRange => array::range(request),
         Effort::ArrayRing => array::ring(request),
+        Effort::ByValue => Some(values::by_value(request).unwrap_or(0).saturating_add(payload_steps(&args))),
     }
+}
+
+fn payload_steps(args: &Args<'_>) -> usize {
+    args.from(1).map(<[u8]>::len).sum::<usize>() / DECODED_BYTES_PER_STEP
 }

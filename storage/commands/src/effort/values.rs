@@ -6,6 +6,8 @@ use crate::context::Context;
 use crate::keyspace::is_lazy;
 use simurgh_keyspace::shard::Shard;
 use simurgh_protocol::command::{DataCommand, KeyFlags, each_key};
+use simurgh_values::collection::CollectionKind;
+use simurgh_values::extension::ExtensionValue;
 
 type JoinSizes = fn(ValueSize, ValueSize) -> ValueSize;
 
@@ -44,6 +46,12 @@ pub(super) fn counted_by_option(request: &mut EstimatedRequest<'_, '_>) -> Optio
     let count = count_after(&args, 3, "COUNT").or_else(|| count_after(&args, 3, "EXACTLY"))?;
     let (size, _) = join_sources(request, |first, next| if first.elements > 0 { first } else { next })?;
     Some(size.part(count))
+}
+
+pub(super) fn by_value(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    let (command, args) = (request.command, request.args);
+    let collection = request.entry(1)?.collection()?;
+    Some(ExtensionValue::of(&collection)?.get().request_steps(command, &args))
 }
 
 pub(super) fn keyspace(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {

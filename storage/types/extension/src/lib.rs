@@ -2,17 +2,22 @@
 //!
 //! A type implements [`Extension`] and describes itself with an [`ExtensionType`]. The keyspace then gives it expiry, eviction,
 //! memory counts, COPY, DUMP, snapshots in steps and digests. The crates beside this one are families of such types.
+//! A family can hold its own handlers too, written against [`FamilyContext`].
 
+mod context;
 mod pages;
 mod pieces;
 mod size_class;
 mod stored;
 
+pub use context::{ClientLimits, Editor, FamilyContext, Reader};
 pub use pages::{Pages, split_up};
 pub use pieces::{PieceReader, PieceWriter, tag};
 pub use size_class::size_class;
 pub use stored::{Frozen, LoadError, ValueInput, ValueOutput};
 
+use simurgh_protocol::Args;
+use simurgh_protocol::command::DataCommand;
 use std::any::Any;
 use std::fmt::Debug;
 
@@ -37,12 +42,23 @@ pub trait Extension: Any + Debug + Send + Sync {
         false
     }
 
+    /// Estimates the work of a request on this value, for a row with `effort = "by_value"`. A step takes about 30 ns, and a
+    /// request of a millisecond leaves its core. The request may be invalid, or be meant for another type.
+    fn request_steps(&self, _command: DataCommand, _args: &Args<'_>) -> usize {
+        0
+    }
+
+    /// A hash of the contents, for a type whose stored form has parts that may differ between two nodes with the same data.
+    fn digest(&self) -> Option<u128> {
+        None
+    }
+
     /// Makes an independent copy.
     fn duplicate(&self) -> Box<dyn Extension>;
 
     /// Captures the present contents, which later changes leave alone. A large value shares its pages, so that this is quick.
     ///
-    /// Digests are made from the stored form, so a value must write the same bytes after a save and a load.
+    /// Without [`Extension::digest`], digests are made from the stored form, which must then be the same after a save and a load.
     fn freeze(&self) -> Box<dyn Frozen>;
 }
 
