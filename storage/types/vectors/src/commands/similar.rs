@@ -1,0 +1,113 @@
+//! VSIM.
+
+use super::vector::{VectorArgument, check_finite, wrong_dimension, wrong_input};
+use super::{Outcome, integer_in, width};
+use crate::filter::Filter;
+use crate::{Query, Similar, VectorSet};
+use simurgh_extension::FamilyContext;
+use simurgh_protocol::number::parse_f64;
+use simurgh_protocol::resp::Protocol;
+use simurgh_protocol::{Args, CommandError, Reply};
+
+/// The options of a VSIM.
+#[derive(Default)]
+pub(crate) struct SimilarOptions<'a> {
+    pub query: Query<'a>,
+    with_scores: bool,
+    with_attributes: bool,
+}
+
+impl<'a> SimilarOptions<'a> {
+    pub fn parse(args: &Args<'a>) -> Outcome<Self> {
+        let first = if args.is(2, "ELE") { 4 } else { VectorArgument::at(args, 2)?.end };
+        let (mut options, mut words) = (Self::default(), args.from(first));
+        while let Some(option) = words.next() {
+            options.set(option, &mut words)?;
+        }
+        Ok(options)
+    }
+
+    fn set(&mut self, option: &[u8], words: &mut dyn Iterator<Item = &'a [u8]>) -> Outcome {
+        const UNKNOWN: CommandError = CommandError::Text("ERR syntax error in VSIM command");
+        let is = |name: &str| option.eq_ignore_ascii_case(name.as_bytes());
+        let mut value = || words.next().ok_or(UNKNOWN);
+        if is("WITHSCORES") {
+            self.with_scores = true;
+        } else if is("WITHATTRIBS") {
+            self.with_attributes = true;
+        } else if is("TRUTH") {
+            self.query.is_exact = true;
+        } else if is("COUNT") {
+            self.query.count = integer_in(value()?, 1..=usize::MAX, "ERR invalid COUNT")?;
+        } else if is("EF") {
+            self.query.width = width(value()?)?;
+        } else if is("EPSILON") {
+            let epsilon = parse_f64(value()?).filter(|epsilon| *epsilon > 0.0);
+            self.query.epsilon = epsilon.ok_or(CommandError::Text("ERR invalid EPSILON"))?;
+        } else if is("FILTER") {
+            self.query.filter = Some(Filter::parse(value()?)?);
+        } else if is("FILTER-EF") {
+            self.query.expansions_max = Some(integer_in(value()?, 1..=usize::MAX, "ERR invalid FILTER-EF")?);
+        } else if !is("NOTHREAD") {
+            // NOTHREAD spares a short search the change of threads. A short search never changes them here.
+            return Err(UNKNOWN);
+        }
+        Ok(())
+    }
+
+    /// In RESP3, anything beyond the names makes a map.
+    fn reply(&self, reply: &mut Reply, found: &[Similar<'_>]) {
+        let extras = usize::from(self.with_scores) + usize::from(self.with_attributes);
+        let is_map = extras > 0 && reply.protocol() == Protocol::Resp3;
+        if is_map {
+            reply.map(found.len());
+        } else {
+            reply.array(found.len() * (1 + extras));
+        }
+        for element in found {
+            reply.bulk(element.name);
+            if is_map && extras == 2 {
+                reply.array(2);
+            }
+            if self.with_scores {
+                reply.double(element.score);
+            }
+            match element.attributes {
+                Some(attributes) if self.with_attributes => reply.bulk(attributes),
+                None if self.with_attributes => reply.null(),
+                Some(_) | None => {}
+            }
+        }
+    }
+}
+
+/// The vector to search for, in the stored dimension. A set with a projection takes vectors from before and from after it.
+fn sought_vector(set: &VectorSet, args: &Args<'_>) -> Outcome<Vec<f32>> {
+    if args.is(2, "ELE") {
+        let node = set.node_of(args.at(3)).ok_or(CommandError::Text("ERR element not found in set"))?;
+        return Ok(set.codes.decode(set.codes.get(node)));
+    }
+    let given = VectorArgument::at(args, 2)?.read(args)?;
+    let vector = match &set.projection {
+        Some(projection) if given.len() == projection.inputs => projection.apply(&given),
+        _ if given.len() == set.codes.dimension => given,
+        Some(projection) => return Err(wrong_input(given.len(), projection.inputs)),
+        None => return Err(wrong_dimension(given.len(), set.codes.dimension)),
+    };
+    check_finite(&vector).map(|()| vector)
+}
+
+/// `VSIM key (ELE element | FP32 blob | VALUES count value ...) [option ...]`: the most similar elements.
+pub fn vsim(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
+    cx.look(args.at(1), |set: Option<&VectorSet>, reply| {
+        let Some(set) = set else {
+            reply.array(0);
+            return Ok(());
+        };
+        let vector = sought_vector(set, args)?;
+        let options = SimilarOptions::parse(args)?;
+        let too_much = |_| CommandError::Text("ERR the FILTER expression takes too much work for these attributes");
+        options.reply(reply, &set.similar(&vector, &options.query).map_err(too_much)?);
+        Ok(())
+    })
+}

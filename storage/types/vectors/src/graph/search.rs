@@ -1,0 +1,177 @@
+//! Finds the nodes that are nearest to a target.
+
+use super::{Graph, Link, NodeId, Target};
+use crate::distance::prefetch;
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+/// The nearest nodes of those offered so far.
+pub struct Nearest {
+    ranks: BinaryHeap<u64>,
+    count: usize,
+}
+
+impl Nearest {
+    /// Keeps up to `count` nodes.
+    #[must_use]
+    pub fn new(count: usize) -> Self {
+        Self { ranks: BinaryHeap::with_capacity(count.min(1024)), count }
+    }
+
+    /// Whether the node would be among the nearest.
+    #[must_use]
+    #[inline]
+    pub fn admits(&self, link: Link) -> bool {
+        self.ranks.len() < self.count || self.ranks.peek().is_some_and(|farthest| link.rank() <= *farthest)
+    }
+
+    /// Adds a node that it [admits](Nearest::admits).
+    #[inline]
+    pub fn add(&mut self, link: Link) {
+        if self.ranks.len() < self.count {
+            self.ranks.push(link.rank());
+        } else if let Some(mut farthest) = self.ranks.peek_mut() {
+            *farthest = link.rank();
+        }
+    }
+
+    /// The nodes, the nearest first.
+    #[must_use]
+    pub fn into_sorted(self) -> Vec<Link> {
+        let mut ranks = self.ranks.into_vec();
+        ranks.sort_unstable();
+        ranks.into_iter().map(Link::of_rank).collect()
+    }
+}
+
+/// A search among the nodes that a filter accepts.
+#[derive(Clone, Copy, Debug)]
+pub struct Search {
+    /// The most nodes to return.
+    pub count: usize,
+    /// The search follows the links of at least this many nearest nodes, accepted or not.
+    pub width: usize,
+    /// Beyond `width`, it gives up once it has followed the links of this many nodes.
+    pub expansions_max: usize,
+}
+
+/// The state of a walk through one layer.
+struct Walk<'a> {
+    graph: &'a Graph,
+    target: &'a dyn Target,
+    layer: usize,
+    /// One bit for each node.
+    seen: Vec<u64>,
+    /// The nodes whose links have yet to be followed.
+    frontier: BinaryHeap<Reverse<u64>>,
+    /// The nodes that the last step has seen for the first time.
+    fresh: Vec<Link>,
+}
+
+impl<'a> Walk<'a> {
+    fn new(graph: &'a Graph, target: &'a dyn Target, layer: usize, start: Link) -> Self {
+        let mut seen = vec![0; graph.links.len().div_ceil(64) as usize];
+        seen[start.node as usize / 64] = 1 << (start.node % 64);
+        Self { graph, target, layer, seen, frontier: BinaryHeap::with_capacity(256), fresh: vec![start] }
+    }
+
+    fn next(&mut self) -> Option<Link> {
+        self.frontier.pop().map(|rank| Link::of_rank(rank.0))
+    }
+
+    #[inline]
+    fn queue(frontier: &mut BinaryHeap<Reverse<u64>>, link: Link) {
+        frontier.push(Reverse(link.rank()));
+    }
+
+    /// Follows the links of a node. All vectors are requested from memory before the first is needed.
+    fn expand(&mut self, node: NodeId) {
+        self.fresh.clear();
+        for link in self.graph.links.of(node, self.layer) {
+            let (word, bit) = (&mut self.seen[link.node as usize / 64], 1 << (link.node % 64));
+            if *word & bit == 0 {
+                *word |= bit;
+                self.target.prefetch(link.node);
+                self.fresh.push(*link);
+            }
+        }
+        if let Some(Reverse(next)) = self.frontier.peek() {
+            prefetch(self.graph.links.of(Link::of_rank(*next).node, self.layer));
+        }
+        for link in &mut self.fresh {
+            link.distance = self.target.distance(link.node);
+        }
+    }
+}
+
+impl Graph {
+    /// About the `width` nearest nodes, the nearest first.
+    #[must_use]
+    pub fn search(&self, target: &dyn Target, width: usize) -> Vec<Link> {
+        self.descend(target, 0).map_or_else(Vec::new, |start| self.search_layer(target, 0, start, width))
+    }
+
+    /// About the nearest nodes that `accepts` takes, the nearest first. It is asked only about nodes that are near enough.
+    #[must_use]
+    pub fn search_filtered(
+        &self,
+        target: &dyn Target,
+        search: Search,
+        accepts: &mut dyn FnMut(NodeId) -> bool,
+    ) -> Vec<Link> {
+        let Some(start) = self.descend(target, 0) else { return Vec::new() };
+        let mut walk = Walk::new(self, target, 0, start);
+        let (mut beam, mut accepted) = (Nearest::new(search.width), Nearest::new(search.count));
+        for expansions in 0.. {
+            for link in &walk.fresh {
+                let (is_in_beam, may_be_accepted) = (beam.admits(*link), accepted.admits(*link));
+                if is_in_beam {
+                    beam.add(*link);
+                }
+                if may_be_accepted && accepts(link.node) {
+                    accepted.add(*link);
+                }
+                if is_in_beam || may_be_accepted {
+                    Walk::queue(&mut walk.frontier, *link);
+                }
+            }
+            let may_go_on = expansions < search.expansions_max;
+            let Some(next) = walk.next().filter(|next| beam.admits(*next) || (may_go_on && accepted.admits(*next)))
+            else {
+                break;
+            };
+            walk.expand(next.node);
+        }
+        accepted.into_sorted()
+    }
+
+    /// Walks greedily through the layers above `layer`, and returns where a search of that layer begins.
+    pub(super) fn descend(&self, target: &dyn Target, layer: usize) -> Option<Link> {
+        let measure = |node| Link { node, distance: target.distance(node) };
+        let mut nearest = measure(self.entry()?);
+        for upper in (layer + 1..=self.top_level()).rev() {
+            loop {
+                let links = self.links.of(nearest.node, upper);
+                links.iter().for_each(|link| target.prefetch(link.node));
+                let best = links.iter().map(|link| measure(link.node)).min_by_key(|link| link.rank());
+                let Some(best) = best.filter(|best| best.distance < nearest.distance) else { break };
+                nearest = best;
+            }
+        }
+        Some(nearest)
+    }
+
+    pub(super) fn search_layer(&self, target: &dyn Target, layer: usize, start: Link, width: usize) -> Vec<Link> {
+        let (mut walk, mut beam) = (Walk::new(self, target, layer, start), Nearest::new(width));
+        loop {
+            for link in &walk.fresh {
+                if beam.admits(*link) {
+                    beam.add(*link);
+                    Walk::queue(&mut walk.frontier, *link);
+                }
+            }
+            let Some(next) = walk.next().filter(|next| beam.admits(*next)) else { return beam.into_sorted() };
+            walk.expand(next.node);
+        }
+    }
+}

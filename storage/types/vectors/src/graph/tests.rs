@@ -1,0 +1,101 @@
+//! The properties of the graph: mutual links, layers in one piece, and recall.
+
+use super::*;
+use crate::filter::Filter;
+use crate::tests::{Numbers, shape};
+use crate::{Quantization, Query, VectorSet};
+use proptest::prelude::*;
+
+/// Checks every list, and returns into how many pieces the bottom layer falls.
+pub fn check(set: &VectorSet) -> usize {
+    let links = set.graph.links();
+    for node in 0..links.len() {
+        assert_eq!(set.graph.raised.contains(&(Reverse(links.level(node) as u8), node)), links.level(node) > 0);
+        for layer in 0..=links.level(node) {
+            let list = links.of(node, layer);
+            assert!(list.len() <= links.capacity(layer) * 3 / 2 && list.is_sorted_by_key(|link| link.distance));
+            assert_eq!(list.iter().map(|link| link.node).collect::<BTreeSet<_>>().len(), list.len());
+            for link in list {
+                assert!(link.node != node && link.distance == set.codes.between(node, link.node));
+                assert!(links.of(link.node, layer).contains(&Link { node, ..*link }), "a link is one-way");
+            }
+        }
+    }
+    assert!(set.graph.raised.iter().all(|(level, node)| links.level(*node) == usize::from(level.0)));
+    let (mut unseen, mut pieces) = ((0..links.len()).collect::<BTreeSet<_>>(), 0);
+    while let Some(first) = unseen.pop_first() {
+        let mut stack = vec![first];
+        while let Some(node) = stack.pop() {
+            stack.extend(links.of(node, 0).iter().map(|link| link.node).filter(|next| unseen.remove(next)));
+        }
+        pieces += 1;
+    }
+    pieces
+}
+
+fn recall(set: &VectorSet, numbers: &mut Numbers, filter: Option<&str>) -> f64 {
+    let query = |is_exact| {
+        let filter = filter.map(|text| Filter::parse(text.as_bytes()).unwrap());
+        Query { width: 40, is_exact, filter, expansions_max: Some(600), ..Query::default() }
+    };
+    assert!(!query(false).scans(set.len()));
+    let hits = (0..40).map(|_| {
+        let vector = numbers.vector(set.shape().dimension);
+        let [found, truth] = [false, true].map(|is_exact| set.similar(&vector, &query(is_exact)).unwrap());
+        truth.iter().filter(|element| found.contains(element)).count()
+    });
+    hits.sum::<usize>() as f64 / 400.0
+}
+
+#[test]
+fn recall_stays_high_after_half_are_replaced() {
+    let (mut set, mut numbers) = (VectorSet::new(shape(16, Quantization::Bytes, 16)), Numbers(7));
+    let mut add = |set: &mut VectorSet, number: usize| {
+        set.add(number.to_string().as_bytes(), &numbers.vector(16), 60);
+        set.set_attributes(number.to_string().as_bytes(), format!(r#"{{"n":{number}}}"#).as_bytes());
+    };
+    (0..1500).for_each(|number| add(&mut set, number));
+    assert!(recall(&set, &mut Numbers(8), None) >= 0.98);
+    (0..1500).step_by(2).for_each(|number| assert!(set.remove(number.to_string().as_bytes())));
+    assert!(recall(&set, &mut Numbers(9), None) >= 0.98);
+    (1500..2250).for_each(|number| add(&mut set, number));
+    assert!(recall(&set, &mut Numbers(10), None) >= 0.98);
+    assert!(recall(&set, &mut Numbers(11), Some(".n % 25 == 1")) >= 0.98);
+    assert_eq!(check(&set), 1);
+}
+
+#[test]
+fn many_copies_of_a_few_vectors_stay_in_one_piece() {
+    for quantization in [Quantization::Floats, Quantization::Bytes, Quantization::Bits] {
+        let mut set = VectorSet::new(shape(3, quantization, 4));
+        for number in 0..400_u64 {
+            set.add(&number.to_le_bytes(), &Numbers(number % 5).vector(3), 20);
+        }
+        assert_eq!(check(&set), 1);
+        (0..400_u64).filter(|number| number % 4 != 0).for_each(|number| assert!(set.remove(&number.to_le_bytes())));
+        assert_eq!(check(&set), 1);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn links_stay_mutual_and_the_graph_in_one_piece(
+        changes in prop::collection::vec((0..100_u8, prop::option::weighted(0.7, 0..300_u64)), 0..300),
+        dimension in 1..12_usize,
+        width in 1..30_usize,
+    ) {
+        let mut set = VectorSet::new(shape(dimension, Quantization::Bytes, 4));
+        for (step, (name, seed)) in changes.iter().enumerate() {
+            match seed {
+                Some(seed) => set.add(&[*name], &Numbers(*seed).vector(dimension), width),
+                None => set.remove(&[*name]),
+            };
+            if step % 16 == 0 {
+                prop_assert!(check(&set) <= 1);
+            }
+        }
+        prop_assert!(check(&set) <= 1);
+    }
+}

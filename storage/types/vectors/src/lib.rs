@@ -1,0 +1,28 @@
+//! Vector sets: named vectors with attributes, and a graph that finds the nearest ones.
+//!
+//! The same commands give the same set, link for link, on every processor and also after a save and a load. So a replica and a
+//! replay need only the commands. [`graph`] knows nothing of vector sets, and serves any kind of distance.
+
+pub mod commands;
+pub mod distance;
+pub mod effort;
+pub mod filter;
+pub mod graph;
+
+mod codes;
+mod projection;
+mod query;
+mod rows;
+mod set;
+mod stored;
+#[cfg(test)]
+mod tests;
+
+pub use codes::Quantization;
+pub use query::{Query, Similar};
+pub use set::{Shape, VectorSet};
+
+use simurgh_extension::ExtensionType;
+
+/// The types of this family.
+pub static TYPES: &[&ExtensionType] = &[&stored::TYPE];
