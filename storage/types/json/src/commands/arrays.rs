@@ -1,0 +1,117 @@
+//! The commands that search and change arrays.
+
+use super::access::{Context, PathArgument, integer, look, with_code, wrong_value};
+use super::answers::{Update, answer_each};
+use crate::path::{Work, from_start};
+use crate::text;
+use crate::value::{Change, Container, Node, Value};
+use simurgh_protocol::{Args, CommandError, Reply};
+use std::ops::Range;
+
+pub(super) const NOT_AN_ARRAY: &str = " or not an array";
+pub(super) const OUT_OF_BOUNDS: CommandError = CommandError::Text("ERR index out of bounds");
+
+/// `JSON.ARRAPPEND key path value [value ...]`: adds the values to each array, and answers the new lengths.
+pub fn arrappend(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let path = PathArgument::parse(args.get(2))?;
+    let update = Update { key: args.at(1), path: &path, event: "json.arrappend" };
+    let lengths = insert(cx, &update, None, &args.skip(3))?;
+    update.answer(cx.reply(), lengths, || path.missing_as_written(NOT_AN_ARRAY), Reply::count)
+}
+
+/// `JSON.ARRINSERT key path index value [value ...]`: inserts the values before an index, and answers the new lengths.
+pub fn arrinsert(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let path = PathArgument::parse(args.get(2))?;
+    let update = Update { key: args.at(1), path: &path, event: "json.arrinsert" };
+    let lengths = insert(cx, &update, Some(integer(args.at(3))?), &args.skip(4))?;
+    update.answer(cx.reply(), lengths, || path.missing(NOT_AN_ARRAY), Reply::count)
+}
+
+fn insert(
+    cx: &mut Context<'_>,
+    update: &Update<'_>,
+    index: Option<i64>,
+    texts: &Args<'_>,
+) -> Result<Vec<Option<usize>>, CommandError> {
+    let values: Vec<Node> = texts.from(0).map(text::parse).collect::<Result<_, _>>()?;
+    update.run(cx, |value| {
+        let Some(length) = value.array().map(Container::len) else { return Ok((None, None)) };
+        let position = index.map_or(Ok(length), |index| usize::try_from(from_start(index, length)));
+        let position = position.ok().filter(|position| *position <= length).ok_or(OUT_OF_BOUNDS)?;
+        Ok((Some(Change::Insert { position, values: &values }), Some(length + values.len())))
+    })
+}
+
+/// `JSON.ARRPOP key [path [index]]`: removes an element of each array, by default the last, and answers it.
+pub fn arrpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let path = PathArgument::after_key(args, 4, "json.arrpop")?;
+    let index = args.get(3).map_or(Ok(-1), integer)?;
+    let update = Update { key: args.at(1), path: &path, event: "json.arrpop" };
+    let popped = update.run(cx, |value| {
+        let Some(array) = value.array() else { return Ok((None, None)) };
+        let position = nearest_position(index, array.len());
+        let text = array.get(position).map(Value::to_text);
+        Ok((text.is_some().then_some(Change::Remove(position..position + 1)), Some(text)))
+    })?;
+    update.answer(
+        cx.reply(),
+        popped,
+        || path.missing(NOT_AN_ARRAY),
+        |reply, text| match text {
+            Some(text) => reply.bulk(&text),
+            None => reply.null(),
+        },
+    )
+}
+
+/// `JSON.ARRTRIM key path start stop`: keeps the elements from `start` to `stop`, and answers the new lengths.
+pub fn arrtrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let path = PathArgument::after_key(args, 5, "json.arrtrim")?;
+    let (start, stop) = (integer(args.at(3))?, integer(args.at(4))?);
+    let update = Update { key: args.at(1), path: &path, event: "json.arrtrim" };
+    let lengths = update.run(cx, |value| {
+        let Some(length) = value.array().map(Container::len) else { return Ok((None, None)) };
+        let end = length.min(nearest_position(stop, length) + 1);
+        let kept = (from_start(start, length).max(0) as usize).min(end)..end;
+        Ok((Some(Change::Keep(kept.clone())), Some(kept.len())))
+    })?;
+    update.answer(cx.reply(), lengths, || path.missing(NOT_AN_ARRAY), Reply::count)
+}
+
+/// `JSON.ARRINDEX key path value [start [stop]]`: where a value first stands in each array, or -1.
+pub fn arrindex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let path = PathArgument::after_key(args, 6, "json.arrindex")?;
+    let wanted = text::parse(args.at(3)).map_err(with_code)?;
+    let (start, stop) = (args.get(4).map_or(Ok(0), integer)?, args.get(5).map_or(Ok(0), integer)?);
+    let search = |array: Container<'_>| index_of(array, wanted.value(), searched_range(start, stop, array.len()));
+    look(cx, args.at(1), |document, reply| {
+        let root = document.ok_or_else(|| path.missing_as_written(""))?.root();
+        let mut work = Work::for_document(root);
+        let matches = path.path.select(root, &mut work)?;
+        if path.path.is_legacy() {
+            let first = matches.first().ok_or_else(|| path.missing(""))?;
+            reply.integer(search(first.array().ok_or_else(|| wrong_value("array", first.type_name()))?));
+        } else {
+            work.spend(matches.iter().filter(|value| value.array().is_some()).map(|array| array.weight() / 4).sum())?;
+            answer_each(reply, matches.iter().map(|value| value.array().map(search)), Reply::integer);
+        }
+        Ok(())
+    })
+}
+
+/// A `stop` of 0 is the end.
+fn searched_range(start: i64, stop: i64, length: usize) -> Range<usize> {
+    let end = if stop == 0 { length } else { from_start(stop, length).clamp(0, length as i64) as usize };
+    nearest_position(start, length)..end
+}
+
+fn index_of(array: Container<'_>, wanted: Value<'_>, range: Range<usize>) -> i64 {
+    let mut elements = range.clone().zip(array.items_from(range.start));
+    let found = elements.find(|(_, (_, element))| element.equals(wanted, |left, right| left == right));
+    found.map_or(-1, |(position, _)| position as i64)
+}
+
+/// An index outside the array means its first or last element.
+fn nearest_position(index: i64, length: usize) -> usize {
+    (from_start(index, length).max(0) as usize).min(length.saturating_sub(1))
+}

@@ -1,0 +1,65 @@
+//! The commands that remove and empty values.
+
+use super::access::{Context, NO_KEY, PathArgument, edit, in_own_words};
+use crate::document::Json;
+use crate::editor::Editor;
+use crate::number::Number;
+use crate::path::Path;
+use crate::value::{Change, Container, Kind, Node, Value};
+use simurgh_protocol::{Args, CommandError};
+
+/// `JSON.DEL key [path]` and `JSON.FORGET`: removes the matches, and counts them. The key goes with the root or its last item.
+pub fn del(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let (key, path) = (args.at(1), PathArgument::after_key(args, 3, "json.del")?.path);
+    let (count, is_gone) = if path.is_root() {
+        let exists = cx.edit(key, |document: Option<&mut Json>, _| Ok(document.is_some())).map_err(in_own_words)?;
+        (usize::from(exists), exists)
+    } else {
+        edit(cx, key, "json.del", |editor| remove_matches(editor, &path))?.unwrap_or((0, false))
+    };
+    if is_gone {
+        cx.remove(key);
+    }
+    if is_gone && path.is_root() {
+        cx.notify("json.del", key);
+    }
+    cx.reply().count(count);
+    Ok(())
+}
+
+/// Returns their number, and whether that has left nothing.
+fn remove_matches(editor: &mut Editor<'_>, path: &Path) -> Result<(usize, bool), CommandError> {
+    let mut locations = editor.locate_outermost(path)?;
+    // A filter can match a scalar root, which nothing contains.
+    locations.retain(|location| !location.is_empty());
+    editor.each(&locations, |editor, location| {
+        let (position, parent) = location.split_last().expect("it is not the root");
+        Ok(editor.apply(parent, &Change::Remove(*position..position + 1))?)
+    })?;
+    Ok((locations.len(), !locations.is_empty() && editor.root().container().is_some_and(Container::is_empty)))
+}
+
+/// `JSON.CLEAR key [path]`: empties arrays and objects, sets numbers to 0, and counts those that this changes.
+pub fn clear(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let path = PathArgument::after_key(args, 3, "json.clear")?.path;
+    let changed = edit(cx, args.at(1), "json.clear", |editor| {
+        let locations = editor.locate_outermost(&path)?;
+        editor.change_each(&locations, |value| {
+            let empty = cleared(value);
+            let count = usize::from(empty.is_some());
+            Ok((empty.map(Change::Replace), count))
+        })
+    });
+    let count = changed?.ok_or(NO_KEY)?.iter().sum();
+    cx.reply().count(count);
+    Ok(())
+}
+
+fn cleared(value: Value<'_>) -> Option<Node> {
+    match value {
+        Value::Array(array) => (!array.is_empty()).then(|| Node::empty(Kind::Array)),
+        Value::Object(object) => (!object.is_empty()).then(|| Node::empty(Kind::Object)),
+        Value::Number(number) => (number.to_f64() != 0.0).then(|| Node::of(Value::Number(Number::Integer(0)))),
+        Value::Null | Value::Boolean(_) | Value::String(_) => None,
+    }
+}

@@ -1,0 +1,219 @@
+//! Applies segments to a document, within a limit of work.
+
+use super::pattern::Patterns;
+use super::syntax::{Expression, Segment, Selector, Slice};
+use super::terms::Term;
+use crate::error::JsonError;
+use crate::value::{Container, Value};
+
+/// The steps that any request may take. A step is about 10 ns.
+const STEPS_BASE: usize = 1 << 23;
+/// The further steps for each byte of the document. They cover a few passes over all its values.
+const STEPS_PER_WEIGHT: usize = 32;
+/// What a match costs, since it is kept in memory.
+pub(super) const MATCH_STEPS: usize = 8;
+/// Filters that begin again at the root could otherwise add up many documents' depths on the stack.
+const RECURSION_MAX: usize = 384;
+
+/// The work that a request may still do on one document. Without a limit, a short path such as `$..*..*..*` could run for days.
+pub(crate) struct Work {
+    steps_left: usize,
+}
+
+impl Work {
+    pub fn for_document(root: Value<'_>) -> Self {
+        Self { steps_left: STEPS_BASE + STEPS_PER_WEIGHT * root.weight() }
+    }
+
+    pub fn unlimited() -> Self {
+        Self { steps_left: usize::MAX }
+    }
+
+    pub fn allow_for(&mut self, value: Value<'_>) {
+        self.steps_left = self.steps_left.saturating_add(STEPS_PER_WEIGHT * value.weight());
+    }
+
+    #[inline]
+    pub fn spend(&mut self, steps: usize) -> Result<(), JsonError> {
+        let Some(left) = self.steps_left.checked_sub(steps) else { return Err(JsonError::TooMuchWork) };
+        self.steps_left = left;
+        Ok(())
+    }
+}
+
+/// Hears of a match and its location.
+type Found<'f, 'a> = &'f mut dyn FnMut(Value<'a>, &[usize]);
+
+/// One application of a path.
+pub(super) struct Selection<'a, 'w> {
+    pub root: Value<'a>,
+    pub work: &'w mut Work,
+    pub patterns: Patterns,
+    /// The positions on the way to the present value. A filter's query continues it.
+    trail: Vec<usize>,
+}
+
+impl<'a, 'w> Selection<'a, 'w> {
+    pub fn new(root: Value<'a>, work: &'w mut Work) -> Self {
+        Self { root, work, patterns: Patterns::default(), trail: Vec::new() }
+    }
+
+    pub fn collect(&mut self, segments: &'a [Segment], start: Value<'a>) -> Result<Vec<Term<'a>>, JsonError> {
+        let mut terms = Vec::new();
+        self.visit(segments, start, &mut |value, _| terms.push(Term::Found(value)))?;
+        Ok(terms)
+    }
+
+    /// The match of a singular query, without an allocation.
+    pub fn follow(&mut self, segments: &[Segment], mut value: Value<'a>) -> Result<Option<Value<'a>>, JsonError> {
+        for segment in segments {
+            let Some((_, child)) = self.child(&segment.selectors[0], value)? else { return Ok(None) };
+            value = child;
+        }
+        Ok(Some(value))
+    }
+
+    pub fn visit(&mut self, segments: &'a [Segment], value: Value<'a>, found: Found<'_, 'a>) -> Result<(), JsonError> {
+        let Some((segment, rest)) = segments.split_first() else {
+            self.work.spend(MATCH_STEPS + self.trail.len() / 4)?;
+            found(value, &self.trail);
+            return Ok(());
+        };
+        let Some(container) = value.container() else { return self.visit_scalar(segments, value, found) };
+        for selector in &segment.selectors {
+            self.select(selector, value, container, rest, found)?;
+        }
+        if segment.descends {
+            self.work.spend(container.len())?;
+            for (position, child) in container.values().enumerate().filter(|(_, child)| child.container().is_some()) {
+                self.enter(position, child, segments, found)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// In Redis a filter on a scalar tests the scalar itself, so that `$.n[?(@ == 1)]` can guard a change.
+    fn visit_scalar(
+        &mut self,
+        mut segments: &'a [Segment],
+        value: Value<'a>,
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        while let [Segment { descends: false, selectors }, rest @ ..] = segments
+            && let [Selector::Filter(condition)] = &selectors[..]
+            && self.test(condition, value)?
+        {
+            segments = rest;
+        }
+        if segments.is_empty() { self.visit(segments, value, found) } else { Ok(()) }
+    }
+
+    fn enter(
+        &mut self,
+        position: usize,
+        child: Value<'a>,
+        rest: &'a [Segment],
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        self.work.spend(1)?;
+        self.push(position)?;
+        self.visit(rest, child, found)?;
+        self.trail.pop();
+        Ok(())
+    }
+
+    fn push(&mut self, position: usize) -> Result<(), JsonError> {
+        self.trail.push(position);
+        if self.trail.len() > RECURSION_MAX { Err(JsonError::PathTooDeep) } else { Ok(()) }
+    }
+
+    fn select(
+        &mut self,
+        selector: &'a Selector,
+        value: Value<'a>,
+        container: Container<'a>,
+        rest: &'a [Segment],
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        self.work.spend(1)?;
+        match selector {
+            Selector::Name(_) | Selector::Index(_) => match self.child(selector, value)? {
+                Some((position, child)) => self.enter(position, child, rest, found),
+                None => Ok(()),
+            },
+            Selector::Wildcard => self.select_where(None, container, rest, found),
+            Selector::Filter(condition) => self.select_where(Some(condition), container, rest, found),
+            Selector::Slice(slice) if value.array().is_some() => self.select_slice(*slice, container, rest, found),
+            Selector::Slice(_) => Ok(()),
+        }
+    }
+
+    fn child(&mut self, selector: &Selector, value: Value<'a>) -> Result<Option<(usize, Value<'a>)>, JsonError> {
+        self.work.spend(1 + value.container().map_or(0, search_steps))?;
+        Ok(match (selector, value) {
+            (Selector::Name(name), Value::Object(object)) => {
+                self.work.spend(name.len() / 64)?;
+                object.find(name)
+            }
+            (Selector::Index(index), Value::Array(array)) => {
+                usize::try_from(from_start(*index, array.len())).ok().and_then(|at| Some((at, array.get(at)?)))
+            }
+            _ => None,
+        })
+    }
+
+    fn select_where(
+        &mut self,
+        condition: Option<&'a Expression>,
+        container: Container<'a>,
+        rest: &'a [Segment],
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        for (position, child) in container.values().enumerate() {
+            if condition.map_or(Ok(true), |condition| self.test(condition, child))? {
+                self.enter(position, child, rest, found)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn select_slice(
+        &mut self,
+        slice: Slice,
+        array: Container<'a>,
+        rest: &'a [Segment],
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        let (low, high) = slice.bounds(array.len());
+        let stride = slice.step.unsigned_abs() as usize;
+        self.work.spend(search_steps(array) + high - low)?;
+        let mut elements = (low..high).zip(array.items_from(low)).map(|(position, (_, child))| (position, child));
+        if slice.step >= 0 {
+            return elements
+                .step_by(stride.max(1))
+                .try_for_each(|(position, child)| self.enter(position, child, rest, found));
+        }
+        let chosen: Vec<_> = elements.by_ref().filter(|(position, _)| (high - 1 - position) % stride == 0).collect();
+        chosen.into_iter().rev().try_for_each(|(position, child)| self.enter(position, child, rest, found))
+    }
+}
+
+/// Finding one item scans a packed container, or one run of a large one.
+pub(super) fn search_steps(container: Container<'_>) -> usize {
+    container.len().min(1024) / 8
+}
+
+/// An index as a position, which may lie outside the array.
+pub(crate) fn from_start(index: i64, length: usize) -> i64 {
+    if index < 0 { index.saturating_add(length as i64) } else { index }
+}
+
+impl Slice {
+    /// The lowest position that it may select, and the one after the highest.
+    fn bounds(self, length: usize) -> (usize, usize) {
+        let (low, high, shift) = if self.step < 0 { (self.end, self.start, 1) } else { (self.start, self.end, 0) };
+        let clamp = |index| from_start(index, length).saturating_add(shift).clamp(0, length as i64) as usize;
+        let low = low.map_or(0, clamp);
+        (low, if self.step == 0 { low } else { high.map_or(length, clamp).max(low) })
+    }
+}

@@ -1,0 +1,78 @@
+//! The precisions that the option FPHA of JSON.SET can give to arrays of numbers.
+
+use crate::error::JsonError;
+use crate::number::POWERS_OF_TEN;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Precision {
+    Half,
+    Brain,
+    Single,
+    Double,
+}
+
+impl Precision {
+    pub const NAMED: [(&str, Self); 4] =
+        [("FP16", Self::Half), ("BF16", Self::Brain), ("FP32", Self::Single), ("FP64", Self::Double)];
+
+    /// Rounds a number, and returns the shortest decimal that rounds to the same value. Clients read that decimal from Redis too.
+    pub fn reduce(self, number: f64) -> Result<f64, JsonError> {
+        let name = ["F16", "BF16", "F32", "F64"][self as usize];
+        let rounded = self.round(number).ok_or(JsonError::FloatOutOfRange(name))?;
+        if self == Self::Double || rounded == 0.0 {
+            return Ok(rounded);
+        }
+        let fewest_places = -libm::log10(rounded.abs()).floor() as i32;
+        let mut decimals = (fewest_places..fewest_places + 9).map(|places| round_to_places(rounded, places));
+        Ok(decimals.find(|decimal| self.round(*decimal) == Some(rounded)).unwrap_or(rounded))
+    }
+
+    /// The nearest value of this precision, or `None` beyond its range.
+    fn round(self, number: f64) -> Option<f64> {
+        let (rounded, largest) = match self {
+            Self::Half => (round_to_bits(number, 10, -14), 65504.0),
+            Self::Brain => (round_to_bits(number, 7, -126), f32::MAX.into()),
+            Self::Single => ((number as f32).into(), f32::MAX.into()),
+            Self::Double => (number, f64::MAX),
+        };
+        (rounded.abs() <= largest).then_some(rounded)
+    }
+}
+
+fn round_to_bits(number: f64, fraction_bits: i64, exponent_min: i64) -> f64 {
+    let exponent = ((number.to_bits() >> 52 & 0x7ff) as i64 - 1023).max(exponent_min);
+    let unit = f64::from_bits(((exponent - fraction_bits + 1023) as u64) << 52);
+    (number / unit).round_ties_even() * unit
+}
+
+/// Only an exact power of ten gives the decimal's nearest float. Other decimals go through their text.
+fn round_to_places(number: f64, places: i32) -> f64 {
+    if let Some(power) = usize::try_from(places).ok().and_then(|places| POWERS_OF_TEN.get(places)) {
+        return (number * power).round_ties_even() / power;
+    }
+    let digits = (number * libm::pow(10.0, places.into())).round_ties_even();
+    format!("{digits}e{}", -places).parse().expect("it is a number")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tie_rounds_to_even_and_the_range_ends() {
+        assert_eq!(Precision::Half.round(2049.0), Some(2048.0));
+        assert_eq!(Precision::Half.round(2051.0), Some(2052.0));
+        assert_eq!(Precision::Half.round(65519.0), Some(65504.0));
+        assert_eq!(Precision::Half.round(65520.0), None);
+        assert_eq!(Precision::Brain.round(f32::MAX.into()), None);
+        assert_eq!(Precision::Single.round(1e39), None);
+    }
+
+    #[test]
+    fn a_single_becomes_the_decimal_that_prints_it() {
+        for single in (1..f32::INFINITY.to_bits()).step_by(400_009).map(f32::from_bits) {
+            let printed: f64 = zmij::Buffer::new().format(-single).parse().unwrap();
+            assert_eq!(Precision::Single.reduce((-single).into()), Ok(printed));
+        }
+    }
+}

@@ -1,0 +1,9 @@
+//! Values as JSON text.
+
+mod parse;
+mod steps;
+mod write;
+
+pub(crate) use parse::{parse, parse_prefix, parse_with_precision};
+pub(crate) use steps::TextCursor;
+pub(crate) use write::{Layout, TextWriter};

@@ -1,0 +1,134 @@
+//! An array or an object that is too long to be packed.
+//!
+//! An object keeps its members in order, and gives each a serial number when it is added. A second tree maps the sorted names to these
+//! numbers, which lead to the member's part. No name is hashed, so no choice of names makes a search slow.
+
+use super::builder::Builder;
+use super::change::{Change, NewItems};
+use super::list::List;
+use super::node::Node;
+use super::packed::{Kind, Packed};
+use super::tree::{Content, Part, Totals, Tree};
+use super::view::{Items, Value};
+use crate::number::Number;
+use std::ops::Range;
+
+/// It has at least one item, except while a change empties it.
+#[derive(Clone, Debug)]
+pub struct Large {
+    items: Tree,
+    /// Only an object has it.
+    names: Option<Names>,
+}
+
+#[derive(Clone, Debug)]
+struct Names {
+    sorted: Tree,
+    next_serial: i64,
+}
+
+impl Large {
+    pub(super) fn new(kind: Kind, mut parts: Vec<Part>) -> Self {
+        let mut serial = 0;
+        for part in &mut parts {
+            part.serial = serial;
+            serial += part.count as i64;
+        }
+        let items = Tree::new(parts);
+        let names = (kind == Kind::Object).then(|| Names::of(&items));
+        Self { items, names }
+    }
+
+    pub(super) fn kind(&self) -> Kind {
+        if self.names.is_some() { Kind::Object } else { Kind::Array }
+    }
+
+    pub(super) fn items(&self) -> &Tree {
+        &self.items
+    }
+
+    /// Of both trees together.
+    pub(super) fn totals(&self) -> Totals {
+        self.items.totals() + self.names.as_ref().map(|names| names.sorted.totals()).unwrap_or_default()
+    }
+
+    pub(super) fn find(&self, name: &[u8]) -> Option<(usize, Value<'_>)> {
+        let serial = self.names.as_ref()?.find(name)?.1;
+        let (part, start) = self.items.search(&|part| part.serial <= serial);
+        find_in_part(part, name).map(|(offset, value)| (start + offset, value))
+    }
+
+    pub(super) fn change_item(&mut self, position: usize, location: &[usize], change: &Change<'_>) {
+        self.with_list(&|list| list.change_item(position, location, change));
+    }
+
+    /// In an object, `items` is one member with a new name, and `position` is the end.
+    pub(super) fn insert(&mut self, position: usize, items: NewItems<'_>) {
+        if let Some(names) = &mut self.names {
+            names.add(items.name);
+        }
+        self.with_list(&|list| list.insert(position, items));
+    }
+
+    pub(super) fn remove(&mut self, positions: Range<usize>) {
+        if let Some(names) = &mut self.names {
+            Items::of_tree(&self.items, positions.start).take(positions.len()).for_each(|(name, _)| names.remove(name));
+        }
+        self.with_list(&|list| list.remove(positions.clone()));
+    }
+
+    fn with_list(&mut self, edit: &dyn Fn(&mut List<'_>)) {
+        let kind = self.kind();
+        let serial_of = |name: &[u8]| self.names.as_ref().map_or(0, |names| names.expect(name).1);
+        edit(&mut List { tree: &mut self.items, kind, serial_of: &serial_of });
+    }
+}
+
+fn find_in_part<'a>(part: &'a Part, wanted: &[u8]) -> Option<(usize, Value<'a>)> {
+    match &part.content {
+        Content::Run(run) => Packed(run).find(wanted),
+        Content::Single { name, node } => (**name == *wanted).then(|| (0, node.value())),
+    }
+}
+
+impl Names {
+    fn of(members: &Tree) -> Self {
+        let mut names: Vec<(&[u8], i64)> = Items::of_tree(members, 0).map(|(name, _)| name).zip(0..).collect();
+        names.sort_unstable();
+        let mut builder = Builder::with_capacity(16 * names.len());
+        let open = builder.open(Kind::Object);
+        for (name, serial) in &names {
+            builder.name(open, name);
+            builder.value(Value::Number(Number::Integer(*serial)));
+        }
+        Self { sorted: Tree::new(builder.close_as_parts(open)), next_serial: names.len() as i64 }
+    }
+
+    /// The position of a name among the sorted ones, and its serial number.
+    fn find(&self, name: &[u8]) -> Option<(usize, i64)> {
+        let (part, start) = self.sorted.search(&|part| part.first_name() <= name);
+        let (offset, Value::Number(Number::Integer(serial))) = find_in_part(part, name)? else { return None };
+        Some((start + offset, serial))
+    }
+
+    fn expect(&self, name: &[u8]) -> (usize, i64) {
+        self.find(name).expect("the index has every member's name")
+    }
+
+    fn add(&mut self, name: &[u8]) {
+        let (_, start) = self.sorted.search(&|part| part.first_name() <= name);
+        let position = start + Items::of_tree(&self.sorted, start).take_while(|(other, _)| *other < name).count();
+        let serial = Node::of(Value::Number(Number::Integer(self.next_serial)));
+        self.next_serial += 1;
+        self.list().insert(position, NewItems { name, values: &[serial] });
+    }
+
+    fn remove(&mut self, name: &[u8]) {
+        let position = self.expect(name).0;
+        self.list().remove(position..position + 1);
+    }
+
+    fn list(&mut self) -> List<'_> {
+        List { tree: &mut self.sorted, kind: Kind::Object, serial_of: &|_| 0 }
+    }
+}

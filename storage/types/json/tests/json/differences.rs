@@ -1,0 +1,94 @@
+//! The deliberate differences from the recorded server, which the crate's header lists.
+
+use crate::keyspace::Keyspace;
+
+/// Runs a request, whose words have no blanks, on the document at key `k`.
+#[track_caller]
+fn check(before: &str, request: &str, reply: &str, after: &str) {
+    let mut keyspace = Keyspace::with(before);
+    assert_eq!(keyspace.ask(&request.split(' ').collect::<Vec<_>>()), reply);
+    assert_eq!(keyspace.get("."), after);
+}
+
+#[track_caller]
+fn refused(document: &str, request: &str, error: &str) {
+    check(document, request, error, document);
+}
+
+const GONE: &str = "$-1";
+
+#[test]
+fn the_key_goes_with_the_last_item_of_the_root() {
+    check(r#"{"a":1}"#, "JSON.DEL k $.a", ":1", GONE);
+    check("[0,1,2,3,4,5,6,7,8,9,10,11]", "JSON.DEL k $[*]", ":12", GONE);
+    check("[[1]]", "JSON.DEL k $[0][0,0]", ":1", "[[]]");
+    check("1", "JSON.DEL k $[?(@==1)]", ":0", "1");
+}
+
+#[test]
+fn a_failure_at_one_match_undoes_the_others() {
+    refused("[[],[1]]", "JSON.ARRINSERT k $[*] 1 0", "-ERR index out of bounds");
+    refused("[[1],[]]", "JSON.ARRINSERT k $[*] 1 0", "-ERR index out of bounds");
+    refused("[1,10,1]", "JSON.NUMMULTBY k $[*] 1e308", "-ERR result is not a number");
+}
+
+#[test]
+fn mset_sees_its_earlier_parts_and_fails_as_a_whole() {
+    check("{}", "JSON.MSET k $.a {} k $.a.b 1", "+OK", r#"{"a":{"b":1}}"#);
+    refused("{}", "JSON.MSET k $.a 1 k $.b.c 1", "-ERR Path '$.b.c' does not exist");
+    let mut replica = Keyspace::with("{}");
+    replica.limits = None;
+    assert_eq!(replica.ask(&["JSON.MSET", "k", "$.a", "1", "k", "$.b.c", "1"]), "+OK");
+    assert_eq!(replica.get("."), r#"{"a":1}"#);
+}
+
+#[test]
+fn integers_do_not_wrap() {
+    refused("9223372036854775807", "JSON.NUMINCRBY k $ 1", "-ERR numeric overflow");
+    refused("2", "JSON.NUMPOWBY k $ 63", "-ERR numeric overflow");
+    refused("2", "JSON.NUMPOWBY k $ -1", "-ERR numeric overflow");
+    check("-1", "JSON.NUMPOWBY k . 4294967295", "\"-1\"", "-1");
+}
+
+#[test]
+fn members_and_floats_stay_as_they_were_given() {
+    check(r#"{"a":1,"b":2,"c":96225629.44110137}"#, "JSON.DEL k a", ":1", r#"{"b":2,"c":96225629.44110137}"#);
+    assert_eq!(Keyspace::with(r#"{"a":1,"b":2}"#).ask(&["JSON.GET", "k", "b", "a"]), r#""{\"b\":2,\"a\":1}""#);
+}
+
+#[test]
+fn writes_reach_what_reads_match() {
+    check(r#"{"a":1,"b":2}"#, "JSON.SET k $[?(@>1)] 0", "+OK", r#"{"a":1,"b":0}"#);
+    check("[[1]]", "JSON.SET k $..* [[0]]", "+OK", "[[[0]]]");
+    check("[[[1],2]]", "JSON.ARRINSERT k $..* 0 0", "[:3, :2, nil, nil]", "[[0,[0,1],2]]");
+    check("[1,2]", "JSON.DEL k $[-3]", ":0", "[1,2]");
+}
+
+#[test]
+fn a_path_without_a_match_is_refused_in_the_words_of_redis_8() {
+    refused("[]", "JSON.SET k $[0] 1", "-ERR index out of bounds");
+    refused("{}", "JSON.SET k $..a 1", "-ERR wrong static path");
+    refused(r#"{"a":1}"#, "JSON.SET k $..a 2 NX", "nil");
+}
+
+#[test]
+fn nothing_in_a_request_is_ignored() {
+    refused("[1]", "JSON.SET k $ [1]2", "-trailing characters at line 1 column 4");
+    refused("[1]", "JSON.DEL k $ more", "-ERR wrong number of arguments for 'json.del' command");
+    refused("[1]", "JSON.ARRPOP k $ x", "-Couldn't parse as integer");
+    refused("[1]", "JSON.GET k FORMAT EXPAND $", "-ERR the FORMAT option is not supported");
+    refused("[1]", "JSON.MGET k a[0", "-Error occurred on position 3, expected ]");
+}
+
+#[test]
+fn fpha_rounds_arrays_of_numbers() {
+    let numbers = "[0.123456789,3]";
+    for (precision, rounded) in
+        [("fp16", "0.1235"), ("BF16", "0.1235"), ("FP32", "0.12345679"), ("FP64", "0.123456789")]
+    {
+        let request = format!(r#"JSON.SET k $ [{numbers},[1,"a"],7] FPHA {precision} XX"#);
+        check("0", &request, "+OK", &format!(r#"[[{rounded},3.0],[1,"a"],7]"#));
+    }
+    refused("0", "JSON.SET k $ [70000] FPHA FP16", "-value out of range for F16 at line 1 column 7");
+    refused("0", "JSON.SET k $ [1] FPHA FP8", "-ERR invalid FPHA type");
+}
