@@ -74,6 +74,8 @@ fn sum_in_lanes<const N: usize>(a: &mut &[[u8; 4]], b: &mut &[[u8; 4]]) -> f32 {
             lanes[lane] += f32::from_le_bytes(a[lane]) * f32::from_le_bytes(b[lane]);
         }
     }
+    // Otherwise the compiler shapes the loop above after the sums below, and it takes three times as long.
+    let lanes = std::hint::black_box(lanes);
     let mut narrow = [0.0; NARROW_LANES];
     for part in lanes.as_chunks::<NARROW_LANES>().0 {
         for lane in 0..NARROW_LANES {

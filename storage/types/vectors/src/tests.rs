@@ -119,7 +119,7 @@ fn the_same_commands_give_the_same_bytes_on_every_processor() {
         churn(&mut set, 3, 250);
         xxh3_64(&write(set.freeze()))
     });
-    assert_eq!(hashes, [17890875955806383196, 2841629631625339839, 9585751326636098620]);
+    assert_eq!(hashes, [4379438346005654795, 8956021392257146801, 12544478177355347374]);
 }
 
 #[test]

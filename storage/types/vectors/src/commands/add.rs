@@ -1,4 +1,4 @@
-//! VADD and VREM.
+//! VADD and VREM: the commands that change which elements a set has.
 
 use super::vector::{INVALID, VectorArgument, check_finite, wrong_dimension, wrong_input};
 use super::{Outcome, integer_in, width};

@@ -1,4 +1,4 @@
-//! VSIM.
+//! VSIM: the options of a search, and its reply.
 
 use super::vector::{VectorArgument, check_finite, wrong_dimension, wrong_input};
 use super::{Outcome, integer_in, width};

@@ -32,18 +32,31 @@ impl Graph {
             }
             if self.is_covered(space, node, layer, *candidate) {
                 passed_over.push(*candidate);
-            } else if self.make_room(candidate.node, layer) {
-                self.links.join(node, *candidate, layer);
+            } else {
+                self.try_to_join(node, *candidate, layer);
             }
         }
         let wanted = self.links.capacity(layer) / 2;
         for candidate in passed_over {
-            if self.links.of(node, layer).len() < wanted && self.links.has_room(candidate.node, layer) {
-                self.links.join(node, candidate, layer);
+            if self.links.of(node, layer).len() < wanted {
+                self.try_to_join(node, candidate, layer);
             }
         }
         if self.links.of(node, layer).len() < 2 {
             self.split_link(space, node, layer, candidates);
+        }
+    }
+
+    /// A node with this many links keeps them all.
+    fn links_min(&self, layer: usize) -> usize {
+        self.links.capacity(layer) / 4
+    }
+
+    /// A node that lies far from all others would get no link on merit, so its first ones may replace shorter links.
+    fn try_to_join(&mut self, node: NodeId, candidate: Link, layer: usize) {
+        let is_needy = self.links.of(node, layer).len() < self.links_min(layer);
+        if self.make_room(candidate.node, layer, if is_needy { 0.0 } else { candidate.distance }) {
+            self.links.join(node, candidate, layer);
         }
     }
 
@@ -55,24 +68,28 @@ impl Graph {
         })
     }
 
-    /// Lets a full node give up a long link that it can spare. Returns whether it may take another.
-    pub(super) fn make_room(&mut self, node: NodeId, layer: usize) -> bool {
+    /// Lets a full node give up a link that is at least `distance` long. Returns whether it may take another.
+    pub(super) fn make_room(&mut self, node: NodeId, layer: usize, distance: f32) -> bool {
         if self.links.has_room(node, layer) {
             return true;
         }
-        let mut longest = self.links.of(node, layer).iter().rev().take(SPARE_TRIES);
-        let Some(spare) = longest.find(|link| self.is_spare(node, **link, layer)).copied() else { return false };
+        let longest = self.links.of(node, layer).iter().rev().take(SPARE_TRIES);
+        let mut longer = longest.take_while(|link| link.distance >= distance);
+        let Some(spare) = longer.find(|link| self.is_spare(node, link.node, layer)).copied() else { return false };
         self.links.part(node, spare.node, layer);
         true
     }
 
-    /// Whether a link is the longest side of a triangle, and its other end has enough links without it.
-    fn is_spare(&self, node: NodeId, link: Link, layer: usize) -> bool {
-        let shorter = |end: NodeId| {
-            self.links.of(end, layer).iter().take(COMPARED_LINKS_MAX).take_while(|side| side.distance <= link.distance)
-        };
-        self.links.of(link.node, layer).len() > self.links.capacity(layer) / 4
-            && shorter(link.node).any(|theirs| shorter(node).any(|ours| ours.node == theirs.node))
+    /// Whether `other` has enough links without that to `node`, and a detour of two or three links joins them.
+    fn is_spare(&self, node: NodeId, other: NodeId, layer: usize) -> bool {
+        if self.links.of(other, layer).len() <= self.links_min(layer) {
+            return false;
+        }
+        let neighbours = |of: NodeId| self.links.of(of, layer).iter().take(COMPARED_LINKS_MAX).map(|link| link.node);
+        let ours: Vec<NodeId> = neighbours(node).filter(|ours| *ours != other).collect();
+        neighbours(other)
+            .filter(|theirs| *theirs != node)
+            .any(|theirs| ours.contains(&theirs) || neighbours(theirs).any(|between| ours.contains(&between)))
     }
 
     /// For a node that found no room anywhere: it takes the middle of a candidate's longest link, which adds a link to nobody else.

@@ -4,7 +4,7 @@
 //!
 //! * Nodes are numbered from 0 without gaps. The caller keeps the vectors, and gives distances through [`Space`] and [`Target`].
 //! * Nothing is random, and nothing is remembered beyond the links. A graph that is restored from them goes on exactly as the original.
-//! * A link is given up only while its ends stay joined by a third node, so an insert never cuts a layer in two.
+//! * A link is given up only while its ends stay joined by a short detour, so an insert never cuts a layer in two.
 
 mod insert;
 mod links;

@@ -39,7 +39,7 @@ impl Graph {
             let (a, b, distance) = (usize::from(a), usize::from(b), f32::from_bits(distance));
             if parts.are_one(a, b) {
                 unused.push((distance, a, b));
-            } else if [a, b].iter().all(|end| self.make_room_or_overfill(group[*end], layer)) {
+            } else if [a, b].iter().all(|end| self.make_room_or_overfill(group[*end], layer, distance)) {
                 self.links.join(group[a], Link { node: group[b], distance }, layer);
                 parts.unite(a, b);
                 (is_mended[a], is_mended[b]) = (true, true);
@@ -55,8 +55,8 @@ impl Graph {
     }
 
     /// A layer that stays in one piece is worth some links beyond the capacity.
-    fn make_room_or_overfill(&mut self, node: NodeId, layer: usize) -> bool {
-        self.make_room(node, layer) || self.links.of(node, layer).len() < self.links.capacity(layer) * 3 / 2
+    fn make_room_or_overfill(&mut self, node: NodeId, layer: usize, distance: f32) -> bool {
+        self.make_room(node, layer, distance) || self.links.of(node, layer).len() < self.links.capacity(layer) * 3 / 2
     }
 
     /// The pairs that have no link, the nearest first, and the parts that the existing links make.

@@ -64,6 +64,15 @@ fn recall_stays_high_after_half_are_replaced() {
     assert_eq!(check(&set), 1);
 }
 
+/// In many dimensions no neighbour covers another, so all lists are soon full, and a new node has to displace links.
+#[test]
+fn late_nodes_are_found_among_full_ones() {
+    let (mut set, mut numbers) = (VectorSet::new(shape(32, Quantization::Bytes, 8)), Numbers(3));
+    (0..1000_u64).for_each(|number| assert!(set.add(&number.to_le_bytes(), &numbers.vector(32), 40)));
+    let recall = recall(&set, &mut numbers, None);
+    assert!(recall >= 0.96, "{recall}");
+}
+
 #[test]
 fn many_copies_of_a_few_vectors_stay_in_one_piece() {
     for quantization in [Quantization::Floats, Quantization::Bytes, Quantization::Bits] {
