@@ -137,12 +137,22 @@ impl Builder {
         if self.links.len() == open.links_before && seal(&mut self.bytes, open.start, open.kind, count) {
             return;
         }
-        let large = Large::new(open.kind, self.close_as_parts(open));
+        let large = Large::new(open.kind, self.close_as_parts(open, count));
         self.link(Node::Large(Arc::new(large)));
     }
 
     /// Takes the items out, as runs of even lengths and as single items.
-    pub(super) fn close_as_parts(&mut self, open: Open) -> Vec<Part> {
+    pub(super) fn close_as_parts(&mut self, open: Open, count: usize) -> Vec<Part> {
+        let is_one_run =
+            count > 0 && self.links.len() == open.links_before && self.bytes.len() - open.body() <= RUN_BYTES;
+        let parts =
+            if is_one_run { vec![run_of(open.kind, &self.bytes[open.body()..], count)] } else { self.cut(open) };
+        self.bytes.truncate(open.start);
+        self.links.truncate(open.links_before);
+        parts
+    }
+
+    fn cut(&self, open: Open) -> Vec<Part> {
         let body = &self.bytes[open.body()..];
         let most = if is_all_floats(open.kind, body) { FLOAT_RUN_BYTES } else { RUN_BYTES };
         let even = body.len().div_ceil(body.len().div_ceil(most).max(1));
@@ -150,8 +160,6 @@ impl Builder {
         while !rest.is_empty() {
             parts.push(self.take_part(open.kind, &mut rest, even));
         }
-        self.bytes.truncate(open.start);
-        self.links.truncate(open.links_before);
         parts
     }
 
@@ -169,9 +177,7 @@ impl Builder {
             }
             count += 1;
         }
-        let mut run = [&[0; HEADER_BYTES], &body[..body.len() - rest.len()]].concat();
-        assert!(seal(&mut run, 0, kind, count), "a run is shorter than the longest packed value");
-        Part::new(count, Content::Run(run[..].into()))
+        run_of(kind, &body[..body.len() - rest.len()], count)
     }
 
     /// Leaves one member of each name, in the place of the first and with the value of the last. Returns the number of members.
@@ -218,6 +224,12 @@ impl Builder {
         }
         Ok(())
     }
+}
+
+fn run_of(kind: Kind, body: &[u8], count: usize) -> Part {
+    let mut run = [&[0; HEADER_BYTES], body].concat();
+    assert!(seal(&mut run, 0, kind, count), "a run is shorter than the longest packed value");
+    Part::new(count, Content::Run(run[..].into()))
 }
 
 fn is_all_floats(kind: Kind, body: &[u8]) -> bool {

@@ -42,11 +42,13 @@ pub(super) struct NewItems<'a> {
 impl NewItems<'_> {
     pub const NONE: Self = Self { name: &[], values: &[] };
 
-    pub fn write(self, builder: &mut Builder, open: Open) {
+    /// Returns their number.
+    pub fn write(self, builder: &mut Builder, open: Open) -> usize {
         for value in self.values {
             builder.name(open, self.name);
             builder.node(value);
         }
+        self.values.len()
     }
 }
 
@@ -87,6 +89,11 @@ impl Change<'_> {
 
 impl Node {
     pub fn apply(&mut self, location: &[usize], change: &Change<'_>) {
+        if let (Self::Packed(bytes), [position, inside @ ..]) = (&mut *self, location)
+            && overwrite(bytes, *position, inside, change)
+        {
+            return;
+        }
         match (&mut *self, location, change) {
             (_, [], Change::Replace(value)) => *self = value.clone(),
             (_, _, Change::Keep(kept)) => self.keep(location, kept),
@@ -111,6 +118,17 @@ impl Node {
             self.apply(location, &Change::Remove(removed));
         }
     }
+}
+
+/// Replaces a value at `location` inside the item at `position`, if the new one is as long and nothing shares the bytes.
+pub(super) fn overwrite(container: &mut Arc<[u8]>, position: usize, location: &[usize], change: &Change<'_>) -> bool {
+    let (Change::Replace(Node::Packed(new)), Some(bytes)) = (change, Arc::get_mut(container)) else { return false };
+    let item = |container, position: &usize| Packed(container).bytes_at(*position);
+    let old = [position].iter().chain(location).try_fold(&*bytes, item);
+    let Some(old) = old.filter(|old| old.len() == new.len()) else { return false };
+    let start = old.as_ptr().addr() - bytes.as_ptr().addr();
+    bytes[start..start + new.len()].copy_from_slice(new);
+    true
 }
 
 /// Grows by an eighth, where `Vec` would double.
@@ -154,18 +172,16 @@ fn write_changed(builder: &mut Builder, value: Value<'_>, location: &[usize], ch
 
 fn write_changed_container(builder: &mut Builder, packed: Packed<'_>, location: &[usize], change: &Change<'_>) {
     let open = builder.open(packed.kind());
-    let mut count = packed.count();
-    if let [position, inside @ ..] = location {
-        write_changed_item(builder, open, packed, *position, inside, change);
+    let count = if let [position, inside @ ..] = location {
+        write_changed_item(builder, open, packed, *position, inside, change)
     } else {
-        let (positions, items) = change.as_splice(count);
-        count = count - positions.len() + items.values.len();
-        write_spliced(builder, open, packed, positions, items);
-    }
+        let (positions, items) = change.as_splice(packed.count());
+        write_spliced(builder, open, packed, positions, items)
+    };
     builder.close(open, count);
 }
 
-/// Writes the items of `packed`, with a change at `location` inside the one at `position`.
+/// Writes the items of `packed`, with a change at `location` inside the one at `position`. Returns their number.
 pub(super) fn write_changed_item(
     builder: &mut Builder,
     open: Open,
@@ -173,26 +189,28 @@ pub(super) fn write_changed_item(
     position: usize,
     location: &[usize],
     change: &Change<'_>,
-) {
+) -> usize {
     let mut items = packed.items();
     builder.copy(items.take_front(position));
     let (name, value) = items.next().expect("the location exists");
     builder.name(open, name);
     write_changed(builder, value, location, change);
     builder.copy(items);
+    packed.count()
 }
 
-/// Writes the items of `packed`, with new ones in place of those at `positions`.
+/// Writes the items of `packed`, with new ones in place of those at `positions`. Returns their number.
 pub(super) fn write_spliced(
     builder: &mut Builder,
     open: Open,
     packed: Packed<'_>,
     positions: Range<usize>,
     new: NewItems<'_>,
-) {
+) -> usize {
     let mut items = packed.items();
     builder.copy(items.take_front(positions.start));
     items.take_front(positions.len());
-    new.write(builder, open);
+    let added = new.write(builder, open);
     builder.copy(items);
+    packed.count() - positions.len() + added
 }

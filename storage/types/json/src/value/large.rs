@@ -1,7 +1,7 @@
 //! An array or an object that is too long to be packed.
 //!
 //! An object keeps its members in order, and gives each a serial number when it is added. A second tree maps the sorted names to these
-//! numbers, which lead to the member's part. No name is hashed, so no choice of names makes a search slow.
+//! numbers, which the parts' labels follow. No name is hashed, so no choice of names makes a search slow.
 
 use super::builder::Builder;
 use super::change::{Change, NewItems};
@@ -31,8 +31,8 @@ impl Large {
     pub(super) fn new(kind: Kind, mut parts: Vec<Part>) -> Self {
         let mut serial = 0;
         for part in &mut parts {
-            part.serial = serial;
-            serial += part.count as i64;
+            part.label = serial;
+            serial += part.count as u64;
         }
         let items = Tree::new(parts);
         let names = (kind == Kind::Object).then(|| Names::of(&items));
@@ -54,7 +54,7 @@ impl Large {
 
     pub(super) fn find(&self, name: &[u8]) -> Option<(usize, Value<'_>)> {
         let serial = self.names.as_ref()?.find(name)?.1;
-        let (part, start) = self.items.search(&|part| part.serial <= serial);
+        let (part, start) = self.items.search(serial, &|_| true);
         find_in_part(part, name).map(|(offset, value)| (start + offset, value))
     }
 
@@ -79,8 +79,10 @@ impl Large {
 
     fn with_list(&mut self, edit: &dyn Fn(&mut List<'_>)) {
         let kind = self.kind();
-        let serial_of = |name: &[u8]| self.names.as_ref().map_or(0, |names| names.expect(name).1);
-        edit(&mut List { tree: &mut self.items, kind, serial_of: &serial_of });
+        // The old label still lies between the earlier parts' serial numbers and this one's, and saves a search.
+        let label_of =
+            |name: &[u8], old: Option<u64>| old.or_else(|| Some(self.names.as_ref()?.expect(name).1)).unwrap_or(0);
+        edit(&mut List { tree: &mut self.items, kind, label_of: &label_of });
     }
 }
 
@@ -89,6 +91,11 @@ fn find_in_part<'a>(part: &'a Part, wanted: &[u8]) -> Option<(usize, Value<'a>)>
         Content::Run(run) => Packed(run).find(wanted),
         Content::Single { name, node } => (**name == *wanted).then(|| (0, node.value())),
     }
+}
+
+/// The first eight bytes of a name, which sort as the names do.
+fn name_label(name: &[u8]) -> u64 {
+    (0..8).fold(0, |label, index| label << 8 | u64::from(name.get(index).copied().unwrap_or(0)))
 }
 
 impl Names {
@@ -101,22 +108,28 @@ impl Names {
             builder.name(open, name);
             builder.value(Value::Number(Number::Integer(*serial)));
         }
-        Self { sorted: Tree::new(builder.close_as_parts(open)), next_serial: names.len() as i64 }
+        let mut parts = builder.close_as_parts(open, names.len());
+        parts.iter_mut().for_each(|part| part.label = name_label(part.first_name()));
+        Self { sorted: Tree::new(parts), next_serial: names.len() as i64 }
+    }
+
+    fn search(&self, name: &[u8]) -> (&Part, usize) {
+        self.sorted.search(name_label(name), &|part| part.first_name() <= name)
     }
 
     /// The position of a name among the sorted ones, and its serial number.
-    fn find(&self, name: &[u8]) -> Option<(usize, i64)> {
-        let (part, start) = self.sorted.search(&|part| part.first_name() <= name);
+    fn find(&self, name: &[u8]) -> Option<(usize, u64)> {
+        let (part, start) = self.search(name);
         let (offset, Value::Number(Number::Integer(serial))) = find_in_part(part, name)? else { return None };
-        Some((start + offset, serial))
+        Some((start + offset, serial as u64))
     }
 
-    fn expect(&self, name: &[u8]) -> (usize, i64) {
+    fn expect(&self, name: &[u8]) -> (usize, u64) {
         self.find(name).expect("the index has every member's name")
     }
 
     fn add(&mut self, name: &[u8]) {
-        let (_, start) = self.sorted.search(&|part| part.first_name() <= name);
+        let (_, start) = self.search(name);
         let position = start + Items::of_tree(&self.sorted, start).take_while(|(other, _)| *other < name).count();
         let serial = Node::of(Value::Number(Number::Integer(self.next_serial)));
         self.next_serial += 1;
@@ -129,6 +142,6 @@ impl Names {
     }
 
     fn list(&mut self) -> List<'_> {
-        List { tree: &mut self.sorted, kind: Kind::Object, serial_of: &|_| 0 }
+        List { tree: &mut self.sorted, kind: Kind::Object, label_of: &|name, _| name_label(name) }
     }
 }

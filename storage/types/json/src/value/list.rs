@@ -1,28 +1,32 @@
 //! Changes of the items in a tree, by their positions. Each rewrites one run at a time.
 
 use super::builder::{Builder, Open, RUN_BYTES};
-use super::change::{Change, NewItems, write_changed_item, write_spliced};
-use super::packed::{FLOAT_BYTES, Kind};
+use super::change::{Change, NewItems, overwrite, write_changed_item, write_spliced};
+use super::packed::{FLOAT_BYTES, Kind, Packed};
 use super::tree::{Content, Part, Tree};
 use std::ops::Range;
+
+/// Gives a new part its label, by its first name and the label of the part whose place it takes.
+pub(super) type Labeller<'a> = &'a dyn Fn(&[u8], Option<u64>) -> u64;
 
 pub(super) struct List<'a> {
     pub tree: &'a mut Tree,
     pub kind: Kind,
-    /// Gives a new part its serial number, by its first name.
-    pub serial_of: &'a dyn Fn(&[u8]) -> i64,
+    pub label_of: Labeller<'a>,
 }
 
 impl List<'_> {
     /// Applies a change at `location` inside the item at `position`.
     pub fn change_item(&mut self, position: usize, location: &[usize], change: &Change<'_>) {
-        self.edit(position, |leaf, offset| {
-            if let Content::Single { node, .. } = &mut leaf.parts[leaf.index].content {
-                return node.apply(location, change);
+        self.edit(position, |leaf, offset| match &mut leaf.parts[leaf.index].content {
+            Content::Single { node, .. } => node.apply(location, change),
+            Content::Run(run) => {
+                if !overwrite(run, offset, location, change) {
+                    leaf.rewrite_run(&|builder, open, run| {
+                        write_changed_item(builder, open, run, offset, location, change)
+                    });
+                }
             }
-            leaf.rewrite_run(&|builder, open, part| {
-                write_changed_item(builder, open, part.run().expect("it is no single item"), offset, location, change);
-            });
         });
     }
 
@@ -33,9 +37,7 @@ impl List<'_> {
                 leaf.parts.splice(leaf.index + offset..leaf.index + offset, parts);
                 return;
             }
-            leaf.rewrite_run(&|builder, open, part| {
-                write_spliced(builder, open, part.run().expect("it is no single item"), offset..offset, items);
-            });
+            leaf.rewrite_run(&|builder, open, run| write_spliced(builder, open, run, offset..offset, items));
         });
     }
 
@@ -48,7 +50,7 @@ impl List<'_> {
 
     fn edit(&mut self, position: usize, mut edit: impl FnMut(&mut Leaf<'_>, usize)) {
         self.tree.edit(position, &mut |parts, index, offset| {
-            let mut leaf = Leaf { parts, index, kind: self.kind, serial_of: self.serial_of };
+            let mut leaf = Leaf { parts, index, kind: self.kind, label_of: self.label_of };
             edit(&mut leaf, offset);
             leaf.join_short_runs();
         });
@@ -60,25 +62,26 @@ struct Leaf<'a> {
     parts: &'a mut Vec<Part>,
     index: usize,
     kind: Kind,
-    serial_of: &'a dyn Fn(&[u8]) -> i64,
+    label_of: Labeller<'a>,
 }
 
 impl Leaf<'_> {
-    /// The first part may inherit its serial number, which saves a search.
-    fn make_parts(&self, write: &dyn Fn(&mut Builder, Open), mut first_serial: Option<i64>) -> Vec<Part> {
+    /// `write` returns the number of its items.
+    fn make_parts(&self, write: &dyn Fn(&mut Builder, Open) -> usize, mut old_label: Option<u64>) -> Vec<Part> {
         let mut builder = Builder::with_capacity(RUN_BYTES + 64);
         let open = builder.open(self.kind);
-        write(&mut builder, open);
-        let mut parts = builder.close_as_parts(open);
+        let count = write(&mut builder, open);
+        let mut parts = builder.close_as_parts(open, count);
         for part in &mut parts {
-            part.serial = first_serial.take().unwrap_or_else(|| (self.serial_of)(part.first_name()));
+            part.label = (self.label_of)(part.first_name(), old_label.take());
         }
         parts
     }
 
-    fn rewrite_run(&mut self, write: &dyn Fn(&mut Builder, Open, &Part)) {
+    fn rewrite_run(&mut self, write: &dyn Fn(&mut Builder, Open, Packed<'_>) -> usize) {
         let old = &self.parts[self.index];
-        let parts = self.make_parts(&|builder, open| write(builder, open, old), Some(old.serial));
+        let run = old.run().expect("it is no single item");
+        let parts = self.make_parts(&|builder, open| write(builder, open, run), Some(old.label));
         self.parts.splice(self.index..=self.index, parts);
     }
 
@@ -90,9 +93,8 @@ impl Leaf<'_> {
             self.parts.remove(self.index);
             return removed;
         }
-        self.rewrite_run(&|builder, open, part| {
-            let run = part.run().expect("it has several items");
-            write_spliced(builder, open, run, offset..offset + removed, NewItems::NONE);
+        self.rewrite_run(&|builder, open, run| {
+            write_spliced(builder, open, run, offset..offset + removed, NewItems::NONE)
         });
         removed
     }
@@ -105,8 +107,11 @@ impl Leaf<'_> {
                 continue;
             }
             let runs = [first.run(), second.run()];
-            let write = |builder: &mut Builder, _| runs.iter().flatten().for_each(|run| builder.copy(run.items()));
-            let joined = self.make_parts(&write, Some(first.serial));
+            let write = |builder: &mut Builder, _| {
+                runs.iter().flatten().for_each(|run| builder.copy(run.items()));
+                first.count + second.count
+            };
+            let joined = self.make_parts(&write, Some(first.label));
             self.parts.splice(left..left + 2, joined);
         }
     }

@@ -53,7 +53,7 @@ pub(super) fn front<const N: usize>(bytes: &[u8]) -> [u8; N] {
 }
 
 /// The length of the value at the front of `bytes`.
-#[inline]
+#[inline(always)]
 pub(super) fn value_length(bytes: &[u8]) -> usize {
     match bytes[0] {
         tag @ SHORT_STRING.. => 1 + usize::from(tag - SHORT_STRING),
@@ -91,7 +91,7 @@ fn read_integer(bytes: &[u8]) -> i64 {
 }
 
 /// Splits off the item at the front of a body: its name, which is empty in an array, its value, and the rest.
-#[inline]
+#[inline(always)]
 pub(super) fn split_item(kind: Kind, body: &[u8]) -> (&[u8], &[u8], &[u8]) {
     let (name, rest) = match (kind, body[0]) {
         (Kind::Array, _) => body.split_at(0),
@@ -124,6 +124,12 @@ impl<'a> Packed<'a> {
         let mut items = self.items();
         items.take_front(position);
         items
+    }
+
+    /// The bytes of the value at a position. A float without its tag has none.
+    pub(super) fn bytes_at(self, position: usize) -> Option<&'a [u8]> {
+        let items = self.items_from(position);
+        items.floats.is_none().then(|| split_item(items.kind, items.body).1)
     }
 
     /// The position and the value of an object's member.

@@ -13,8 +13,8 @@ const WIDTH_MIN: usize = 4;
 #[derive(Clone, Debug)]
 pub(super) struct Part {
     pub count: usize,
-    /// In an object: not above the serial number of its first member, and above those of all earlier parts.
-    pub serial: i64,
+    /// What a search compares. Labels never fall from one part to the next.
+    pub label: u64,
     pub content: Content,
 }
 
@@ -26,7 +26,7 @@ pub(super) enum Content {
 
 impl Part {
     pub fn new(count: usize, content: Content) -> Self {
-        Self { count, serial: 0, content }
+        Self { count, label: 0, content }
     }
 
     pub fn run(&self) -> Option<Packed<'_>> {
@@ -79,6 +79,8 @@ impl Add for Totals {
 #[derive(Clone, Debug)]
 pub(super) struct Tree {
     totals: Totals,
+    /// That of the first part, so that a search need not fetch the children that it passes.
+    label: u64,
     children: Arc<Children>,
 }
 
@@ -100,7 +102,7 @@ impl Tree {
     }
 
     fn around(children: Children) -> Self {
-        Self { totals: children.totals(), children: Arc::new(children) }
+        Self { totals: children.totals(), label: children.label(), children: Arc::new(children) }
     }
 
     pub fn totals(&self) -> Totals {
@@ -120,15 +122,19 @@ impl Tree {
     }
 
     /// The last part that is not after what is sought, or else the first part; and the position of its first item.
-    pub fn search(&self, is_not_after: &impl Fn(&Part) -> bool) -> (&Part, usize) {
+    /// `is_not_after` decides for the parts whose label is the sought one.
+    pub fn search(&self, label: u64, is_not_after: &dyn Fn(&Part) -> bool) -> (&Part, usize) {
         match &*self.children {
             Children::Parts(parts) => {
-                let index = parts[1..].partition_point(is_not_after);
+                let index = parts[1..]
+                    .partition_point(|part| part.label < label || (part.label == label && is_not_after(part)));
                 (&parts[index], parts[..index].iter().map(|part| part.count).sum())
             }
             Children::Trees(trees) => {
-                let index = trees[1..].partition_point(|tree| is_not_after(tree.first_part()));
-                let (part, position) = trees[index].search(is_not_after);
+                let index = trees[1..].partition_point(|tree| {
+                    tree.label < label || (tree.label == label && is_not_after(tree.first_part()))
+                });
+                let (part, position) = trees[index].search(label, is_not_after);
                 (part, position + trees[..index].iter().map(|tree| tree.totals.items).sum::<usize>())
             }
         }
@@ -161,6 +167,7 @@ impl Tree {
             }
         }
         self.totals = self.children.totals();
+        self.label = self.children.label();
     }
 
     fn fit_root(&mut self) {
@@ -218,6 +225,13 @@ impl Children {
         }
     }
 
+    fn label(&self) -> u64 {
+        match self {
+            Self::Parts(parts) => parts.first().map_or(0, |part| part.label),
+            Self::Trees(trees) => trees.first().map_or(0, |tree| tree.label),
+        }
+    }
+
     /// The index of the child that holds a position, and the position within that child.
     fn locate(&self, mut position: usize) -> (usize, usize) {
         let last = self.width() - 1;
@@ -256,9 +270,9 @@ mod tests {
     use super::*;
     use crate::value::Value;
 
-    fn parts(serials: impl Iterator<Item = i64>) -> Vec<Part> {
+    fn parts(labels: impl Iterator<Item = u64>) -> Vec<Part> {
         let content = Content::Single { name: Box::default(), node: Node::of(Value::Null) };
-        serials.map(|serial| Part { count: 1, serial, content: content.clone() }).collect()
+        labels.map(|label| Part { count: 1, label, content: content.clone() }).collect()
     }
 
     /// Also checks the widths, and that all leaves have one depth.
@@ -270,8 +284,8 @@ mod tests {
         heights[0] + 1
     }
 
-    fn serials(tree: &Tree) -> Vec<i64> {
-        (0..).map_while(|position| tree.part_at(position)).map(|(part, _)| part.serial).collect()
+    fn labels(tree: &Tree) -> Vec<u64> {
+        (0..).map_while(|position| tree.part_at(position)).map(|(part, _)| part.label).collect()
     }
 
     #[test]
@@ -282,15 +296,15 @@ mod tests {
         assert_eq!(height(&tree), 4);
         while model.len() > 1 {
             let position = model.len().pow(2) % 7919 % model.len();
-            let serial = model.remove(position);
-            assert_eq!(tree.search(&|part| part.serial <= serial).1, position);
-            tree.edit(position, &mut |leaf, index, _| assert_eq!(leaf.remove(index).serial, serial));
+            let label = model.remove(position);
+            assert_eq!(tree.search(label, &|_| true).1, position);
+            tree.edit(position, &mut |leaf, index, _| assert_eq!(leaf.remove(index).label, label));
             if model.len() % 500 == 1 {
                 assert!(height(&tree) <= 2 + model.len().ilog(WIDTH_MIN) as usize);
-                assert_eq!(serials(&tree), model);
+                assert_eq!(labels(&tree), model);
             }
         }
         assert_eq!(height(&tree), 1);
-        assert_eq!(serials(&copy), Vec::from_iter(0..5020));
+        assert_eq!(labels(&copy), Vec::from_iter(0..5020));
     }
 }

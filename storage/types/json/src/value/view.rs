@@ -98,9 +98,13 @@ impl<'a> Value<'a> {
             (Self::Array(left), Value::Array(right)) if left.len() == right.len() => {
                 left.values().zip(right.values()).all(|(left, right)| left.equals(right, same_number))
             }
-            (Self::Object(left), Value::Object(right)) if left.len() == right.len() => left
-                .items()
-                .all(|(name, left)| right.find(name).is_some_and(|(_, right)| left.equals(right, same_number))),
+            (Self::Object(left), Value::Object(right)) if left.len() == right.len() => {
+                left.items().zip(right.items()).all(|((name, member), (name_beside, beside))| {
+                    let other =
+                        if name == name_beside { Some(beside) } else { right.find(name).map(|(_, other)| other) };
+                    other.is_some_and(|other| member.equals(other, same_number))
+                })
+            }
             _ => false,
         }
     }
