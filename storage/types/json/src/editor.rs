@@ -9,8 +9,6 @@ use simurgh_protocol::CommandError;
 
 /// Dropping a value of this weight is left to the background.
 const HEAVY_WEIGHT: usize = 64 * 1024;
-/// What one change counts as work. It is low, so that a request can change every value of a document.
-const CHANGE_STEPS: usize = 8;
 /// A document has no more values than weight, so further matches are repetitions. This many are allowed.
 const REPETITIONS_MAX: usize = 4096;
 
@@ -68,7 +66,7 @@ impl<'a> Editor<'a> {
         self.original.get_or_insert_with(|| self.document.clone());
     }
 
-    /// Counts work beside that of paths and changes.
+    /// Counts work beside that of paths.
     pub fn spend(&mut self, steps: usize) -> Result<(), JsonError> {
         self.work.spend(steps)
     }
@@ -146,9 +144,8 @@ impl<'a> Editor<'a> {
         Ok(())
     }
 
-    fn check(&mut self, location: &[usize], change: &Change<'_>) -> Result<(), JsonError> {
+    fn check(&self, location: &[usize], change: &Change<'_>) -> Result<(), JsonError> {
         let added = change.added_weight();
-        self.work.spend(CHANGE_STEPS)?;
         let root = self.root();
         if root.weight() + added > weight_max(self.limits) {
             let replaced = if matches!(change, Change::Replace(_)) { root.at(location).weight() } else { 0 };

@@ -25,8 +25,11 @@
 //! * A write reaches exactly the matches that a read would answer. Inner matches change before outer ones.
 //! * Each part of JSON.MSET sees the parts before it.
 //! * A float keeps its last digit. Members keep their order after a deletion, and several paths of JSON.GET keep theirs.
-//! * An index before the first element matches nothing, and `..[?()]` matches a scalar once.
+//! * An index before the first element matches nothing, `..[?()]` matches a scalar once, and `=~` takes a literal on its left.
 //! * Extra arguments, text after a value, and a malformed value, index or path are always refused. So is the undocumented FORMAT.
+//!
+//! Where older pages of Redis's manual contradict that version, the version counts. So the default path is `.` in RESP3 too, a write
+//! with a legacy path changes every match, and the replies to legacy paths have the recorded shapes.
 //!
 //! Of our own:
 //!

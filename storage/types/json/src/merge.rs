@@ -4,12 +4,13 @@ use crate::editor::Editor;
 use crate::error::JsonError;
 use crate::value::{Builder, Change, Container, Kind, Node, Value};
 
+const FUTILE_SEARCH_STEPS: usize = 8;
+
 /// Merges `patch` into the value at `location`.
 pub(crate) fn merge_at(editor: &mut Editor<'_>, location: &mut Vec<usize>, patch: Value<'_>) -> Result<(), JsonError> {
     let (Some(members), Some(_)) = (patch.object(), editor.root().at(location).object()) else {
         return editor.apply(location, &Change::Replace(without_nulls(patch)));
     };
-    editor.spend(members.len())?;
     members.items().try_for_each(|(name, patch)| merge_member(editor, location, name, patch))
 }
 
@@ -21,7 +22,8 @@ fn merge_member(
 ) -> Result<(), JsonError> {
     let member = editor.root().at(object).object().and_then(|members| members.find(name));
     match (member.map(|(position, _)| position), patch) {
-        (None, Value::Null) => Ok(()),
+        // The sizes of the document before and after bound all other cases.
+        (None, Value::Null) => editor.spend(FUTILE_SEARCH_STEPS),
         (None, _) => editor.apply(object, &Change::Add { name, value: without_nulls(patch) }),
         (Some(position), Value::Null) => editor.apply(object, &Change::Remove(position..position + 1)),
         (Some(position), _) => {

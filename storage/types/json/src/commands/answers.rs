@@ -8,7 +8,7 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{CommandError, Reply};
 
 /// A reply may always have this length.
-const REPLY_BYTES_BASE: usize = 64 << 20;
+const REPLY_BYTES_BASE: usize = 16 << 20;
 /// The further bytes for each byte of the document. Its plain text has less than ten.
 const REPLY_BYTES_PER_WEIGHT: usize = 16;
 

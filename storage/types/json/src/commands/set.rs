@@ -122,7 +122,10 @@ pub fn merge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 }
 
 fn merge_matches(editor: &mut Editor<'_>, path: &Path, patch: &Node) -> Result<bool, CommandError> {
-    let locations = editor.locate(path)?;
+    let mut locations = editor.locate(path)?;
+    // A patch that is applied twice changes nothing more.
+    locations.sort_unstable();
+    locations.dedup();
     if locations.is_empty() {
         return add_member(editor, path, patch);
     }

@@ -57,12 +57,16 @@ impl Patterns {
     }
 }
 
-/// An upper bound: the length, times the numbers in all counted repetitions.
+/// An upper bound. A counted repetition of one character or class adds states, and one of more multiplies them.
 fn estimate_states(pattern: &str) -> usize {
-    let counts = pattern.split('{').skip(1).filter_map(|rest| {
-        rest.split('}').next()?.split(',').filter_map(|count| count.trim().parse::<usize>().ok()).max()
+    let pieces = pattern.split('{');
+    let states = pieces.clone().zip(pieces.skip(1)).fold(pattern.len(), |states, (before, after)| {
+        let counts = after.split('}').next().unwrap_or(after).split(',');
+        let count = counts.filter_map(|count| count.trim().parse::<usize>().ok()).max().unwrap_or(1).max(1);
+        let is_compound = before.trim_end().ends_with([')', '}', '*', '+', '?']);
+        if is_compound { states.saturating_mul(count) } else { states.saturating_add(count) }
     });
-    counts.fold(pattern.len(), |states, count| states.saturating_mul(count.max(1))).min(STATES_MAX)
+    states.min(STATES_MAX)
 }
 
 fn compile(pattern: &str, extent: Extent) -> Result<Option<Regex>, JsonError> {

@@ -6,8 +6,8 @@ use super::terms::Term;
 use crate::error::JsonError;
 use crate::value::{Container, Value};
 
-/// The steps that any request may take. A step is about 10 ns.
-const STEPS_BASE: usize = 1 << 23;
+/// The steps that any request may take. A step is about 20 ns.
+const STEPS_BASE: usize = 1 << 20;
 /// The further steps for each byte of the document. They cover a few passes over all its values.
 const STEPS_PER_WEIGHT: usize = 32;
 /// What a match costs, since it is kept in memory.

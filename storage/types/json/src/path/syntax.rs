@@ -1,4 +1,4 @@
-//! A parsed path.
+//! The parts of a parsed path, and the names of its operators and functions.
 
 use crate::number::Arithmetic;
 use crate::value::Node;

@@ -63,6 +63,12 @@ fn a_path_that_multiplies_its_matches_is_refused() {
 }
 
 #[test]
+fn a_usual_pattern_may_search_a_large_document() {
+    let mut keyspace = Keyspace::with(&array("\"ffffffff-0000-0000-0000-000000000000\"", 3000));
+    assert_eq!(keyspace.get("$[?@=~'^[0-9]{8}-[0-9]{4}-[0-9]{4}-[0-9]{4}-[0-9]{12}$']"), "[]");
+}
+
+#[test]
 fn a_long_or_deep_path_is_refused() {
     let mut keyspace = Keyspace::with(&nested(120));
     assert_eq!(keyspace.get(&".a".repeat(40_000)), "-ERR the path is longer than 64 KiB");
