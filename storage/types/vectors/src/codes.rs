@@ -80,9 +80,11 @@ impl OwnedCode {
     }
 }
 
-/// The length of a vector, or 1 for a vector of zeros. It is summed in order, so that it has the bits that Redis stores.
+/// The length of a vector, or 1 for a vector of zeros. Summed in groups of four, it has the bits that Redis stores.
 pub fn norm_of(vector: &[f32]) -> f32 {
-    let squares: f32 = vector.iter().map(|x| x * x).sum();
+    let (groups, rest) = vector.as_chunks::<4>();
+    let groups = groups.iter().map(|group| group.iter().map(|x| x * x).sum());
+    let squares: f32 = groups.chain(rest.iter().map(|x| x * x)).sum();
     if squares == 0.0 { 1.0 } else { squares.sqrt() }
 }
 

@@ -49,7 +49,7 @@ impl VectorSet {
     #[must_use]
     pub fn similar_steps(&self, args: &Args<'_>) -> Option<usize> {
         let query = SimilarOptions::parse(args).ok()?.query;
-        let width = query.search().width.max(query.search().expansions_max);
+        let width = query.search().visits_max;
         let (met, distances) = if query.scans(self.len()) {
             (self.len(), self.len() * self.distance_steps())
         } else {

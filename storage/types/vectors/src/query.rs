@@ -7,8 +7,8 @@ use crate::graph::{Link, Nearest, NodeId, Search, Target};
 
 /// A walk through the graph meets several times as many nodes as it is wide. A set below that size is compared in full.
 const SCANNED_PER_WIDTH: usize = 4;
-/// Without `FILTER-EF`, a filtered search follows the links of this many nodes for each wanted one.
-const EXPANSIONS_PER_RESULT: usize = 100;
+/// Without `FILTER-EF`, a filtered search visits this many nodes for each wanted one.
+const VISITS_PER_RESULT: usize = 100;
 
 /// The options of a search.
 #[derive(Debug)]
@@ -23,27 +23,28 @@ pub struct Query<'a> {
     pub is_exact: bool,
     /// Only elements whose attributes pass this are returned.
     pub filter: Option<Filter<'a>>,
-    /// `FILTER-EF`.
-    pub expansions_max: Option<usize>,
+    /// `FILTER-EF`: the most elements that a filtered search visits.
+    pub visits_max: Option<usize>,
 }
 
 impl Default for Query<'_> {
     fn default() -> Self {
-        Self { count: 10, width: 100, epsilon: 1.0, is_exact: false, filter: None, expansions_max: None }
+        Self { count: 10, width: 100, epsilon: 1.0, is_exact: false, filter: None, visits_max: None }
     }
 }
 
 impl Query<'_> {
     pub(crate) fn search(&self) -> Search {
-        let expansions_max = self.expansions_max.unwrap_or(self.count.saturating_mul(EXPANSIONS_PER_RESULT));
-        let expansions_max = if self.filter.is_some() { expansions_max } else { 0 };
-        Search { count: self.count, width: self.width.max(self.count), expansions_max }
+        let width = self.width.max(self.count);
+        let usual = self.count.saturating_mul(VISITS_PER_RESULT).max(width);
+        let visits_max = if self.filter.is_some() { self.visits_max.unwrap_or(usual) } else { width };
+        Search { count: self.count, width, visits_max }
     }
 
     /// Whether all elements of a set of this size are compared.
     pub(crate) fn scans(&self, elements: usize) -> bool {
-        let search = self.search();
-        self.is_exact || elements <= search.width.saturating_mul(SCANNED_PER_WIDTH).max(search.expansions_max)
+        let Search { width, visits_max, .. } = self.search();
+        self.is_exact || elements <= width.min(visits_max).saturating_mul(SCANNED_PER_WIDTH).max(visits_max)
     }
 }
 

@@ -119,7 +119,7 @@ fn the_same_commands_give_the_same_bytes_on_every_processor() {
         churn(&mut set, 3, 250);
         xxh3_64(&write(set.freeze()))
     });
-    assert_eq!(hashes, [4379438346005654795, 8956021392257146801, 12544478177355347374]);
+    assert_eq!(hashes, [3206532571090061646, 8956021392257146801, 13079939820347812971]);
 }
 
 #[test]

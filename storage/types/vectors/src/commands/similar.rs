@@ -47,7 +47,7 @@ impl<'a> SimilarOptions<'a> {
         } else if is("FILTER") {
             self.query.filter = Some(Filter::parse(value()?)?);
         } else if is("FILTER-EF") {
-            self.query.expansions_max = Some(integer_in(value()?, 1..=usize::MAX, "ERR invalid FILTER-EF")?);
+            self.query.visits_max = Some(integer_in(value()?, 1..=usize::MAX, "ERR invalid FILTER-EF")?);
         } else if !is("NOTHREAD") {
             // NOTHREAD spares a short search the change of threads. A short search never changes them here.
             return Err(UNKNOWN);

@@ -49,10 +49,10 @@ impl Nearest {
 pub struct Search {
     /// The most nodes to return.
     pub count: usize,
-    /// The search follows the links of at least this many nearest nodes, accepted or not.
+    /// The search visits this many nearest nodes, accepted or not, and then more until it has `count` accepted ones.
     pub width: usize,
-    /// Beyond `width`, it gives up once it has followed the links of this many nodes.
-    pub expansions_max: usize,
+    /// It gives up on arriving at this many nodes.
+    pub visits_max: usize,
 }
 
 /// The state of a walk through one layer.
@@ -122,7 +122,7 @@ impl Graph {
         let Some(start) = self.descend(target, 0) else { return Vec::new() };
         let mut walk = Walk::new(self, target, 0, start);
         let (mut beam, mut accepted) = (Nearest::new(search.width), Nearest::new(search.count));
-        for expansions in 0.. {
+        for visits in 1.. {
             for link in &walk.fresh {
                 let (is_in_beam, may_be_accepted) = (beam.admits(*link), accepted.admits(*link));
                 if is_in_beam {
@@ -135,11 +135,8 @@ impl Graph {
                     Walk::queue(&mut walk.frontier, *link);
                 }
             }
-            let may_go_on = expansions < search.expansions_max;
-            let Some(next) = walk.next().filter(|next| beam.admits(*next) || (may_go_on && accepted.admits(*next)))
-            else {
-                break;
-            };
+            let next = walk.next().filter(|next| beam.admits(*next) || accepted.admits(*next));
+            let Some(next) = next.filter(|_| visits < search.visits_max) else { break };
             walk.expand(next.node);
         }
         accepted.into_sorted()

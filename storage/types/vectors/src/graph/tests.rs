@@ -36,7 +36,7 @@ pub fn check(set: &VectorSet) -> usize {
 fn recall(set: &VectorSet, numbers: &mut Numbers, filter: Option<&str>) -> f64 {
     let query = |is_exact| {
         let filter = filter.map(|text| Filter::parse(text.as_bytes()).unwrap());
-        Query { width: 40, is_exact, filter, expansions_max: Some(600), ..Query::default() }
+        Query { width: 40, is_exact, filter, visits_max: Some(600), ..Query::default() }
     };
     assert!(!query(false).scans(set.len()));
     let hits = (0..40).map(|_| {
