@@ -9,6 +9,8 @@ use crate::graph::{Link, Nearest, NodeId, Search, Target};
 const SCANNED_PER_WIDTH: usize = 4;
 /// Without `FILTER-EF`, a filtered search visits this many nodes for each wanted one.
 const VISITS_PER_RESULT: usize = 100;
+/// A filtered search that ended with its last wanted element would miss some. It goes on to this share of its width.
+const WIDTH_PER_ACCEPTED: usize = 4;
 
 /// The options of a search.
 #[derive(Debug)]
@@ -38,7 +40,7 @@ impl Query<'_> {
         let width = self.width.max(self.count);
         let usual = self.count.saturating_mul(VISITS_PER_RESULT).max(width);
         let visits_max = if self.filter.is_some() { self.visits_max.unwrap_or(usual) } else { width };
-        Search { count: self.count, width, visits_max }
+        Search { count: self.count.max(width / WIDTH_PER_ACCEPTED), width, visits_max }
     }
 
     /// Whether all elements of a set of this size are compared.
