@@ -8,7 +8,7 @@ use simurgh_engines::Error;
 use simurgh_keyspace::cold::{Backlog, LoadError, Need, Tier};
 use simurgh_keyspace::database::Database;
 use simurgh_keyspace::notify::Class;
-use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Origin, ValueNeed, each_key};
+use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Effort, Origin, ValueNeed, each_key};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_values::access::AccessPolicy;
@@ -245,6 +245,7 @@ fn run_journaled(
     key: &Key<'_>,
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
+    let steps = if command.effort() == Effort::ByValue { crate::effort::steps(command, cx, args) } else { 0 };
     cx.effects.captured = Some(Vec::new());
     let result = run(command, cx, args);
     let mut records = cx.effects.captured.take().unwrap_or_default();
@@ -255,6 +256,6 @@ fn run_journaled(
     let name = command.spec().name.split('|').next().unwrap_or_default();
     records.iter_mut().filter(|words| words[0] == args.at(0)).for_each(|words| words[0] = name.into());
     let now_ms = cx.now_ms;
-    cx.database_of(key).cold.iter_mut().for_each(|cold| cold.end_journal(key, now_ms, &records));
+    cx.database_of(key).cold.iter_mut().for_each(|cold| cold.end_journal(key, now_ms, &records, steps));
     result
 }

@@ -178,17 +178,19 @@ impl ColdKeys {
     }
 
     /// Adds the records of that command to the value's journal. A value whose journal has outgrown half of it is written anew.
-    pub fn end_journal(&mut self, key: &Key<'_>, now_ms: i64, records: &[Vec<Vec<u8>>]) {
+    /// So is one whose journal is slow to replay. `steps` is the command's work, or 0 if that follows from its bytes.
+    pub fn end_journal(&mut self, key: &Key<'_>, now_ms: i64, records: &[Vec<Vec<u8>>], steps: usize) {
         self.journaling = None;
         if records.is_empty() {
             return;
         }
         let is_listed = self.changed.contains(key);
         let Some(large) = self.large.get_mut(key.bytes).filter(|_| is_listed) else { return };
+        let before = large.journal.len();
         for words in records {
             journal::append(&mut large.journal, key.bytes, now_ms, words.iter().map(Vec::as_slice));
         }
-        if large.is_outgrown() {
+        if large.is_outgrown() || large.is_slow_to_replay(steps, large.journal.len() - before) {
             self.large.remove(key.bytes);
         }
     }

@@ -44,6 +44,13 @@ impl LargeValue {
             || self.journal.len() > JOURNAL_PART_BYTES_MAX
     }
 
+    /// Whether replaying the journal would take several times as long as loading the rest, if all its commands were like the last.
+    /// That one took `steps`, and has added `bytes`.
+    pub fn is_slow_to_replay(&self, steps: usize, bytes: usize) -> bool {
+        let journal_bytes = self.parts.bytes.saturating_sub(self.parts.base_bytes) + self.journal.len() as u64;
+        journal_bytes.saturating_mul(steps as u64) / bytes.max(1) as u64 > self.parts.base_bytes
+    }
+
     /// Makes the journal a part. Returns the new parts, or `None` if the value must be written whole.
     pub fn seal_journal(&mut self, entry: EntryRef<'_>) -> Option<Vec<Bytes>> {
         stream_notes::append(&mut self.journal, entry);
