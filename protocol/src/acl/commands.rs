@@ -5,8 +5,7 @@ use crate::command::{Categories, Command, CommandFlags, CommandSpec, is_plugin_n
 
 /// Commands of Redis 8.2 and Valkey 9.1 that the command table may lack. Rules about them are kept, so that the files of
 /// those servers load here and can go back.
-const FOREIGN_COMMANDS: &str = "vadd vcard vdim vemb vgetattr vinfo vismember \
-    vlinks vrandmember vrem vsetattr vsim clusterscan cluster|cancelslotmigrations cluster|flushslot \
+const FOREIGN_COMMANDS: &str = "clusterscan cluster|cancelslotmigrations cluster|flushslot \
     cluster|getslotmigrations cluster|migrateslots cluster|syncslots";
 
 const WORDS: usize = Command::COUNT.div_ceil(64);

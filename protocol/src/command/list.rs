@@ -18,7 +18,7 @@ pub fn list(catalog: Catalog<'_>, args: &Args<'_>, reply: &mut Reply) -> Result<
     }
     let value = args.at(4);
     if args.is(3, "MODULE") {
-        names(catalog, |spec| value == b"bf" && spec.categories.intersects(Categories::SKETCHES), reply);
+        names(catalog, |spec| module_of(spec).is_some_and(|module| module.as_bytes() == value), reply);
     } else if args.is(3, "ACLCAT") {
         let category = Categories::named(value);
         names(catalog, |spec| category.is_some_and(|category| spec.categories.contains(category)), reply);
@@ -28,6 +28,14 @@ pub fn list(catalog: Catalog<'_>, args: &Args<'_>, reply: &mut Reply) -> Result<
         return Err(CommandError::Syntax);
     }
     Ok(())
+}
+
+/// The module of Redis that has this command.
+fn module_of(spec: &CommandSpec) -> Option<&'static str> {
+    if spec.categories.intersects(Categories::SKETCHES) {
+        return Some("bf");
+    }
+    (spec.docs.group == "vectorset").then_some(spec.docs.group)
 }
 
 fn names(catalog: Catalog<'_>, wanted: impl Fn(&CommandSpec) -> bool, reply: &mut Reply) {

@@ -17,7 +17,7 @@ const KEYS_MAX: i64 = 16;
 /// The first parts of the names of built-in commands and of Redis's modules.
 const RESERVED: [&str; 9] = ["bf", "cf", "cms", "topk", "tdigest", "json", "ft", "ts", "plugin"];
 /// The names that TYPE gives to other keys.
-const BUILT_IN_TYPES: [&str; 8] = ["none", "string", "list", "set", "zset", "hash", "stream", "array"];
+const BUILT_IN_TYPES: [&str; 9] = ["none", "string", "list", "set", "zset", "hash", "stream", "array", "vectorset"];
 
 static DECLARED: [OnceLock<(PluginDeclaration, &'static CommandSpec)>; PluginCommand::COUNT] =
     [const { OnceLock::new() }; PluginCommand::COUNT];

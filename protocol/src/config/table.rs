@@ -28,7 +28,7 @@ const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 
 const NO_CLUSTER: &str = "see docs/operators/cluster.md for what a cluster does instead";
 const NO_GOSSIP: &str = "nodes agree by Raft and have no gossip; see the group-* directives";
-const NO_TYPE: &str = "this data type is not built yet";
+const BY_EFFORT: &str = "a command leaves its core if it is long, whatever its type";
 const NO_RDMA: &str = "RDMA is not supported";
 const NO_MPTCP: &str = "connections use ordinary TCP";
 const NO_FORK: &str = "there is no child process";
@@ -475,7 +475,7 @@ rows! {
     /// How many entries a node of a stream has.
     StreamNodeMaxEntries => integer("stream-node-max-entries", "100", LONG);
     /// Run vector set commands on one thread.
-    VsetForceSingleThreadedExecution => switch("vset-force-single-threaded-execution", "no").no_meaning(NO_TYPE);
+    VsetForceSingleThreadedExecution => switch("vset-force-single-threaded-execution", "no").no_meaning(BY_EFFORT);
     /// After how many milliseconds a script may be interrupted.
     BusyReplyThreshold => integer("busy-reply-threshold", "5000", LONG).aliases(&["lua-time-limit"]);
     /// The memory that one run of a script or function may take.

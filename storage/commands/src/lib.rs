@@ -33,6 +33,7 @@ pub mod sorted_set;
 pub mod sources;
 pub mod stream;
 pub mod string;
+pub mod vectors;
 pub mod walk;
 mod work_budget;
 

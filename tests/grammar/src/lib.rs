@@ -28,6 +28,7 @@ mod stream;
 mod stream_88;
 mod swarm;
 mod valkey;
+mod vectors;
 mod vocabulary;
 
 pub use swarm::SwarmGenerator;
@@ -184,6 +185,7 @@ const GROUPS_88: &[(u64, Make)] = &[
     (10, |rules| (rules.basic(), Compare::Bytes)),
     (30, CommandGenerator::stream_88),
     (60, CommandGenerator::array),
+    (30, CommandGenerator::vector_set),
 ];
 
 impl CommandGenerator {
@@ -417,7 +419,7 @@ fn is_transaction(name: &[u8]) -> bool {
 
 /// Whether mutating an argument could cause a legitimate difference or a hang. A missing count makes a command pick at
 /// random, Redis truncates a large LSET index, a script may do either, and a changed timeout may never end. A sketch's
-/// command, whose name has a dot, would allocate by a stray number.
+/// command, whose name has a dot, would allocate by a stray number. A vector set's arity errors name it in capitals.
 fn is_delicate(arguments: &RequestWords) -> bool {
     const NAMES: [&[u8]; 15] = [
         b"SPOP",
@@ -440,6 +442,7 @@ fn is_delicate(arguments: &RequestWords) -> bool {
     let begins = |start: &&[u8]| name.starts_with(start);
     NAMES.contains(&name)
         || name.contains(&b'.')
+        || name.starts_with(b"V")
         || [&b"EVAL"[..], b"FCALL", b"BL", b"BRPOP", b"BZ", b"SUBS", b"PSUB", b"SSUB", b"UNSUB", b"PUNSUB", b"SUNSUB"]
             .iter()
             .any(begins)

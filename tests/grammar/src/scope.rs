@@ -16,6 +16,7 @@ pub(crate) enum KeyKind {
     Set,
     SortedSet,
     Stream,
+    VectorSet,
     Sketch(SketchKind),
 }
 

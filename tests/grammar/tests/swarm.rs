@@ -27,6 +27,7 @@ const GROUPS: &[&str] = &[
     "cms",
     "topk",
     "tdigest",
+    "vectorset",
 ];
 
 /// Rows of those groups that the simulator sends by itself, with the reason.

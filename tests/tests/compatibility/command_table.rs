@@ -30,22 +30,6 @@ const OWN: &[(&str, &str)] = &[
 /// Commands that only Redis 8.10 has.
 const NEWEST: &[&str] = &["blmovem", "delex", "digest", "hotkeys", "increx", "lmovem", "sdiffcard", "sunioncard"];
 
-/// Commands of Redis 8.2 or Valkey 9.1 that are not built, with what they wait for. A container stands for its subcommands too.
-const MISSING: &[(&str, &str)] = &[
-    ("vadd", "vector sets"),
-    ("vcard", "vector sets"),
-    ("vdim", "vector sets"),
-    ("vemb", "vector sets"),
-    ("vgetattr", "vector sets"),
-    ("vinfo", "vector sets"),
-    ("vismember", "vector sets"),
-    ("vlinks", "vector sets"),
-    ("vrandmember", "vector sets"),
-    ("vrem", "vector sets"),
-    ("vsetattr", "vector sets"),
-    ("vsim", "vector sets"),
-];
-
 /// Fields of COMMAND INFO or DOCS that differ, with the reason. `name field`.
 const DIFFERENCES: &[(&str, &str)] = &[
     ("bgsave docs arguments", "CANCEL, of Valkey, works too"),
@@ -188,6 +172,11 @@ fn is_of_a_module(name: &str) -> bool {
     name.contains('.')
 }
 
+/// Redis gives these no ACL categories, and says that even the reads update their key.
+fn is_of_vector_sets(name: &str) -> bool {
+    name.starts_with('v')
+}
+
 #[test]
 fn the_sketches_have_the_commands_of_redisbloom() {
     let names = |server: Server| {
@@ -202,9 +191,17 @@ fn the_sketches_have_the_commands_of_redisbloom() {
     assert_eq!(all, ours);
 }
 
-/// Whether a command of Redis or Valkey is known not to be built.
-fn is_missing(name: &str) -> bool {
-    MISSING.iter().any(|(missing, _)| *missing == name || *missing == top(name))
+#[test]
+fn vector_sets_have_the_commands_and_arities_of_redis() {
+    let arities = |server: Server| {
+        let mut table = CommandCatalog::of(&server);
+        let list = table.client.ask(&["COMMAND", "LIST", "FILTERBY", "MODULE", "vectorset"]).expect("a reply");
+        let mut arity = |name: &str| text(&items(&items(&table.client.ask(&["COMMAND", "INFO", name]).unwrap())[0])[1]);
+        items(&list).iter().map(text).map(|name| (name.to_lowercase(), arity(&name))).collect::<BTreeMap<_, _>>()
+    };
+    let ours = arities(start(&[]));
+    assert_eq!(ours, arities(start_program("redis-8.8", &[])));
+    assert!(ours.keys().eq(CommandCatalog::of(&start(&[])).names.iter().filter(|name| is_of_vector_sets(name))));
 }
 
 #[test]
@@ -218,7 +215,10 @@ fn command_info_and_docs_match_redis_and_valkey() {
 
     let (mut wrong, mut met, mut compared) = (Vec::new(), BTreeSet::new(), 0);
     for name in ours.names.clone() {
-        if OWN.iter().any(|(own, _)| *own == name || *own == top(&name)) || is_of_a_module(&name) {
+        if OWN.iter().any(|(own, _)| *own == name || *own == top(&name))
+            || is_of_a_module(&name)
+            || is_of_vector_sets(&name)
+        {
             continue;
         }
         match theirs.iter_mut().find(|table| table.names.contains(&name)) {
@@ -229,8 +229,8 @@ fn command_info_and_docs_match_redis_and_valkey() {
         compared += 1;
     }
     for name in theirs[..2].iter().flat_map(|table| &table.names) {
-        if is_missing(name) == ours.names.contains(name) {
-            wrong.push(format!("{name}: is it built, or in MISSING?"));
+        if !ours.names.contains(name) {
+            wrong.push(format!("{name}: it is not built"));
         }
     }
     let stale = DIFFERENCES.iter().filter(|(known, _)| !met.contains(*known));

@@ -12,3 +12,4 @@ mod overwrites;
 mod pages;
 mod replication;
 mod space;
+mod vectors;

@@ -29,3 +29,4 @@ mod sketches;
 mod streams;
 mod switchover;
 mod tokens;
+mod vectors;

@@ -95,7 +95,7 @@ fn a_full_sync_reaches_caches_and_watchers_and_the_stream_wakes_readers() {
 }
 
 /// Plays a primary for one connection: the handshake, then `bytes`. Returns when the replica has closed it.
-fn serve_once(listener: &TcpListener, bytes: &[u8]) {
+pub fn serve_once(listener: &TcpListener, bytes: &[u8]) {
     let (mut link, _) = listener.accept().unwrap();
     let replies = format!("+PONG\r\n+OK\r\n+OK\r\n+OK\r\n\n+FULLRESYNC {} 100\r\n\n", "a".repeat(40));
     link.write_all(&[replies.as_bytes(), bytes].concat()).unwrap();

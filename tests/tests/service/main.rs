@@ -31,3 +31,4 @@ mod site;
 mod stalls;
 mod statistics;
 mod stock;
+mod vectors_guide;

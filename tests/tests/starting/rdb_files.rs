@@ -71,12 +71,3 @@ fn files_of_the_newest_redis_load_here() {
 fn files_of_valkey_9_1_load_here() {
     from(ORACLES[3]);
 }
-
-#[test]
-fn unsupported_data_is_refused_with_its_name_and_offset() {
-    let theirs = Server::start(&Program::parse(ORACLES[2]).expect("a name"), &[]).expect("it starts");
-    ask(&mut connect(&theirs), &["VADD", "v", "VALUES", "2", "1", "2", "x"]).expect("it has this type");
-    ask(&mut connect(&theirs), &["SAVE"]).expect("it saves");
-    let (good, text) = our_tool(&["check-rdb", &theirs.folder().join("dump.rdb").to_string_lossy()]);
-    assert!(!good && text.contains("the key 'v' has the type vector set") && text.contains("at byte "), "{text}");
-}

@@ -138,6 +138,24 @@ fn arrays_and_sketches_count_their_contents() {
 }
 
 #[test]
+fn vector_sets_count_their_searches() {
+    let wide = "aaaa".repeat(2048);
+    let add = |number| format!("VADD k VALUES 2 {number} 9 e{number} EF 1 SETATTR {{\"n\":{number}}};");
+    let fields = [".n"; 40].join("+");
+    check(
+        &(0..6000).map(add).collect::<String>(),
+        &format!(
+            "VSIM k ELE e1 COUNT 5000; VSIM k ELE e1 FILTER {fields}; VADD k VALUES 2 1 1 x EF 100000; VRANDMEMBER k -50000; \
+             VADD none REDUCE 1024 FP32 {wide} x"
+        ),
+        &format!(
+            "VSIM k ELE e1; VSIM k VALUES 2 1 1 FILTER .n>1 FILTER-EF 50; VADD k VALUES 2 1 1 x; VREM k e1; VRANGE k - + 10; \
+             VRANDMEMBER k 5; VEMB k e1; VLINKS k e1; VADD none FP32 {wide} x"
+        ),
+    );
+}
+
+#[test]
 fn many_arguments_and_large_elements_are_long() {
     let megabyte = "v".repeat(1 << 20);
     check(

@@ -50,8 +50,10 @@ pub(super) fn counted_by_option(request: &mut EstimatedRequest<'_, '_>) -> Optio
 
 pub(super) fn by_value(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let (command, args) = (request.command, request.args);
-    let collection = request.entry(1)?.collection()?;
-    Some(ExtensionValue::of(&collection)?.get().request_steps(command, &args))
+    let Some(entry) = request.entry(1) else {
+        return simurgh_vectors::effort::of_missing_key(command, &args);
+    };
+    Some(ExtensionValue::of(&*entry.collection()?)?.get().request_steps(command, &args))
 }
 
 pub(super) fn keyspace(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {

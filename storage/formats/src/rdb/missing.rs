@@ -11,7 +11,7 @@ use std::fmt;
 const SHOWN_BYTES: usize = 128;
 
 /// The names that people know the types of Redis's modules by.
-const KNOWN_AS: [(&str, &str); 3] = [("ReJSON-RL", "JSON"), ("TSDB-TYPE", "time series"), ("vectorset", "vector set")];
+const KNOWN_AS: [(&str, &str); 2] = [("ReJSON-RL", "JSON"), ("TSDB-TYPE", "time series")];
 
 /// A key whose type this server does not have.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,8 +42,6 @@ impl MissingKey {
             Some(Self::named(key, "ReJSON-RL"))
         } else if begins_with(b"TS.") {
             Some(Self::named(key, "TSDB-TYPE"))
-        } else if ["VADD", "VREM", "VSETATTR"].iter().any(|name| args.is(0, name)) {
-            Some(Self::named(key, "vectorset"))
         } else if args.is(0, "RESTORE") || args.is(0, "RESTORE-ASKING") {
             missing_module(args.get(3)?).map(|module| Self::of_module(key, module))
         } else {

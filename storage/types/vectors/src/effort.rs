@@ -7,6 +7,7 @@ use crate::commands::add::{AddRequest, find_vector};
 use crate::commands::names::range_count;
 use crate::commands::similar::SimilarOptions;
 use simurgh_protocol::Args;
+use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
 
 /// For vectors that are multiplied, and for lists and strings that are copied.
@@ -20,17 +21,29 @@ const DOUBLE_STEPS: usize = 4;
 /// Computing one entry of a matrix, and multiplying by it, take a 16th of a step.
 const MATRIX_ENTRIES_PER_STEP: usize = 16;
 
-/// The steps of a VADD that creates its key.
+/// The steps of a request whose key does not exist: a VADD may have to build a matrix.
 #[must_use]
-pub fn of_creation(args: &Args<'_>) -> Option<usize> {
-    let (reduced, vector) = find_vector(args).ok()?;
+pub fn of_missing_key(command: DataCommand, args: &Args<'_>) -> Option<usize> {
+    let (reduced, vector) = find_vector(args).ok().filter(|_| command == DataCommand::Vadd)?;
     Some(reduced? * vector.dimension / MATRIX_ENTRIES_PER_STEP)
 }
 
 impl VectorSet {
-    /// The steps of a VADD.
-    #[must_use]
-    pub fn add_steps(&self, args: &Args<'_>) -> Option<usize> {
+    #[expect(clippy::wildcard_enum_match_arm, reason = "the commands of other types are refused")]
+    pub(crate) fn steps(&self, command: DataCommand, args: &Args<'_>) -> Option<usize> {
+        match command {
+            DataCommand::Vadd => self.add_steps(args),
+            DataCommand::Vrem => self.removal_steps(args.at(2)),
+            DataCommand::Vsim => self.similar_steps(args),
+            DataCommand::Vrange => self.range_steps(args),
+            DataCommand::Vrandmember => self.sample_steps(args),
+            DataCommand::Vemb => Some(self.vector_steps()),
+            DataCommand::Vlinks => Some(self.links_steps()),
+            _ => None,
+        }
+    }
+
+    fn add_steps(&self, args: &Args<'_>) -> Option<usize> {
         let (reduced, vector) = find_vector(args).ok()?;
         let request = AddRequest::parse(args, reduced, vector).ok()?;
         let removal = self.removal_steps(request.name).unwrap_or(0);
@@ -38,16 +51,12 @@ impl VectorSet {
         Some(self.projection_steps() + self.walk_steps(request.width) + choice + removal)
     }
 
-    /// The steps of removing this element.
-    #[must_use]
-    pub fn removal_steps(&self, name: &[u8]) -> Option<usize> {
+    fn removal_steps(&self, name: &[u8]) -> Option<usize> {
         let links = self.graph.links().of(self.node_of(name)?, 0).len();
         Some(links * links.min(64) / 2 * self.distance_steps() + 2 * self.relink_steps())
     }
 
-    /// The steps of a VSIM.
-    #[must_use]
-    pub fn similar_steps(&self, args: &Args<'_>) -> Option<usize> {
+    fn similar_steps(&self, args: &Args<'_>) -> Option<usize> {
         let query = SimilarOptions::parse(args).ok()?.query;
         let width = query.search().visits_max;
         let (met, distances) = if query.scans(self.len()) {
@@ -61,29 +70,21 @@ impl VectorSet {
         Some(met.saturating_mul(filter as usize).saturating_add(self.projection_steps() + distances + answer))
     }
 
-    /// The steps of a VRANGE.
-    #[must_use]
-    pub fn range_steps(&self, args: &Args<'_>) -> Option<usize> {
+    fn range_steps(&self, args: &Args<'_>) -> Option<usize> {
         Some(range_count(args).ok()?.min(self.len()) * self.name_steps())
     }
 
-    /// The steps of a VRANDMEMBER.
-    #[must_use]
-    pub fn sample_steps(&self, args: &Args<'_>) -> Option<usize> {
+    fn sample_steps(&self, args: &Args<'_>) -> Option<usize> {
         let count = parse_i64(args.get(2)?)?;
         let names = usize::try_from(count).map_or(count.unsigned_abs() as usize, |count| count.min(self.len()));
         Some(names.saturating_mul(LINKED_NODE_STEPS + self.name_steps()))
     }
 
-    /// The steps of a VEMB.
-    #[must_use]
-    pub fn vector_steps(&self) -> usize {
+    fn vector_steps(&self) -> usize {
         self.codes.dimension * DOUBLE_STEPS
     }
 
-    /// The steps of a VLINKS.
-    #[must_use]
-    pub fn links_steps(&self) -> usize {
+    fn links_steps(&self) -> usize {
         self.degree() * (DOUBLE_STEPS + LINKED_NODE_STEPS + self.name_steps())
     }
 

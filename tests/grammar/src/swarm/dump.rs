@@ -21,6 +21,14 @@ const SKETCH: &[u8] = b"HYLL\x01\0\0\0\0\0\0\0\0\0\0\x80\x7f\xfe\x80";
 /// An array with `a` at index 0 and `b` at 5, whose cursor is 1.
 const ARRAY: &[u8] = &[TYPE_ARRAY, 2, 1, 0, 0, 3, 1, b'a', 5, 3, 1, b'b'];
 
+/// Two linked elements of three dimensions, with Q8 and M 4, as Redis 8.8 dumps them.
+const VECTOR_SET: &[u8] = b"\
+    \x07\x81\xbd\xe7\x2d\xa2\xbb\x1e\xb4\x00\x02\x03\x02\x02\x02\x44\x01\x02\x02\x05\x02\x65\x32\x05\x00\
+    \x05\x03\x7f\x00\x00\x02\x07\x02\x02\x02\x80\x01\x00\x00\x00\x02\x01\x02\x08\x02\x01\x02\x81\x3f\x3c\
+    \x1e\xaf\x00\x00\x00\x00\x02\x81\x3f\x80\x00\x00\x3f\x80\x00\x00\x05\x02\x65\x31\x05\x07\x7b\x22\x6e\
+    \x22\x3a\x31\x7d\x05\x03\x2a\x55\x7f\x02\x07\x02\x01\x02\x80\x01\x00\x00\x00\x02\x01\x02\x08\x02\x02\
+    \x02\x81\x3f\x3c\x1e\xaf\x00\x00\x00\x00\x02\x81\x3f\x4d\x41\xb2\x40\x6f\x77\x51\x00";
+
 /// A stream without entries whose last id is 5-0, with the group `g` at 0-0.
 const STREAM: &[u8] = &[TYPE_STREAM, 0, 0, 5, 0, 1, 1, b'g', 0, 0, 0, 0];
 
@@ -36,6 +44,7 @@ pub(super) fn value(kind: KeyKind, field_expiry_ms: Option<i64>) -> Vec<u8> {
         (KeyKind::Stream, _) => STREAM.to_vec(),
         (KeyKind::Hash, None) => with_strings(&[TYPE_HASH, 2], &[b"f", b"1", b"g", b"2"]),
         (KeyKind::Hash, Some(expiry_ms)) => expiring_hash(expiry_ms),
+        (KeyKind::VectorSet, _) => VECTOR_SET.to_vec(),
         (KeyKind::Sketch(kind), _) => sketch(kind).to_vec(),
     })
 }

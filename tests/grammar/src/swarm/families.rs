@@ -1,6 +1,6 @@
 //! The families of commands from which a seed draws its subset.
 
-use crate::scope::KeyKind::{self, Array, Hash, HyperLogLog, List, Set, SortedSet, Stream, String};
+use crate::scope::KeyKind::{self, Array, Hash, HyperLogLog, List, Set, SortedSet, Stream, String, VectorSet};
 use crate::scope::SketchKind::{Bloom, CountMin, Cuckoo, TDigest, TopK};
 use crate::{CommandGenerator, RequestWords};
 use Subject::{AnyKey, Kind};
@@ -68,4 +68,5 @@ pub(super) const FAMILIES: &[Family] = &[
     family(Kind(KeyKind::Sketch(CountMin)), 100, 40, |rules| rules.sketch(CountMin)),
     family(Kind(KeyKind::Sketch(TopK)), 100, 40, |rules| rules.sketch(TopK)),
     family(Kind(KeyKind::Sketch(TDigest)), 100, 40, |rules| rules.sketch(TDigest)),
+    family(Kind(VectorSet), 100, 40, |rules| rules.vector_set().0),
 ];

@@ -27,6 +27,7 @@ impl CommandGenerator {
                 let id: &[u8] = if self.scope().has_clock_ids { b"*" } else { b"5-*" };
                 words(&[b"XADD", &key, id, b"f", &element])
             }
+            KeyKind::VectorSet => self.vector_addition(&key),
             KeyKind::Sketch(kind) => self.new_sketch(kind, &key),
         }
     }

@@ -39,6 +39,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("topk.", &["TOPK.RESERVE K 5", "TOPK.ADD K L"]),
     ("tdigest.", &["TDIGEST.CREATE K", "TDIGEST.ADD K 1 2"]),
     ("array", &["ARSET K 0 L L"]),
+    ("vectorset", &["VADD K VALUES 1 1 0 SETATTR L", "VADD K VALUES 1 -1 L"]),
     ("list", &["RPUSH K L L"]),
     ("set", &["SADD K L 0"]),
     ("hash", &["HSET K 0 L L L"]),
@@ -167,7 +168,7 @@ fn assert_holds(all: &BTreeSet<String>, names: &str) {
 fn no_read_exceeds_the_limits_or_evicts_a_key() {
     let (accepted, cut) = walk("readonly");
     assert!(accepted.len() > 100, "{accepted:?}");
-    assert_holds(&cut, "mget hmget xread srandmember hrandfield zrandmember armget");
+    assert_holds(&cut, "mget hmget xread srandmember hrandfield zrandmember armget vrandmember");
 }
 
 #[test]

@@ -14,6 +14,7 @@ use std::borrow::Cow;
 static FAMILIES: &[&[&ExtensionType]] = &[
     simurgh_arrays::TYPES,
     simurgh_sketches::TYPES,
+    simurgh_vectors::TYPES,
     simurgh_values::plugin::TYPES,
     #[cfg(feature = "fixture")]
     simurgh_values::blob::TYPES,

@@ -16,6 +16,8 @@ mod save;
 
 use crate::VectorSet;
 use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
+use simurgh_protocol::Args;
+use simurgh_protocol::command::DataCommand;
 use xxhash_rust::xxh3::Xxh3;
 
 const HAS_PROJECTION: u64 = 1;
@@ -44,6 +46,10 @@ impl Extension for VectorSet {
 
     fn is_void(&self) -> bool {
         self.is_empty()
+    }
+
+    fn request_steps(&self, command: DataCommand, args: &Args<'_>) -> usize {
+        self.steps(command, args).unwrap_or(0)
     }
 
     /// Leaves out the links and the order of nodes, which differ between Redis and its replica.

@@ -1,4 +1,5 @@
-// A value that the console cannot page through: an array, a sketch, or a plug-in's value. It shows what the server says about it.
+// A value that the console cannot page through: an array, a sketch, a vector set, or a plug-in's value.
+// It shows what the server says about it.
 
 import { pairs } from "../client/resp.js";
 import { el } from "../ui/dom.js";
@@ -13,6 +14,7 @@ const INFO_COMMANDS = new Map([
   ["CMSk-TYPE", "CMS.INFO"],
   ["TopK-TYPE", "TOPK.INFO"],
   ["TDIS-TYPE", "TDIGEST.INFO"],
+  ["vectorset", "VINFO"],
 ]);
 
 /** @param {ViewContext} context @param {import("./editor.js").KeyEditor} editor */
