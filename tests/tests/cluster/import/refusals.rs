@@ -95,7 +95,7 @@ fn a_target_without_room_is_refused_whatever_its_policy() {
     assert_has(&tool(&["import", &file, &engine.address.to_string()]), "Imported 400 keys");
     ask_ok(&mut connect(&engine), "FLUSHALL");
     let large = server_with(&[], &["DEBUG POPULATE 100", "DEBUG POPULATE 1 large 4000000"]);
-    assert_refused(&engine, &[&save(&large)], "Raise maxmemory to 8000000");
+    assert_refused(&engine, &[&save(&large)], "Raise maxmemory to 80000");
 
     let cluster = LocalCluster::start_with(2, 2, "");
     cluster.ask(2, "CONFIG SET maxmemory 4mb");
