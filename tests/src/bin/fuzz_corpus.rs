@@ -15,6 +15,8 @@ const SERVERS: [&str; 5] = ["redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1",
 const BYTES_MAX: usize = 4096;
 /// Version and sum behind a payload.
 const FOOTER: usize = 10;
+/// The type byte and the id of a module's value.
+const MODULE_FRONT: usize = 10;
 
 fn main() -> Result<()> {
     let folder: PathBuf = std::env::args_os().nth(1).context("usage: fuzz_corpus FOLDER")?.into();
@@ -31,7 +33,7 @@ fn main() -> Result<()> {
             count += logs(&server, &format!("{name}-{index}"), &folder)?;
         }
     }
-    count += sketches(&folder)?;
+    count += sketches(&folder)? + vector_sets(&folder)?;
     println!("{count} files");
     if count == 0 { bail!("no server is installed") } else { Ok(()) }
 }
@@ -77,8 +79,6 @@ fn sketches(folder: &Path) -> Result<usize> {
         &["TOPK.RESERVE key 2 2 2 0.9", "TOPK.ADD key a"],
         &["TDIGEST.CREATE key COMPRESSION 1", "TDIGEST.ADD key 1 2 3"],
     ];
-    // The type byte and the id.
-    const FRONT: usize = 10;
     let server = Server::start(&Program::Ours, &[])?;
     let mut client = TestClient::connect(server.address)?;
     let mut count = 0;
@@ -88,8 +88,25 @@ fn sketches(folder: &Path) -> Result<usize> {
             ask(&mut client, &request.split(' ').collect::<Vec<_>>())?;
         }
         let RespValue::Bulk(payload) = ask(&mut client, &["DUMP", "key"])? else { bail!("DUMP gives a string") };
-        let pieces = &payload[FRONT..payload.len() - FOOTER - 1];
+        let pieces = &payload[MODULE_FRONT..payload.len() - FOOTER - 1];
         count += write(folder, "sketch_restore", &format!("ours-{choice}"), &[&[choice], pieces].concat())?;
+    }
+    Ok(count)
+}
+
+/// A small set of each quantization, and a filter with attributes that it reads.
+fn vector_sets(folder: &Path) -> Result<usize> {
+    const FILTER: &[u8] = b"(.n ** 2 > 1 or !.t) and .s in ['a', 2]\0{\"o\":{},\"n\":2,\"t\":[true],\"s\":\"\\u0061\"}";
+    let server = Server::start(&Program::Ours, &[])?;
+    let mut client = TestClient::connect(server.address)?;
+    let mut count = write(folder, "vector_filter", "ours", FILTER)?;
+    for (key, reduce) in [("Q8", ""), ("BIN", ""), ("NOQUANT", "REDUCE 1")] {
+        for number in 0..6 {
+            let request = format!("VADD {key} {reduce} VALUES 2 {number} -2 e{number} {key} M 4 SETATTR a");
+            ask(&mut client, &request.split_whitespace().collect::<Vec<_>>())?;
+        }
+        let RespValue::Bulk(payload) = ask(&mut client, &["DUMP", key])? else { bail!("DUMP gives a string") };
+        count += write(folder, "vector_restore", key, &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?;
     }
     Ok(count)
 }
