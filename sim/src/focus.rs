@@ -107,7 +107,7 @@ fn shows_in_node(mistake: Node) -> &'static str {
         | Node::EarlyWaitAof
         | Node::LateRestore
         | Node::StaleLogWins => "operator",
-        Node::ReadyKeysLeft => "swarm alone shards family:walks",
+        Node::ReadyKeysLeft => "swarm alone shards waiting-consumers family:walks",
         Node::ScriptHidesOutput => "swarm alone small-windows family:users",
         Node::StalePause | Node::StopUsesPause => "swarm alone family:pause",
         Node::LatePromise | Node::UnfinishedWaiter => "swarm alone",
@@ -143,6 +143,7 @@ pub fn narrow_swarm(options: &mut TimelineOptions) {
             ("alone", _) => options.nodes = 1,
             ("chain", _) => options.nodes = 3,
             ("shards", _) => options.shards = 5,
+            ("waiting-consumers", _) => plan.needs_waiting_consumers = true,
             ("small-windows", _) => options.network.window_bytes = 150..301,
             ("cache", _) => {
                 plan.directives.extend([ConfigKey::MaxMemory, ConfigKey::MaxMemoryPolicy]);

@@ -12,6 +12,7 @@ use super::administration::{self, Vocabulary};
 use super::fleet::Fleet;
 use super::habits::Habits;
 use super::marks::{self, MarkReader};
+use super::plan::SwarmPlan;
 use super::repertoire::Repertoire;
 use super::witness::Witness;
 use super::{directives, rows};
@@ -36,12 +37,22 @@ pub struct SwarmClient {
     reader: MarkReader,
 }
 
+/// The data commands of a timeline. Few seeds draw consumers that wait, so a plan that needs them tries further ones.
+fn generator_for(seed: u64, plan: &SwarmPlan) -> SwarmGenerator {
+    let waits = |request: Vec<Vec<u8>>| request[0] == b"XREADGROUP" && request.iter().any(|word| word == b"BLOCK");
+    let suits = |generator: &SwarmGenerator| {
+        let mut sample = generator.clone();
+        !plan.needs_waiting_consumers || (0..30).flat_map(|_| sample.requests(1 << 40)).any(waits)
+    };
+    (0_u64..).map(|attempt| SwarmGenerator::new(seed ^ (attempt << 40))).find(suits).expect("the attempts do not end")
+}
+
 impl SwarmClient {
     pub fn new(fleet: &Arc<Fleet>, kind: &str, index: u64) -> Self {
         let (name, seed) = (format!("{kind}-{index}"), fleet.world.options.seed);
         let mut random = SeededRandom::of(seed, &name);
         let habits = Habits::draw(fleet.plan(), index, &mut random);
-        let mut grammar = SwarmGenerator::new(seed).fork(random.bits());
+        let mut grammar = generator_for(seed, fleet.plan()).fork(random.bits());
         let now_ms = fleet.world.server_clock().ms;
         let repertoire = habits.has_repertoire.then(|| Repertoire::draw(&mut random, || grammar.requests(now_ms)));
         let vocabulary = Vocabulary {

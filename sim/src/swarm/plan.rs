@@ -34,6 +34,8 @@ pub struct SwarmPlan {
     pub marks_one_in: u64,
     /// One unit in so many writes or reads a larger value, as a cache does.
     pub cache_one_in: u64,
+    /// Whether the data commands must include consumers that wait on a stream. Otherwise the seed decides.
+    pub needs_waiting_consumers: bool,
     /// The families of [`administration::FAMILIES`] in use.
     pub families: Vec<&'static str>,
     /// The directives that get other values than their defaults.
@@ -62,6 +64,7 @@ impl SwarmPlan {
             administration_one_in: *random.pick(&[0, 8, 20, 60]),
             marks_one_in: *random.pick(&[0, 2, 2, 4, 4, 8]),
             cache_one_in: *random.pick(if is_cache { &[2, 2, 4] } else { &[0, 0, 10] }),
+            needs_waiting_consumers: false,
             families,
             directives,
             without_groups: BTreeSet::new(),
