@@ -165,7 +165,7 @@ mod tests {
             ("scan 0 type hash match *", "[COUNT count]"),
             ("zadd k ch 1", "member [score member ...]"),
             ("client setname", "connection-name"),
-            ("xread block 0 streams", "key [key ...] ID [ID ...]"),
+            ("xread block 0 streams", "key [key ...] id [id ...]"),
             ("nothing", ""),
         ] {
             assert_eq!(catalog.hint(&split_quoted(line.as_bytes()).unwrap()), expected, "{line}");

@@ -77,7 +77,7 @@ impl<'a> Runner<'a> {
         }
         if Transaction::is_ended_by(words) {
             self.session.transaction = Transaction::Absent;
-            bail!("the transaction was lost with its connection. None of it has run");
+            bail!("the transaction was lost with its connection. None of it has run, unless you interrupted its EXEC");
         }
         bail!("not sent: the connection was lost after MULTI or WATCH. Type DISCARD to go on")
     }

@@ -147,7 +147,8 @@ impl<'a> Shell<'a> {
         let may_hold_secret = match step {
             Step::Send { words, .. } => history::may_hold_secret(words, &editor.catalog),
             Step::Invalid(_) => true,
-            Step::Quit | Step::Clear | Step::Help(_) | Step::Connect(_) => false,
+            Step::Connect(address) => address.host.contains('@'),
+            Step::Quit | Step::Clear | Step::Help(_) => false,
         };
         if !may_hold_secret {
             editor.save(&String::from_utf8_lossy(line));
