@@ -18,12 +18,16 @@ pub(super) const SUMS: &[&str] = &[
 /// Gives a whole reply of RESP3 back.
 const WHOLE_RESP3: &str = "redis.setresp(3) return redis.call(unpack(ARGV))";
 
-/// Whether a reply has sets of statuses. In Lua a status is a table, and a set's members are the keys of one: where a table lies in
-/// memory decides its place among them, in Redis too.
-fn has_set_of_statuses(words: &RequestWords) -> bool {
+/// Whether `script` would answer the command `words` in an order that differs from run to run, in Redis too.
+///
+/// In Lua a status is a table. As a member of a set or a key of a map, its address decides its place.
+pub(super) fn orders_by_address(script: &[u8], words: &RequestWords) -> bool {
     let is = |word: &[u8], name: &str| word.eq_ignore_ascii_case(name.as_bytes());
-    is(&words[0], "COMMAND")
-        && (words.len() < 2 || ["INFO", "GETKEYSANDFLAGS", "DOCS"].iter().any(|name| is(&words[1], name)))
+    let name = words[0].to_ascii_uppercase();
+    let has_set_of_statuses = name == b"COMMAND"
+        && (words.len() < 2 || ["INFO", "GETKEYSANDFLAGS", "DOCS"].iter().any(|name| is(&words[1], name)));
+    let has_map_of_statuses = name.ends_with(b".INFO") || name == b"VINFO";
+    script == WHOLE_RESP3.as_bytes() && (has_set_of_statuses || has_map_of_statuses)
 }
 
 /// What a script gets and says of a reply.
@@ -145,7 +149,7 @@ impl CommandGenerator {
     fn evaluated(&mut self, script: &str, nested: bool) -> (RequestWords, Compare) {
         let (inner, compare) = loop {
             let (inner, compare) = self.inner(nested);
-            if !(script == WHOLE_RESP3 && has_set_of_statuses(&inner)) {
+            if !orders_by_address(script.as_bytes(), &inner) {
                 break (inner, compare);
             }
         };

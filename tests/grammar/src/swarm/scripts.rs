@@ -3,7 +3,7 @@
 use super::families::Subject;
 use super::{SwarmGenerator, dump, is_among};
 use crate::scope::KeyKind;
-use crate::script::{CALL, LIBRARY, LOOKS, PCALL, SUMS};
+use crate::script::{CALL, LIBRARY, LOOKS, PCALL, SUMS, orders_by_address};
 use crate::{RequestWords, words};
 
 /// Runs several commands, each behind the number of its words.
@@ -30,7 +30,11 @@ impl SwarmGenerator {
             }
             _ => return self.script_administration(),
         };
-        let arguments = self.data_command();
+        let mut arguments = self.data_command();
+        // A seed must give the same trace each time.
+        while orders_by_address(&head[1], &arguments) {
+            arguments = self.data_command();
+        }
         self.with_keys(head, arguments)
     }
 
