@@ -58,7 +58,8 @@ fn a_snapshot_is_refused_with_the_key_and_loads_without_it_on_request() {
 
 #[test]
 fn a_log_is_refused_with_the_key_and_loads_without_it_on_request() {
-    let mut theirs = Peer::of("redis-8.8", &format!("--appendonly yes {RENAME}"));
+    // With `everysec`, Redis may answer before it writes, and it is killed here.
+    let mut theirs = Peer::of("redis-8.8", &format!("--appendonly yes --appendfsync always {RENAME}"));
     for request in ["SET before 1", ADD, "SET after 2"] {
         theirs.ask(request);
     }
