@@ -4,7 +4,6 @@
 mod catalog;
 mod connection;
 mod editor;
-mod fields;
 mod format;
 mod handshake;
 mod help;

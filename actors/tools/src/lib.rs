@@ -32,6 +32,7 @@ pub mod print_config;
 mod rebuild_manifest;
 mod redirect;
 mod remote;
+mod reply_fields;
 mod seed;
 pub mod sources;
 mod splice;

@@ -10,6 +10,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
@@ -126,6 +127,11 @@ pub async fn open_stream(url: &ServerUrl, tls: Option<&TlsClient>) -> Result<Net
             })?;
     }
     Ok(stream)
+}
+
+/// Fails if `work` with the server at `place` takes longer than `limit`, as it does on a frozen node.
+pub async fn within<T>(limit: Duration, place: &impl Display, work: impl Future<Output = Result<T>>) -> Result<T> {
+    time::timeout(limit, work).await.map_err(|_| anyhow!("no reply from {place} within {limit:?}"))?
 }
 
 /// What to check if a server closes a new connection.

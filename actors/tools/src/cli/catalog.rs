@@ -1,10 +1,10 @@
 //! The commands that a server has, for completion, hints and `help`.
 
 use super::connection::Connection;
-use super::fields::{entries, items, text_in, value_in};
 use super::screen::harmless;
 use super::syntax::{self, Argument, ArgumentKind};
 use crate::remote::text_of;
+use crate::reply_fields::{entries, field, items_of, text_in};
 use anyhow::Result;
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Catalog as ServerCatalog, Renames, replies};
@@ -45,7 +45,7 @@ impl Catalog {
         let names: Vec<String> = undescribed.map(|(name, _)| name.clone()).collect();
         if !names.is_empty() {
             let rows = connection.ask(&[vec!["COMMAND".into(), "INFO".into()], names.clone()].concat()).await?;
-            for (name, row) in names.into_iter().zip(items(&rows)) {
+            for (name, row) in names.into_iter().zip(items_of(&rows)) {
                 catalog.0.entry(name).and_modify(|help| help.arguments = guess_arguments(row));
             }
         }
@@ -67,7 +67,7 @@ impl Catalog {
                 arguments: arguments_in(docs),
             };
             self.0.insert(one_line(&text_of(name).replace('|', " ").to_uppercase()), help);
-            self.add(value_in(docs, "subcommands"));
+            self.add(field(docs, "subcommands"));
         }
     }
 
@@ -110,11 +110,11 @@ fn one_line(text: &str) -> String {
 }
 
 fn arguments_in(docs: &Value) -> Vec<Argument> {
-    items(value_in(docs, "arguments")).iter().map(argument_of).collect()
+    items_of(field(docs, "arguments")).iter().map(argument_of).collect()
 }
 
 fn argument_of(docs: &Value) -> Argument {
-    let has_flag = |name: &str| items(value_in(docs, "flags")).iter().any(|flag| text_of(flag) == name);
+    let has_flag = |name: &str| items_of(field(docs, "flags")).iter().any(|flag| text_of(flag) == name);
     let text = |name| Some(one_line(&text_in(docs, name))).filter(|text| !text.is_empty());
     Argument {
         name: text("display_text").or_else(|| text("name")).unwrap_or_default(),
@@ -133,7 +133,7 @@ fn argument_of(docs: &Value) -> Argument {
 
 /// `key argument [argument [argument ...]]`, from a row of COMMAND INFO.
 fn guess_arguments(row: &Value) -> Vec<Argument> {
-    let [_, Value::Integer(arity), _, Value::Integer(first_key), Value::Integer(last_key), ..] = items(row) else {
+    let [_, Value::Integer(arity), _, Value::Integer(first_key), Value::Integer(last_key), ..] = items_of(row) else {
         return Vec::new();
     };
     let named = |name: &str| Argument { name: name.into(), ..Argument::default() };

@@ -144,8 +144,3 @@ impl Connection {
         }
     }
 }
-
-/// Fails if `work` takes longer than `limit`, as it does on a frozen node.
-pub async fn within<T>(limit: Duration, place: &Place, work: impl Future<Output = Result<T>>) -> Result<T> {
-    time::timeout(limit, work).await.map_err(|_| anyhow!("no reply from {place} within {limit:?}"))?
-}

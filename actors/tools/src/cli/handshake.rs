@@ -1,10 +1,10 @@
 //! The commands that prepare each new connection: the login, the protocol and the database.
 
 use super::connection::Connection;
-use super::fields::text_in;
 use super::screen;
 use crate::group_view::GroupView;
 use crate::remote::{RemoteInfo, text_of};
+use crate::reply_fields::text_in;
 use crate::url::Login;
 use anyhow::{Result, bail};
 use simurgh_protocol::resp::Protocol;

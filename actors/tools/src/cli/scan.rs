@@ -1,11 +1,11 @@
 //! `--scan`: lists the keys of a node, or of all groups of a cluster.
 
 use super::CliOrder;
-use super::fields::items;
 use super::format::Format;
 use super::runner::Runner;
 use super::session::{Followed, Session};
 use crate::remote::text_of;
+use crate::reply_fields::items_of;
 use anyhow::{Context as _, Result, bail};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
@@ -32,8 +32,8 @@ async fn primaries(session: &mut Session) -> Result<Vec<HostPort>> {
         bail!("{} refused CLUSTER SLOTS: {}", session.place(), String::from_utf8_lossy(text));
     }
     let mut primaries = Vec::new();
-    for range in items(&ranges) {
-        let [host, Value::Integer(port), ..] = items(range).get(2).map(items).unwrap_or_default() else {
+    for range in items_of(&ranges) {
+        let [host, Value::Integer(port), ..] = items_of(range).get(2).map(items_of).unwrap_or_default() else {
             bail!("the reply to CLUSTER SLOTS is malformed");
         };
         let host = Some(text_of(host)).filter(|host| !host.is_empty()).unwrap_or_else(|| session.host());
@@ -60,8 +60,8 @@ async fn scan_node(order: &CliOrder, runner: &mut Runner<'_>) -> Result<()> {
         if let Value::Error(text) = &reply {
             bail!("{} refused SCAN: {}", runner.session.place(), String::from_utf8_lossy(text));
         }
-        let [next, keys] = items(&reply) else { bail!("the reply to SCAN is malformed") };
-        runner.printer.screen.print(lines_of(items(keys), runner.printer.format))?;
+        let [next, keys] = items_of(&reply) else { bail!("the reply to SCAN is malformed") };
+        runner.printer.screen.print(lines_of(items_of(keys), runner.printer.format))?;
         cursor = text_of(next);
         if cursor == "0" {
             return Ok(());

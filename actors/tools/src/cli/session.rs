@@ -4,12 +4,13 @@ mod following;
 
 pub use following::Followed;
 
-use super::connection::{Connection, Dialer, Place, within};
+use super::connection::{Connection, Dialer, Place};
 use super::handshake::{Handshake, NodeKind, expect_success, group_view};
 use super::subscriptions::Subscriptions;
 use super::transaction::Transaction;
 use super::{is_command, request};
 use crate::group_view::GroupView;
+use crate::remote::within;
 use crate::url::Login;
 use anyhow::Result;
 use simurgh_protocol::config::HostPort;

@@ -3,9 +3,9 @@
 
 use super::figures::{counted, ranges_text, size_text};
 use super::inventory::Inventory;
-use super::replies::{field, items_of};
 use super::survey::{Survey, SurveyedGroup};
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
+use crate::reply_fields::{field, items_of};
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
 use std::collections::{BTreeMap, BTreeSet};

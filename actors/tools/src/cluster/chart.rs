@@ -1,10 +1,10 @@
 //! The groups of a cluster with their slots and nodes, as CLUSTER SHARDS shows them.
 
-use super::replies::{field, items_of, number_of, slot_of};
+use super::replies::{number_of, slot_of};
 use crate::group::access::GroupAccess;
-use crate::remote::{Refusal, RemoteServer, text_of};
+use crate::remote::{Refusal, RemoteServer, text_of, within};
+use crate::reply_fields::{field, items_of};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use simurgh_kernel::time;
 use simurgh_protocol::SlotSet;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
@@ -15,8 +15,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Gives up on a node that does not answer simple questions.
 pub async fn promptly<T>(address: &HostPort, questions: impl Future<Output = Result<T>>) -> Result<T> {
-    let answered = time::timeout(ANSWER_TIMEOUT, questions).await;
-    answered.map_err(|_| anyhow!("no reply from {address} within {ANSWER_TIMEOUT:?}"))?
+    within(ANSWER_TIMEOUT, address, questions).await
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,7 +1,8 @@
 //! What a node has, as CLUSTER INVENTORY tells it.
 
-use super::replies::{field, number_of, parse_slots};
+use super::replies::{number_of, parse_slots};
 use crate::remote::{RemoteServer, text_of};
+use crate::reply_fields::field;
 use anyhow::{Context as _, Result};
 use simurgh_protocol::SlotSet;
 use simurgh_protocol::resp::decode::Value;

@@ -1,7 +1,8 @@
 //! The migrations of a group, as CLUSTER GETSLOTMIGRATIONS lists them.
 
-use super::replies::{field, items_of, number_of, parse_slots};
+use super::replies::{number_of, parse_slots};
 use crate::remote::{RemoteServer, text_of};
+use crate::reply_fields::{field, items_of};
 use anyhow::{Context as _, Result};
 use simurgh_protocol::SlotSet;
 use simurgh_protocol::resp::decode::Value;

@@ -1,19 +1,8 @@
-//! Reads the parts of CLUSTER's replies: lists, maps, numbers and ranges of slots.
+//! Reads the parts of CLUSTER's replies: numbers and ranges of slots.
 
 use crate::remote::text_of;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
-
-/// Nothing if the reply is no array.
-pub fn items_of(value: &Value) -> &[Value] {
-    if let Value::Array(items) = value { items } else { &[] }
-}
-
-/// A value in a reply of names and values. Null if it is absent.
-pub fn field<'a>(map: &'a Value, name: &str) -> &'a Value {
-    let pairs = items_of(map).as_chunks().0;
-    pairs.iter().find(|[key, _]| text_of(key) == name).map_or(&Value::Null, |[_, value]| value)
-}
 
 pub fn number_of(value: &Value) -> Option<u64> {
     if let Value::Integer(number) = value { u64::try_from(*number).ok() } else { text_of(value).parse().ok() }

@@ -1,9 +1,10 @@
 //! Which failures a cluster would survive with all its slots served: that of one node, of one machine, or of one zone.
 
 use super::chart::promptly;
-use super::replies::{field, items_of, number_of};
+use super::replies::number_of;
 use crate::group::access::GroupAccess;
 use crate::remote::text_of;
+use crate::reply_fields::{field, items_of};
 use anyhow::Result;
 use simurgh_cluster::group::majority_of;
 use simurgh_protocol::resp::decode::Value;

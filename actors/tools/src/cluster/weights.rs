@@ -2,11 +2,12 @@
 
 use super::figures::size_text;
 use super::plan::SlotWeights;
-use super::replies::{field, items_of, number_of, slot_of};
+use super::replies::{number_of, slot_of};
 use super::survey::{Survey, SurveyedGroup};
 use super::together::together;
 use crate::group::access::GroupAccess;
 use crate::remote::RemoteServer;
+use crate::reply_fields::{field, items_of};
 use anyhow::{Context as _, Result, bail};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;

@@ -3,6 +3,7 @@
 use crate::cluster::chart::{Chart, promptly};
 use crate::group::access::GroupAccess;
 use crate::group_view::GroupView;
+use crate::remote::within;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
@@ -64,8 +65,7 @@ impl TargetLayout {
     pub async fn refresh(&mut self, access: &GroupAccess) -> Result<()> {
         self.nodes.rotate_left(1);
         let address = self.nodes.first().ok_or_else(|| anyhow!("the target names no nodes"))?;
-        let told = time::timeout(PATIENCE, Self::told_by(address, access)).await;
-        let told = told.map_err(|_| anyhow!("no reply from {address} within {PATIENCE:?}"))??;
+        let told = within(PATIENCE, address, Self::told_by(address, access)).await?;
         self.primaries = told.primaries;
         for node in told.nodes {
             if !self.nodes.contains(&node) {

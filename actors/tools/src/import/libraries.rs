@@ -3,9 +3,9 @@
 use super::checks::CheckedPrimary;
 use super::layout::TargetLayout;
 use super::link::{connect_durably, is_passing, printable};
-use crate::cluster::replies::{field, items_of};
 use crate::group::access::GroupAccess;
 use crate::remote::{RemoteServer, text_of};
+use crate::reply_fields::{field, items_of};
 use anyhow::{Result, anyhow, bail, ensure};
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::functions;
