@@ -55,6 +55,9 @@ pub const CATEGORIES: &[&str] = &[
     "cms",
     "topk",
     "tdigest",
+    "json",
+    "search",
+    "timeseries",
 ];
 
 /// The flags that a key spec may carry.

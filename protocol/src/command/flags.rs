@@ -149,6 +149,12 @@ bitflags! {
         const TOPK = 1 << 25;
         /// T-digests.
         const TDIGEST = 1 << 26;
+        /// JSON documents.
+        const JSON = 1 << 27;
+        /// Indexes, their queries, and suggestions.
+        const SEARCH = 1 << 28;
+        /// Time series.
+        const TIMESERIES = 1 << 29;
     }
 }
 
@@ -211,7 +217,7 @@ impl CommandFlags {
 }
 
 impl Categories {
-    const NAMES: [(Categories, &'static str); 27] = [
+    const NAMES: [(Categories, &'static str); 30] = [
         (Categories::KEYSPACE, "@keyspace"),
         (Categories::READ, "@read"),
         (Categories::WRITE, "@write"),
@@ -239,6 +245,9 @@ impl Categories {
         (Categories::CMS, "@cms"),
         (Categories::TOPK, "@topk"),
         (Categories::TDIGEST, "@tdigest"),
+        (Categories::JSON, "@json"),
+        (Categories::SEARCH, "@search"),
+        (Categories::TIMESERIES, "@timeseries"),
     ];
 
     /// The commands that Redis has in its module `bf`.

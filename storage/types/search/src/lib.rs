@@ -1,0 +1,1 @@
+//! Indexes over hashes and JSON documents, and the queries that read them.

@@ -1,0 +1,1 @@
+//! Points and polygons of GEOSHAPE fields, and how they lie to each other.
