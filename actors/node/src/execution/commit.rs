@@ -56,7 +56,8 @@ impl Node {
     /// Updates the memory gauge with the sizes of the `changed` shards. `max` is `maxmemory`.
     #[inline(never)]
     pub(super) fn commit_memory(&self, shards: &mut dyn Shards, changed: ShardSet, max: usize) {
-        changed.iter().for_each(|index| self.store.memory.publish_in_steps(shards.shard(index), max));
+        let memory = &self.store.memory;
+        memory.note_growth(changed.iter().map(|index| memory.publish_in_steps(shards.shard(index), max)).sum());
     }
 
     /// Makes and commits a change of [`Origin::Timer`] to the held shard `index`.

@@ -34,6 +34,8 @@ const READING_KEPT_NS: u64 = 2_000_000;
 const DISCARDED_BYTES_MAX: usize = 256 << 20;
 /// Evicting one step takes about a tenth of a millisecond.
 const STEP_BYTES_MAX: usize = 8 * 1024;
+/// A request that adds more is followed by a new reading.
+const LEAP_BYTES: usize = 256 << 10;
 /// There was no reading without transient memory since the limit was set.
 const NO_CEILING: i64 = i64::MIN;
 
@@ -162,10 +164,18 @@ impl Gauge {
         self.publish_beyond(shard, 0);
     }
 
-    /// Publishes the size of a held shard once it has changed by a step.
+    /// Publishes the size of a held shard once it has changed by a step. Returns by how much the published size has grown.
     #[inline]
-    pub fn publish_in_steps(&self, shard: &Shard, max: usize) {
-        self.publish_beyond(shard, self.step_bytes(max));
+    pub fn publish_in_steps(&self, shard: &Shard, max: usize) -> usize {
+        self.publish_beyond(shard, self.step_bytes(max))
+    }
+
+    /// One request has added so many bytes. A reading from its middle has taken them for `rest`, and must not serve as the ceiling.
+    #[inline]
+    pub fn note_growth(&self, bytes: usize) {
+        if bytes > LEAP_BYTES {
+            self.read_at_ns.store(time::monotonic_ns().wrapping_sub(2 * READING_KEPT_NS), Ordering::Relaxed);
+        }
     }
 
     /// How far a shard may be from its published size under the limit `max`. The sum is one cache line for all cores, so they should
@@ -176,7 +186,7 @@ impl Gauge {
     }
 
     #[inline]
-    fn publish_beyond(&self, shard: &Shard, step: usize) {
+    fn publish_beyond(&self, shard: &Shard, step: usize) -> usize {
         // The tables of one empty database exceed the small limits of the simulator.
         let bytes = if rehearsal::is_on() { shard.content_bytes() } else { shard.bytes() };
         let stock = Stock::of(shard) as u8;
@@ -186,11 +196,13 @@ impl Gauge {
         // Only its holder writes here.
         let published = &self.published[shard.index()];
         let before = published.load(Ordering::Relaxed);
-        if bytes.abs_diff(before) > step {
-            published.store(bytes, Ordering::Relaxed);
-            // The addition wraps to subtract; the total itself never does.
-            self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        if bytes.abs_diff(before) <= step {
+            return 0;
         }
+        published.store(bytes, Ordering::Relaxed);
+        // The addition wraps to subtract; the total itself never does.
+        self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        bytes.saturating_sub(before)
     }
 
     /// A shard's index. Over many calls, each comes in proportion to its published size.
