@@ -196,7 +196,15 @@ pub fn wait_for_info(client: &mut TestClient, name: &str, value: &str) {
 /// Repeats a request until its reply begins with `prefix`.
 #[track_caller]
 pub fn wait_for_reply(client: &mut TestClient, request: &(impl ToRequest + ?Sized), prefix: &str) {
-    wait_until(&format!("the reply {prefix}"), || ask(client, request).starts_with(prefix));
+    let begin = Instant::now();
+    loop {
+        let reply = ask(client, request);
+        if reply.starts_with(prefix) {
+            return;
+        }
+        assert!(begin.elapsed() < TIMEOUT, "timed out waiting for the reply {prefix}. The last one was {reply}");
+        std::thread::sleep(Duration::from_millis(5));
+    }
 }
 
 /// Sends BGSAVE or BGREWRITEAOF and waits until the job has ended, with or without success.
