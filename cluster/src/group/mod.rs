@@ -57,8 +57,8 @@ pub use controller::{
 };
 pub use link::{LinkFrame, LinkReader};
 pub use map::{
-    ClusterMap, GroupRecord, MapChange, Migration, MigrationState, NODES_MAX, SharedTexts, UserChanges, majority_of,
-    users_fit,
+    CATALOG_BYTES_MAX, CATALOG_CONFLICT, ClusterMap, GroupRecord, MapChange, Migration, MigrationState, NODES_MAX,
+    SharedCatalog, SharedTexts, UserChanges, majority_of, users_fit,
 };
 pub use message::{Envelope, LinkReport, NodeLoad};
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};

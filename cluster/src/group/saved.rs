@@ -12,6 +12,7 @@ use super::names::{GroupId, LogEnd, NodeId};
 use super::peers::Memory;
 use super::versions::{ProtocolVersion, VersionRange};
 use super::wire::checksum;
+use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
 
 /// Its path in the data folder.
@@ -37,6 +38,15 @@ pub(super) struct Identity {
     /// That cluster's users, which stay in force until the node has joined again.
     pub former_users: UserChanges,
     pub is_removed: bool,
+    /// Before version 5 the file lacks this, so a restart loses it.
+    pub ended_group: Option<EndedGroup>,
+}
+
+/// What a group had when it ended, because its last node was removed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct EndedGroup {
+    pub slots: SlotSet,
+    pub leftovers: SlotSet,
 }
 
 impl Identity {
@@ -51,6 +61,7 @@ impl Identity {
             former_group: None,
             former_users: UserChanges::new(),
             is_removed: false,
+            ended_group: None,
         }
     }
 }

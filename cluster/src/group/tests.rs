@@ -1,6 +1,8 @@
 //! Controllers on a network without delay, with logs that are only their ends. The simulator tests whole nodes.
 
+mod catalog;
 mod cluster;
+mod forgetting;
 mod frames;
 mod meetings;
 mod mishaps;
@@ -20,8 +22,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 const TICK_MS: u64 = 100;
 /// The versions of three releases in a row.
 const OLD: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V3 };
-const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V4 };
-const LATER: VersionRange = VersionRange { oldest: ProtocolVersion::V4, newest: ProtocolVersion::V4 };
+const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V5 };
+const LATER: VersionRange = VersionRange { oldest: ProtocolVersion::V5, newest: ProtocolVersion::V5 };
+/// A build between the first two.
+const BETWEEN: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V4 };
 
 #[derive(Default)]
 struct TestNode {
@@ -51,6 +55,8 @@ struct TestGroup {
     frames_sent: usize,
     bytes_sent: usize,
     versions_sent: BTreeSet<ProtocolVersion>,
+    /// A node was told to lead while the version in force lacked the new types.
+    has_led_without_new_types: bool,
     /// Why frames were not sent, or connections were closed.
     complaints: BTreeSet<String>,
 }
@@ -196,6 +202,9 @@ impl TestGroup {
     }
 
     fn assign(&mut self, index: usize, assignment: Assignment) {
+        if matches!(assignment.duty, Duty::Lead { .. }) {
+            self.has_led_without_new_types |= !self.view(index).version.has_new_types();
+        }
         let end = self.nodes[index].data.synced;
         match assignment.duty {
             Duty::Promise { epoch } => self.queue.push_back((index, GroupEvent::LogSettled { epoch, end })),

@@ -9,11 +9,18 @@ pub struct ProtocolVersion(pub u8);
 impl ProtocolVersion {
     pub(super) const V3: Self = Self(3);
     pub(super) const V4: Self = Self(4);
+    pub(super) const V5: Self = Self(5);
 
     /// Whether the map notes that the target of a migration has found the slots empty.
     #[must_use]
     pub fn notes_acceptance(self) -> bool {
         self >= Self::V4
+    }
+
+    /// Whether every node can apply and load vector sets, JSON, time series, suggestions and index definitions.
+    #[must_use]
+    pub fn has_new_types(self) -> bool {
+        self >= Self::V5
     }
 }
 
@@ -26,7 +33,7 @@ impl fmt::Display for ProtocolVersion {
 /// The versions that a node knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VersionRange {
-    /// A new group begins with this version.
+    /// A node without a group speaks this version.
     pub oldest: ProtocolVersion,
     /// A group moves to this version once all its nodes know it.
     pub newest: ProtocolVersion,
@@ -34,7 +41,7 @@ pub struct VersionRange {
 
 impl VersionRange {
     /// What a server of this release offers.
-    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V4 };
+    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V5 };
 
     pub(super) fn contains(self, version: ProtocolVersion) -> bool {
         (self.oldest..=self.newest).contains(&version)

@@ -5,17 +5,30 @@
 
 use super::GroupController;
 use crate::group::consensus::{self, AppliedState, ControlLog};
-use crate::group::map::{ClusterMap, GroupRecord, UserChanges};
+use crate::group::map::{ClusterMap, GroupRecord, SharedCatalog, UserChanges};
 use crate::group::message::{Applicant, Expulsion};
 use crate::group::names::{GroupId, Members, NodeAddress, NodeId, is_valid_name};
 use crate::group::node_entry::NodeEntry;
 use crate::group::peers::Peer;
 use crate::group::planner::first_voters;
+use crate::group::saved::EndedGroup;
+use crate::group::versions::ProtocolVersion;
+use bytes::Bytes;
 use simurgh_protocol::SlotSet;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How many addresses a node without `group-peers` keeps, to find its cluster again.
 const KNOWN_ADDRESSES_MAX: usize = 16;
+
+/// What a node takes along into a cluster of its own.
+#[derive(Default)]
+pub(super) struct Heritage {
+    /// Besides those of an earlier group.
+    pub users: UserChanges,
+    pub catalog: Bytes,
+    pub slots: SlotSet,
+    pub leftovers: SlotSet,
+}
 
 impl GroupController {
     fn choose_name(&mut self) {
@@ -43,14 +56,9 @@ impl GroupController {
         }
         let obstacle = match self.offered_cluster() {
             _ if self.nodes_file.is_some() => self.try_to_adopt(false).err(),
-            _ if self.begins_alone() && self.identity.former_cluster.is_none() => self
-                .found_alone(
-                    self.settings.bound_host.clone(),
-                    UserChanges::new(),
-                    SlotSet::default(),
-                    SlotSet::default(),
-                )
-                .err(),
+            _ if self.begins_alone() && self.identity.former_cluster.is_none() => {
+                self.found_alone(self.settings.bound_host.clone(), Heritage::default()).err()
+            }
             Some(group) => self.check_joining(group).err(),
             None if self.former.is_some() && self.settings.is_sharded => Some(self.awaited_for_recovery()),
             None => self.try_to_form().err(),
@@ -170,6 +178,7 @@ impl GroupController {
         let nodes: BTreeMap<NodeId, NodeEntry> =
             roster.iter().map(|node| (*node, peer_of(node).beacon.node.clone())).collect();
         check_founders(&nodes, &holders)?;
+        let version = first_version(roster.iter().map(peer_of), holders.first().map(peer_of))?;
         let founder = holders.first().or(roster.iter().min_by_key(|node| &nodes[*node].name));
         if founder == Some(&self.identity.id) {
             let (mut nodes, id) = (nodes, GroupId::from_random(self.draw()));
@@ -178,36 +187,49 @@ impl GroupController {
             let map = ClusterMap::of_roster(id, &listed, holders.first().copied(), self.settings.groups_wanted)?;
             let what = if map.groups.len() > 1 { "cluster" } else { "group" };
             self.inform(format!("A new {what} of {} nodes is formed", roster.len()));
-            self.found(map);
+            self.found(map, version);
         }
         Ok(())
     }
 
-    /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group.
+    /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group, and the catalog.
     pub(super) fn found_anew(&mut self, host: String, users: UserChanges, expects_slots: bool) -> Result<(), String> {
-        let map = self.last_state().map(|applied| &applied.map).filter(|_| self.settings.is_cluster);
-        let known = map.zip(self.group().or(self.identity.former_group));
-        // Keys that were arriving are leftovers only if their migration cannot have finished since. Only its target can tell.
-        let is_target = self.record().and_then(GroupRecord::current_reign).is_some_and(|reign| reign.run == self.run);
-        let own = known.and_then(|(map, id)| {
-            let group = map.groups.get(&id)?;
-            let leftovers = if is_target && !expects_slots { map.copied_slots(id) } else { group.leftovers.clone() };
-            Some((group.slots.clone(), leftovers))
-        });
+        let own = self.last_slots(expects_slots);
         let own = own.or_else(|| Some((self.nodes_file.as_ref()?.own_slots(), SlotSet::default())));
         let unknown = if self.settings.is_sharded { SlotSet::default() } else { SlotSet::all() };
         let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));
-        self.found_alone(host, users, slots, leftovers)
+        let catalog = self.last_state().map(|applied| applied.map.catalog.bytes.clone()).unwrap_or_default();
+        self.found_alone(host, Heritage { users, catalog, slots, leftovers })
+    }
+
+    /// In cluster mode: the slots and the leftovers of this node's group, as it has last known them.
+    fn last_slots(&self, expects_slots: bool) -> Option<(SlotSet, SlotSet)> {
+        let map = &self.last_state().filter(|_| self.settings.is_cluster)?.map;
+        let id = self.group().or(self.identity.former_group)?;
+        let Some(group) = map.groups.get(&id) else {
+            let ended = self.identity.ended_group.as_ref()?;
+            return Some((ended.slots.without(&map.assigned_slots()), ended.leftovers.clone()));
+        };
+        // Keys that were arriving are leftovers only if their migration cannot have finished since. Only its target can tell.
+        let is_target = self.record().and_then(GroupRecord::current_reign).is_some_and(|reign| reign.run == self.run);
+        let leftovers = if is_target && !expects_slots { map.copied_slots(id) } else { group.leftovers.clone() };
+        Some((group.slots.clone(), leftovers))
+    }
+
+    /// A node may still apply the entry that removes it. If its group ends with it, the map no longer says whose keys it has.
+    pub(super) fn note_end_of_group(&mut self) {
+        let Some((map, id)) = self.map().zip(self.group()) else { return };
+        let before = self.routes.map.as_ref().and_then(|(_, earlier)| earlier.groups.get(&id));
+        if let Some(group) = before.filter(|_| !map.groups.contains_key(&id)) {
+            let ended = EndedGroup { slots: group.slots.clone(), leftovers: group.leftovers.clone() };
+            self.identity.ended_group = Some(ended);
+            self.must_save = true;
+        }
     }
 
     /// Becomes the primary and the only node of a new cluster.
-    pub(super) fn found_alone(
-        &mut self,
-        host: String,
-        users: UserChanges,
-        slots: SlotSet,
-        leftovers: SlotSet,
-    ) -> Result<(), String> {
+    pub(super) fn found_alone(&mut self, host: String, heritage: Heritage) -> Result<(), String> {
+        let Heritage { users, catalog, slots, leftovers } = heritage;
         if self.settings.is_arbiter {
             return Err("an arbiter has no data. Use a node that has".to_owned());
         }
@@ -224,18 +246,20 @@ impl GroupController {
         let (id, entry) = (GroupId::from_random(self.draw()), self.entry_at(name, address));
         let mut map = ClusterMap::of_one(id, self.identity.id, entry, self.run, slots, leftovers);
         map.users = users.into_iter().chain(self.users.clone()).collect();
+        if !catalog.is_empty() {
+            map.catalog = SharedCatalog::at(map.first_index(), catalog);
+        }
         self.inform(format!(
             "This node is now the only member of a new {}",
             if self.settings.is_cluster { "cluster" } else { "group" }
         ));
-        self.found(map);
+        self.found(map, self.settings.versions.newest);
         Ok(())
     }
 
-    fn found(&mut self, map: ClusterMap) {
+    fn found(&mut self, map: ClusterMap, version: ProtocolVersion) {
         let voters = first_voters(&map, self.identity.id);
         let learners = map.nodes.keys().copied().filter(|node| !voters.contains(node)).collect();
-        let version = self.settings.versions.oldest;
         self.enter(AppliedState { index: map.first_index(), term: 1, voters, learners, map, version });
     }
 
@@ -257,6 +281,7 @@ impl GroupController {
         self.obstacle = None;
         self.refusal = None;
         self.former = None;
+        self.identity.ended_group = None;
         self.must_save = true;
         (self.promise, self.resigned, self.handover) = (None, None, None);
         if let Some(file) = self.nodes_file.take() {
@@ -331,6 +356,24 @@ impl GroupController {
         (self.promise, self.resigned, self.handover) = (None, None, None);
         self.must_save = true;
     }
+}
+
+/// The newest version that all founders know. A group that began with an older one would refuse the new types for a moment.
+fn first_version<'a>(
+    founders: impl Iterator<Item = &'a Peer>,
+    holder: Option<&Peer>,
+) -> Result<ProtocolVersion, String> {
+    let oldest = founders.min_by_key(|peer| peer.newest_version).expect("this node is among them");
+    // No write would commit if the others could not load the first copy.
+    if let Some(holder) =
+        holder.filter(|it| it.newest_version.has_new_types() && !oldest.newest_version.has_new_types())
+    {
+        let (holder, oldest) = (&holder.beacon.node.name, &oldest.beacon.node.name);
+        return Err(format!(
+            "{holder} has keys, and {oldest} runs an older release that may lack their types. Upgrade that node"
+        ));
+    }
+    Ok(oldest.newest_version)
 }
 
 fn check_founders(nodes: &BTreeMap<NodeId, NodeEntry>, holders: &Members) -> Result<(), String> {

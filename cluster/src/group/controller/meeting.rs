@@ -4,8 +4,9 @@
 //! single nodes the lower cluster id applies, so that applications form no circle. An applicant admits nobody. An empty cluster
 //! joins another node by node, as `merging` describes.
 
+use super::joining::Heritage;
 use super::{GroupAction, GroupController};
-use crate::group::map::{MapChange, UserChanges};
+use crate::group::map::MapChange;
 use crate::group::message::{Applicant, Beacon, Message};
 use crate::group::names::{GroupId, NodeAddress, NodeId};
 use crate::group::peers::Peer;
@@ -256,8 +257,8 @@ impl GroupController {
         (self.identity.name, self.meetings.host) = (None, None);
         self.meetings.met_until_ms.clear();
         self.abandon_requests();
-        let outcome =
-            self.found_alone(self.settings.bound_host.clone(), UserChanges::new(), SlotSet::default(), SlotSet::all());
+        let heritage = Heritage { leftovers: SlotSet::all(), ..Heritage::default() };
+        let outcome = self.found_alone(self.settings.bound_host.clone(), heritage);
         self.answer(ticket, outcome);
     }
 

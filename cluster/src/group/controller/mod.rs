@@ -395,6 +395,7 @@ impl GroupController {
 
     /// Passes on what has changed in the map.
     fn follow_map(&mut self) {
+        self.note_end_of_group();
         self.notice_own_departure();
         self.answer_requests();
         self.note_epochs();

@@ -106,7 +106,8 @@ impl GroupController {
 
     /// Sends the first request to the leader, and again at each tick. An applicant waits, because its slots are on their way.
     pub(super) fn advance_requests(&mut self, is_tick: bool) {
-        if self.requests.front().is_some_and(|first| self.awaits_voters(first)) {
+        let must_stay = |first: &PendingRequest| self.awaits_voters(first) || self.is_too_new(&first.changes);
+        if self.requests.front().is_some_and(must_stay) {
             return;
         }
         if self.requests.front().is_some_and(|first| first.changes.iter().any(|it| self.overrides_majority(it))) {
@@ -129,6 +130,9 @@ impl GroupController {
     /// Takes the request of another node, which sends it again at each tick. A repeat is dropped while the first may be on its
     /// way, because every node would sync each copy.
     pub(super) fn gather_request(&mut self, by: NodeId, number: RequestNumber, changes: Vec<MapChange>) {
+        if self.is_too_new(&changes) {
+            return;
+        }
         let is_decided = self.map().is_some_and(|map| map.outcome_of(by, number).is_some());
         let Some(raft) = self.raft.as_ref().filter(|raft| raft.leader() == Some(self.identity.id)) else { return };
         self.proposed.retain(|node, _| raft.log().applied.map.nodes.contains_key(node));
@@ -155,6 +159,12 @@ impl GroupController {
         wait_ms(timeouts * self.settings.timeout_ms, self.settings.is_cluster)
     }
 
+    /// Whether the changes must stay out of the log, which an older node could not read then. This is asked just before they are sent,
+    /// because a single node may join older nodes while its request waits.
+    fn is_too_new(&self, changes: &[MapChange]) -> bool {
+        MapChange::check_version(changes, self.version_in_force()).is_err()
+    }
+
     /// Whether the request has taken a node out of the map, and Raft may still need that node's vote to let it go.
     fn awaits_voters(&self, request: &PendingRequest) -> bool {
         let applied = self.raft.as_ref().filter(|_| !self.identity.is_removed).map(|raft| &raft.log().applied);
@@ -175,6 +185,9 @@ impl GroupController {
                     && (self.identity.is_removed || map.is_some_and(|map| !map.nodes.contains_key(&id))) =>
                 {
                     Ok(())
+                }
+                None if self.is_too_new(&first.changes) => {
+                    MapChange::check_version(&first.changes, self.version_in_force())
                 }
                 None if self.now_ms >= first.until_ms => Err(format!(
                     "no majority of the {} has confirmed the change within {} ms. It may still take effect",

@@ -2,6 +2,7 @@
 
 use crate::group::names::{GroupId, NodeId};
 use crate::group::versions::ProtocolVersion;
+use bytes::Bytes;
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -108,6 +109,7 @@ leaves! {
     usize => u64, |count| *count as u64, |count| count.try_into().ok();
     String => String, |text| text.clone(), Some;
     Vec<u8> => Vec<u8>, |bytes| bytes.clone(), Some;
+    Bytes => Vec<u8>, |bytes| bytes.to_vec(), |bytes| Some(bytes.into());
     NodeId => u64, |id| id.0, |id| Some(NodeId(id));
     GroupId => u64, |id| id.0, |id| Some(GroupId(id));
     ProtocolVersion => u8, |version| version.0, |number| Some(ProtocolVersion(number));

@@ -8,13 +8,14 @@
 //! | --- | --- |
 //! | `frozen` | the conversion to the working types and back |
 //! | `version3` | the types of 0.3.0, which never change |
-//! | `version4` | the types of 0.4.0, which never change once that is released |
+//! | `version4`, `version5` | the types of 0.4.0, which never change once that is released |
 //! | `first_state` | version 1 of the file, which is only read |
 
 mod first_state;
 mod frozen;
 mod version3;
 mod version4;
+mod version5;
 
 /// The working types, under the names of their frozen forms.
 mod working {
@@ -24,13 +25,13 @@ mod working {
     };
     pub(super) use crate::group::map::{
         Arrival, ClusterMap, Election, GroupRecord, MapChange, MapEntry, Migration, MigrationState, Reign,
-        RequestNumber, RequestOutcome,
+        RequestNumber, RequestOutcome, SharedCatalog,
     };
     pub(super) use crate::group::message::{Applicant, Beacon, Envelope, Expulsion, LinkReport, Message, NodeLoad};
     pub(super) use crate::group::names::{LogEnd, NodeAddress};
     pub(super) use crate::group::node_entry::{Announced, NodeEntry};
     pub(super) use crate::group::peers::Memory;
-    pub(super) use crate::group::saved::{Identity, SavedState};
+    pub(super) use crate::group::saved::{EndedGroup, Identity, SavedState};
 
     pub(super) type OpenSlot = crate::ownership::OpenSlot<crate::group::names::GroupId>;
 }
@@ -39,7 +40,7 @@ use super::versions::ProtocolVersion;
 use frozen::Frozen;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use version4 as newest;
+use version5 as newest;
 use working::{AppliedState, Envelope, Payload, SavedState};
 
 pub(super) use first_state::decode_first_state;
@@ -69,6 +70,12 @@ pub(super) static FORMATS: &[Format] = &[
         state_version: 3,
         message: Codec::of::<version4::Envelope>(),
         state: Codec::of::<version4::SavedState>(),
+    },
+    Format {
+        version: ProtocolVersion::V5,
+        state_version: 4,
+        message: Codec::of::<version5::Envelope>(),
+        state: Codec::of::<version5::SavedState>(),
     },
 ];
 

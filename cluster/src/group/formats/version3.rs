@@ -114,6 +114,8 @@ frozen! {
         former_group: Option<GroupId>,
         former_users: SharedTexts,
         is_removed: bool,
+    } omits {
+        ended_group: None,
     };
 
     struct Memory {
@@ -233,6 +235,8 @@ frozen! {
         RequireNoSlots(node: NodeId),
     } lacks {
         AcceptMigration,
+        SetCatalog,
+        NoteFlushed,
     };
 }
 
@@ -250,6 +254,8 @@ frozen! {
         users_changed_at: Pairs<Vec<u8>, u64>,
         libraries: SharedTexts,
         requests: Pairs<NodeId, RequestOutcome>,
+    } requires {
+        catalog: working::SharedCatalog::default(),
     };
 
     struct GroupRecord {

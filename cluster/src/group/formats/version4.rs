@@ -187,6 +187,9 @@ frozen! {
         RequireEpoch(number: u64),
         RequireNoSlots(node: NodeId),
         AcceptMigration(number: u64),
+    } lacks {
+        SetCatalog,
+        NoteFlushed,
     };
 
     struct ClusterMap {
@@ -201,6 +204,8 @@ frozen! {
         users_changed_at: Pairs<Vec<u8>, u64>,
         libraries: SharedTexts,
         requests: Pairs<NodeId, RequestOutcome>,
+    } requires {
+        catalog: working::SharedCatalog::default(),
     };
 
     struct Migration {

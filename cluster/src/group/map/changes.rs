@@ -1,9 +1,11 @@
 //! The changes that nodes and operators ask for. Each is checked when it is applied, so it never rests on an old map.
 
+use super::catalog::check_catalog;
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, NodeId};
 use crate::group::versions::{ProtocolVersion, VersionRange};
 use crate::ownership::OpenSlot;
+use bytes::Bytes;
 use simurgh_protocol::{HashSlot, SlotSet, planted};
 use std::collections::BTreeMap;
 
@@ -99,6 +101,10 @@ pub enum MapChange {
     SetUsers { changes: UserChanges, seen: u64 },
     /// Changes the function libraries that all groups have.
     SetLibraries(SharedTexts),
+    /// Replaces the catalog's bytes if its id is still `seen`. Otherwise the refusal is [`CATALOG_CONFLICT`](super::CATALOG_CONFLICT).
+    SetCatalog { bytes: Bytes, seen: u64 },
+    /// The group has flushed its keys while the catalog had the id `seen`. The last group with slots to say so empties the catalog.
+    NoteFlushed { seen: u64 },
     /// Refuses the request if this epoch is over. A former primary does not know which keys its group has.
     RequireEpoch(u64),
     /// Refuses the request if the group of this node has slots.
@@ -111,7 +117,21 @@ impl MapChange {
         if let Self::SetUsers { changes, .. } = self {
             return check_users(changes).err();
         }
+        if let Self::SetCatalog { bytes, .. } = self {
+            return check_catalog(bytes).err();
+        }
         if let Self::SetLibraries(changes) = self { check_libraries(changes).err() } else { None }
+    }
+
+    /// Refuses changes that some node may be unable to read while `version` is in force.
+    pub(in crate::group) fn check_version(changes: &[Self], version: ProtocolVersion) -> Result<(), Refusal> {
+        let is_about_catalog = |change: &Self| matches!(change, Self::SetCatalog { .. } | Self::NoteFlushed { .. });
+        if version < ProtocolVersion::V5 && changes.iter().any(is_about_catalog) {
+            return Err(
+                "some nodes may run a release without indexes. Finish the upgrade of all nodes first".to_owned()
+            );
+        }
+        Ok(())
     }
 
     pub(super) fn are_valid(changes: &[Self]) -> bool {
@@ -166,6 +186,7 @@ impl ClusterMap {
         if !MapChange::are_valid(changes) {
             return Err(format!("at most {CHANGES_MAX} changes of the cluster can be made at once"));
         }
+        MapChange::check_version(changes, version)?;
         let mut map = self.clone();
         changes.iter().try_for_each(|change| map.change(index, version, by, change))?;
         Ok(map)
@@ -217,6 +238,11 @@ impl ClusterMap {
             MapChange::Elect { accepts_loss } => self.elect(index, by, *accepts_loss),
             MapChange::SetUsers { changes, seen } => self.set_users(index, changes, *seen),
             MapChange::SetLibraries(changes) => self.set_libraries(changes),
+            MapChange::SetCatalog { bytes, seen } => self.set_catalog(index, bytes, *seen),
+            MapChange::NoteFlushed { seen } => {
+                self.note_flushed(index, own, *seen);
+                Ok(())
+            }
             MapChange::RequireEpoch(epoch) => self.require_epoch(*epoch),
             MapChange::RequireNoSlots(node) => match self.group_of(*node) {
                 Some((_, group)) if !group.slots.is_empty() => Err("that node has got slots meanwhile".to_owned()),

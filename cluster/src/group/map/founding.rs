@@ -1,6 +1,6 @@
 //! The first map of a cluster.
 
-use super::{ClusterMap, Election, GROUP_NODES_MAX, GroupRecord, Refusal, SharedTexts, UserChanges};
+use super::{ClusterMap, Election, GROUP_NODES_MAX, GroupRecord, Refusal, SharedCatalog, SharedTexts, UserChanges};
 use crate::group::names::{GroupId, Members, NodeId, mix};
 use crate::group::node_entry::NodeEntry;
 use simurgh_protocol::SlotSet;
@@ -23,6 +23,7 @@ impl ClusterMap {
             users: UserChanges::new(),
             users_changed_at: BTreeMap::new(),
             libraries: SharedTexts::new(),
+            catalog: SharedCatalog::default(),
             requests: BTreeMap::new(),
         }
     }

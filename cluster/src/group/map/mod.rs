@@ -10,8 +10,10 @@
 //! | `nodes` | nodes that come, go, or change their group |
 //! | `slots` | owners, and slots that move key by key |
 //! | `migrations` | slots that move atomically |
+//! | `catalog` | the definitions of indexes |
 //! | `founding`, `recovery` | the first map; the one after the loss of the majority |
 
+mod catalog;
 mod changes;
 mod founding;
 mod migrations;
@@ -20,6 +22,7 @@ mod record;
 mod recovery;
 mod slots;
 
+pub use catalog::{CATALOG_BYTES_MAX, CATALOG_CONFLICT, SharedCatalog};
 pub use changes::{MapChange, SharedTexts, UserChanges, users_fit};
 pub(super) use changes::{RequestNumber, RequestOutcome};
 pub use migrations::{Migration, MigrationState};
@@ -119,6 +122,8 @@ pub struct ClusterMap {
     pub users_changed_at: BTreeMap<Vec<u8>, u64>,
     /// The function libraries that all groups have.
     pub libraries: SharedTexts,
+    /// The definitions of indexes that all groups have.
+    pub catalog: SharedCatalog,
     /// Each node's last request that was applied.
     pub(in crate::group) requests: BTreeMap<NodeId, RequestOutcome>,
 }
@@ -135,6 +140,7 @@ impl ClusterMap {
             && self.groups.iter().all(is_at_home)
             && self.groups.values().map(|group| group.nodes.len()).sum::<usize>() == self.nodes.len()
             && owned == self.assigned_slots().len()
+            && self.catalog.bytes.len() <= CATALOG_BYTES_MAX
     }
 
     /// The group of a node.

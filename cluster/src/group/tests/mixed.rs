@@ -8,21 +8,21 @@ impl TestGroup {
         Self { nodes, ..Self::default() }
     }
 
-    fn formed_of(releases: &[VersionRange]) -> Self {
+    pub(super) fn formed_of(releases: &[VersionRange]) -> Self {
         let mut group = Self::of(releases);
         group.start_all();
         group.until_whole();
         group
     }
 
-    fn restart_as(&mut self, node: usize, versions: VersionRange) {
+    pub(super) fn restart_as(&mut self, node: usize, versions: VersionRange) {
         self.nodes[node].versions = versions;
         self.start(node);
         self.run(3000);
     }
 
     #[track_caller]
-    fn assert_old_nodes_understand_all(&self) {
+    pub(super) fn assert_old_nodes_understand_all(&self) {
         assert_eq!(self.versions_sent, [OLD.newest].into());
         for node in &self.nodes {
             SavedState::decode_up_to(node.file.as_ref().unwrap(), OLD.newest).unwrap();
@@ -51,7 +51,7 @@ fn the_old_version_is_spoken_and_stored_until_the_last_node_has_moved() {
         group.until_whole();
         group.assert_old_nodes_understand_all();
     }
-    assert_eq!(group.view(1).describe().matches("ready for protocol 4").count(), 2);
+    assert_eq!(group.view(1).describe().matches("ready for protocol 5").count(), 2);
     group.restart_as(0, NEW);
     group.until_whole();
     group.assert_raised();
@@ -124,7 +124,7 @@ fn an_old_single_node_admits_a_new_one_or_is_told_to_upgrade() {
         pair.order(0, Order::Meet(address_of(1)))
     });
     outcomes.sort();
-    assert!(matches!(&outcomes, [Ok(()), Err(reason)] if reason.contains("lacks version 4")), "{outcomes:?}");
+    assert!(matches!(&outcomes, [Ok(()), Err(reason)] if reason.contains("lacks version 5")), "{outcomes:?}");
 }
 
 #[test]
@@ -140,4 +140,46 @@ fn a_cluster_whose_nodes_do_not_all_hear_each_other_waits_for_its_last_node() {
     cluster.restart_as(0, NEW);
     cluster.until_whole();
     cluster.assert_raised();
+}
+
+#[test]
+fn a_group_moves_through_each_version_that_all_its_nodes_know() {
+    let mut group = TestGroup::formed_of(&[OLD, BETWEEN, NEW]);
+    assert_eq!(group.view(2).version, OLD.newest);
+    group.restart_as(0, NEW);
+    group.until_whole();
+    assert_eq!(group.view(2).version, BETWEEN.newest);
+    assert_eq!(group.versions_sent.last(), Some(&BETWEEN.newest));
+    group.restart_as(1, NEW);
+    group.until_whole();
+    group.assert_raised();
+    assert_eq!(group.complaints, [].into());
+}
+
+#[test]
+fn new_nodes_have_the_new_types_from_their_first_duty_on() {
+    let mut group = TestGroup::formed_of(&[NEW; 3]);
+    group.nodes.push(TestNode::default());
+    group.restart_as(3, NEW);
+    super::mishaps::recover(&mut group, 3);
+    assert!(group.leads(3) && !group.has_led_without_new_types);
+    assert!(!TestGroup::cluster(2).has_led_without_new_types);
+    assert!(TestGroup::formed_of(&[OLD, NEW, NEW]).has_led_without_new_types);
+}
+
+#[test]
+fn a_new_node_brings_keys_only_to_nodes_that_know_all_its_types() {
+    let mut group = TestGroup::of(&[NEW, OLD, NEW]);
+    group.nodes[0].data.has_keys = true;
+    group.start_all();
+    assert!(group.view(0).describe().contains("n0 has keys, and n1 runs an older release"));
+    group.nodes[1].versions = NEW;
+    group.start_all();
+    group.until_whole();
+    assert_eq!(group.primary(), Some(0));
+
+    let mut group = TestGroup::of(&[NEW, OLD, NEW]);
+    group.nodes[1].data.has_keys = true;
+    group.start_all();
+    assert_eq!(group.primary(), Some(1));
 }

@@ -1,16 +1,19 @@
 //! The bytes of each released version. A node of that release reads and writes exactly these, so the files in `recorded/`
 //! never change. Each line has the name of a sample and its bytes.
 
-use super::{NEW, OLD, samples};
+use super::{BETWEEN, NEW, OLD, samples};
 use crate::group::condition::{ClusterWeight, Condition};
-use crate::group::consensus::{LogEntry, Payload};
-use crate::group::map::RequestNumber;
+use crate::group::consensus::{AppliedState, LogEntry, Payload};
+use crate::group::map::{MapEntry, RequestNumber};
 use crate::group::message::Message;
+use crate::group::saved::EndedGroup;
 use crate::group::wire::{Agreement, Greeting, Handshake, Side};
 use crate::group::*;
+use simurgh_protocol::SlotSet;
 
 const VERSION_3: &str = include_str!("recorded/version-3.txt");
 const VERSION_4: &str = include_str!("recorded/version-4.txt");
+const VERSION_5: &str = include_str!("recorded/version-5.txt");
 
 fn line(name: &str, bytes: &[u8]) -> String {
     let digits: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -124,7 +127,7 @@ fn version_4_is_written_as_recorded_and_read_again() {
         let envelope = Envelope { newest_version: ProtocolVersion::V4, ..samples::envelope(message) };
         let frame = wire::encode(&envelope, ProtocolVersion::V4);
         lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
-        assert_eq!(Agreement::new(NEW, NEW).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+        assert_eq!(Agreement::new(NEW, BETWEEN).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
     }
     for (name, mut state) in samples::states() {
         let Some(log) = &mut state.log else { continue };
@@ -135,6 +138,51 @@ fn version_4_is_written_as_recorded_and_read_again() {
     }
     let written = lines.join("\n") + "\n";
     assert!(written == VERSION_4, "version 4 is now written as:\n{written}");
+}
+
+fn applied_with_catalog() -> AppliedState {
+    let mut applied = AppliedState { version: ProtocolVersion::V5, ..samples::applied() };
+    applied.map.catalog = SharedCatalog { bytes: b"\xffindexes"[..].into(), id: 31, flushed: [GroupId(7)].into() };
+    applied
+}
+
+/// The samples of version 4, the changes of the catalog, and the maps that they make.
+fn messages_of_version_5() -> Vec<(String, Message)> {
+    let mut messages = messages_of_version_4();
+    let number = RequestNumber { life: 101, count: 102 };
+    let changes = [
+        ("set-catalog", MapChange::SetCatalog { bytes: b"other"[..].into(), seen: 31 }),
+        ("note-flushed", MapChange::NoteFlushed { seen: 31 }),
+    ];
+    for (name, change) in changes {
+        let (mut applied, changes) = (applied_with_catalog(), vec![change]);
+        let entry = MapEntry::Requested { by: NodeId(300), number, changes: changes.clone() };
+        applied.map.apply(applied.index + 1, applied.version, &entry);
+        assert_ne!(applied.map.catalog, applied_with_catalog().map.catalog, "{name} has no effect");
+        messages.push((name.to_owned(), Message::Request { number, changes }));
+        messages.push((format!("after-{name}"), Message::Invitation(Box::new(applied))));
+    }
+    messages
+}
+
+#[test]
+fn version_5_is_written_as_recorded_and_read_again() {
+    let mut lines = Vec::new();
+    for (name, message) in messages_of_version_5() {
+        let envelope = Envelope { newest_version: ProtocolVersion::V5, ..samples::envelope(message) };
+        let frame = wire::encode(&envelope, ProtocolVersion::V5);
+        lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
+        assert_eq!(Agreement::new(NEW, NEW).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+    }
+    for (name, mut state) in samples::states() {
+        let Some(log) = &mut state.log else { continue };
+        log.applied = applied_with_catalog();
+        state.identity.ended_group = Some(EndedGroup { slots: SlotSet::share(0, 3), leftovers: SlotSet::share(1, 3) });
+        lines.push(line(&format!("state/{name}"), &state.encode()));
+        assert_eq!(SavedState::decode(&state.encode()), Ok(state));
+    }
+    let written = lines.join("\n") + "\n";
+    assert!(written == VERSION_5, "version 5 is now written as:\n{written}");
 }
 
 #[test]

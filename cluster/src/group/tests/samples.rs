@@ -285,6 +285,7 @@ pub fn states() -> [(&'static str, SavedState); 2] {
         former_group: Some(THIRD),
         former_users: texts("former"),
         is_removed: true,
+        ended_group: None,
     };
     let memory = Memory { run: 92, version: 93, group: Some(FIRST), synced: end(94) };
     let entries = (39..).zip(payloads()).map(|(index, (_, payload))| LogEntry { index, term: 22, payload }).collect();
