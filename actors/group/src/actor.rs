@@ -25,6 +25,7 @@ use simurgh_store::stream::peers::monotonic_ms;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 pub(super) struct GroupActor;
@@ -279,6 +280,8 @@ impl GroupState {
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted });
+        let has_old_peers = view.map.is_some() && !view.version.has_new_types();
+        self.node.store.replication.has_old_peers.store(has_old_peers, Relaxed);
         self.node.store.replication.peers().slowest_member = view.shortest_log();
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;

@@ -4,7 +4,8 @@ use crate::nodes::{GroupNode, is_whole};
 use crate::writer::ListWriter;
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
-use simurgh_tests::kit::{connect, text, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, text, wait_until};
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, RELEASED};
 use std::time::Duration;
 
@@ -109,6 +110,20 @@ impl Deployment {
         wait_until(name, || self.nodes.iter().all(|node| try_ask(node, "ACL USERS").contains(name)));
     }
 
+    /// Sends requests on one connection, and returns the last reply. An election may come between, so it begins again then.
+    fn ask_as_primary(&self, node: usize, requests: &[&[&[u8]]]) -> String {
+        let mut last = String::new();
+        wait_until("the primary answers", || {
+            self.make_primary(node);
+            let mut client = connect(&self.nodes[node].server);
+            let replies: Vec<String> =
+                requests.iter().map_while(|words| Some(text(&client.ask(words).ok()?))).collect();
+            last = replies.last().cloned().unwrap_or_default();
+            replies.len() == requests.len() && !replies.iter().any(|reply| reply.contains("READONLY"))
+        });
+        last
+    }
+
     /// An election ends a migration, so it is asked for until the target has the key.
     fn migrate(&self, key: &str, from: usize, to: usize) {
         let slot = HashSlot::of_key(key.as_bytes()).index();
@@ -210,4 +225,37 @@ fn beside_the_previous_release_no_migration_begins_to_a_target_that_has_keys() {
     answers(0, &format!("CLUSTER MIGRATION IMPORT {slot} {slot}"), "has keys in these slots");
     answers(1, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {first}"), "has keys in these slots");
     assert_eq!(try_ask(&cluster.nodes[1], "CLUSTER GETSLOTMIGRATIONS"), "");
+}
+
+/// The DUMP payload of the key `k` after this command, on a node of this build that has just made a group of its own.
+fn payload_after(command: &str) -> Vec<u8> {
+    let node = GroupNode::start("alone", "");
+    assert_eq!(node.ask("GROUP CREATE"), "OK");
+    let mut client = connect(&node.server);
+    assert_eq!(ask(&mut client, command), "1");
+    let RespValue::Bulk(payload) = client.ask(&["DUMP", "k"]).unwrap() else { panic!("the key has no payload") };
+    payload
+}
+
+#[test]
+fn new_types_are_refused_until_the_last_node_has_moved() {
+    let [vectors, filter] = ["VADD k VALUES 1 1 e", "BF.ADD k e"].map(payload_after);
+    let add: &[&[u8]] = &[b"VADD", b"v", b"VALUES", b"1", b"1", b"e"];
+    let script: &[&[u8]] = &[b"EVAL", b"return redis.call('VADD', KEYS[1], 'VALUES', 1, 1, 'f')", b"1", b"v"];
+    let restore: &[&[u8]] = &[b"RESTORE", b"copy", b"0", &vectors, b"REPLACE"];
+
+    let mut group = Deployment::of_previous_release(1, "");
+    group.move_to(OURS, &[0]);
+    for requests in [&[add][..], &[script], &[restore], &[&[b"MULTI"], add]] {
+        assert_has(&group.ask_as_primary(0, requests), "Finish the upgrade");
+    }
+    assert_has(&group.ask_as_primary(0, &[&[b"MULTI"], add, &[b"EXEC"]]), "EXECABORT");
+    assert_eq!(group.ask_as_primary(0, &[&[b"VCARD", b"v"]]), "0");
+    assert_eq!(group.ask_as_primary(0, &[&[b"RESTORE", b"filter", b"0", &filter, b"REPLACE"]]), "OK");
+
+    group.move_to(OURS, &[1, 2]);
+    group.nodes[0].wait_for("group_protocol", "5");
+    assert_eq!(group.ask_as_primary(0, &[add, script, &[b"VCARD", b"v"]]), "2");
+    assert_eq!(group.ask_as_primary(0, &[restore]), "OK");
+    group.finish();
 }

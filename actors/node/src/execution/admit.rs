@@ -106,6 +106,9 @@ impl Client {
         if role_may_refuse && self.begins_to_write(command) {
             self.check_role()?;
         }
+        if cases.contains(SpecialCases::OLD_PEERS) {
+            self.check_old_peers(command, args)?;
+        }
         if for_request(SpecialCases::SUBSCRIBED) {
             self.check_subscriber(command)?;
         }

@@ -20,6 +20,7 @@ use simurgh_store::shards::ShardHold;
 const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING
     .union(SpecialCases::SUBSCRIBED)
     .union(SpecialCases::RESTRICTED)
+    .union(SpecialCases::OLD_PEERS)
     .union(SpecialCases::ROLE);
 
 /// The next requests, as far as the plain ones among them are admitted.
@@ -110,6 +111,7 @@ impl<'a> RunAdmission<'_, 'a> {
     #[inline]
     fn admit_by_slots(&self, router: &Router<'_>, requests: &'a [Prepared], held: ShardSet) -> &'a [Prepared] {
         match &self.client.session.import {
+            _ if self.cases.contains(SpecialCases::OLD_PEERS) => &[],
             Some(import) => import.plainly_covered(self.client, requests, held),
             None if self.cases == SpecialCases::ROLE => router.plainly_served(requests, held),
             None => &[],

@@ -32,6 +32,7 @@ mod hold;
 mod hot_keys;
 mod local_expiry;
 mod long_command;
+mod mixed_group;
 mod permission;
 mod plain;
 pub mod prefetch;

@@ -53,6 +53,7 @@ impl ImportSession {
     #[cold]
     pub(super) fn admit(&self, client: &Client, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         self.check_running(client)?;
+        client.check_old_peers(command, args)?;
         if command.spec().other_databases == OtherDatabases::Selects {
             let databases = client.live().config.cluster.as_ref().map_or(0, |cluster| i64::from(cluster.databases));
             let is_there = parse_i64(args.at(1)).is_some_and(|number| number < databases);

@@ -228,6 +228,8 @@ pub struct Replication {
     applying_epoch: AtomicU64,
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
     pub awaits_base: AtomicBool,
+    /// The version that this node's group speaks lacks the new types, so a node may be unable to apply them.
+    pub has_old_peers: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
     pub is_flushed: AtomicBool,
     /// A member has dropped its data from memory. Its files and its stream are as before.

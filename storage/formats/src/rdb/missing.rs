@@ -67,9 +67,14 @@ impl fmt::Display for MissingKey {
     }
 }
 
+/// The module of a DUMP payload, if its value has one.
+#[must_use]
+pub fn module_of(payload: &[u8]) -> Option<ModuleType> {
+    let id = payload.strip_prefix(&[kind::MODULE_2])?;
+    read_length(&mut Cursor::new(id)).ok().map(ModuleType)
+}
+
 /// The module of a DUMP payload, if this server lacks it.
 fn missing_module(payload: &[u8]) -> Option<ModuleType> {
-    let id = payload.strip_prefix(&[kind::MODULE_2])?;
-    let module = ModuleType(read_length(&mut Cursor::new(id)).ok()?);
-    extension::module_type(module).is_none().then_some(module)
+    module_of(payload).filter(|module| extension::module_type(*module).is_none())
 }
