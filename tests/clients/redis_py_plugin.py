@@ -30,8 +30,8 @@ def reason_for(node_id, tests):
 def pytest_collection_modifyitems(items):
     tests = excluded()
     for item in items:
-        if item.path.name == "test_bloom.py":
-            item.add_marker("sketches")
+        if item.path.name in ("test_bloom.py", "test_json.py"):
+            item.add_marker("built_in")
         reason = reason_for(item.nodeid, tests)
         if reason is not None:
             item.add_marker(pytest.mark.xfail(reason=reason, strict=False))

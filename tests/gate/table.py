@@ -230,6 +230,7 @@ def comparisons(plan: Plan) -> Iterator[Stage]:
     yield harness("differential-redis-8.8", f"{in_dialect} redis-8.8")
     yield harness("differential-redis-8.2-on-8.8", f"{in_dialect} redis-8.2-on-8.8")
     yield harness("differential-redis-bloom", f"{in_dialect} redis-bloom-2.8")
+    yield harness("differential-redis-stack", f"{in_dialect} redis-stack")
     yield harness("differential-redis-8.10", f"{in_dialect} redis-8.10", since=CAMPAIGN)
     yield harness("cold-differential", f"{COLD} {compare} {plan.amount(2000, 10_000, 1_000_000)}")
 

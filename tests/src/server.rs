@@ -103,7 +103,7 @@ fn oracle(name: &str) -> Result<PathBuf> {
         let entry = entry?;
         let folder = entry.file_name().to_string_lossy().into_owned();
         let program = entry.path().join(if name.starts_with("valkey") { "valkey-server" } else { "redis-server" });
-        if folder.starts_with(&format!("{name}.")) && program.exists() {
+        if (folder == name || folder.starts_with(&format!("{name}."))) && program.exists() {
             return Ok(program);
         }
     }

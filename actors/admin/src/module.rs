@@ -40,8 +40,11 @@ pub(super) struct BuiltInModule {
     pub version: i64,
 }
 
-pub(super) const BUILT_IN: &[BuiltInModule] =
-    &[BuiltInModule { name: "bf", version: 20802 }, BuiltInModule { name: "vectorset", version: 1 }];
+pub(super) const BUILT_IN: &[BuiltInModule] = &[
+    BuiltInModule { name: "bf", version: 20802 },
+    BuiltInModule { name: "ReJSON", version: 80200 },
+    BuiltInModule { name: "vectorset", version: 1 },
+];
 
 /// MODULE LIST.
 pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {

@@ -4,6 +4,7 @@
 
 mod cluster;
 mod differences;
+mod document;
 mod pair;
 mod profile;
 mod progress;

@@ -69,4 +69,6 @@ pub enum Effort {
     ArrayRing,
     /// The bytes of its arguments, and what the value under argument 1 says: see `Extension::request_steps`.
     ByValue,
+    /// The same for the values of all its keys.
+    ByValues,
 }

@@ -35,7 +35,11 @@ fn module_of(spec: &CommandSpec) -> Option<&'static str> {
     if spec.categories.intersects(Categories::SKETCHES) {
         return Some("bf");
     }
-    (spec.docs.group == "vectorset").then_some(spec.docs.group)
+    match spec.docs.group {
+        "json" => Some("ReJSON"),
+        "vectorset" => Some("vectorset"),
+        _ => None,
+    }
 }
 
 fn names(catalog: Catalog<'_>, wanted: impl Fn(&CommandSpec) -> bool, reply: &mut Reply) {

@@ -395,7 +395,7 @@ rows! {
     /// Whether snapshots and payloads of RESTORE of versions that are not known are refused (`strict`) or read as far as their values are
     /// of known kinds (`relaxed`).
     RdbVersionCheck => choice("rdb-version-check", "strict", &["strict", "relaxed"]);
-    /// Whether keys of types that this server lacks, such as JSON, are left out of files and of a primary's stream. With `no` they stop
+    /// Whether keys of types that this server lacks are left out of files and of a primary's stream. With `no` they stop
     /// the start or the replication.
     SkipMissingTypes => switch("skip-missing-types", "no");
     /// Refuse writes after a snapshot failed.

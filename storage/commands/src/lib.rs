@@ -16,6 +16,7 @@ mod growth;
 pub mod hash;
 pub mod hyperloglog;
 pub mod journal;
+pub mod json;
 pub mod keyspace;
 #[cfg(test)]
 mod keyspace_tests;

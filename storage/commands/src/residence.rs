@@ -245,7 +245,8 @@ fn run_journaled(
     key: &Key<'_>,
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
-    let steps = if command.effort() == Effort::ByValue { crate::effort::steps(command, cx, args) } else { 0 };
+    let is_by_value = matches!(command.effort(), Effort::ByValue | Effort::ByValues);
+    let steps = if is_by_value { crate::effort::steps(command, cx, args) } else { 0 };
     cx.effects.captured = Some(Vec::new());
     let result = run(command, cx, args);
     let mut records = cx.effects.captured.take().unwrap_or_default();

@@ -12,10 +12,12 @@ mod array;
 mod bitmap;
 mod blocking;
 mod commands;
+mod damage;
 mod geo;
 mod hash;
 mod hyperloglog;
 mod introspection;
+mod json;
 mod list;
 mod listening;
 pub mod random;
@@ -33,6 +35,7 @@ mod vocabulary;
 
 pub use swarm::SwarmGenerator;
 
+use crate::damage::is_delicate;
 use crate::random::TestRandom;
 use crate::scope::SwarmScope;
 use crate::vocabulary::{FLOATS, INTEGERS, NOT_FLOATS, NOT_INTEGERS, PATTERNS};
@@ -121,6 +124,8 @@ pub enum Dialect {
     Valkey91,
     /// Mostly the sketches of RedisBloom 2.8.
     RedisBloom,
+    /// Mostly what the other modules of Redis add.
+    RedisStack,
 }
 
 impl GeneratedOperation {
@@ -187,6 +192,9 @@ const GROUPS_88: &[(u64, Make)] = &[
     (60, CommandGenerator::array),
     (30, CommandGenerator::vector_set),
 ];
+
+/// The same for the dialect of Redis with its other modules.
+const GROUPS_STACK: &[(u64, Make)] = &[(5, |rules| (rules.basic(), Compare::Bytes)), (60, CommandGenerator::json)];
 
 impl CommandGenerator {
     fn new(random: TestRandom, dialect: Dialect, swarm: Option<SwarmScope>) -> Self {
@@ -258,6 +266,7 @@ impl CommandGenerator {
             Dialect::Valkey91 => {}
             Dialect::RedisBloom if self.random.one_in(30) => return (self.basic(), Compare::Bytes),
             Dialect::RedisBloom => return self.any_sketch(),
+            Dialect::RedisStack => return self.of_a_group(GROUPS_STACK),
         }
         self.shared()
     }
@@ -378,25 +387,6 @@ impl CommandGenerator {
         value_of(self.random.pick(choices))
     }
 
-    /// Too few arguments, too many, or one that belongs elsewhere.
-    fn damage(&mut self, arguments: &mut RequestWords) {
-        match self.random.below(3) {
-            0 => {
-                arguments.pop();
-                if arguments.is_empty() {
-                    arguments.push(b"GET".to_vec());
-                }
-            }
-            1 => arguments.push(self.value()),
-            _ => {
-                let at = self.random.below(arguments.len() as u64) as usize;
-                if (1..=damageable(&arguments[0])).contains(&at) {
-                    arguments[at] = self.value();
-                }
-            }
-        }
-    }
-
     fn mix_options(&mut self, all: &mut RequestWords) {
         for word in all.iter_mut().skip(3) {
             self.mix_case(word);
@@ -417,52 +407,9 @@ fn is_transaction(name: &[u8]) -> bool {
     [&b"MULTI"[..], b"EXEC", b"DISCARD", b"RESET"].contains(&name)
 }
 
-/// Whether mutating an argument could cause a legitimate difference or a hang. A missing count makes a command pick at
-/// random, Redis truncates a large LSET index, a script may do either, and a changed timeout may never end. A sketch's
-/// command, whose name has a dot, would allocate by a stray number. A vector set's arity errors name it in capitals.
-fn is_delicate(arguments: &RequestWords) -> bool {
-    const NAMES: [&[u8]; 15] = [
-        b"SPOP",
-        b"SRANDMEMBER",
-        b"ZRANDMEMBER",
-        b"HRANDFIELD",
-        b"LSET",
-        b"WAIT",
-        b"WAITAOF",
-        b"CLIENT",
-        b"HELLO",
-        b"QUIT",
-        b"COMMAND",
-        b"MODULE",
-        b"SHUTDOWN",
-        b"AUTH",
-        b"ACL",
-    ];
-    let name = arguments[0].as_slice();
-    let begins = |start: &&[u8]| name.starts_with(start);
-    NAMES.contains(&name)
-        || name.contains(&b'.')
-        || name.starts_with(b"V")
-        || [&b"EVAL"[..], b"FCALL", b"BL", b"BRPOP", b"BZ", b"SUBS", b"PSUB", b"SSUB", b"UNSUB", b"PUNSUB", b"SUNSUB"]
-            .iter()
-            .any(begins)
-        || arguments.iter().any(|word| word == b"BLOCK")
-}
-
 fn is_set_at(arguments: &RequestWords) -> bool {
     let is_at = |word: &Vec<u8>| word.eq_ignore_ascii_case(b"EXAT") || word.eq_ignore_ascii_case(b"PXAT");
     arguments[0] == b"SET" && arguments.len() > 2 && arguments.iter().any(is_at)
-}
-
-/// Up to which argument a command takes any value: a random time would let keys expire while the stream runs, and a
-/// random offset would make a large string.
-fn damageable(name: &[u8]) -> usize {
-    match name {
-        b"SET" => 2,
-        b"HRANDFIELD" | b"ZRANDMEMBER" | b"SETRANGE" | b"RESTORE" | b"SETBIT" | b"BITFIELD" => 1,
-        _ if name.windows(2).any(|two| two == b"EX" || two == b"XP") => 1,
-        _ => usize::MAX,
-    }
 }
 
 /// A text as bytes: `\u{ff}` stands for the byte 255.

@@ -17,6 +17,7 @@ pub(crate) enum KeyKind {
     SortedSet,
     Stream,
     VectorSet,
+    Json,
     Sketch(SketchKind),
 }
 

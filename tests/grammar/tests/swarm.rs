@@ -28,6 +28,7 @@ const GROUPS: &[&str] = &[
     "topk",
     "tdigest",
     "vectorset",
+    "json",
 ];
 
 /// Rows of those groups that the simulator sends by itself, with the reason.

@@ -2,6 +2,7 @@
 
 mod backup;
 mod import;
+mod json;
 mod local;
 mod mishaps;
 mod rebalance;

@@ -45,7 +45,7 @@ fn a_slot_moves_with_every_kind_of_key_and_sends_its_clients_away() {
     let mut client = cluster.client(source);
     let writes = "SET b text PX 900000; RPUSH {b}list 1 2; ZADD {b}ranks 1 x; HSETEX {b}hash EX 900 FIELDS 1 f v; PFMERGE {b}count
         XADD {b}stream 1-1 f v; XGROUP CREATE {b}stream readers 0; XREADGROUP GROUP readers me STREAMS {b}stream >
-        BF.ADD {b}filter x; SELECT 1; SADD {b}set x";
+        BF.ADD {b}filter x; JSON.SET {b}document $ [1]; SELECT 1; SADD {b}set x";
     writes.split([';', '\n']).for_each(|write| _ = ask_ok(&mut client, write.trim()));
     let (digest, expiry) = (cluster.ask(source, "DEBUG DIGEST"), cluster.ask(source, "PEXPIRETIME b"));
 

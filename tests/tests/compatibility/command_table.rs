@@ -178,17 +178,20 @@ fn is_of_vector_sets(name: &str) -> bool {
 }
 
 #[test]
-fn the_sketches_have_the_commands_of_redisbloom() {
-    let names = |server: Server| {
+fn the_built_in_modules_have_the_commands_of_redis() {
+    let names = |server: &Server, module| {
         let mut client = TestClient::connect(server.address).expect("it listens");
-        let list = client.ask(&["COMMAND", "LIST", "FILTERBY", "MODULE", "bf"]).expect("a reply");
+        let list = client.ask(&["COMMAND", "LIST", "FILTERBY", "MODULE", module]).expect("a reply");
         items(&list).iter().map(text).collect::<BTreeSet<_>>()
     };
-    let ours = names(start(&[]));
-    assert_eq!(ours, names(start_program("redis-bloom-2.8", &[])));
-    let mut all = CommandCatalog::of(&start(&[])).names;
+    let (ours, mut of_modules) = (start(&[]), BTreeSet::new());
+    for (module, oracle) in [("bf", "redis-bloom-2.8"), ("ReJSON", "redis-stack")] {
+        assert_eq!(names(&ours, module), names(&start_program(oracle, &[]), module));
+        of_modules.extend(names(&ours, module));
+    }
+    let mut all = CommandCatalog::of(&ours).names;
     all.retain(|name| is_of_a_module(name) && name != "plugin.patch");
-    assert_eq!(all, ours);
+    assert_eq!(all, of_modules);
 }
 
 #[test]

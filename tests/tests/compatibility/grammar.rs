@@ -83,7 +83,8 @@ fn note(names: &mut BTreeSet<String>, words: &RequestWords) {
 
 fn made() -> BTreeSet<String> {
     let mut names = BTreeSet::from(["dump".to_owned(), "scan".to_owned()]);
-    for dialect in [Dialect::Redis82, Dialect::Redis88, Dialect::Redis810, Dialect::Valkey91, Dialect::RedisBloom] {
+    use Dialect::{Redis82, Redis88, Redis810, RedisBloom, RedisStack, Valkey91};
+    for dialect in [Redis82, Redis88, Redis810, Valkey91, RedisBloom, RedisStack] {
         for operation in (0..STREAMS).flat_map(|seed| stream(seed, 500, dialect)) {
             match operation {
                 GeneratedOperation::Command { arguments, .. } => note(&mut names, &arguments),

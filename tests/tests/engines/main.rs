@@ -4,6 +4,7 @@ mod backups;
 mod cold_keys;
 mod disk_faults;
 mod folders;
+mod json;
 mod kit;
 mod large_values;
 mod max_size;

@@ -12,6 +12,7 @@ mod follow_cluster;
 mod follow_sentinel;
 mod full_sync;
 mod group;
+mod json;
 mod keeping_up;
 mod key_access;
 mod migrate;

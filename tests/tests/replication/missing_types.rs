@@ -1,6 +1,6 @@
 //! Keys of a type that this server lacks, in files and in a primary's stream. Time series are such a type.
 //!
-//! No oracle has them. So Redis takes `TS.ADD` as another name for RPUSH, and a stored vector set gets their id.
+//! Redis without modules takes `TS.ADD` as another name for RPUSH, and a stored vector set gets their id.
 
 use crate::group::Peer;
 use crate::replica::serve_once;

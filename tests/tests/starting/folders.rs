@@ -118,10 +118,10 @@ fn append_only_files_that_are_not_loaded_are_named() {
 
 #[test]
 fn a_refused_single_file_stays_where_the_old_server_finds_it() {
-    let mut server = prepared("ours", &[], &one_file("appendonly.aof", &records("SET a 1\nJSON.SET b $ 1")));
-    assert_says(&refusal(&mut server), &["appendonly.aof", "the key 'b' has the type JSON"]);
+    let mut server = prepared("ours", &[], &one_file("appendonly.aof", &records("SET a 1\nTS.ADD b 1 1")));
+    assert_says(&refusal(&mut server), &["appendonly.aof", "the key 'b' has the type time series"]);
     assert!(!Path::new(&at(&server, "appendonlydir")).exists());
-    assert_says(&failing_tool(&["check-aof", &at(&server, "appendonly.aof")]), &["the type JSON"]);
+    assert_says(&failing_tool(&["check-aof", &at(&server, "appendonly.aof")]), &["the type time series"]);
 }
 
 #[test]

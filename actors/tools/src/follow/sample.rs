@@ -1,5 +1,6 @@
 //! Reads a key in a form that is equal on every server, whatever its encoding.
 
+use super::document::DocumentSample;
 use crate::remote::RemoteServer;
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
@@ -16,6 +17,7 @@ pub struct KeySample {
     expires: bool,
     size: Value,
     elements: Vec<Value>,
+    document: Option<DocumentSample>,
 }
 
 impl KeySample {
@@ -24,6 +26,7 @@ impl KeySample {
         let kind = server.ask(&[b"TYPE", key]).await?;
         let expires = matches!(server.ask(&[b"PTTL", key]).await?, Value::Integer(0..));
         let name = if let Value::Simple(name) = &kind { name.as_slice() } else { b"" };
+        let document = if name == b"ReJSON-RL" { Some(DocumentSample::read(server, key).await?) } else { None };
         let (measure, read, row_length) = match name {
             b"string" => ("STRLEN", "GETRANGE 0 65535", None),
             b"list" => ("LLEN", "LRANGE 0 999", None),
@@ -34,11 +37,11 @@ impl KeySample {
             b"vectorset" => ("VCARD", "VDIM", None),
             b"set" => ("SCARD", "SMEMBERS", Some(1)),
             b"hash" => ("HLEN", "HGETALL", Some(2)),
-            _ => return Ok(Self { kind, expires, size: Value::Null, elements: Vec::new() }),
+            _ => return Ok(Self { kind, expires, size: Value::Null, elements: Vec::new(), document }),
         };
         let mut size = server.exchange(&[measure.as_bytes(), key]).await?;
         if row_length.is_some() && matches!(size, Value::Integer(size) if size > UNORDERED_MAX) {
-            return Ok(Self { kind, expires, size, elements: Vec::new() });
+            return Ok(Self { kind, expires, size, elements: Vec::new(), document });
         }
         let mut words: Vec<&[u8]> = read.split(' ').map(str::as_bytes).collect();
         words.insert(1, key);
@@ -46,7 +49,7 @@ impl KeySample {
             Value::Array(elements) => elements,
             // The encoding and the cached count of a HyperLogLog are each server's own.
             Value::Bulk(bytes) if let Some(registers) = registers_of(&bytes) => {
-                return Ok(Self { kind, expires, size: Value::Null, elements: vec![Value::Bulk(registers)] });
+                return Ok(Self { kind, expires, size: Value::Null, elements: vec![Value::Bulk(registers)], document });
             }
             other => vec![other],
         };
@@ -59,7 +62,7 @@ impl KeySample {
         } else if name == b"zset" {
             elements.iter_mut().skip(1).step_by(2).for_each(normalize_score);
         }
-        Ok(Self { kind, expires, size, elements })
+        Ok(Self { kind, expires, size, elements, document })
     }
 }
 

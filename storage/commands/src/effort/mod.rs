@@ -108,6 +108,7 @@ fn steps_in_data(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
         Effort::ArrayRange => array::range(request),
         Effort::ArrayRing => array::ring(request),
         Effort::ByValue => Some(values::by_value(request).unwrap_or(0).saturating_add(payload_steps(&args))),
+        Effort::ByValues => Some(values::by_values(request).saturating_add(payload_steps(&args))),
     }
 }
 

@@ -156,6 +156,18 @@ fn vector_sets_count_their_searches() {
 }
 
 #[test]
+fn documents_count_what_their_paths_reach() {
+    let (elements, nested) = (vec!["12345"; 100_000].join(","), "[".repeat(100) + &"]".repeat(100));
+    check(
+        &format!(r#"JSON.SET k $ {{"n":1,"a":[{elements}]}}; JSON.SET small $ [1]; JSON.SET deep $ {nested}"#),
+        "JSON.GET k; JSON.GET k n a; JSON.TYPE k $..n; JSON.ARRINDEX k a 1; JSON.MGET small k $; \
+         JSON.MSET small $ 1 k $..n 2; JSON.DEBUG MEMORY k $..n; JSON.TYPE deep $..*..*..*",
+        "JSON.GET k $.n; JSON.GET k n a[7]; JSON.SET k $.a[7] 1; JSON.ARRAPPEND k a 1; JSON.ARRPOP k a; JSON.OBJLEN k; \
+         JSON.MERGE k $ {}; JSON.MGET small k n; JSON.MSET small $ 1 k n 2; JSON.DEBUG HELP; JSON.GET deep $..*",
+    );
+}
+
+#[test]
 fn many_arguments_and_large_elements_are_long() {
     let megabyte = "v".repeat(1 << 20);
     check(

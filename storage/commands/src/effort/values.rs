@@ -1,7 +1,7 @@
 //! Estimates that need only the sizes of values, whatever their type.
 
 use super::request::{EstimatedRequest, all_if_zero, count_after, count_at, integer_at};
-use super::size::ValueSize;
+use super::size::{ValueSize, long_steps};
 use crate::context::Context;
 use crate::keyspace::is_lazy;
 use simurgh_keyspace::shard::Shard;
@@ -54,6 +54,20 @@ pub(super) fn by_value(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> 
         return simurgh_vectors::effort::of_missing_key(command, &args);
     };
     Some(ExtensionValue::of(&*entry.collection()?)?.get().request_steps(command, &args))
+}
+
+/// It stops counting at a long request, because the estimate for each key may read all arguments.
+pub(super) fn by_values(request: &mut EstimatedRequest<'_, '_>) -> usize {
+    let (command, args) = (request.command, request.args);
+    let mut of_key =
+        |at| Some(ExtensionValue::of(&*request.entry(at)?.collection()?)?.get().request_steps(command, &args));
+    let mut steps: usize = 0;
+    let found = each_key(command.spec(), &args, |key| {
+        if steps < long_steps() {
+            steps = steps.saturating_add(of_key(key.index).unwrap_or(0));
+        }
+    });
+    found.map_or(0, |()| steps)
 }
 
 pub(super) fn keyspace(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {

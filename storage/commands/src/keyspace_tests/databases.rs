@@ -27,8 +27,8 @@ fn sums_and_indexes_agree_with_a_walk_over_all_databases() {
         let databases = &fixture.shards[0].databases;
         let all = || (0..40).map(|number| databases.get(number));
         let expiries = || all().map(Expiries::of).zip(0..);
-        assert_eq!(databases.bytes(), all().map(Database::bytes).sum());
-        assert_eq!(fixture.shards[0].keys(), all().map(Database::len).sum());
+        assert_eq!(databases.bytes(), all().map(Database::bytes).sum::<usize>());
+        assert_eq!(fixture.shards[0].keys(), all().map(Database::len).sum::<usize>());
         let has_keys = |number: &usize| !databases.get(*number).is_empty();
         assert!(databases.used_from(9).map(|(number, _)| number).filter(has_keys).eq((9..40).filter(has_keys)));
         assert!(databases.used_from(0).count() <= 1 + all().filter(|database| !database.is_empty()).count());

@@ -11,14 +11,14 @@ use std::fmt;
 const SHOWN_BYTES: usize = 128;
 
 /// The names that people know the types of Redis's modules by.
-const KNOWN_AS: [(&str, &str); 2] = [("ReJSON-RL", "JSON"), ("TSDB-TYPE", "time series")];
+const KNOWN_AS: [(&str, &str); 1] = [("TSDB-TYPE", "time series")];
 
 /// A key whose type this server does not have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MissingKey {
     /// The key, escaped and shortened for a message.
     pub key: String,
-    /// The type, such as `JSON (ReJSON-RL)`.
+    /// The type, such as `time series (TSDB-TYPE)`.
     pub type_name: String,
 }
 
@@ -38,9 +38,7 @@ impl MissingKey {
         let begins_with =
             |prefix: &[u8]| args.at(0).get(..prefix.len()).is_some_and(|front| front.eq_ignore_ascii_case(prefix));
         let key = args.get(1)?;
-        if begins_with(b"JSON.") {
-            Some(Self::named(key, "ReJSON-RL"))
-        } else if begins_with(b"TS.") {
+        if begins_with(b"TS.") {
             Some(Self::named(key, "TSDB-TYPE"))
         } else if args.is(0, "RESTORE") || args.is(0, "RESTORE-ASKING") {
             missing_module(args.get(3)?).map(|module| Self::of_module(key, module))

@@ -43,16 +43,6 @@ impl Json {
     pub fn select<'a>(&'a self, path: &'a Path) -> Result<Vec<Value<'a>>, JsonError> {
         path.select(self.root(), &mut Work::for_document(self.root()))
     }
-
-    /// The weight that a request may read. Only a request whose one path follows the key can be shown to need less than all.
-    fn weight_in_reach(&self, args: &Args<'_>) -> usize {
-        let may_have_other_paths =
-            ["JSON.GET", "JSON.MGET", "JSON.MSET", "JSON.DEBUG"].iter().any(|name| args.is(0, name));
-        let has_one_path = !may_have_other_paths || (args.is(0, "JSON.GET") && args.len() == 3);
-        let path = args.get(2).filter(|_| has_one_path).and_then(|text| Path::parse(text).ok());
-        let matches = path.as_ref().filter(|path| path.is_singular()).and_then(|path| self.select(path).ok());
-        matches.map_or(self.root().weight(), |matches| matches.iter().map(|value| value.weight()).sum())
-    }
 }
 
 impl Extension for Json {
@@ -68,11 +58,8 @@ impl Extension for Json {
         self.root.allocations()
     }
 
-    /// Writing text takes about a step for eight bytes. A packed document is not worth parsing the path twice.
-    fn request_steps(&self, _command: DataCommand, args: &Args<'_>) -> usize {
-        let weight =
-            if matches!(self.root, Node::Packed(_)) { self.root().weight() } else { self.weight_in_reach(args) };
-        weight / 8
+    fn request_steps(&self, command: DataCommand, args: &Args<'_>) -> usize {
+        crate::effort::steps(self, command, args)
     }
 
     fn duplicate(&self) -> Box<dyn Extension> {

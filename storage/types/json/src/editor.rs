@@ -11,6 +11,8 @@ use simurgh_protocol::CommandError;
 const HEAVY_WEIGHT: usize = 64 * 1024;
 /// A document has no more values than weight, so further matches are repetitions. This many are allowed.
 const REPETITIONS_MAX: usize = 4096;
+/// A byte of weight is less than 7 bytes of text, and a file cannot hold a text of 2 GiB.
+const WEIGHT_MAX: usize = 256 << 20;
 
 /// A change to make, if any, and what the command answers for that match.
 pub(crate) type Planned<'a, T> = Result<(Option<Change<'a>>, T), CommandError>;
@@ -19,7 +21,7 @@ pub(crate) struct Editor<'a> {
     document: &'a mut Json,
     /// The document as it was. A single small change needs none, because it is checked before it is made.
     original: Option<Json>,
-    work: Work,
+    work: &'a mut Work,
     limits: Option<ClientLimits>,
     has_changed: bool,
     /// About the weight that only `original` still has.
@@ -38,9 +40,10 @@ impl<'a> Editor<'a> {
     pub fn run<T>(
         document: &'a mut Json,
         limits: Option<ClientLimits>,
+        work: &'a mut Work,
         edit: impl FnOnce(&mut Self) -> Result<T, CommandError>,
     ) -> Result<(T, Edited), CommandError> {
-        let work = if limits.is_some() { Work::for_document(document.root()) } else { Work::unlimited() };
+        work.allow_for(document.root());
         let mut editor = Self { document, original: None, work, limits, has_changed: false, dropped_weight: 0 };
         match edit(&mut editor) {
             Ok(result) => {
@@ -84,7 +87,7 @@ impl<'a> Editor<'a> {
 
     /// The locations of a path's matches, in their order.
     pub fn locate(&mut self, path: &Path) -> Result<Vec<Vec<usize>>, JsonError> {
-        let locations = path.locate(self.document.root(), &mut self.work)?;
+        let locations = path.locate(self.document.root(), self.work)?;
         if self.limits.is_some() && locations.len() > self.root().weight() + REPETITIONS_MAX {
             return Err(JsonError::TooMuchWork);
         }
@@ -171,7 +174,13 @@ impl<'a> Editor<'a> {
 
 fn weight_max(limits: Option<ClientLimits>) -> usize {
     let Some(ClientLimits { bulk_max, memory_max }) = limits else { return usize::MAX };
-    usize::try_from(if memory_max == 0 { bulk_max } else { bulk_max.min(memory_max) }).unwrap_or(usize::MAX)
+    usize::try_from(if memory_max == 0 { bulk_max } else { bulk_max.min(memory_max) })
+        .map_or(WEIGHT_MAX, |limit| limit.min(WEIGHT_MAX))
+}
+
+/// The work of a request that edits, before its documents are added. One that has run before must not fail now.
+pub(crate) fn work_within(limits: Option<ClientLimits>) -> Work {
+    if limits.is_some() { Work::for_request() } else { Work::unlimited() }
 }
 
 /// The indexes of `locations`, from the last in the document to the first. Equal ones keep their order.

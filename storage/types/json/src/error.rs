@@ -20,6 +20,8 @@ pub enum JsonError {
     PathTooDeep,
     #[error("ERR the path needs too much work for a document of this size")]
     TooMuchWork,
+    #[error("ERR the path has more than 4194304 matches")]
+    TooManyMatches,
     #[error("ERR only JSON.GET, JSON.MGET and JSON.RESP take a path that computes a value")]
     ComputedPath,
     #[error("ERR the regular expression is too large")]
@@ -28,7 +30,7 @@ pub enum JsonError {
     UnicodeClass,
     #[error("ERR recursion limit exceeded")]
     DocumentTooDeep,
-    #[error("ERR the document would exceed its maximum size (proto-max-bulk-len or maxmemory)")]
+    #[error("ERR the document would exceed its maximum size (256 MiB, proto-max-bulk-len or maxmemory)")]
     DocumentTooLarge,
     #[error("ERR the reply would be too large for a document of this size")]
     ReplyTooLarge,

@@ -29,6 +29,9 @@ const VECTOR_SET: &[u8] = b"\
     \x22\x3a\x31\x7d\x05\x03\x2a\x55\x7f\x02\x07\x02\x01\x02\x80\x01\x00\x00\x00\x02\x01\x02\x08\x02\x02\
     \x02\x81\x3f\x3c\x1e\xaf\x00\x00\x00\x00\x02\x81\x3f\x4d\x41\xb2\x40\x6f\x77\x51\x00";
 
+/// The type byte, the id of `ReJSON-RL`, and the tag of its one string. A zero ends the value.
+const JSON_FRONT: &[u8] = b"\x07\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05";
+
 /// A stream without entries whose last id is 5-0, with the group `g` at 0-0.
 const STREAM: &[u8] = &[TYPE_STREAM, 0, 0, 5, 0, 1, 1, b'g', 0, 0, 0, 0];
 
@@ -45,6 +48,7 @@ pub(super) fn value(kind: KeyKind, field_expiry_ms: Option<i64>) -> Vec<u8> {
         (KeyKind::Hash, None) => with_strings(&[TYPE_HASH, 2], &[b"f", b"1", b"g", b"2"]),
         (KeyKind::Hash, Some(expiry_ms)) => expiring_hash(expiry_ms),
         (KeyKind::VectorSet, _) => VECTOR_SET.to_vec(),
+        (KeyKind::Json, _) => [with_strings(JSON_FRONT, &[br#"{"n":1,"a":[2]}"#]), vec![0]].concat(),
         (KeyKind::Sketch(kind), _) => sketch(kind).to_vec(),
     })
 }

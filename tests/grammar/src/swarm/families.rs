@@ -1,6 +1,6 @@
 //! The families of commands from which a seed draws its subset.
 
-use crate::scope::KeyKind::{self, Array, Hash, HyperLogLog, List, Set, SortedSet, Stream, String, VectorSet};
+use crate::scope::KeyKind::{self, Array, Hash, HyperLogLog, Json, List, Set, SortedSet, Stream, String, VectorSet};
 use crate::scope::SketchKind::{Bloom, CountMin, Cuckoo, TDigest, TopK};
 use crate::{CommandGenerator, RequestWords};
 use Subject::{AnyKey, Kind};
@@ -69,4 +69,5 @@ pub(super) const FAMILIES: &[Family] = &[
     family(Kind(KeyKind::Sketch(TopK)), 100, 40, |rules| rules.sketch(TopK)),
     family(Kind(KeyKind::Sketch(TDigest)), 100, 40, |rules| rules.sketch(TDigest)),
     family(Kind(VectorSet), 100, 40, |rules| rules.vector_set().0),
+    family(Kind(Json), 100, 40, |rules| rules.json().0),
 ];

@@ -14,8 +14,10 @@ use crate::{CommandGenerator, Dialect, RequestWords, words};
 use families::{FAMILIES, Family, Subject};
 
 /// Commands that no seed leaves out of their family, because the others would find nothing to work on.
-const ESSENTIAL: &[&str] =
-    &["SET", "ARINSERT", "PFADD", "HSET", "RPUSH", "SADD", "ZADD", "GEOADD", "XADD", "XGROUP", "VADD", "PEXPIRE"];
+const ESSENTIAL: &[&str] = &[
+    "SET", "ARINSERT", "PFADD", "HSET", "RPUSH", "SADD", "ZADD", "GEOADD", "XADD", "XGROUP", "VADD", "JSON.SET",
+    "PEXPIRE",
+];
 
 /// The same for the sketches that only one command creates.
 const ESSENTIAL_TO_SKETCHES: &[&str] = &["CMS.INITBYDIM", "TOPK.RESERVE", "TDIGEST.CREATE"];
@@ -174,8 +176,8 @@ impl SwarmGenerator {
 
 /// The kind of each key: of few kinds in some seeds, and of all in others.
 fn draw_kinds(random: &mut TestRandom) -> Vec<KeyKind> {
-    use KeyKind::{Array, Hash, HyperLogLog, List, Set, SortedSet, Stream, String, VectorSet};
-    let mut unused = vec![String, Array, HyperLogLog, Hash, List, Set, SortedSet, Stream, VectorSet];
+    use KeyKind::{Array, Hash, HyperLogLog, Json, List, Set, SortedSet, Stream, String, VectorSet};
+    let mut unused = vec![String, Array, HyperLogLog, Hash, List, Set, SortedSet, Stream, VectorSet, Json];
     let distinct = one_of(&[1, 1, 2, 2, 3, 3, 4, 5, 7], random);
     // Two of the five, so that the sketches do not crowd out the other kinds.
     unused.extend([(); 2].map(|()| KeyKind::Sketch(one_of(&SketchKind::ALL, random))));

@@ -28,6 +28,7 @@ impl CommandGenerator {
                 words(&[b"XADD", &key, id, b"f", &element])
             }
             KeyKind::VectorSet => self.vector_addition(&key),
+            KeyKind::Json => self.json_document(&key),
             KeyKind::Sketch(kind) => self.new_sketch(kind, &key),
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! differential [--ours SERVER] [--oracle SERVER] [--commands N] [--seed N]
-//!              [--dialect redis-8.2|redis-8.2-on-8.8|redis-8.8|redis-8.10|valkey-9.1|redis-bloom-2.8]
+//!              [--dialect redis-8.2|redis-8.2-on-8.8|redis-8.8|redis-8.10|valkey-9.1|redis-bloom-2.8|redis-stack]
 //! ```
 //!
 //! The default seed is fixed, so every machine runs the same streams; `tests/run --campaign` passes a fresh one. A
@@ -69,6 +69,7 @@ fn options() -> Result<DifferentialOptions> {
         "redis-8.10" => Dialect::Redis810,
         "valkey-9.1" => Dialect::Valkey91,
         "redis-bloom-2.8" => Dialect::RedisBloom,
+        "redis-stack" => Dialect::RedisStack,
         _ => bail!("no such dialect: {dialect}"),
     };
     Ok(DifferentialOptions { ours: Program::parse(&ours)?, oracle, dialect, commands, seed: seed.unwrap_or(SEED) })

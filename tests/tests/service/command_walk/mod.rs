@@ -31,7 +31,8 @@ const ROOM_BYTES: u64 = 1536 << 10;
 /// A thousand repetitions of this are far beyond all limits.
 const LARGE_BYTES: usize = 200_000;
 
-/// The group of a command or the front of its name, and the requests that make its key `K`. `L` is a large text.
+/// The group of a command or the front of its name, and the requests that make its key `K`. `L` is a large text, and `J` the
+/// same in a JSON array.
 const VALUES: &[(&str, &[&str])] = &[
     ("bf.", &["BF.RESERVE K 0.01 200000", "BF.ADD K L"]),
     ("cf.", &["CF.RESERVE K 200000", "CF.ADD K L"]),
@@ -40,6 +41,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("tdigest.", &["TDIGEST.CREATE K", "TDIGEST.ADD K 1 2"]),
     ("array", &["ARSET K 0 L L"]),
     ("vectorset", &["VADD K VALUES 1 1 0 SETATTR L", "VADD K VALUES 1 -1 L"]),
+    ("json", &["JSON.SET K $ J"]),
     ("list", &["RPUSH K L L"]),
     ("set", &["SADD K L 0"]),
     ("hash", &["HSET K 0 L L L"]),
@@ -77,11 +79,13 @@ impl Walk {
 
     fn make_value(&mut self, key: &str, steps: &[&str]) {
         let large = "x".repeat(LARGE_BYTES);
+        let document = format!("[\"{large}\"]");
         ask_ok(&mut self.watcher, &["DEL", key, "result"]);
         for step in steps {
             let words = step.split(' ').map(|word| match word {
                 "K" => key,
                 "L" => &large,
+                "J" => &document,
                 other => other,
             });
             ask_ok(&mut self.watcher, &words.collect::<Vec<_>>());
@@ -168,7 +172,7 @@ fn assert_holds(all: &BTreeSet<String>, names: &str) {
 fn no_read_exceeds_the_limits_or_evicts_a_key() {
     let (accepted, cut) = walk("readonly");
     assert!(accepted.len() > 100, "{accepted:?}");
-    assert_holds(&cut, "mget hmget xread srandmember hrandfield zrandmember armget vrandmember");
+    assert_holds(&cut, "mget hmget xread srandmember hrandfield zrandmember armget vrandmember json.mget");
 }
 
 #[test]

@@ -56,6 +56,7 @@ impl RequestWriter<'_> {
             (_, "numkeys" | "numfields" | "numids") => REPEATS.to_string(),
             (_, "timeout") => "0.001".to_owned(),
             (_, "min-idle-time") => "0".to_owned(),
+            (_, "path") => "$".to_owned(),
             (_, "id") => "0-1".to_owned(),
             ("integer", _) | (_, "start" | "stop" | "end" | "min" | "max" | "index") => {
                 std::mem::replace(&mut self.numbers.0, self.numbers.1).to_owned()

@@ -13,6 +13,7 @@ use std::borrow::Cow;
 /// The types of each family in `storage/types`, and that of plug-ins.
 static FAMILIES: &[&[&ExtensionType]] = &[
     simurgh_arrays::TYPES,
+    simurgh_json::TYPES,
     simurgh_sketches::TYPES,
     simurgh_vectors::TYPES,
     simurgh_values::plugin::TYPES,

@@ -1,7 +1,7 @@
 //! How handlers reach their arguments and their document.
 
 use crate::document::Json;
-use crate::editor::{Edited, Editor};
+use crate::editor::{Edited, Editor, work_within};
 use crate::error::JsonError;
 use crate::path::Path;
 use simurgh_extension::FamilyContext;
@@ -96,7 +96,9 @@ pub(super) fn edit<T>(
     change: impl FnOnce(&mut Editor<'_>) -> Result<T, CommandError>,
 ) -> Result<Option<T>, CommandError> {
     let limits = cx.client_limits();
-    let edited = cx.edit(key, |document, _| document.map(|document| Editor::run(document, limits, change)).transpose());
+    let work = &mut work_within(limits);
+    let edited =
+        cx.edit(key, |document, _| document.map(|document| Editor::run(document, limits, work, change)).transpose());
     let Some((result, Edited { has_changed, to_discard })) = edited.map_err(in_own_words)? else { return Ok(None) };
     if has_changed {
         cx.changed(key);

@@ -22,6 +22,9 @@ pub fn del(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     }
     if is_gone && path.is_root() {
         cx.notify("json.del", key);
+    } else if is_gone {
+        // A replica with RedisJSON 2 would keep an empty document.
+        cx.log_instead(&[b"JSON.DEL", key]);
     }
     cx.reply().count(count);
     Ok(())

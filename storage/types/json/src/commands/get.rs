@@ -24,7 +24,8 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         };
         let text = match &paths[..] {
             [] => write(root, layout, reply, root.weight(), |writer| writer.value(root))?,
-            [(text, path)] => text_of_one(root, path, layout, reply)?.ok_or_else(|| missing_path(text, ""))?,
+            [(text, path)] => text_of_one(root, path, layout, reply, &mut Work::for_request())?
+                .ok_or_else(|| missing_path(text, ""))?,
             _ => text_of_several(root, &paths, layout, reply)?,
         };
         reply.bulk(&text);
@@ -103,9 +104,11 @@ fn text_of_one(
     path: &Projection,
     layout: Layout<'_>,
     reply: &mut Reply,
+    work: &mut Work,
 ) -> Result<Option<Vec<u8>>, JsonError> {
+    work.allow_for(root);
     let is_legacy = path.is_legacy();
-    let Some(terms) = shown_terms(root, path, is_legacy, &mut Work::for_document(root))? else { return Ok(None) };
+    let Some(terms) = shown_terms(root, path, is_legacy, work)? else { return Ok(None) };
     write(root, layout, reply, weight_of(&terms), |writer| write_matches(writer, &terms, is_legacy)).map(Some)
 }
 
@@ -134,9 +137,10 @@ pub fn mget(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let path = Projection::parse(args.at(args.len() - 1))?;
     let keys = args.from(1).take(args.len() - 2);
     cx.reply().array(keys.len());
+    let mut work = Work::for_request();
     for key in keys {
         let text = cx.look(key, |document: Option<&Json>, reply| match document.filter(|_| !reply.is_stopped()) {
-            Some(document) => Ok(text_of_one(document.root(), &path, Layout::default(), reply)?),
+            Some(document) => Ok(text_of_one(document.root(), &path, Layout::default(), reply, &mut work)?),
             None => Ok(None),
         });
         match text {

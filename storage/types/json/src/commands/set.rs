@@ -3,9 +3,9 @@
 use super::access::{Context, NO_FORMAT, edit, in_own_words};
 use super::arrays::OUT_OF_BOUNDS;
 use crate::document::Json;
-use crate::editor::Editor;
+use crate::editor::{Editor, work_within};
 use crate::merge::merge_at;
-use crate::path::{LastStep, Path};
+use crate::path::{LastStep, Path, Work};
 use crate::precision::Precision;
 use crate::text;
 use crate::value::{Change, Node};
@@ -142,9 +142,10 @@ pub fn mset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         return Err(CommandError::WrongArity("json.mset"));
     }
     let (mut drafts, mut changed_keys) = (BTreeMap::new(), Vec::new());
+    let mut work = work_within(cx.client_limits());
     for at in (1..args.len()).step_by(3) {
         let (key, path, value) = (args.at(at), Path::parse(args.at(at + 1))?, text::parse(args.at(at + 2))?);
-        if set_in_draft(cx, &mut drafts, key, &path, value)? {
+        if set_in_draft(cx, &mut drafts, &mut work, key, &path, value)? {
             changed_keys.push(key);
         } else if cx.client_limits().is_some() {
             // A Redis that has run this request skipped the path, so only a client is refused.
@@ -164,6 +165,7 @@ pub fn mset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 fn set_in_draft<'a>(
     cx: &mut Context<'_>,
     drafts: &mut BTreeMap<&'a [u8], Json>,
+    work: &mut Work,
     key: &'a [u8],
     path: &Path,
     value: Node,
@@ -174,7 +176,7 @@ fn set_in_draft<'a>(
         None => return Err(NOT_AT_ROOT),
         Some(mut draft) => {
             let set = |editor: &mut Editor<'_>| set_matches(editor, path, &value, Condition::Always);
-            let (is_set, _) = Editor::run(&mut draft, cx.client_limits(), set)?;
+            let (is_set, _) = Editor::run(&mut draft, cx.client_limits(), work, set)?;
             (draft, is_set)
         }
     };

@@ -118,7 +118,9 @@ impl<'a> Selection<'a, '_> {
 
     /// The elements of an array or a list. They are paid for before they are copied.
     pub fn elements(&mut self, terms: &Terms<'a>) -> Result<Option<Vec<Term<'a>>>, JsonError> {
-        self.work.spend(terms.element_count().unwrap_or(0) * MATCH_STEPS / 2)?;
+        let count = terms.element_count().unwrap_or(0);
+        self.work.check_matches(count)?;
+        self.work.spend(count * MATCH_STEPS / 2)?;
         Ok(terms.elements())
     }
 

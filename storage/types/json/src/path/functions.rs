@@ -44,6 +44,7 @@ impl<'a> Selection<'a, '_> {
         let mut names = Vec::new();
         for (name, _) in objects.values().filter_map(Value::object).flat_map(|object| object.items()) {
             self.work.spend(MATCH_STEPS + name.len())?;
+            self.work.check_matches(names.len() + 1)?;
             names.push(Term::Made(Node::of(Value::String(name))));
         }
         Ok(Terms::List(names))

@@ -20,7 +20,7 @@ pub(crate) use terms::Term;
 use crate::error::JsonError;
 use crate::value::Value;
 use parser::Parser;
-use select::Selection;
+use select::{Selection, keep};
 use syntax::{Expression, Query, Selector};
 
 /// A parsed path. An index can keep it, and apply it to many documents.
@@ -63,7 +63,7 @@ impl Path {
     /// The values that it matches, in the order of RFC 9535.
     pub(crate) fn select<'a>(&'a self, root: Value<'a>, work: &mut Work) -> Result<Vec<Value<'a>>, JsonError> {
         let mut values = Vec::new();
-        Selection::new(root, work).visit(&self.query.segments, root, &mut |value, _| values.push(value))?;
+        Selection::new(root, work).visit(&self.query.segments, root, &mut |value, _| keep(&mut values, value))?;
         Ok(values)
     }
 
@@ -83,7 +83,7 @@ impl Path {
 
 fn locate(segments: &[syntax::Segment], root: Value<'_>, work: &mut Work) -> Result<Vec<Vec<usize>>, JsonError> {
     let mut locations = Vec::new();
-    Selection::new(root, work).visit(segments, root, &mut |_, location| locations.push(location.to_vec()))?;
+    Selection::new(root, work).visit(segments, root, &mut |_, location| keep(&mut locations, location.to_vec()))?;
     Ok(locations)
 }
 

@@ -10,27 +10,47 @@ use crate::value::{Container, Value};
 const STEPS_BASE: usize = 1 << 20;
 /// The further steps for each byte of the document. They cover a few passes over all its values.
 const STEPS_PER_WEIGHT: usize = 32;
+/// What each of several documents in a request adds. It is enough to compile a usual pattern.
+const STEPS_PER_DOCUMENT: usize = 4096;
+/// The most values in a list of matches. Each takes about 50 bytes while the request runs, and may stand for one byte of the document.
+const MATCHES_MAX: usize = 1 << 22;
 /// What a match costs, since it is kept in memory.
 pub(super) const MATCH_STEPS: usize = 8;
 /// Filters that begin again at the root could otherwise add up many documents' depths on the stack.
 const RECURSION_MAX: usize = 384;
 
-/// The work that a request may still do on one document. Without a limit, a short path such as `$..*..*..*` could run for days.
+/// The work that a request may still do. Without a limit, a short path such as `$..*..*..*` could run for days.
 pub(crate) struct Work {
     steps_left: usize,
+    matches_max: usize,
 }
 
 impl Work {
+    /// For a request that adds its documents as it reaches them. Naming a key again must not earn it the whole base again.
+    pub fn for_request() -> Self {
+        Self { steps_left: STEPS_BASE, matches_max: MATCHES_MAX }
+    }
+
     pub fn for_document(root: Value<'_>) -> Self {
-        Self { steps_left: STEPS_BASE + STEPS_PER_WEIGHT * root.weight() }
+        let mut work = Self::for_request();
+        work.allow_for(root);
+        work
     }
 
     pub fn unlimited() -> Self {
-        Self { steps_left: usize::MAX }
+        Self { steps_left: usize::MAX, matches_max: usize::MAX }
+    }
+
+    pub fn steps_left(&self) -> usize {
+        self.steps_left
+    }
+
+    pub fn check_matches(&self, count: usize) -> Result<(), JsonError> {
+        if count > self.matches_max { Err(JsonError::TooManyMatches) } else { Ok(()) }
     }
 
     pub fn allow_for(&mut self, value: Value<'_>) {
-        self.steps_left = self.steps_left.saturating_add(STEPS_PER_WEIGHT * value.weight());
+        self.steps_left = self.steps_left.saturating_add(STEPS_PER_DOCUMENT + STEPS_PER_WEIGHT * value.weight());
     }
 
     #[inline]
@@ -41,8 +61,14 @@ impl Work {
     }
 }
 
-/// Hears of a match and its location.
-type Found<'f, 'a> = &'f mut dyn FnMut(Value<'a>, &[usize]);
+/// Hears of a match and its location. Returns how many it has kept.
+type Found<'f, 'a> = &'f mut dyn FnMut(Value<'a>, &[usize]) -> usize;
+
+/// Adds a match to a list, for [`Found`].
+pub(super) fn keep<T>(list: &mut Vec<T>, found: T) -> usize {
+    list.push(found);
+    list.len()
+}
 
 /// One application of a path.
 pub(super) struct Selection<'a, 'w> {
@@ -60,7 +86,7 @@ impl<'a, 'w> Selection<'a, 'w> {
 
     pub fn collect(&mut self, segments: &'a [Segment], start: Value<'a>) -> Result<Vec<Term<'a>>, JsonError> {
         let mut terms = Vec::new();
-        self.visit(segments, start, &mut |value, _| terms.push(Term::Found(value)))?;
+        self.visit(segments, start, &mut |value, _| keep(&mut terms, Term::Found(value)))?;
         Ok(terms)
     }
 
@@ -76,8 +102,7 @@ impl<'a, 'w> Selection<'a, 'w> {
     pub fn visit(&mut self, segments: &'a [Segment], value: Value<'a>, found: Found<'_, 'a>) -> Result<(), JsonError> {
         let Some((segment, rest)) = segments.split_first() else {
             self.work.spend(MATCH_STEPS + self.trail.len() / 4)?;
-            found(value, &self.trail);
-            return Ok(());
+            return self.work.check_matches(found(value, &self.trail));
         };
         let Some(container) = value.container() else { return self.visit_scalar(segments, value, found) };
         for selector in &segment.selectors {

@@ -1,4 +1,4 @@
-//! The deliberate differences from the recorded server, which the crate's header lists.
+//! The deliberate differences from the recorded server, which `docs/applications/json.md` lists.
 
 use crate::keyspace::Keyspace;
 

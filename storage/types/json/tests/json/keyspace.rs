@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 type Handler = fn(&mut dyn FamilyContext, &Args<'_>) -> Result<(), CommandError>;
 
 /// Each command, the least number of its words, and its handler.
-pub const COMMANDS: &[(&str, usize, Handler)] = &[
+const COMMANDS: &[(&str, usize, Handler)] = &[
     ("json.get", 2, commands::get),
     ("json.set", 4, commands::set),
     ("json.numincrby", 4, commands::numincrby),
@@ -35,7 +35,6 @@ pub const COMMANDS: &[(&str, usize, Handler)] = &[
     ("json.strlen", 2, commands::strlen),
     ("json.toggle", 3, commands::toggle),
     ("json.type", 2, commands::type_of),
-    ("exists", 2, exists),
 ];
 
 pub struct Keyspace {
@@ -47,6 +46,8 @@ pub struct Keyspace {
     pub events: Vec<(&'static str, Vec<u8>)>,
     /// Whether the last request would be recorded.
     pub has_changed: bool,
+    /// What would be recorded in place of the last request.
+    pub logged: Option<Vec<u8>>,
     /// How many values were left to the background.
     pub discarded: usize,
 }
@@ -59,6 +60,7 @@ impl Keyspace {
             reply: Reply::new(protocol),
             events: Vec::new(),
             has_changed: false,
+            logged: None,
             discarded: 0,
         }
     }
@@ -79,6 +81,7 @@ impl Keyspace {
         let start = self.reply.len();
         self.events.clear();
         self.has_changed = false;
+        self.logged = None;
         if let Err(error) = self.dispatch(args) {
             assert!(!self.has_changed && self.events.is_empty(), "a refused request has effects");
             self.reply.truncate(start);
@@ -88,21 +91,9 @@ impl Keyspace {
     }
 
     fn dispatch(&mut self, args: &Args<'_>) -> Result<(), CommandError> {
-        if args.is(0, "SET") {
-            self.values.insert(args.at(1).to_vec(), None);
-            self.reply.ok();
-            return Ok(());
-        }
         let (name, least, handler) = COMMANDS.iter().find(|(name, ..)| args.is(0, name)).ok_or(CommandError::Syntax)?;
         if args.len() < *least { Err(CommandError::WrongArity(name)) } else { handler(self, args) }
     }
-}
-
-fn exists(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Result<(), CommandError> {
-    cx.look_untyped(args.at(1), &mut |value, reply| {
-        reply.count(value.iter().count());
-        Ok(())
-    })
 }
 
 impl FamilyContext for Keyspace {
@@ -149,8 +140,8 @@ impl FamilyContext for Keyspace {
         self.limits
     }
 
-    fn log_instead(&mut self, _words: &[&[u8]]) {
-        panic!("a JSON command replays as it was sent");
+    fn log_instead(&mut self, words: &[&[u8]]) {
+        self.logged = Some(words.join(&b' '));
     }
 
     fn notify_if_gone(&mut self, _key: &[u8]) {

@@ -2,10 +2,8 @@
 
 use crate::keyspace::Keyspace;
 use simurgh_extension::ClientLimits;
-use simurgh_protocol::command::DataCommand;
-use simurgh_protocol::resp::WordBuffer;
 
-const TOO_LARGE: &str = "-ERR the document would exceed its maximum size (proto-max-bulk-len or maxmemory)";
+const TOO_LARGE: &str = "-ERR the document would exceed its maximum size (256 MiB, proto-max-bulk-len or maxmemory)";
 const TOO_MUCH_WORK: &str = "-ERR the path needs too much work for a document of this size";
 const REPLY_TOO_LARGE: &str = "-ERR the reply would be too large for a document of this size";
 
@@ -63,6 +61,29 @@ fn a_path_that_multiplies_its_matches_is_refused() {
 }
 
 #[test]
+fn the_keys_of_a_request_share_its_work() {
+    let mut keyspace = Keyspace::with(&nested(60));
+    let path = "$..*..*..*[?@==1]";
+    assert_eq!(keyspace.ask(&["JSON.MGET", "k", path]), r#"["[]"]"#);
+    assert_eq!(keyspace.ask(&[&["JSON.MGET"], &["k"; 100][..], &[path]].concat()), TOO_MUCH_WORK);
+    let part = ["k", "$[?count($..*..*..*)>0][0]", &nested(58)];
+    assert_eq!(keyspace.ask(&[&["JSON.MSET"], &part[..]].concat()), "+OK");
+    assert_eq!(keyspace.ask(&[&["JSON.MSET"], &part.repeat(100)[..]].concat()), TOO_MUCH_WORK);
+}
+
+#[test]
+fn matches_cannot_take_gigabytes() {
+    let mut keyspace = Keyspace::with(&format!("[{},{}]", array("0", 2100), string(2 << 20)));
+    assert_eq!(keyspace.get(&format!("${}[*]", array("0", 2100))), "-ERR the path has more than 4194304 matches");
+}
+
+#[test]
+fn no_change_makes_a_document_too_long_to_load() {
+    let mut keyspace = Keyspace::with(&array("0", 3000));
+    assert_eq!(keyspace.ask(&["JSON.SET", "k", "$[*]", &string(100_000)]), TOO_LARGE);
+}
+
+#[test]
 fn a_usual_pattern_may_search_a_large_document() {
     let mut keyspace = Keyspace::with(&array("\"ffffffff-0000-0000-0000-000000000000\"", 3000));
     assert_eq!(keyspace.get("$[?@=~'^[0-9]{8}-[0-9]{4}-[0-9]{4}-[0-9]{4}-[0-9]{12}$']"), "[]");
@@ -117,17 +138,8 @@ fn memory_returns_when_a_document_shrinks() {
 }
 
 #[test]
-fn only_much_work_is_moved_off_the_core() {
+fn only_a_large_part_is_freed_in_the_background() {
     let mut keyspace = Keyspace::with(&format!(r#"{{"n":1,"a":{}}}"#, array(&string(100), 3000)));
-    let steps = |request: &str| {
-        let mut words = WordBuffer::default();
-        request.split(' ').for_each(|word| words.push(word.as_bytes()));
-        keyspace.values[&b"k"[..]].as_ref().unwrap().request_steps(DataCommand::Get, &words.args())
-    };
-    assert!(
-        ["JSON.GET k $.n", "JSON.NUMINCRBY k n 1", "JSON.SET k $.a[7] 1"].into_iter().all(|quick| steps(quick) < 100)
-    );
-    assert!(["JSON.GET k", "JSON.GET k n a", "JSON.TYPE k $..n"].into_iter().all(|long| steps(long) > 30_000));
     keyspace.run(&["JSON.MERGE", "k", "$", r#"{"n":2}"#]);
     assert_eq!(keyspace.discarded, 0);
     keyspace.run(&["JSON.DEL", "k", "a"]);

@@ -1,7 +1,7 @@
 //! The handlers and the stored form, on a keyspace in memory.
 
-mod cases;
 mod differences;
+mod events;
 mod keyspace;
 mod limits;
 mod model;

@@ -1,4 +1,4 @@
-//! Requests and replies as text, as far as the JSON cases need the notation of `tests/cases`.
+//! Replies as text, in the notation of `tests/cases`.
 
 use crate::keyspace::Keyspace;
 use simurgh_protocol::resp::Protocol;
@@ -41,43 +41,4 @@ fn show(reply: &mut &[u8]) -> String {
 
 fn quote(bytes: &[u8]) -> String {
     format!("\"{}\"", bytes.escape_ascii().to_string().replace("\\'", "'"))
-}
-
-/// Joins the lines of a long reply.
-pub fn on_one_line(lines: &[&str]) -> String {
-    lines
-        .iter()
-        .map(|line| line.trim())
-        .collect::<Vec<_>>()
-        .join("\n")
-        .replace(",\n]", "]")
-        .replace("[\n", "[")
-        .replace('\n', " ")
-}
-
-/// The words of a request.
-pub fn words(line: &str) -> Vec<Vec<u8>> {
-    let (mut words, mut bytes) = (Vec::new(), line.bytes());
-    while let Some(first) = bytes.find(|byte| *byte != b' ') {
-        words.push(match first {
-            b'"' => unquote(&mut bytes),
-            _ => std::iter::once(first).chain(bytes.by_ref().take_while(|byte| *byte != b' ')).collect(),
-        });
-    }
-    words
-}
-
-fn unquote(bytes: &mut impl Iterator<Item = u8>) -> Vec<u8> {
-    let mut word = Vec::new();
-    loop {
-        word.push(match bytes.next().unwrap() {
-            b'"' => return word,
-            b'\\' => match bytes.next().unwrap() {
-                b'x' => bytes.take(2).fold(0, |byte, digit| byte << 4 | char::from(digit).to_digit(16).unwrap() as u8),
-                escaped @ (b'"' | b'\\') => escaped,
-                other => panic!("no case needs the escape {}", char::from(other)),
-            },
-            byte => byte,
-        });
-    }
 }

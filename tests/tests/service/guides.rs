@@ -1,4 +1,4 @@
-//! Runs the example of docs/applications/vectors.md, and compares its output.
+//! Runs the examples that begin the pages of data types, and compares their output.
 
 use simurgh_tests::kit::start;
 use simurgh_tests::server::{Program, repository};
@@ -6,7 +6,17 @@ use std::process::Command;
 
 #[test]
 fn the_example_of_vector_sets_runs_as_it_is_written() {
-    let guide = std::fs::read_to_string(repository().join("docs/applications/vectors.md")).unwrap();
+    run_example("vectors.md");
+}
+
+#[test]
+fn the_example_of_json_runs_as_it_is_written() {
+    run_example("json.md");
+}
+
+/// Runs the first `console` block of a page in `docs/applications`. A line of output that ends in `...` gives only its beginning.
+fn run_example(page: &str) {
+    let guide = std::fs::read_to_string(repository().join("docs/applications").join(page)).unwrap();
     let session = guide.split("```").find_map(|block| block.strip_prefix("console")).expect("it has an example");
     let steps: Vec<&str> = session.split("\n$ simurgh cli ").skip(1).collect();
     assert!(steps.len() >= 5, "only {} commands were found", steps.len());
