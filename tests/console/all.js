@@ -7,6 +7,7 @@ import "./cases/access.js";
 import "./cases/browsing.js";
 import "./cases/cluster.js";
 import "./cases/connection.js";
+import "./cases/document.js";
 import "./cases/edits.js";
 import "./cases/formats.js";
 import "./cases/group.js";

@@ -30,6 +30,7 @@ const FILES: &[(&str, &[u8])] = embed![
     "keys/collection.js",
     "keys/deletion.js",
     "keys/detail.js",
+    "keys/document.js",
     "keys/editor.js",
     "keys/entries.js",
     "keys/finder.js",

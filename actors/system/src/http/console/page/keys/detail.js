@@ -6,6 +6,7 @@ import { counted, duration, size } from "../ui/format.js";
 import { Panel } from "../ui/loading.js";
 import { badge, data, empty, note } from "../ui/widgets.js";
 import { collectionValue } from "./collection.js";
+import { documentValue } from "./document.js";
 import { KEY_COMMANDS, KeyEditor } from "./editor.js";
 import { ConsumerGroups } from "./groups.js";
 import { stringValue } from "./string.js";
@@ -40,6 +41,7 @@ const isCollection = (type) => Object.hasOwn(COLLECTIONS, type);
 function viewOf(type) {
   if (type === "string") return stringValue;
   if (type === "stream") return streamValue;
+  if (type === "ReJSON-RL") return documentValue;
   return isCollection(type) ? collectionValue : summaryValue;
 }
 
