@@ -33,7 +33,7 @@ fn main() -> Result<()> {
             count += logs(&server, &format!("{name}-{index}"), &folder)?;
         }
     }
-    count += sketches(&folder)? + vector_sets(&folder)?;
+    count += sketches(&folder)? + vector_sets(&folder)? + documents(&folder)?;
     println!("{count} files");
     if count == 0 { bail!("no server is installed") } else { Ok(()) }
 }
@@ -109,6 +109,21 @@ fn vector_sets(folder: &Path) -> Result<usize> {
         count += write(folder, "vector_restore", key, &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?;
     }
     Ok(count)
+}
+
+/// A document with every kind of value: as text, behind paths that search it, and in its stored form.
+fn documents(folder: &Path) -> Result<usize> {
+    const TEXT: &str = r#"{"a":[1,-2.5e3,"b\u00e9\n",null,true,{"a":[0.5,0.25]}],"n":18446744073709551615}"#;
+    const PATHS: [&str; 3] = ["a[5].a", "$..a[0,-1,1::2]", "$..[?(@.a.length() > $.a[0] * 1 || @ =~ 'b.{1,2}')]"];
+    let mut count = write(folder, "json_text", "ours", TEXT.as_bytes())?;
+    for (index, path) in PATHS.iter().enumerate() {
+        count += write(folder, "json_path", &format!("ours-{index}"), format!("{path}\0{TEXT}").as_bytes())?;
+    }
+    let server = Server::start(&Program::Ours, &[])?;
+    let mut client = TestClient::connect(server.address)?;
+    ask(&mut client, &["JSON.SET", "key", "$", TEXT])?;
+    let RespValue::Bulk(payload) = ask(&mut client, &["DUMP", "key"])? else { bail!("DUMP gives a string") };
+    Ok(count + write(folder, "json_restore", "ours", &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?)
 }
 
 /// The end of each file of the log: there is the structure of records and seals.
