@@ -163,7 +163,7 @@ fn documents_count_what_their_paths_reach() {
         "JSON.GET k; JSON.GET k n a; JSON.TYPE k $..n; JSON.ARRINDEX k a 1; JSON.MGET small k $; \
          JSON.MSET small $ 1 k $..n 2; JSON.DEBUG MEMORY k $..n; JSON.TYPE deep $..*..*..*",
         "JSON.GET k $.n; JSON.GET k n a[7]; JSON.SET k $.a[7] 1; JSON.ARRAPPEND k a 1; JSON.ARRPOP k a; JSON.OBJLEN k; \
-         JSON.MERGE k $ {}; JSON.MGET small k n; JSON.MSET small $ 1 k n 2; JSON.DEBUG HELP; JSON.GET deep $..*",
+         JSON.MERGE k $ {}; JSON.MGET small k n; JSON.MSET small [0] 1 k n 2; JSON.DEBUG HELP; JSON.GET deep $..*",
     );
 }
 
