@@ -35,6 +35,8 @@ macro_rules! with_best_instructions {
     };
 }
 
+pub(crate) use with_best_instructions;
+
 with_best_instructions! {
     /// The dot product of two vectors of `f32` with equal lengths.
     dot_floats = plain_dot_floats -> f32

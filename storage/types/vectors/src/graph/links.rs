@@ -1,7 +1,8 @@
 //! The lists of links: one for each node and layer, with the nearest neighbour first.
 
 use super::NodeId;
-use crate::rows::{Rows, shared_bytes};
+use crate::radix::Radix;
+use crate::rows::shared_bytes;
 use triomphe::Arc;
 
 /// A node, and its distance from another node or from a target.
@@ -49,13 +50,13 @@ fn list_of(links: &[Link]) -> List {
 #[derive(Clone, Debug)]
 pub struct Links {
     m: usize,
-    nodes: Rows<Node>,
+    nodes: Radix<Node>,
     list_bytes: usize,
 }
 
 impl Links {
     pub(super) fn new(m: usize) -> Self {
-        Self { m, nodes: Rows::new(1), list_bytes: 0 }
+        Self { m, nodes: Radix::default(), list_bytes: 0 }
     }
 
     /// The number of nodes.
@@ -82,6 +83,11 @@ impl Links {
         if layer == 0 { 2 * self.m } else { self.m }
     }
 
+    /// The most links that mending gives a node.
+    pub(crate) fn overfilled(&self, layer: usize) -> usize {
+        self.capacity(layer) * 3 / 2
+    }
+
     /// The highest layer of a node.
     #[must_use]
     pub fn level(&self, node: NodeId) -> usize {
@@ -101,11 +107,20 @@ impl Links {
         self.nodes.bytes() + self.list_bytes
     }
 
+    pub(super) fn recount(&self) -> usize {
+        self.nodes.recount(&|node| {
+            let lists = node.upper().iter().chain([&node.bottom]).flatten();
+            lists.map(|list| shared_bytes(list)).sum::<usize>() + node.upper.as_deref().map_or(0, shared_bytes)
+        })
+    }
+
     pub(super) fn duplicate(&self) -> Self {
         let list = |list: &List| list.as_deref().and_then(list_of);
         let upper = |lists: &[List]| lists.iter().map(list).collect();
         let node = |node: &Node| Node { bottom: list(&node.bottom), upper: node.upper.as_deref().map(upper) };
-        Self { nodes: self.nodes.duplicate(node), ..*self }
+        let mut nodes = Radix::default();
+        (0..self.len()).for_each(|id| nodes.push(node(self.nodes.item(id))));
+        Self { nodes, ..*self }
     }
 
     pub(super) fn has_room(&self, node: NodeId, layer: usize) -> bool {
@@ -119,7 +134,7 @@ impl Links {
     pub(super) fn push(&mut self, level: usize) -> NodeId {
         let upper: Option<Arc<[List]>> = (level > 0).then(|| vec![None; level].into());
         self.list_bytes += upper.as_deref().map_or(0, shared_bytes);
-        self.nodes.push(&[Node { bottom: None, upper }]);
+        self.nodes.push(Node { bottom: None, upper });
         self.len() - 1
     }
 
@@ -163,7 +178,7 @@ impl Links {
     pub(super) fn set(&mut self, node: NodeId, layer: usize, links: &[Link]) {
         let bytes = |links: &[Link]| if links.is_empty() { 0 } else { shared_bytes(links) };
         self.list_bytes = self.list_bytes + bytes(links) - bytes(self.of(node, layer));
-        let node = self.nodes.item_mut(node);
+        let node = self.nodes.entry(node);
         if layer == 0 {
             node.bottom = list_of(links);
         } else {

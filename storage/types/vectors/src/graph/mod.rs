@@ -6,11 +6,13 @@
 //! * Nothing is random, and nothing is remembered beyond the links. A graph that is restored from them goes on exactly as the original.
 //! * A link is given up only while its ends stay joined by a short detour, so an insert never cuts a layer in two.
 
+mod audit;
 mod insert;
 mod links;
 mod remove;
 mod restore;
 mod search;
+mod seen;
 #[cfg(test)]
 pub(crate) mod tests;
 
@@ -18,8 +20,11 @@ pub use links::{Link, Links};
 pub use restore::{BadLinks, GraphRestorer};
 pub use search::{Nearest, Search};
 
-use std::cmp::Reverse;
-use std::collections::BTreeSet;
+pub(crate) use audit::require;
+pub(crate) use seen::Seen;
+
+use crate::radix::NumberSet;
+use simurgh_extension::size_class;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The number of a node.
@@ -27,8 +32,6 @@ pub type NodeId = u32;
 
 /// The highest layer that [`Graph::level_for`] gives.
 pub const LEVEL_MAX: usize = 15;
-/// The approximate memory of one entry of `Graph::raised`.
-const RAISED_BYTES: usize = 16;
 
 /// The distances between the nodes of a graph.
 pub trait Space {
@@ -46,19 +49,19 @@ pub trait Target {
     fn prefetch(&self, node: NodeId);
 }
 
-/// The links, and the way into them.
-#[derive(Debug)]
+/// The links, and the way into them. A clone is cheap, and shares its memory until either changes.
+#[derive(Clone, Debug)]
 pub struct Graph {
     links: Links,
-    /// The nodes above the bottom layer with their levels, the highest first.
-    raised: BTreeSet<(Reverse<u8>, NodeId)>,
+    /// For each level from 1 to the highest, the nodes that have it.
+    raised: Vec<NumberSet>,
 }
 
 impl Graph {
     /// Makes an empty graph. A node has up to `m` links in each upper layer, and twice as many in the bottom one. `m` is at least 2.
     #[must_use]
     pub fn new(m: usize) -> Self {
-        Self { links: Links::new(m), raised: BTreeSet::new() }
+        Self { links: Links::new(m), raised: Vec::new() }
     }
 
     /// The links of all nodes. A clone of them is a cheap snapshot.
@@ -70,7 +73,7 @@ impl Graph {
     /// The highest layer that has a node.
     #[must_use]
     pub fn top_level(&self) -> usize {
-        self.raised.first().map_or(0, |(level, _)| level.0.into())
+        self.raised.len()
     }
 
     /// The level for a node with this name. One node in `m` rises to each next layer.
@@ -84,26 +87,41 @@ impl Graph {
     /// The memory beside this struct. O(1).
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.links.bytes() + self.raised.len() * RAISED_BYTES
+        let levels = if self.raised.is_empty() { 0 } else { size_class(size_of_val(&*self.raised)) };
+        self.links.bytes() + levels + self.raised.iter().map(NumberSet::bytes).sum::<usize>()
     }
 
     /// Makes a copy that shares no memory.
     #[must_use]
     pub fn duplicate(&self) -> Self {
-        Self { links: self.links.duplicate(), raised: self.raised.clone() }
+        let mut copy = Self { links: self.links.duplicate(), raised: Vec::new() };
+        (0..self.links.len()).for_each(|node| copy.note_level(node, self.links.level(node)));
+        copy
     }
 
     /// Where searches begin: the first node of the highest layer.
-    fn entry(&self) -> Option<NodeId> {
-        (!self.links.is_empty()).then(|| self.raised.first().map_or(0, |(_, node)| *node))
+    pub(crate) fn entry(&self) -> Option<NodeId> {
+        (!self.links.is_empty()).then(|| self.raised.last().and_then(NumberSet::first).unwrap_or(0))
     }
 
     /// Adds a node without links.
-    fn push(&mut self, level: usize) -> NodeId {
+    pub(crate) fn push(&mut self, level: usize) -> NodeId {
         let node = self.links.push(level);
-        if level > 0 {
-            self.raised.insert((Reverse(level as u8), node));
-        }
+        self.note_level(node, level);
         node
+    }
+
+    fn note_level(&mut self, node: NodeId, level: usize) {
+        if level > 0 {
+            self.raised.resize_with(level.max(self.raised.len()), NumberSet::default);
+            self.raised[level - 1].insert(node);
+        }
+    }
+
+    fn forget_level(&mut self, node: NodeId) {
+        if let Some(below) = self.links.level(node).checked_sub(1) {
+            self.raised[below].remove(node);
+            while self.raised.pop_if(|set| set.len() == 0).is_some() {}
+        }
     }
 }

@@ -1,7 +1,6 @@
 //! Removes a node, and links its former neighbours to each other.
 
 use super::{Graph, Link, NodeId, Space};
-use std::cmp::Reverse;
 
 /// Former neighbours are mended in groups of this size, because each group costs the square of its size.
 const GROUP_MAX: usize = 64;
@@ -16,18 +15,23 @@ impl Graph {
             let orphans: Vec<NodeId> = self.links.of(node, layer).iter().map(|link| link.node).collect();
             self.links.set(node, layer, &[]);
             orphans.iter().for_each(|orphan| self.links.forget(*orphan, node, layer));
-            // Each group shares a node with the next, so all stay joined.
-            for start in (0..orphans.len().saturating_sub(1)).step_by(GROUP_MAX - 1) {
-                self.mend(space, &orphans[start..orphans.len().min(start + GROUP_MAX)], layer);
-            }
+            self.mend_among(space, &orphans, layer);
         }
         let last = self.links.len() - 1;
-        let [level, last_level] = [node, last].map(|node| Reverse(self.links.level(node) as u8));
-        self.raised.remove(&(level, node));
-        if self.raised.remove(&(last_level, last)) {
-            self.raised.insert((last_level, node));
+        self.forget_level(node);
+        if last != node {
+            self.forget_level(last);
+            self.note_level(node, self.links.level(last));
         }
         self.links.swap_remove(node);
+    }
+
+    /// Links the former neighbours of a node to each other. They are different nodes, and all reach this layer.
+    pub(crate) fn mend_among(&mut self, space: &dyn Space, orphans: &[NodeId], layer: usize) {
+        // Each group shares a node with the next, so all stay joined.
+        for start in (0..orphans.len().saturating_sub(1)).step_by(GROUP_MAX - 1) {
+            self.mend(space, &orphans[start..orphans.len().min(start + GROUP_MAX)], layer);
+        }
     }
 
     /// Joins the group by its shortest missing links (Kruskal). Then each member that has few links left gets one more.
@@ -56,7 +60,7 @@ impl Graph {
 
     /// A layer that stays in one piece is worth some links beyond the capacity.
     fn make_room_or_overfill(&mut self, node: NodeId, layer: usize, distance: f32) -> bool {
-        self.make_room(node, layer, distance) || self.links.of(node, layer).len() < self.links.capacity(layer) * 3 / 2
+        self.make_room(node, layer, distance) || self.links.of(node, layer).len() < self.links.overfilled(layer)
     }
 
     /// The pairs that have no link, the nearest first, and the parts that the existing links make.

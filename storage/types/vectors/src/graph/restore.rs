@@ -6,6 +6,16 @@ use super::{Graph, Link, NodeId, Space};
 #[derive(Debug, PartialEq, Eq)]
 pub struct BadLinks;
 
+impl Graph {
+    /// Restores one link between two different nodes of a layer, unless they have it already or one of them has no room.
+    pub(crate) fn restore_link(&mut self, space: &dyn Space, a: NodeId, b: NodeId, layer: usize) {
+        let has_room = |node| self.links.of(node, layer).len() < self.links.overfilled(layer);
+        if has_room(a) && has_room(b) && !self.links.are_joined(a, b, layer) {
+            self.links.join(a, Link { node: b, distance: space.between(a, b) }, layer);
+        }
+    }
+}
+
 /// Takes all nodes first, then all their links, in the order of nodes and layers.
 pub struct GraphRestorer {
     graph: Graph,

@@ -1,6 +1,6 @@
 //! Finds the nodes that are nearest to a target.
 
-use super::{Graph, Link, NodeId, Target};
+use super::{Graph, Link, NodeId, Seen, Target};
 use crate::distance::prefetch;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -60,8 +60,7 @@ struct Walk<'a> {
     graph: &'a Graph,
     target: &'a dyn Target,
     layer: usize,
-    /// One bit for each node.
-    seen: Vec<u64>,
+    seen: Seen,
     /// The nodes whose links have yet to be followed.
     frontier: BinaryHeap<Reverse<u64>>,
     /// The nodes that the last step has seen for the first time.
@@ -70,8 +69,8 @@ struct Walk<'a> {
 
 impl<'a> Walk<'a> {
     fn new(graph: &'a Graph, target: &'a dyn Target, layer: usize, start: Link) -> Self {
-        let mut seen = vec![0; graph.links.len().div_ceil(64) as usize];
-        seen[start.node as usize / 64] = 1 << (start.node % 64);
+        let mut seen = Seen::new(graph.links.len());
+        seen.insert(start.node);
         Self { graph, target, layer, seen, frontier: BinaryHeap::with_capacity(256), fresh: vec![start] }
     }
 
@@ -88,9 +87,7 @@ impl<'a> Walk<'a> {
     fn expand(&mut self, node: NodeId) {
         self.fresh.clear();
         for link in self.graph.links.of(node, self.layer) {
-            let (word, bit) = (&mut self.seen[link.node as usize / 64], 1 << (link.node % 64));
-            if *word & bit == 0 {
-                *word |= bit;
+            if self.seen.insert(link.node) {
                 self.target.prefetch(link.node);
                 self.fresh.push(*link);
             }

@@ -1,27 +1,15 @@
 //! The properties of the graph: mutual links, layers in one piece, and recall.
 
-use super::*;
 use crate::filter::Filter;
 use crate::tests::{Numbers, shape};
 use crate::{Quantization, Query, VectorSet};
 use proptest::prelude::*;
+use std::collections::BTreeSet;
 
 /// Checks every list, and returns into how many pieces the bottom layer falls.
 pub fn check(set: &VectorSet) -> usize {
     let links = set.graph.links();
-    for node in 0..links.len() {
-        assert_eq!(set.graph.raised.contains(&(Reverse(links.level(node) as u8), node)), links.level(node) > 0);
-        for layer in 0..=links.level(node) {
-            let list = links.of(node, layer);
-            assert!(list.len() <= links.capacity(layer) * 3 / 2 && list.is_sorted_by_key(|link| link.distance));
-            assert_eq!(list.iter().map(|link| link.node).collect::<BTreeSet<_>>().len(), list.len());
-            for link in list {
-                assert!(link.node != node && link.distance == set.codes.between(node, link.node));
-                assert!(links.of(link.node, layer).contains(&Link { node, ..*link }), "a link is one-way");
-            }
-        }
-    }
-    assert!(set.graph.raised.iter().all(|(level, node)| links.level(*node) == usize::from(level.0)));
+    assert_eq!(set.graph.audit(&set.codes), Ok(()));
     let (mut unseen, mut pieces) = ((0..links.len()).collect::<BTreeSet<_>>(), 0);
     while let Some(first) = unseen.pop_first() {
         let mut stack = vec![first];

@@ -1,0 +1,118 @@
+//! The slow part of changes, done in steps: linking pending vectors, and mending the graph after removals.
+
+use super::format::Format;
+use super::index::{Algorithm, FieldIndex, Hnsw};
+use super::store::{Place, Store};
+use crate::distance::prefetch;
+use crate::graph::{Graph, NodeId, Space, Target};
+use std::cell::Cell;
+
+/// Replacing the list of one neighbour.
+pub const RELINK_STEPS: usize = 16;
+
+/// The distances by which links are chosen. It counts the work that they take.
+pub struct Distances<'a> {
+    format: Format,
+    store: &'a Store,
+    count: Cell<usize>,
+}
+
+impl<'a> Distances<'a> {
+    pub fn new(format: Format, store: &'a Store) -> Self {
+        Self { format: format.for_links(), store, count: Cell::new(0) }
+    }
+
+    /// Each distance comes with about two steps in heaps and lists.
+    pub fn steps(&self) -> usize {
+        self.count.get() * (2 + self.format.distance_steps())
+    }
+
+    #[inline]
+    fn measure(&self, row: &[u8], node: NodeId) -> f32 {
+        self.count.set(self.count.get() + 1);
+        let distance = self.format.between(row, self.store.row(node)) as f32;
+        // Rounding can take a cosine above 1.
+        if distance.is_nan() { f32::INFINITY } else { distance.max(0.0) }
+    }
+}
+
+impl Space for Distances<'_> {
+    fn between(&self, a: NodeId, b: NodeId) -> f32 {
+        self.measure(self.store.row(a), b)
+    }
+
+    fn are_twins(&self, a: NodeId, b: NodeId) -> bool {
+        self.store.row(a) == self.store.row(b)
+    }
+}
+
+/// A vector that is being linked.
+struct Newcomer<'a> {
+    distances: &'a Distances<'a>,
+    row: &'a [u8],
+}
+
+impl Target for Newcomer<'_> {
+    fn distance(&self, node: NodeId) -> f32 {
+        self.distances.measure(self.row, node)
+    }
+
+    fn prefetch(&self, node: NodeId) {
+        prefetch(self.distances.store.row(node));
+    }
+}
+
+impl FieldIndex {
+    /// Whether [`Self::link_some`] has work. While an [`super::Adoption`] runs it has none.
+    #[must_use]
+    pub fn needs_linking(&self) -> bool {
+        match &self.adoption {
+            Some(adoption) => adoption.strong_count() == 0,
+            None => self.pending() > 0 || self.store.removed().len() > 0,
+        }
+    }
+
+    /// Mends after removals, then links pending vectors, until `budget` steps are spent. Returns whether work is left.
+    ///
+    /// It handles whole vectors, and at least one. With the default parameters, linking 384 floats takes about 10,000 steps.
+    pub fn link_some(&mut self, budget: usize) -> bool {
+        let Algorithm::Hnsw(hnsw) = self.algorithm else { return false };
+        let mut spent = 0;
+        while spent < budget.max(1) && self.needs_linking() {
+            spent += self.graph.links().capacity(0) * RELINK_STEPS;
+            if self.adoption.take().is_some() {
+                // Half of a hint is no graph to build on.
+                self.graph = Graph::new(self.graph.links().m());
+            } else if let Some(place) = self.store.removed().first() {
+                spent += self.mend(place);
+            } else {
+                spent += self.link_next(hnsw);
+            }
+        }
+        self.needs_linking()
+    }
+
+    /// Frees a removed vector, and returns the steps.
+    fn mend(&mut self, place: Place) -> usize {
+        if place >= self.linked() {
+            self.store.free(place);
+            return 0;
+        }
+        let distances = Distances::new(self.format, &self.store);
+        self.graph.remove(&distances, place);
+        let steps = distances.steps();
+        self.store.copy(self.linked(), place);
+        self.store.free(self.linked());
+        steps
+    }
+
+    /// Links the first pending vector, which already has the place of the next node. Returns the steps.
+    fn link_next(&mut self, hnsw: Hnsw) -> usize {
+        let level = self.store.owner(self.linked()).expect("removed vectors are freed first").level;
+        let distances = Distances::new(self.format, &self.store);
+        let newcomer = Newcomer { distances: &distances, row: self.store.row(self.linked()) };
+        let width = hnsw.ef_construction.max(self.graph.links().m());
+        self.graph.insert(&distances, &newcomer, level.into(), width);
+        distances.steps()
+    }
+}

@@ -1,0 +1,307 @@
+//! The queries of a field: a walk through the graph, and an exact scan of what the graph does not cover.
+
+use super::best::{Best, Hit, distance_of, rank_of};
+use super::format::{Metric, Vector};
+use super::index::{Algorithm, FieldIndex, Hnsw};
+use super::store::{Owner, Place};
+use crate::distance::prefetch;
+use crate::graph::{NodeId, Seen};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+use std::ops::Range;
+
+/// A walk meets several times as many nodes as it is wide. A graph below that size is scanned.
+const SCANNED_PER_WIDTH: usize = 4;
+/// A graph of up to this many nodes is always scanned, because its exact answer costs little more.
+const SCANNED_NODES: usize = 128;
+/// A search for a radius keeps at least this many nodes in view, so that it finds its way to the radius.
+const RADIUS_WIDTH_MIN: usize = 32;
+/// A node that is reached by a link is seldom in the cache, and passes through two heaps.
+const LINKED_NODE_STEPS: usize = 2;
+/// Work is reported in portions of about this many steps.
+const REPORTED_STEPS: usize = 1024;
+
+/// Says whether a document may be a hit. It may be asked about one document several times.
+pub type Filter<'a> = &'a dyn Fn(u32) -> bool;
+
+/// Is told the steps since its last call, and returns whether the search may go on.
+pub type Work<'a> = &'a mut dyn FnMut(usize) -> bool;
+
+/// The caller's [`Work`] has stopped a search.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("the search was stopped")]
+pub struct Stopped;
+
+impl FieldIndex {
+    /// The `k` nearest documents that pass the filter, and those found that tie with the last. The nearest comes first.
+    ///
+    /// There are fewer only if fewer pass. `ef` overrides `EF_RUNTIME`, and `Some(usize::MAX)` makes the search exact.
+    pub fn nearest(
+        &self,
+        query: &Vector,
+        k: usize,
+        ef: Option<usize>,
+        filter: Filter<'_>,
+        work: Work<'_>,
+    ) -> Result<Vec<Hit>, Stopped> {
+        if k == 0 {
+            return Ok(Vec::new());
+        }
+        let mut search = Search::new(self, query, filter, work);
+        let width = self.hnsw().map(|hnsw| ef.unwrap_or(hnsw.ef_runtime).max(k));
+        if let Some(width) = width.filter(|width| self.is_worth_a_walk(*width)) {
+            let mut found = Found::new(width, u64::MAX);
+            // A walk that ends with room left has run out of links, and may have missed documents.
+            if search.walk(&mut found, None)? && found.best.is_full() {
+                return search.finish(found, self.linked(), k);
+            }
+        }
+        search.finish(Found::new(k, u64::MAX), 0, k)
+    }
+
+    /// The documents within `radius` that pass the filter, the nearest first. A distance of NaN is within no radius.
+    ///
+    /// `epsilon` overrides `EPSILON`.
+    pub fn within(
+        &self,
+        query: &Vector,
+        radius: f64,
+        epsilon: Option<f64>,
+        filter: Filter<'_>,
+        work: Work<'_>,
+    ) -> Result<Vec<Hit>, Stopped> {
+        if radius.is_nan() {
+            return Ok(Vec::new());
+        }
+        let mut search = Search::new(self, query, filter, work);
+        let nothing_found = || Found::new(usize::MAX, rank_of(radius));
+        let width = |hnsw: &Hnsw| hnsw.ef_runtime.max(RADIUS_WIDTH_MIN);
+        if let Some(hnsw) = self.hnsw().filter(|hnsw| self.is_worth_a_walk(width(hnsw))) {
+            let reach = radius.max(radius + radius.abs() * epsilon.unwrap_or(hnsw.epsilon));
+            let guide = Guide { beam: Best::new(width(&hnsw), u64::MAX), reach: rank_of(reach) };
+            let mut found = nothing_found();
+            if search.walk(&mut found, Some(guide))? {
+                return search.finish(found, self.linked(), usize::MAX);
+            }
+        }
+        search.finish(nothing_found(), 0, usize::MAX)
+    }
+
+    /// The distance to the nearest vector of a document. Each of its vectors takes [`super::Format::distance_steps`].
+    #[must_use]
+    pub fn distance_to(&self, document: u32, query: &Vector) -> Option<f64> {
+        let query = self.format.row_of(query);
+        self.store.places(document).iter().map(|place| self.rank(query, *place)).min().map(distance_of)
+    }
+
+    #[inline]
+    fn rank(&self, query: &[u8], place: Place) -> u64 {
+        rank_of(self.format.between(query, self.store.row(place)))
+    }
+
+    fn hnsw(&self) -> Option<Hnsw> {
+        if let Algorithm::Hnsw(hnsw) = self.algorithm { Some(hnsw) } else { None }
+    }
+
+    fn is_worth_a_walk(&self, width: usize) -> bool {
+        self.adoption.is_none() && self.linked() as usize > width.saturating_mul(SCANNED_PER_WIDTH).max(SCANNED_NODES)
+    }
+}
+
+/// The hits so far.
+struct Found {
+    best: Best,
+    /// The documents with several vectors that have been ranked, by the place of their first vector.
+    ranked: Option<Seen>,
+}
+
+impl Found {
+    fn new(count: usize, bound: u64) -> Self {
+        Self { best: Best::new(count, bound), ranked: None }
+    }
+}
+
+/// What leads a search for a radius, whatever the filter says.
+struct Guide {
+    /// The nearest nodes so far.
+    beam: Best,
+    /// The links of all nodes up to this rank are followed.
+    reach: u64,
+}
+
+impl Guide {
+    /// Returns whether the node's links are worth following.
+    fn meet(&mut self, rank: u64, node: NodeId) -> bool {
+        let is_nearer = self.beam.is_improved_by(rank);
+        if is_nearer {
+            self.beam.add(rank, node);
+        }
+        is_nearer || rank <= self.reach
+    }
+
+    fn admits(&self, rank: u64) -> bool {
+        self.beam.admits(rank) || rank <= self.reach
+    }
+}
+
+struct Search<'a> {
+    index: &'a FieldIndex,
+    query: &'a [u8],
+    filter: Filter<'a>,
+    work: Work<'a>,
+    distance_steps: usize,
+    unreported_steps: usize,
+}
+
+impl<'a> Search<'a> {
+    fn new(index: &'a FieldIndex, query: &'a Vector, filter: Filter<'a>, work: Work<'a>) -> Self {
+        let (query, distance_steps) = (index.format.row_of(query), index.format.distance_steps());
+        Self { index, query, filter, work, distance_steps, unreported_steps: 0 }
+    }
+
+    #[inline]
+    fn spend(&mut self, steps: usize) -> Result<(), Stopped> {
+        self.unreported_steps += steps;
+        if self.unreported_steps < REPORTED_STEPS { Ok(()) } else { self.report() }
+    }
+
+    fn report(&mut self) -> Result<(), Stopped> {
+        if (self.work)(std::mem::take(&mut self.unreported_steps)) { Ok(()) } else { Err(Stopped) }
+    }
+
+    #[inline]
+    fn measure(&mut self, place: Place) -> Result<u64, Stopped> {
+        self.spend(self.distance_steps)?;
+        Ok(self.index.rank(self.query, place))
+    }
+
+    /// The owner of a vector, if it may be a hit.
+    #[inline]
+    fn candidate(&self, place: Place) -> Option<Owner> {
+        self.index.store.owner(place).filter(|owner| (self.filter)(owner.document))
+    }
+
+    /// Adds a document for an admitted vector. One with several vectors is added once, with the best of them all.
+    fn add(&mut self, found: &mut Found, owner: Owner, mut rank: u64) -> Result<(), Stopped> {
+        if !owner.is_alone {
+            let store = &self.index.store;
+            let places = store.places(owner.document);
+            if !found.ranked.get_or_insert_with(|| Seen::new(store.len())).insert(places[0]) {
+                return Ok(());
+            }
+            for place in places {
+                rank = rank.min(self.measure(*place)?);
+            }
+        }
+        found.best.add(rank, owner.document);
+        Ok(())
+    }
+
+    /// Scans the places from `start` on, and returns the first `count` hits with their ties.
+    fn finish(mut self, mut found: Found, start: Place, count: usize) -> Result<Vec<Hit>, Stopped> {
+        let store = &self.index.store;
+        self.scan(&mut found, start..store.first_stray())?;
+        // Only a dot product can put a stray before a finite distance.
+        if self.index.format.metric() == Metric::InnerProduct || found.best.admits(rank_of(f64::INFINITY)) {
+            self.scan(&mut found, store.first_stray()..store.len())?;
+        }
+        self.report()?;
+        Ok(found.best.into_hits(count))
+    }
+
+    fn scan(&mut self, found: &mut Found, places: Range<Place>) -> Result<(), Stopped> {
+        for place in places {
+            let Some(owner) = self.candidate(place) else {
+                self.spend(1)?;
+                continue;
+            };
+            let rank = self.measure(place)?;
+            if found.best.admits(rank) {
+                self.add(found, owner, rank)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Walks greedily through the upper layers, and returns the node at which the search of the bottom one begins.
+    fn descend(&mut self) -> Result<NodeId, Stopped> {
+        let (graph, store) = (&self.index.graph, &self.index.store);
+        let entry = graph.entry().expect("an empty graph is not worth a walk");
+        let mut nearest = (self.measure(entry)?, entry);
+        for layer in (1..=graph.top_level()).rev() {
+            let mut left = None;
+            while left.replace(nearest.1) != Some(nearest.1) {
+                let links = graph.links().of(nearest.1, layer);
+                links.iter().for_each(|link| prefetch(store.row(link.node)));
+                for link in links {
+                    nearest = nearest.min((self.measure(link.node)?, link.node));
+                }
+            }
+        }
+        Ok(nearest.1)
+    }
+
+    /// Follows links for as long as they may lead to better hits. Returns false if it has given up, because it has met so many nodes
+    /// that a scan is quicker.
+    fn walk(&mut self, found: &mut Found, mut guide: Option<Guide>) -> Result<bool, Stopped> {
+        let mut walk = Walk::new(self.index, self.descend()?);
+        while walk.met <= self.index.linked() as usize / 2 {
+            self.spend(walk.fresh.len() * (self.distance_steps + LINKED_NODE_STEPS))?;
+            for (node, row) in &walk.fresh {
+                let rank = rank_of(self.index.format.between(self.query, row));
+                let is_guided = guide.as_mut().is_some_and(|guide| guide.meet(rank, *node));
+                if is_guided || found.best.is_improved_by(rank) {
+                    walk.frontier.push(Reverse((rank, *node)));
+                }
+                if found.best.admits(rank)
+                    && let Some(owner) = self.candidate(*node)
+                {
+                    self.add(found, owner, rank)?;
+                }
+            }
+            let is_promising = |rank| found.best.admits(rank) || guide.as_ref().is_some_and(|guide| guide.admits(rank));
+            match walk.frontier.pop() {
+                Some(Reverse((rank, node))) if is_promising(rank) => walk.expand(node),
+                Some(_) | None => return Ok(true),
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// The state of a walk through the bottom layer.
+struct Walk<'a> {
+    index: &'a FieldIndex,
+    seen: Seen,
+    met: usize,
+    /// The nodes whose links have yet to be followed, with their ranks.
+    frontier: BinaryHeap<Reverse<(u64, NodeId)>>,
+    /// The nodes that the last step has seen for the first time, with their vectors.
+    fresh: Vec<(NodeId, &'a [u8])>,
+}
+
+impl<'a> Walk<'a> {
+    fn new(index: &'a FieldIndex, start: NodeId) -> Self {
+        let mut seen = Seen::new(index.linked());
+        seen.insert(start);
+        let fresh = vec![(start, index.store.row(start))];
+        Self { index, seen, met: 1, frontier: BinaryHeap::with_capacity(256), fresh }
+    }
+
+    /// Follows the links of a node. All vectors are requested from memory before the first is needed.
+    fn expand(&mut self, node: NodeId) {
+        let links = self.index.graph.links();
+        self.fresh.clear();
+        for link in links.of(node, 0) {
+            if self.seen.insert(link.node) {
+                let row = self.index.store.row(link.node);
+                prefetch(row);
+                self.fresh.push((link.node, row));
+            }
+        }
+        self.met += self.fresh.len();
+        if let Some(Reverse((_, next))) = self.frontier.peek() {
+            prefetch(links.of(*next, 0));
+        }
+    }
+}
