@@ -1,0 +1,158 @@
+//! A pipeline, and one run of it.
+
+use std::mem;
+
+use crate::budget::{Budget, Memory, Work};
+use crate::error::Result;
+use crate::rows::{Layout, Rows};
+use crate::steps::Step;
+use crate::value::{Text, Value};
+
+/// Moving this many values counts as one unit of work.
+const COLUMNS_PER_UNIT: usize = 8;
+
+/// One value that the caller gives for each row.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Input {
+    /// A given property, a field of the schema, or whatever LOAD names: also `__key`, a JSON path or any field of a hash.
+    /// The name has no `@`. Give a NUMERIC field as a number, and [`Value::Missing`] for what the document lacks.
+    Property(Text),
+    /// For `LOAD *`: a [`Value::Map`] of a hash's fields, or of `$` and a JSON document's text.
+    AllFields,
+    /// A [`Value::Array`] of the query's terms that the document has.
+    MatchedTerms,
+}
+
+/// Steps whose names are resolved.
+#[derive(Debug, Clone)]
+pub struct Pipeline {
+    pub(crate) inputs: Vec<Input>,
+    pub(crate) input_columns: Vec<usize>,
+    pub(crate) steps: Vec<Step>,
+    /// The columns of the widest row.
+    pub(crate) width: usize,
+    /// The columns of the finished rows.
+    pub(crate) layout: Layout,
+}
+
+impl Pipeline {
+    pub(crate) fn empty() -> Self {
+        Self { inputs: Vec::new(), input_columns: Vec::new(), steps: Vec::new(), width: 0, layout: Layout::default() }
+    }
+
+    /// The values of each row that [`Run::push`] takes, in their order.
+    #[must_use]
+    pub fn inputs(&self) -> &[Input] {
+        &self.inputs
+    }
+
+    /// How many rows can change the result, if a LIMIT comes before any FILTER, GROUPBY or SORTBY.
+    #[must_use]
+    pub fn input_rows_max(&self) -> Option<usize> {
+        let first = self.steps.iter().find(|step| !matches!(step, Step::Apply(..)))?;
+        // `LIMIT 0 0` asks for the number of all rows.
+        if let Step::Limit(window) = first { Some(window.end()).filter(|_| window.count > 0) } else { None }
+    }
+
+    /// Begins a run that keeps at most about `memory_limit` bytes. Of its results, `seed` changes only RANDOM_SAMPLE.
+    #[must_use]
+    pub fn start(&self, seed: u64, memory_limit: usize) -> Run {
+        let mut steps = self.steps.clone();
+        for step in &mut steps {
+            if let Step::Group(grouping) = step {
+                grouping.set_seed(seed);
+            }
+        }
+        Run {
+            input_columns: self.input_columns.clone(),
+            steps,
+            row: vec![Value::Missing; self.width],
+            memory: Memory { used: 0, limit: memory_limit },
+            rows: Rows::new(self.layout.clone()),
+        }
+    }
+}
+
+/// A pipeline that is taking rows. After an error it must be dropped.
+#[derive(Debug)]
+pub struct Run {
+    input_columns: Vec<usize>,
+    steps: Vec<Step>,
+    /// The row that is on its way.
+    row: Vec<Value>,
+    memory: Memory,
+    rows: Rows,
+}
+
+impl Run {
+    /// Takes one row: a value for each of [`Pipeline::inputs`]. It leaves them missing, so one buffer serves all rows.
+    pub fn push(&mut self, inputs: &mut [Value], work: Work<'_>) -> Result<()> {
+        self.row.fill(Value::Missing);
+        for (value, &column) in inputs.iter_mut().zip(&self.input_columns) {
+            self.row[column] = mem::take(value);
+        }
+        if self.rows.is_empty() {
+            self.rows.total += 1;
+        }
+        feed(&mut self.steps, &mut self.row, &mut self.rows, &mut Budget { memory: &mut self.memory, work })
+    }
+
+    /// Whether a LIMIT is used up, so that further rows change nothing.
+    #[must_use]
+    pub fn is_satisfied(&self) -> bool {
+        let is_used_up = |step: &Step| matches!(step, Step::Limit(window) if window.count == 0);
+        !self.rows.is_empty() && self.steps.iter().any(is_used_up)
+    }
+
+    /// The bytes that it keeps now.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        self.memory.used
+    }
+
+    /// Ends the input, and passes the sorted rows and the groups through the remaining steps.
+    pub fn finish(mut self, work: Work<'_>) -> Result<Rows> {
+        let mut budget = Budget { memory: &mut self.memory, work };
+        while !self.steps.is_empty() {
+            let step = self.steps.remove(0);
+            if let Step::Group(grouping) = &step {
+                self.rows.total = grouping.len();
+            }
+            // No later step has seen a row if this one holds them back. So all bytes so far are its own.
+            let held = budget.memory.used;
+            let mut receive =
+                |row: &mut [Value], budget: &mut Budget<'_>| feed(&mut self.steps, row, &mut self.rows, budget);
+            match step {
+                Step::Sort(sorter) => sorter.drain(&mut budget, &mut receive)?,
+                Step::Group(grouping) => grouping.drain(self.row.len(), &mut budget, &mut receive)?,
+                Step::Apply(..) | Step::Filter(_) | Step::Limit(_) => continue,
+            }
+            budget.release(held);
+        }
+        Ok(self.rows)
+    }
+}
+
+/// Passes `row` on until a step drops or keeps it.
+fn feed(steps: &mut [Step], row: &mut [Value], rows: &mut Rows, budget: &mut Budget<'_>) -> Result<()> {
+    budget.spend(1 + row.len() / COLUMNS_PER_UNIT)?;
+    let mut computed_bytes = 0;
+    for step in steps {
+        let passes = match step {
+            Step::Apply(formula, column) => {
+                row[*column] = formula.evaluate(row, budget)?;
+                computed_bytes += row[*column].heap_bytes();
+                budget.check(computed_bytes)?;
+                true
+            }
+            Step::Filter(formula) => formula.evaluate(row, budget)?.is_true(),
+            Step::Limit(window) => window.admit(),
+            Step::Sort(sorter) => return sorter.add(row, budget),
+            Step::Group(grouping) => return grouping.add(row, budget),
+        };
+        if !passes {
+            return Ok(());
+        }
+    }
+    rows.add(row, budget)
+}

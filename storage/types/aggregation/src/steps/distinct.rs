@@ -1,0 +1,89 @@
+//! Sets of values: an exact one that keeps their order, and an estimate of a set's size.
+
+use std::hash::{BuildHasher, Hasher};
+
+use foldhash::quality::FixedState;
+use hashbrown::HashTable;
+
+use crate::budget::Budget;
+use crate::error::Result;
+use crate::value::{Value, bytes_of};
+
+/// A hash and a number, in a table that may be half empty.
+const ENTRY_BYTES: usize = 2 * size_of::<(u64, usize)>();
+
+/// The estimate's standard error is one over the root of this: 3%.
+const SMALLEST_KEPT: usize = 1024;
+
+fn hash_of(tuple: &[Value], seed: u64) -> u64 {
+    let mut hasher = FixedState::with_seed(seed).build_hasher();
+    tuple.iter().for_each(|value| value.feed(&mut hasher));
+    hasher.finish()
+}
+
+/// Tuples of one length, numbered in the order of their first arrival.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Distinct {
+    numbers: HashTable<(u64, usize)>,
+    values: Vec<Value>,
+}
+
+impl Distinct {
+    pub(super) fn len(&self) -> usize {
+        self.numbers.len()
+    }
+
+    /// Returns the tuple's number. `seed` must always be the same, and does not show in any result.
+    pub(super) fn insert(&mut self, tuple: &[Value], seed: u64, budget: &mut Budget<'_>) -> Result<usize> {
+        let hash = hash_of(tuple, seed);
+        let is_equal = |&(other_hash, number): &(u64, usize)| {
+            let other = &self.values[number * tuple.len()..];
+            other_hash == hash && tuple.iter().zip(other).all(|(value, other)| value.order(other).is_eq())
+        };
+        if let Some(&(_, number)) = self.numbers.find(hash, is_equal) {
+            return Ok(number);
+        }
+        budget.keep(ENTRY_BYTES + bytes_of(tuple))?;
+        let number = self.len();
+        self.numbers.insert_unique(hash, (hash, number), |entry| entry.0);
+        self.values.extend_from_slice(tuple);
+        Ok(number)
+    }
+
+    /// All tuples, one after the other.
+    pub(super) fn into_values(self) -> Vec<Value> {
+        self.values
+    }
+}
+
+/// Estimates the number of distinct values from the smallest hashes. It is exact for a set that is smaller than those.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Estimate {
+    smallest: Vec<u64>,
+}
+
+impl Estimate {
+    pub(super) fn insert(&mut self, value: &Value, budget: &mut Budget<'_>) -> Result<()> {
+        let hash = hash_of(std::slice::from_ref(value), 0);
+        let is_full = self.smallest.len() == SMALLEST_KEPT;
+        if is_full && hash >= self.smallest[SMALLEST_KEPT - 1] {
+            return Ok(());
+        }
+        if let Err(position) = self.smallest.binary_search(&hash) {
+            if is_full {
+                self.smallest.pop();
+            } else {
+                budget.keep(size_of::<u64>())?;
+            }
+            self.smallest.insert(position, hash);
+        }
+        Ok(())
+    }
+
+    pub(super) fn count(&self) -> f64 {
+        match self.smallest.get(SMALLEST_KEPT - 1) {
+            Some(&largest) => ((SMALLEST_KEPT - 1) as f64 * (u64::MAX as f64 / largest as f64)).round(),
+            None => self.smallest.len() as f64,
+        }
+    }
+}

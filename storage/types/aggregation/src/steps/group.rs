@@ -1,0 +1,100 @@
+//! GROUPBY.
+
+use super::Receiver;
+use super::distinct::Distinct;
+use super::reducer::{Dice, Reducer, State};
+use crate::budget::{BYTES_PER_UNIT, Budget};
+use crate::error::Result;
+use crate::value::{Value, bytes_of};
+
+/// Gathers rows into groups. They come out in the order of their first rows: the keys, then the reducers' results.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Grouping {
+    columns: Vec<usize>,
+    reducers: Vec<Reducer>,
+    keys: Distinct,
+    /// For each group, one state of each reducer.
+    states: Vec<State>,
+    dice: Dice,
+    /// The key of the current row.
+    key: Vec<Value>,
+    /// Which element of each column's array is in `key`.
+    choices: Vec<usize>,
+}
+
+impl Grouping {
+    pub(crate) fn new(columns: Vec<usize>, reducers: Vec<Reducer>) -> Self {
+        let key = vec![Value::Null; columns.len()];
+        let choices = vec![0; columns.len()];
+        Self { columns, reducers, key, choices, ..Self::default() }
+    }
+
+    pub(crate) fn set_seed(&mut self, seed: u64) {
+        self.dice = Dice::new(seed);
+    }
+
+    /// The number of groups.
+    pub(crate) fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// A row with arrays in its key joins the group of each combination of their elements.
+    pub(crate) fn add(&mut self, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
+        let reducing: usize = self.reducers.iter().map(|reducer| reducer.work(row)).sum();
+        loop {
+            for ((part, &column), &choice) in self.key.iter_mut().zip(&self.columns).zip(&self.choices) {
+                *part = key_part(&row[column], choice);
+            }
+            budget.spend(1 + reducing + bytes_of(&self.key) / BYTES_PER_UNIT)?;
+            self.add_to_group(row, budget)?;
+            if !self.next_combination(row) {
+                return Ok(());
+            }
+        }
+    }
+
+    fn add_to_group(&mut self, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
+        let first_state = self.keys.insert(&self.key, self.dice.seed(), budget)? * self.reducers.len();
+        if first_state == self.states.len() {
+            budget.keep(self.reducers.iter().map(Reducer::state_bytes).sum())?;
+            self.states.extend(self.reducers.iter().map(Reducer::start));
+        }
+        for (reducer, state) in self.reducers.iter().zip(&mut self.states[first_state..]) {
+            reducer.add(state, row, &mut self.dice, budget)?;
+        }
+        Ok(())
+    }
+
+    /// After the last combination it returns false, and all choices are zero again.
+    fn next_combination(&mut self, row: &[Value]) -> bool {
+        for (choice, &column) in self.choices.iter_mut().zip(&self.columns).rev() {
+            if matches!(&row[column], Value::Array(elements) if *choice + 1 < elements.len()) {
+                *choice += 1;
+                return true;
+            }
+            *choice = 0;
+        }
+        false
+    }
+
+    /// Hands over each group as a row of `width` columns.
+    pub(crate) fn drain(self, width: usize, budget: &mut Budget<'_>, receive: Receiver<'_>) -> Result<()> {
+        let count = self.len();
+        let mut keys = self.keys.into_values().into_iter();
+        let mut results = self.states.into_iter().map(State::finish);
+        let mut row = Vec::with_capacity(width);
+        for _ in 0..count {
+            row.clear();
+            row.extend(keys.by_ref().take(self.columns.len()));
+            row.extend(results.by_ref().take(self.reducers.len()));
+            row.resize(width, Value::Missing);
+            receive(&mut row, budget)?;
+        }
+        Ok(())
+    }
+}
+
+fn key_part(value: &Value, choice: usize) -> Value {
+    let part = if let Value::Array(elements) = value { elements.get(choice) } else { Some(value) };
+    part.filter(|part| !part.is_missing()).cloned().unwrap_or(Value::Null)
+}

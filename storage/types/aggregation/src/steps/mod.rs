@@ -1,0 +1,69 @@
+//! The steps that rows pass through. They know properties only as column numbers.
+
+mod distinct;
+mod group;
+mod reducer;
+mod sort;
+
+pub(crate) use group::Grouping;
+pub(crate) use reducer::{Reducer, Reduction};
+pub(crate) use sort::{SortKey, Sorter};
+
+use crate::budget::Budget;
+use crate::error::Result;
+use crate::expression::{Allowance, Expression};
+use crate::value::Value;
+
+/// Takes the rows that a step has held back.
+pub(crate) type Receiver<'a> = &'a mut dyn FnMut(&mut [Value], &mut Budget<'_>) -> Result<()>;
+
+/// A step with its state.
+#[derive(Debug, Clone)]
+pub(crate) enum Step {
+    /// Computes a column.
+    Apply(Formula, usize),
+    Filter(Formula),
+    Limit(Window),
+    Sort(Sorter),
+    Group(Grouping),
+}
+
+/// An expression whose properties are columns.
+#[derive(Debug, Clone)]
+pub(crate) struct Formula {
+    pub(crate) expression: Expression,
+    /// For each property of the expression. Only the matched terms can be without a column.
+    pub(crate) columns: Vec<Option<usize>>,
+}
+
+impl Formula {
+    pub(crate) fn evaluate(&self, row: &[Value], budget: &mut Budget<'_>) -> Result<Value> {
+        let lookup = |position: usize| self.columns[position].map_or(Value::Missing, |column| row[column].clone());
+        let mut allowance = Allowance::default();
+        let value = self.expression.evaluate_within(&lookup, &mut allowance)?;
+        budget.spend(allowance.work())?;
+        Ok(value)
+    }
+}
+
+/// The rows that LIMIT has yet to skip, and then to pass.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Window {
+    pub(crate) offset: usize,
+    pub(crate) count: usize,
+}
+
+impl Window {
+    /// The number of the row after the last one that passes.
+    pub(crate) fn end(self) -> usize {
+        self.offset.saturating_add(self.count)
+    }
+
+    /// Whether the next row passes.
+    pub(crate) fn admit(&mut self) -> bool {
+        let passes = self.offset == 0 && self.count > 0;
+        self.offset = self.offset.saturating_sub(1);
+        self.count -= usize::from(passes);
+        passes
+    }
+}
