@@ -128,43 +128,59 @@ sums! {
     squares_floats, plain_squares_floats -> f32 = sum(floats, squared_difference);
     dot_doubles, plain_dot_doubles -> f64 = sum(doubles, product);
     squares_doubles, plain_squares_doubles -> f64 = sum(doubles, squared_difference);
-    dot_brains, plain_dot_brains -> f32 = sum(brains, product);
-    squares_brains, plain_squares_brains -> f32 = sum(brains, squared_difference);
     squares_signed, plain_squares_signed -> i32 = sum_bytes(signed, differences);
     dot_unsigned, plain_dot_unsigned -> i32 = sum_bytes(i16::from, |a, b| (a, b));
     squares_unsigned, plain_squares_unsigned -> i32 = sum_bytes(i16::from, differences);
 }
 
-pub fn dot_halves(a: &[u8], b: &[u8]) -> f32 {
-    sum_halves(a, b, product)
-}
-
-pub fn squares_halves(a: &[u8], b: &[u8]) -> f32 {
-    sum_halves(a, b, squared_difference)
-}
-
-/// F16C widens a group in one instruction. Widening is exact, so the sum has the same bits without it.
-#[inline(always)]
-fn sum_halves(a: &[u8], b: &[u8], term: impl Fn(f32, f32) -> f32 + Copy) -> f32 {
-    #[cfg(target_arch = "x86_64")]
-    {
-        use std::arch::x86_64::{__m128i, __m256, _mm256_cvtph_ps};
-        use std::mem::transmute;
-
-        #[target_feature(enable = "avx2,f16c")]
-        fn wide(a: &[u8], b: &[u8], term: impl Fn(f32, f32) -> f32 + Copy) -> f32 {
-            // SAFETY: each pair of types has one size, and any bits are valid in all four.
-            let widen = |group: &Group<2>| unsafe {
-                transmute::<__m256, [f32; GROUP]>(_mm256_cvtph_ps(transmute::<Group<2>, __m128i>(*group)))
-            };
-            sum(a, b, widen, term)
+/// Defines `$name`, a sum over floats of 16 bits. On x86-64 it widens them with `$wide`, because the compiler does not find those
+/// instructions. Widening is exact, so the sum has the same bits with `$plain`.
+macro_rules! sum_of_narrow_floats {
+    ($name:ident, $term:ident, $plain:ident, $wide:ident) => {
+        pub fn $name(a: &[u8], b: &[u8]) -> f32 {
+            #[cfg(target_arch = "x86_64")]
+            {
+                #[target_feature(enable = "avx2,f16c")]
+                fn wide(a: &[u8], b: &[u8]) -> f32 {
+                    sum(a, b, |group| x86::$wide(group), $term)
+                }
+                if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("f16c") {
+                    // SAFETY: the processor has both features.
+                    return unsafe { wide(a, b) };
+                }
+            }
+            sum(a, b, $plain, $term)
         }
-        if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("f16c") {
-            // SAFETY: the processor has both features.
-            return unsafe { wide(a, b, term) };
+    };
+}
+
+sum_of_narrow_floats!(dot_halves, product, halves, wide_halves);
+sum_of_narrow_floats!(squares_halves, squared_difference, halves, wide_halves);
+sum_of_narrow_floats!(dot_brains, product, brains, wide_brains);
+sum_of_narrow_floats!(squares_brains, squared_difference, brains, wide_brains);
+
+#[cfg(target_arch = "x86_64")]
+mod x86 {
+    use super::{GROUP, Group};
+    use std::arch::x86_64::{__m128i, __m256, __m256i, _mm256_cvtepu16_epi32, _mm256_cvtph_ps, _mm256_slli_epi32};
+    use std::mem::transmute;
+
+    #[inline]
+    #[target_feature(enable = "avx2,f16c")]
+    pub fn wide_halves(group: &Group<2>) -> [f32; GROUP] {
+        // SAFETY: each pair of types has one size, and any bits are valid in all four.
+        unsafe { transmute::<__m256, [f32; GROUP]>(_mm256_cvtph_ps(transmute::<Group<2>, __m128i>(*group))) }
+    }
+
+    #[inline]
+    #[target_feature(enable = "avx2,f16c")]
+    pub fn wide_brains(group: &Group<2>) -> [f32; GROUP] {
+        // SAFETY: each pair of types has one size, and any bits are valid in all four.
+        unsafe {
+            let words = _mm256_cvtepu16_epi32(transmute::<Group<2>, __m128i>(*group));
+            transmute::<__m256i, [f32; GROUP]>(_mm256_slli_epi32::<16>(words))
         }
     }
-    sum(a, b, halves, term)
 }
 
 #[cfg(test)]
@@ -191,8 +207,8 @@ mod tests {
             assert_eq!(dot_doubles(&a, &b), plain_dot_doubles(&b, &a));
             assert_eq!(squares_doubles(&a, &b), plain_squares_doubles(&b, &a));
             let [a, b] = pair(ElementType::BFloat16);
-            assert_eq!(dot_brains(&a, &b), plain_dot_brains(&b, &a));
-            assert_eq!(squares_brains(&a, &b), plain_squares_brains(&b, &a));
+            assert_eq!(dot_brains(&a, &b), sum(&b, &a, brains, product));
+            assert_eq!(squares_brains(&a, &b), sum(&b, &a, brains, squared_difference));
             let [a, b] = pair(ElementType::Float16);
             assert_eq!(dot_halves(&a, &b), sum(&b, &a, halves, product));
             assert_eq!(squares_halves(&a, &b), sum(&b, &a, halves, squared_difference));
