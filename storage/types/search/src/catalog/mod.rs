@@ -1,0 +1,104 @@
+//! Definitions, aliases, synonyms and dictionaries: all of search that is not derived from keys.
+
+mod changes;
+mod rdb;
+mod synonyms;
+
+pub use changes::Change;
+pub use rdb::{DICTIONARIES_AUX, INDEXES_AUX, Loaded};
+pub(crate) use synonyms::Synonyms;
+
+use crate::collections::{Bytes, Tree};
+use crate::schema::Definition;
+use std::sync::Arc;
+
+/// The most terms in one of the commands that rebuild a catalog.
+const TERMS_PER_COMMAND: usize = 1000;
+
+pub(crate) type Terms = Tree<Bytes, ()>;
+
+/// An immutable value. A clone takes no time.
+#[derive(Clone, Debug, Default)]
+pub struct Catalog {
+    indexes: Tree<Bytes, Entry>,
+    /// The index's name by alias.
+    aliases: Tree<Bytes, Bytes>,
+    dictionaries: Tree<Bytes, Terms>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Entry {
+    pub definition: Arc<Definition>,
+    /// They apply to queries, so a change needs no new index.
+    pub synonyms: Synonyms,
+}
+
+impl Catalog {
+    /// Whether it holds nothing, not even a dictionary.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.indexes.is_empty() && self.dictionaries.is_empty()
+    }
+
+    /// The index with this name, or else with this alias.
+    #[must_use]
+    pub fn resolve(&self, name_or_alias: &[u8]) -> Option<&Arc<Definition>> {
+        self.entry(name_or_alias).map(|entry| &entry.definition)
+    }
+
+    /// All indexes, by name.
+    pub fn definitions(&self) -> impl Iterator<Item = &Arc<Definition>> {
+        self.indexes.iter().map(|(_, entry)| &entry.definition)
+    }
+
+    /// The aliases of the index with this name.
+    pub fn aliases_of<'a>(&'a self, name: &'a [u8]) -> impl Iterator<Item = &'a [u8]> {
+        self.aliases.iter().filter(move |(_, target)| &target[..] == name).map(|(alias, _)| &alias[..])
+    }
+
+    /// What a flush leaves. As in Redis, that is the dictionaries.
+    #[must_use]
+    pub fn without_indexes(&self) -> Self {
+        Self { dictionaries: self.dictionaries.clone(), ..Self::default() }
+    }
+
+    pub(crate) fn entry(&self, name_or_alias: &[u8]) -> Option<&Entry> {
+        self.indexes.get(name_or_alias).or_else(|| self.indexes.get(self.aliases.get(name_or_alias)?))
+    }
+
+    pub(crate) fn dictionary(&self, name: &[u8]) -> Option<&Terms> {
+        self.dictionaries.get(name)
+    }
+
+    /// The commands that rebuild it from an empty catalog.
+    #[must_use]
+    pub fn commands(&self) -> Vec<Vec<Vec<u8>>> {
+        let mut commands = Vec::new();
+        for (name, Entry { definition, synonyms }) in self.indexes.iter() {
+            for (position, statement) in definition.statements.iter().enumerate() {
+                let head: &[&[u8]] =
+                    if position == 0 { &[b"FT._CREATEIFNX", name] } else { &[b"FT._ALTERIFNX", name, b"SCHEMA", b"ADD"] };
+                commands.push(command(head, statement.iter().map(Vec::as_slice)));
+            }
+            for (group, terms) in synonyms.groups() {
+                add_in_portions(&mut commands, &[b"FT.SYNUPDATE", name, group, b"SKIPINITIALSCAN"], terms);
+            }
+        }
+        for (alias, name) in self.aliases.iter() {
+            commands.push(command(&[b"FT._ALIASADDIFNX", alias, name], std::iter::empty()));
+        }
+        for (name, terms) in self.dictionaries.iter() {
+            add_in_portions(&mut commands, &[b"FT.DICTADD", name], terms);
+        }
+        commands
+    }
+}
+
+fn command<'a>(head: &[&[u8]], rest: impl Iterator<Item = &'a [u8]>) -> Vec<Vec<u8>> {
+    head.iter().map(|word| word.to_vec()).chain(rest.map(<[u8]>::to_vec)).collect()
+}
+
+fn add_in_portions(commands: &mut Vec<Vec<Vec<u8>>>, head: &[&[u8]], terms: &Terms) {
+    let terms: Vec<&[u8]> = terms.keys().map(|term| &term[..]).collect();
+    commands.extend(terms.chunks(TERMS_PER_COMMAND).map(|portion| command(head, portion.iter().copied())));
+}

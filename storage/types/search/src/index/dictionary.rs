@@ -1,0 +1,174 @@
+//! The terms of all text fields, or of one tag field, with their postings.
+
+use super::numbering::Numbering;
+use crate::budget::{Budget, Stop};
+use crate::collections::{Bytes, Doc, Postings, Tree};
+use crate::text::{Pattern, Verdict};
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+/// Finding a term by its number, or a place in the tree of words.
+const LOOKUP_STEPS: usize = 8;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Dictionary {
+    numbers: Tree<Bytes, u32>,
+    terms: Tree<u32, Term>,
+    numbering: Numbering,
+    /// WITHSUFFIXTRIE: the beginnings of all suffixes of all terms.
+    suffixes: Option<Tree<(Bytes, u32), ()>>,
+    postings: usize,
+    /// What the terms have allocated.
+    term_bytes: usize,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Term {
+    pub word: Bytes,
+    pub postings: Postings,
+}
+
+pub(crate) type Visit<'v, 'a> = &'v mut dyn FnMut(&'a Term) -> ControlFlow<()>;
+
+impl Dictionary {
+    pub fn new(has_suffixes: bool) -> Self {
+        let suffixes = has_suffixes.then(Tree::default);
+        Self { numbers: Tree::default(), terms: Tree::default(), numbering: Numbering::default(), suffixes, postings: 0, term_bytes: 0 }
+    }
+
+    pub fn len(&self) -> usize {
+        self.terms.len()
+    }
+
+    pub fn postings(&self) -> usize {
+        self.postings
+    }
+
+    pub fn bytes(&self) -> usize {
+        let suffixes = self.suffixes.as_ref().map_or(0, Tree::bytes);
+        self.numbers.bytes() + self.terms.bytes() + self.numbering.bytes() + suffixes + self.term_bytes
+    }
+
+    pub fn get(&self, word: &[u8]) -> Option<&Term> {
+        self.terms.get(self.numbers.get(word)?)
+    }
+
+    pub fn number_of(&self, word: &[u8]) -> Option<u32> {
+        self.numbers.get(word).copied()
+    }
+
+    /// By number.
+    pub fn terms(&self) -> impl Iterator<Item = (u32, &Term)> {
+        self.terms.iter().map(|(number, term)| (*number, term))
+    }
+
+    /// Adds a posting, and returns the term's number.
+    pub fn add(&mut self, word: &[u8], doc: Doc, payload: &[u8], scratch: &mut Vec<u8>) -> u32 {
+        let number = self.number_of(word).unwrap_or_else(|| self.add_term(Bytes::new(word)));
+        self.change(number, |postings| postings.insert(doc, payload, scratch));
+        self.postings += 1;
+        number
+    }
+
+    pub fn remove(&mut self, number: u32, doc: Doc, scratch: &mut Vec<u8>) {
+        self.postings -= 1;
+        if self.change(number, |postings| postings.remove(doc, scratch)) == 0 {
+            self.remove_term(number);
+        }
+    }
+
+    /// Returns the new count of postings.
+    fn change(&mut self, number: u32, change: impl FnOnce(&mut Postings)) -> usize {
+        let postings = &mut self.terms.get_mut(&number).expect("the number is a term's").postings;
+        self.term_bytes -= postings.heap_bytes();
+        change(postings);
+        self.term_bytes += postings.heap_bytes();
+        postings.len()
+    }
+
+    fn add_term(&mut self, word: Bytes) -> u32 {
+        let number = self.numbering.take();
+        if let Some(tree) = &mut self.suffixes {
+            for suffix in suffixes(&word) {
+                tree.insert((suffix, number), ());
+            }
+        }
+        self.term_bytes += word.heap_bytes();
+        self.numbers.insert(word.clone(), number);
+        self.terms.insert(number, Term { word, postings: Postings::default() });
+        number
+    }
+
+    fn remove_term(&mut self, number: u32) {
+        let Term { word, postings } = self.terms.remove(&number).expect("the number is a term's");
+        if let Some(tree) = &mut self.suffixes {
+            for suffix in suffixes(&word) {
+                tree.remove(&(suffix, number));
+            }
+        }
+        self.term_bytes -= word.heap_bytes() + postings.heap_bytes();
+        self.numbers.remove(&word);
+        self.numbering.release(number);
+    }
+
+    /// Visits the terms from `least` on that match, in the order of their words.
+    pub fn scan<'a>(&'a self, pattern: &Pattern, least: &[u8], budget: &mut Budget<'_>, visit: Visit<'_, 'a>) -> Result<(), Stop> {
+        let prefix = pattern.prefix();
+        if pattern.fragment().len() > prefix.len() && self.suffixes.is_some() {
+            return self.scan_suffixes(pattern, least, budget, visit);
+        }
+        let mut words = self.numbers.iter_from(prefix.max(least));
+        while let Some((word, number)) = words.next().filter(|(word, _)| word.starts_with(prefix)) {
+            budget.spend(pattern.steps(word))?;
+            match pattern.test(word) {
+                Verdict::Match if self.terms.get(number).is_some_and(|term| visit(term).is_break()) => break,
+                Verdict::Match => budget.spend(LOOKUP_STEPS)?,
+                Verdict::Miss => {}
+                // Only a prefix that ends in a whole character of one byte is the same for all words that begin with it.
+                Verdict::MissWithPrefix(length) if word[length - 1].is_ascii() && word.len() > length => {
+                    words = self.numbers.iter_from(&[&word[..length - 1], &[word[length - 1] + 1]].concat()[..]);
+                }
+                Verdict::MissWithPrefix(_) => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn scan_suffixes<'a>(&'a self, pattern: &Pattern, least: &[u8], budget: &mut Budget<'_>, visit: Visit<'_, 'a>) -> Result<(), Stop> {
+        let start = (beginning(pattern.fragment()), 0);
+        let entries = self.suffixes.iter().flat_map(|tree| tree.iter_from(&start));
+        let mut matches = BTreeSet::new();
+        for ((_, number), ()) in entries.take_while(|((suffix, _), ())| suffix.starts_with(&start.0)) {
+            let word = &self.terms.get(number).expect("the number is a term's").word;
+            budget.spend(LOOKUP_STEPS + pattern.steps(word))?;
+            if &word[..] >= least && pattern.test(word) == Verdict::Match {
+                matches.insert((&word[..], number));
+            }
+        }
+        let _ = matches.into_iter().filter_map(|(_, number)| self.terms.get(number)).try_for_each(visit);
+        Ok(())
+    }
+
+    /// Whether its counts equal a recount, and its trees agree.
+    pub fn is_sound(&self) -> bool {
+        let terms = || self.terms.iter().map(|(_, term)| term);
+        let term_bytes: usize = terms().map(|term| term.word.heap_bytes() + term.postings.recount()).sum();
+        let suffix_count = || terms().map(|term| suffixes(&term.word).collect::<BTreeSet<_>>().len()).sum::<usize>();
+        self.terms().all(|(number, term)| self.numbers.get(&term.word) == Some(&number))
+            && terms().all(|term| term.postings.len() > 0 && term.postings.len() == term.postings.iter().count())
+            && terms().map(|term| term.postings.len()).sum::<usize>() == self.postings
+            && (self.numbers.len(), self.numbering.recount()) == (self.len(), self.len())
+            && (self.numbers.recount(), self.terms.recount()) == (self.numbers.bytes(), self.terms.bytes())
+            && self.suffixes.as_ref().is_none_or(|tree| tree.recount() == tree.bytes() && tree.len() == suffix_count())
+            && term_bytes == self.term_bytes
+    }
+}
+
+/// As much of a text as needs no allocation.
+fn beginning(text: &[u8]) -> Bytes {
+    Bytes::new(&text[..text.len().min(Bytes::INLINE_MAX)])
+}
+
+fn suffixes(word: &[u8]) -> impl Iterator<Item = Bytes> {
+    (0..word.len()).map(|start| beginning(&word[start..]))
+}

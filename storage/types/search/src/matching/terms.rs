@@ -1,0 +1,112 @@
+//! Matchers that read postings.
+
+use super::{Context, Step};
+use crate::collections::{Cursor, Doc, END};
+use crate::index::{Term, View, occurrences};
+use crate::schema::{ALL_TEXT, TextMask};
+use std::cmp::Reverse;
+use std::collections::BinaryHeap;
+
+/// Where a term is looked for.
+#[derive(Clone, Copy)]
+pub(super) enum Place {
+    Text(TextMask),
+    /// The field's position.
+    Tag(usize),
+}
+
+pub(super) struct TermCursor<'a> {
+    pub term: &'a Term,
+    pub place: Place,
+    /// The inverse document frequency, as the query's scorer reckons it.
+    pub rarity: f64,
+    cursor: Cursor<'a>,
+}
+
+impl<'a> TermCursor<'a> {
+    pub fn new(term: &'a Term, place: Place, rarity: f64) -> Self {
+        Self { term, place, rarity, cursor: term.postings.cursor() }
+    }
+
+    #[inline]
+    pub fn seek(&mut self, mut doc: Doc, cx: &mut Context<'a, '_, '_>) -> Step<Doc> {
+        loop {
+            doc = self.cursor.seek(doc);
+            if doc == END || self.is_in_place(cx.view) {
+                return Ok(doc);
+            }
+            cx.budget.spend(1)?;
+            doc += 1;
+        }
+    }
+
+    #[inline]
+    pub fn test(&mut self, doc: Doc, view: &View<'_>) -> bool {
+        self.cursor.seek(doc) == doc && self.is_in_place(view)
+    }
+
+    #[inline]
+    fn is_in_place(&self, view: &View<'_>) -> bool {
+        match self.place {
+            Place::Text(ALL_TEXT) if !view.has_any_lapsed() => true,
+            Place::Text(fields) => occurrences::is_in(self.cursor.payload(), view.live_text(self.cursor.doc(), fields)),
+            Place::Tag(field) => !view.has_lapsed(self.cursor.doc(), field),
+        }
+    }
+
+    pub fn frequency(&self) -> u32 {
+        occurrences::frequency(self.cursor.payload())
+    }
+
+    pub fn add_positions(&self, view: &View<'_>, out: &mut Vec<u32>) {
+        if let Place::Text(fields) = self.place {
+            occurrences::add_positions(self.cursor.payload(), view.live_text(self.cursor.doc(), fields), out);
+        }
+    }
+}
+
+/// The union of the terms that a pattern or a list of tags stands for.
+pub(super) struct Expansion<'a> {
+    pub terms: Vec<TermCursor<'a>>,
+    /// For FT.PROFILE.
+    pub title: String,
+    /// The terms that are not in the present document, each with a document up to which it has no match.
+    waiting: BinaryHeap<Reverse<(Doc, u32)>>,
+    /// The others, in their order.
+    current: Vec<u32>,
+}
+
+impl<'a> Expansion<'a> {
+    pub fn new(terms: Vec<TermCursor<'a>>, title: String) -> Self {
+        Self { current: (0..terms.len() as u32).collect(), terms, title, waiting: BinaryHeap::new() }
+    }
+
+    pub fn current(&self) -> impl Iterator<Item = &TermCursor<'a>> {
+        self.current.iter().map(|term| &self.terms[*term as usize])
+    }
+
+    pub fn seek(&mut self, mut doc: Doc, cx: &mut Context<'a, '_, '_>) -> Step<Doc> {
+        while doc != END && !self.test(doc, cx)? {
+            doc = self.waiting.peek().map_or(END, |Reverse((next, _))| *next);
+        }
+        Ok(doc)
+    }
+
+    pub fn test(&mut self, doc: Doc, cx: &mut Context<'a, '_, '_>) -> Step<bool> {
+        while let Some(Reverse((_, term))) = self.waiting.peek().copied().filter(|Reverse((next, _))| *next <= doc) {
+            self.waiting.pop();
+            self.current.push(term);
+        }
+        cx.budget.spend(1 + 2 * self.current.len())?;
+        self.current.retain(|number| {
+            let term = &mut self.terms[*number as usize];
+            let is_found = term.test(doc, cx.view);
+            if !is_found && term.cursor.doc() != END {
+                self.waiting.push(Reverse((term.cursor.doc().max(doc + 1), *number)));
+            }
+            is_found
+        });
+        self.current.sort_unstable();
+        Ok(!self.current.is_empty())
+    }
+}

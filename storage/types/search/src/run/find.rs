@@ -1,0 +1,182 @@
+//! The phases that read an index.
+
+use super::hits::{Hits, Queue};
+use super::lexicon;
+use super::part::{Body, Hit, List, Notes, Part, Warnings};
+use super::ranking::{Best, Order, Rank};
+use crate::budget::{Allowance, Budget, Stop};
+use crate::error::{Result, SearchError, refuse};
+use crate::index::{Figures, Index, Merge, Scope, Section, View};
+use crate::matching::{Found, Selection, Statistics};
+use crate::request::{Aggregate, Columns, Hybrid, Plan, Request, RowSource, Search};
+use crate::tape::{Piece, Tape};
+use simurgh_aggregation::Value;
+
+const ALL: usize = usize::MAX;
+const LOOKUP_STEPS: usize = 16;
+
+impl Request {
+    /// The counts of this index, to be [added](Statistics::add) to those of the other nodes.
+    pub fn statistics(&self, index: &Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<Statistics, SearchError> {
+        let Some(selection) = self.selection().filter(|selection| selection.needs_statistics()) else {
+            return Ok(Statistics::default());
+        };
+        budget.shielded(|budget| selection.statistics(&self.view(index, scope, budget)?, budget))
+    }
+
+    /// Searches one index. Without `statistics`, scores count the documents of the scope.
+    pub fn find(&self, index: &Index, scope: &Scope<'_>, statistics: Option<&Statistics>, budget: &mut Budget<'_>) -> Result<Hits, SearchError> {
+        let started_ms = budget.elapsed_ms();
+        let view = budget.shielded(|budget| self.view(index, scope, budget))?;
+        let memory = Allowance(self.bytes_max);
+        let mut finder = Finder { view: &view, scope, statistics, memory, queues: Vec::new(), warnings: Warnings::default(), profiles: Vec::new() };
+        let body = finder.run(&self.plan, budget)?;
+        let profile = self.is_profiled.then(|| finder.profile(budget.elapsed_ms() - started_ms));
+        let part = Part { body, is_by_key: scope.merge == Merge::ByKey, warnings: finder.warnings, profile };
+        Ok(Hits::new(self.clone(), index.clone(), scope, part, finder.queues))
+    }
+
+    fn view<'a>(&self, index: &'a Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<View<'a>> {
+        if !self.definition().is_some_and(|own| std::sync::Arc::ptr_eq(own, index.definition()) || own == index.definition()) {
+            refuse!("The index was changed while the query ran");
+        }
+        Ok(View::new(index, scope, budget)?)
+    }
+}
+
+struct Finder<'a> {
+    view: &'a View<'a>,
+    scope: &'a Scope<'a>,
+    statistics: Option<&'a Statistics>,
+    memory: Allowance,
+    queues: Vec<Queue>,
+    warnings: Warnings,
+    profiles: Vec<Tape>,
+}
+
+/// Which hits of a search are kept.
+#[derive(Clone, Copy)]
+struct Choice<'a> {
+    order: Order,
+    count: usize,
+    /// Where the index has the key of the order.
+    sort_key: Option<&'a Columns>,
+    /// For the range of FT.HYBRID, whose hits need their distances.
+    hybrid: Option<&'a Hybrid>,
+    wants_payloads: bool,
+}
+
+impl Choice<'_> {
+    fn new(order: Order, count: usize) -> Self {
+        Self { order, count, sort_key: None, hybrid: None, wants_payloads: false }
+    }
+}
+
+impl<'a> Finder<'a> {
+    fn run(&mut self, plan: &'a Plan, budget: &mut Budget<'_>) -> Result<Body> {
+        match plan {
+            Plan::Search(search) => self.search(search, budget)?,
+            Plan::Aggregate(aggregate) => self.aggregate(aggregate, budget)?,
+            Plan::Hybrid(hybrid) => {
+                self.collect(&hybrid.text, Choice::new(Order::Score, hybrid.window), budget)?;
+                let choice = Choice { hybrid: Some(hybrid), ..Choice::new(Order::Distance, hybrid.vector_window()) };
+                self.collect(&hybrid.vectors, choice, budget)?;
+            }
+            Plan::Get(keys, ..) => self.get(keys, budget)?,
+            Plan::TagValues(field) => return lexicon::tag_values(self.view, *field, budget, self.memory),
+            Plan::Spelling(spelling) => return lexicon::spell(self.view, spelling, budget, self.memory),
+            Plan::Info => return Ok(Body::Figures(Box::new(Figures::of(self.view)))),
+            Plan::Explanation { .. } | Plan::Names(_) | Plan::Terms(_) | Plan::Synonyms(_) => {}
+        }
+        Ok(Body::Lists(Vec::new()))
+    }
+
+    fn search(&mut self, search: &'a Search, budget: &mut Budget<'_>) -> Result<()> {
+        let key = search.sort_by.as_ref().map(|sort_by| &sort_by.key);
+        let loads_key = key.is_some_and(Columns::needs_content) && search.count > 0;
+        let choice = match &search.selection.query.nearest {
+            Some(nearest) => Choice::new(Order::Distance, nearest.count),
+            None if loads_key => Choice::new(Order::Key, ALL),
+            None => Choice::new(Order::of_search(search), search.page_end()),
+        };
+        self.collect(&search.selection, Choice { sort_key: key.filter(|_| !loads_key), wants_payloads: search.has_payloads, ..choice }, budget)
+    }
+
+    fn aggregate(&mut self, aggregate: &'a Aggregate, budget: &mut Budget<'_>) -> Result<()> {
+        let count = match &aggregate.selection.query.nearest {
+            Some(nearest) => nearest.count,
+            None => aggregate.flow.pipeline.input_rows_max().unwrap_or(ALL),
+        };
+        self.collect(&aggregate.selection, Choice::new(Order::of_aggregate(aggregate), count), budget)
+    }
+
+    fn collect(&mut self, selection: &'a Selection, choice: Choice<'a>, budget: &mut Budget<'_>) -> Result<()> {
+        let count = if self.scope.merge == Merge::ByKey { ALL } else { choice.count };
+        let (mut best, mut list) = (Best::new(choice.order, count, self.memory), List::default());
+        let outcome = selection.run(self.view, self.statistics, budget, &mut |found| {
+            list.total += 1;
+            list.best_score = list.best_score.max(found.score);
+            self.offer(found, choice, &mut best)
+        })?;
+        self.warnings.is_cut_short[self.queues.len()] = outcome.is_cut_short;
+        self.warnings.has_cut_expansions |= outcome.has_cut_expansions;
+        self.profiles.push(outcome.profile);
+        let hits = budget.shielded(|budget| best.into_sorted(budget))?;
+        if selection.query.nearest.is_some() {
+            list.total = hits.len() as u64;
+            list.best_score = hits.iter().map(|hit| hit.score).fold(0.0, f64::max);
+        }
+        self.queues.push(Queue { hits: hits.into(), list });
+        Ok(())
+    }
+
+    #[inline]
+    fn offer(&self, found: Found<'_>, choice: Choice<'_>, best: &mut Best) -> Result<(), Stop> {
+        let Found { doc, document, score, mut distance, explanation, terms } = found;
+        let index = self.view.index;
+        let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.scope.now_ms };
+        let sort_key = choice.sort_key.map_or(Value::Missing, |key| key.read_recorded(row));
+        if let Some(Hybrid { target: (field, vector), .. }) = choice.hybrid {
+            distance = index.values(*field).vectors().and_then(|vectors| vectors.distance_to(doc, vector)).unwrap_or(distance);
+        }
+        if !best.wants(Rank { key: &document.key, score, distance, sort_key: &sort_key }) {
+            return Ok(());
+        }
+        let payload = if choice.wants_payloads { document.section(Section::Payload).map(Value::text) } else { None };
+        let notes = (explanation.is_some() || terms.is_some() || payload.is_some()).then(|| {
+            Box::new(Notes { explanation: explanation.unwrap_or_default(), terms: terms.unwrap_or_default(), payload: payload.unwrap_or_default() })
+        });
+        best.add(Hit { key: document.key.clone(), doc, score, distance, sort_key, notes })
+    }
+
+    fn get(&mut self, keys: &[Vec<u8>], budget: &mut Budget<'_>) -> Result<()> {
+        budget.spend(keys.len() * LOOKUP_STEPS)?;
+        let index = self.view.index;
+        let docs: crate::collections::DocSet = keys.iter().filter_map(|key| index.number_of(key)).collect();
+        let hit = |doc| Some(Hit { key: index.documents.get(&doc)?.key.clone(), doc, score: 0.0, distance: 0.0, sort_key: Value::Missing, notes: None });
+        let hits = docs.iter().filter(|doc| self.view.shows(*doc)).filter_map(hit).collect();
+        self.queues.push(Queue { hits, list: List::default() });
+        Ok(())
+    }
+
+    fn profile(&mut self, elapsed_ms: f64) -> Tape {
+        let mut tape = Tape(vec![Piece::Map(3 + self.profiles.len() as u32)]);
+        tape.pair("Total profile time", Piece::Double(elapsed_ms));
+        tape.pair("Warning", Piece::Status(self.warnings.texts(false).first().copied().unwrap_or("None").into()));
+        for (name, mut profile) in ["Iterators profile", "VSIM iterators profile"].into_iter().zip(std::mem::take(&mut self.profiles)) {
+            tape.status(name);
+            if self.warnings.is_cut_short.contains(&true) {
+                profile = Tape(vec![Piece::Map(0)]);
+            }
+            tape.0.append(&mut profile.0);
+        }
+        tape.pair("Result processors profile", Piece::Array(2));
+        let found = self.queues.iter().map(|queue| queue.list.total).sum();
+        for (name, count) in [("Index", found), ("Sorter", self.queues.iter().map(|queue| queue.hits.len() as u64).sum())] {
+            tape.0.push(Piece::Map(2));
+            tape.pair("Type", Piece::Status(name.into()));
+            tape.pair("Counter", Piece::Integer(count));
+        }
+        tape
+    }
+}

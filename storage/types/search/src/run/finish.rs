@@ -1,0 +1,165 @@
+//! Merges parts into the answer that one index with all their documents would give.
+
+use super::answer::{Answer, Contents};
+use super::part::{Body, List, Part, Row, Warnings};
+use super::ranking::{Order, spend_for_sort};
+use super::{fusion, lexicon};
+use crate::budget::{Allowance, Budget};
+use crate::collections::Key;
+use crate::error::{Result, SearchError, refusal};
+use crate::matching::Selection;
+use crate::request::{Aggregate, Flow, Plan, Request, Search};
+use crate::settings::Scorer;
+use simurgh_aggregation::{Rows, Run, Value};
+use std::collections::BTreeMap;
+
+pub(super) fn misfit() -> SearchError {
+    refusal!("A part of the answer does not fit the request")
+}
+
+impl Request {
+    /// Makes the answer of one or many parts. Those that are merged [by key](crate::Merge::ByKey) must be in their order.
+    pub fn finish(&self, mut parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Answer, SearchError> {
+        let mut warnings = Warnings::default();
+        parts.iter().for_each(|part| warnings.add(part.warnings));
+        let profiles = parts.iter_mut().filter_map(|part| part.profile.take()).collect();
+        let contents = budget.shielded(|budget| self.merge(parts, budget))?;
+        Ok(Answer { request: self.clone(), contents, warnings, profiles, elapsed_ms: budget.elapsed_ms() })
+    }
+
+    fn merge(&self, parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Contents> {
+        match &*self.plan {
+            Plan::Search(search) => merge_search(search, parts, budget).map(Contents::List),
+            Plan::Aggregate(aggregate) => self.merge_aggregate(aggregate, parts, budget).map(Contents::Rows),
+            Plan::Hybrid(hybrid) => fusion::fuse(self, hybrid, merge_lists(parts, hybrid.flow.columns.len(), budget)?, budget),
+            Plan::Get(_, columns, _) => merge_lists(parts, columns.len(), budget).map(|[list]| Contents::List(list)),
+            Plan::TagValues(_) => lexicon::merge_tags(parts, budget).map(Contents::Tags),
+            Plan::Spelling(spelling) => lexicon::merge_spelling(spelling, parts, budget).map(Contents::Corrections),
+            Plan::Info => {
+                let mut all = parts.into_iter().map(|part| if let Body::Figures(figures) = part.body { Ok(figures) } else { Err(misfit()) });
+                let mut sum = all.next().transpose()?.unwrap_or_default();
+                all.try_for_each(|figures| figures.map(|figures| sum.add(*figures)))?;
+                Ok(Contents::Figures(sum))
+            }
+            Plan::Explanation { .. } | Plan::Names(_) | Plan::Terms(_) | Plan::Synonyms(_) => Ok(Contents::InRequest),
+        }
+    }
+
+    fn merge_aggregate(&self, aggregate: &Aggregate, mut parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Rows> {
+        if matches!(parts[..], [Part { body: Body::Aggregated(_), .. }]) && let Body::Aggregated(rows) = parts.remove(0).body {
+            return Ok(rows);
+        }
+        let [mut list] = merge_lists(parts, aggregate.flow.columns.len(), budget)?;
+        list.arrange(&aggregate.selection, Order::of_aggregate(aggregate), budget)?;
+        let mut feeder = Feeder::new(&aggregate.flow, self.seed, Allowance(self.bytes_max));
+        for mut row in list.rows {
+            if feeder.is_satisfied() {
+                break;
+            }
+            feeder.push(&mut row.values, &[Some(row.hit.score)], budget)?;
+        }
+        feeder.finish(budget)
+    }
+}
+
+fn merge_search(search: &Search, parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<List> {
+    let is_alone = parts.len() == 1 && !parts[0].is_by_key;
+    let [mut list] = merge_lists(parts, if search.count == 0 { 0 } else { search.columns.len() }, budget)?;
+    if is_alone && search.selection.query.nearest.is_some() {
+        // Its rows may be only a page of the nearest, which it has counted itself.
+        list.sort(&search.selection, Order::of_search(search), budget)?;
+    } else {
+        list.arrange(&search.selection, Order::of_search(search), budget)?;
+    }
+    let before_page = search.offset.saturating_sub(list.skipped as usize);
+    list.rows.drain(..before_page.min(list.rows.len()));
+    list.rows.truncate(search.count);
+    Ok(list)
+}
+
+/// Joins the lists of all parts, whose rows must have so many values.
+fn merge_lists<const N: usize>(parts: Vec<Part>, width: usize, budget: &mut Budget<'_>) -> Result<[List; N]> {
+    let mut merged: [(List, BTreeMap<Key, Row>); N] = std::array::from_fn(|_| Default::default());
+    let is_alone = parts.len() == 1;
+    for part in parts {
+        let Body::Lists(lists) = part.body else { return Err(misfit()) };
+        for ((sum, by_key), mut list) in merged.iter_mut().zip(<[List; N]>::try_from(lists).map_err(|_| misfit())?) {
+            budget.spend(list.rows.len())?;
+            if list.rows.iter().any(|row| row.values.len() != width) || (list.skipped > 0 && !is_alone) {
+                return Err(misfit());
+            }
+            if part.is_by_key {
+                list.rows.into_iter().for_each(|row| _ = by_key.insert(row.hit.key.clone(), row));
+                continue;
+            }
+            (sum.total, sum.skipped) = (sum.total.saturating_add(list.total), list.skipped);
+            sum.best_score = sum.best_score.max(list.best_score);
+            sum.rows.append(&mut list.rows);
+        }
+    }
+    Ok(merged.map(|(mut sum, by_key)| {
+        sum.total = sum.total.saturating_add(by_key.len() as u64);
+        sum.best_score = by_key.values().map(|row| row.hit.score).fold(sum.best_score, f64::max);
+        sum.rows.extend(by_key.into_values());
+        sum
+    }))
+}
+
+impl List {
+    /// Cuts the rows of KNN to the nearest of all parts, then sorts.
+    pub(super) fn arrange(&mut self, selection: &Selection, order: Order, budget: &mut Budget<'_>) -> Result<()> {
+        if let Some(nearest) = &selection.query.nearest {
+            self.sort_rows(Order::Distance, budget)?;
+            self.rows.truncate(nearest.count);
+            self.total = self.rows.len() as u64;
+            self.best_score = self.rows.iter().map(|row| row.hit.score).fold(0.0, f64::max);
+        }
+        self.sort(selection, order, budget)
+    }
+
+    /// Also gives the scores their last form.
+    fn sort(&mut self, selection: &Selection, order: Order, budget: &mut Budget<'_>) -> Result<()> {
+        self.sort_rows(order, budget)?;
+        let divisor = score_divisor(selection, self.best_score);
+        self.rows.iter_mut().for_each(|row| row.hit.score /= divisor);
+        Ok(())
+    }
+
+    pub(super) fn sort_rows(&mut self, order: Order, budget: &mut Budget<'_>) -> Result<()> {
+        spend_for_sort(self.rows.len(), budget)?;
+        self.rows.sort_by(|a, b| order.compare(a.hit.rank(), b.hit.rank()));
+        Ok(())
+    }
+}
+
+pub(super) fn score_divisor(selection: &Selection, best_score: f64) -> f64 {
+    if selection.scorer == Some(Scorer::Bm25StdNorm) && best_score > 0.0 { best_score } else { 1.0 }
+}
+
+/// Passes rows into a pipeline.
+pub(super) struct Feeder {
+    run: Run,
+    late: Vec<(usize, usize)>,
+}
+
+impl Feeder {
+    pub fn new(flow: &Flow, seed: u64, memory: Allowance) -> Self {
+        Self { run: flow.pipeline.start(seed, memory.0), late: flow.late.clone() }
+    }
+
+    pub fn is_satisfied(&self) -> bool {
+        self.run.is_satisfied()
+    }
+
+    /// `scores` are in the order of the flow's late names.
+    pub fn push(&mut self, values: &mut [Value], scores: &[Option<f64>], budget: &mut Budget<'_>) -> Result<()> {
+        for (column, score) in &self.late {
+            values[*column] = scores[*score].map_or(Value::Missing, Value::Number);
+        }
+        Ok(self.run.push(values, &mut |steps| budget.spend(steps).is_ok())?)
+    }
+
+    pub fn finish(self, budget: &mut Budget<'_>) -> Result<Rows> {
+        Ok(self.run.finish(&mut |steps| budget.spend(steps).is_ok())?)
+    }
+}

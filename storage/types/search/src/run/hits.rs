@@ -1,0 +1,173 @@
+//! The hits of one index, while their values are loaded.
+
+use super::finish::{Feeder, score_divisor};
+use super::part::{Body, Hit, List, Part, Row};
+use super::ranking::{Best, Order};
+use crate::budget::{Allowance, Budget};
+use crate::content::Content;
+use crate::error::{Result, SearchError};
+use crate::index::{Index, Merge, Scope};
+use crate::request::{Columns, Plan, Request, RowSource, Search};
+use simurgh_aggregation::Value;
+use std::collections::VecDeque;
+
+/// Hits that wait for their values, and the list that they become rows of.
+pub(super) struct Queue {
+    pub hits: VecDeque<Hit>,
+    pub list: List,
+}
+
+/// The result of [`Request::find`]. Call [`Self::wanted`] and [`Self::supply`] until no key is wanted, then [`Self::into_part`].
+///
+/// It holds a clone of the index. The contents must be those that this clone has seen. After an error it is of no further use.
+pub struct Hits {
+    request: Request,
+    index: Index,
+    now_ms: i64,
+    merge: Merge,
+    part: Part,
+    queues: Vec<Queue>,
+    /// For a SORTBY that the index has no key for: the best hits so far. All hits are loaded for their keys, and then these again.
+    sorter: Option<Best>,
+    /// For the aggregation of the only index.
+    feeder: Option<Feeder>,
+    is_paged: bool,
+    memory: Allowance,
+}
+
+impl Hits {
+    pub(super) fn new(request: Request, index: Index, scope: &Scope<'_>, part: Part, queues: Vec<Queue>) -> Self {
+        let held: usize = queues.iter().map(|queue| queue.hits.len() * size_of::<Hit>()).sum();
+        let memory = Allowance(request.bytes_max.saturating_sub(held));
+        let (now_ms, merge) = (scope.now_ms, scope.merge);
+        let mut hits = Self { request: request.clone(), index, now_ms, merge, part, queues, sorter: None, feeder: None, is_paged: false, memory };
+        if let Plan::Search(search) = &*request.plan {
+            hits.begin_search(search);
+        } else if let (Plan::Aggregate(aggregate), Merge::Alone) = (&*request.plan, merge) {
+            hits.feeder = Some(Feeder::new(&aggregate.flow, request.seed, memory));
+        }
+        hits
+    }
+
+    fn begin_search(&mut self, search: &Search) {
+        let is_nearest = search.selection.query.nearest.is_some();
+        // Which of the nearest are among the nearest of all parts is not known yet.
+        self.is_paged = self.merge == Merge::Alone || (self.merge == Merge::Disjoint && !is_nearest);
+        if search.count > 0 && search.sort_by.as_ref().is_some_and(|sort_by| sort_by.key.needs_content()) {
+            let count = if self.is_paged { search.page_end() } else { usize::MAX };
+            self.sorter = (!self.queues[0].hits.is_empty()).then(|| Best::new(Order::of_search(search), count, self.memory));
+        } else if self.is_paged {
+            if is_nearest {
+                self.queues[0].hits.make_contiguous().sort_unstable_by(|a, b| Order::of_search(search).compare(a.rank(), b.rank()));
+            }
+            self.cut_to_page(search);
+        }
+    }
+
+    fn cut_to_page(&mut self, search: &Search) {
+        let Queue { hits, list } = &mut self.queues[0];
+        hits.truncate(search.page_end());
+        if self.merge == Merge::Alone {
+            list.skipped = hits.drain(..search.offset.min(hits.len())).len() as u64;
+        }
+    }
+
+    fn columns<'p>(&self, plan: &'p Plan) -> Option<&'p Columns> {
+        match plan {
+            Plan::Search(Search { sort_by: Some(sort_by), .. }) if self.sorter.is_some() => Some(&sort_by.key),
+            Plan::Search(Search { columns, count: 1.., .. }) | Plan::Get(_, columns, _) => Some(columns),
+            Plan::Aggregate(aggregate) => Some(&aggregate.flow.columns),
+            Plan::Hybrid(hybrid) => Some(&hybrid.flow.columns),
+            Plan::Search(_) | Plan::Spelling(_) | Plan::TagValues(_) | Plan::Info | Plan::Explanation { .. } | Plan::Names(_)
+            | Plan::Terms(_) | Plan::Synonyms(_) => None,
+        }
+    }
+
+    /// The next keys whose contents it needs, at most so many. A key may be wanted twice. None means that loading is over.
+    #[must_use]
+    pub fn wanted(&self, count_max: usize) -> Vec<&[u8]> {
+        if !self.columns(&self.request.plan).is_some_and(Columns::needs_content) {
+            return Vec::new();
+        }
+        self.queues.iter().flat_map(|queue| &queue.hits).take(count_max).map(|hit| &hit.key[..]).collect()
+    }
+
+    /// The fields of those hashes that it needs, sorted. `None` stands for all. It may change with each [`Self::supply`].
+    #[must_use]
+    pub fn wanted_fields(&self) -> Option<Vec<Vec<u8>>> {
+        self.columns(&self.request.plan).map_or(Some(Vec::new()), Columns::hash_fields)
+    }
+
+    /// Takes the contents of the first wanted keys, in their order. `None` is for a key that is gone, whose hit is dropped.
+    pub fn supply(&mut self, contents: &[Option<Content>], budget: &mut Budget<'_>) -> Result<(), SearchError> {
+        let plan = self.request.plan.clone();
+        budget.shielded(|budget| {
+            let mut values = Vec::new();
+            for content in contents {
+                let Some((queue, hit)) = self.next_hit() else { break };
+                match content {
+                    Some(content) => self.take(&plan, queue, hit, Some(content), &mut values, budget)?,
+                    None => self.queues[queue].list.total = self.queues[queue].list.total.saturating_sub(1),
+                }
+            }
+            self.advance(&plan, budget)
+        })
+    }
+
+    fn next_hit(&mut self) -> Option<(usize, Hit)> {
+        self.queues.iter_mut().enumerate().find_map(|(position, queue)| Some((position, queue.hits.pop_front()?)))
+    }
+
+    /// Ends the round of sort keys once all have come, and an aggregation once its LIMIT is reached.
+    fn advance(&mut self, plan: &Plan, budget: &mut Budget<'_>) -> Result<()> {
+        if self.feeder.as_ref().is_some_and(Feeder::is_satisfied) {
+            self.queues[0].hits.clear();
+        }
+        if let Plan::Search(search) = plan && let Some(sorter) = self.sorter.take_if(|_| self.queues[0].hits.is_empty()) {
+            self.queues[0].hits = sorter.into_sorted(budget)?.into();
+            if self.is_paged {
+                self.cut_to_page(search);
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, plan: &Plan, queue: usize, mut hit: Hit, content: Option<&Content>, values: &mut Vec<Value>, budget: &mut Budget<'_>) -> Result<()> {
+        values.clear();
+        if let Some(columns) = self.columns(plan).filter(|columns| columns.len() > 0) {
+            let document = self.index.documents.get(&hit.doc).expect("a hit is a document");
+            let terms = hit.notes.as_ref().map(|notes| &notes.terms);
+            let row = RowSource { index: &self.index, doc: hit.doc, document, content, terms, now_ms: self.now_ms };
+            columns.read(row, values, budget, self.memory)?;
+        }
+        if let Some(sorter) = &mut self.sorter {
+            hit.sort_key = values.pop().unwrap_or_default();
+            return Ok(if sorter.wants(hit.rank()) { sorter.add(hit)? });
+        }
+        if let (Some(feeder), Plan::Aggregate(aggregate)) = (&mut self.feeder, plan) {
+            let score = hit.score / score_divisor(&aggregate.selection, self.queues[0].list.best_score);
+            return feeder.push(values, &[Some(score)], budget);
+        }
+        self.memory.take(size_of::<Row>() + values.iter().map(Value::bytes).sum::<usize>())?;
+        self.queues[queue].list.rows.push(Row { hit, values: std::mem::take(values) });
+        Ok(())
+    }
+
+    /// Does what needs no contents.
+    pub fn into_part(mut self, budget: &mut Budget<'_>) -> Result<Part, SearchError> {
+        let plan = self.request.plan.clone();
+        budget.shielded(|budget| {
+            let mut values = Vec::new();
+            while let Some((queue, hit)) = self.next_hit() {
+                self.take(&plan, queue, hit, None, &mut values, budget)?;
+                self.advance(&plan, budget)?;
+            }
+            if let Some(feeder) = self.feeder {
+                self.part.body = Body::Aggregated(feeder.finish(budget)?);
+            } else if let Body::Lists(lists) = &mut self.part.body {
+                lists.extend(self.queues.into_iter().map(|queue| queue.list));
+            }
+            Ok(self.part)
+        })
+    }
+}

@@ -1,0 +1,17 @@
+//! The phases of a request: statistics, the search, the loading of hits, the merge of parts, and the reply.
+
+mod answer;
+mod cursor;
+mod find;
+mod finish;
+mod fusion;
+mod hits;
+mod info;
+mod lexicon;
+mod part;
+mod ranking;
+
+pub use answer::Answer;
+pub use cursor::Cursor;
+pub use hits::Hits;
+pub use part::Part;

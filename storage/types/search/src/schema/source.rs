@@ -1,0 +1,46 @@
+//! Where in a key's value something is found.
+
+use super::KeyKind;
+use crate::content::{Content, HashField};
+use crate::error::{Result, refuse, shown};
+use simurgh_json::{Json, Path, Value};
+
+/// The name of a hash's field, or a JSON path.
+#[derive(Debug)]
+pub(crate) struct Source {
+    pub text: Vec<u8>,
+    path: Option<Path>,
+}
+
+impl Source {
+    /// For a schema, which must have valid paths.
+    pub fn checked(text: &[u8], kind: KeyKind) -> Result<Self> {
+        let path = if kind == KeyKind::Json { Path::parse(text).ok() } else { None };
+        if kind == KeyKind::Json && path.is_none() {
+            refuse!("Invalid JSONPath '{}'", shown(text));
+        }
+        Ok(Self { text: text.to_vec(), path })
+    }
+
+    /// For a query. In JSON, anything but a valid path that begins with `$` finds nothing.
+    pub fn lenient(text: &[u8], kind: KeyKind) -> Self {
+        let is_path = kind == KeyKind::Json && text.starts_with(b"$");
+        Self { text: text.to_vec(), path: if is_path { Path::parse(text).ok() } else { None } }
+    }
+
+    /// A path that takes too much work has no matches.
+    pub fn matches<'a>(&'a self, document: &'a Json) -> Vec<Value<'a>> {
+        self.path.as_ref().and_then(|path| document.select(path).ok()).unwrap_or_default()
+    }
+
+    /// A hash's field, or the text of a path's first match.
+    pub fn first_text(&self, content: &Content) -> Option<Vec<u8>> {
+        match content {
+            Content::Hash(fields) => fields.get(&self.text).map(|HashField { value, .. }| value.to_vec()),
+            Content::Json(document) => {
+                let value = *self.matches(document).first()?;
+                Some(value.string().map_or_else(|| value.to_text(), <[u8]>::to_vec))
+            }
+        }
+    }
+}
