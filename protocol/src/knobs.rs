@@ -104,6 +104,16 @@ knobs! {
     CheckpointBytes = 64..=4096,
     /// Milliseconds for which a flush puts off the next checkpoint.
     FlushGrace = 0..=500,
+    /// The weight of the documents in one step of the indexer, and the work of one step of upkeep.
+    IndexStep = 64..=1024,
+    /// Bytes in the indexes' queue from which writers wait.
+    IndexQueue = 256..=4096,
+    /// Stamps by which a shard tells a query whether a key has changed.
+    IndexStamps = 1..=16,
+    /// Unlinked vectors from which writers wait.
+    PendingVectors = 0..=4,
+    /// Keys that a build or a query copies in one round.
+    DocumentBatch = 1..=4,
     /// Rounds after which a migration raises its fence in any case.
     CatchUpRounds = 1..=2,
     /// Bytes from which `string-compression` compresses a string even if that saves nothing. It must exceed the longest `embstr`.

@@ -1,6 +1,7 @@
 """A pytest plugin for redis_py_suite: expects the tests to fail that the list at $SIMURGH_EXCLUDED names, and leaves out the
 tracing of memory, which the suite switches on and never looks at: it makes every test several times slower."""
 import os
+import sys
 import tracemalloc
 
 import pytest
@@ -26,11 +27,19 @@ def reason_for(node_id, tests):
     return tests.get(node_id.removeprefix("tests/").removeprefix("test_asyncio/").split("[")[0])
 
 
+def pytest_collectstart(collector):
+    """The tests of FT.HYBRID are skipped unless the server reports 8.4. This one has the command and reports 8.2."""
+    if collector.path.name == "test_search.py":
+        sys.modules["tests.conftest"].REDIS_INFO["version"] = "8.4.0"
+
+
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     tests = excluded()
     for item in items:
         if item.path.name in ("test_bloom.py", "test_json.py"):
+            item.add_marker("built_in")
+        if item.path.name == "test_search.py":
             item.add_marker("built_in")
         reason = reason_for(item.nodeid, tests)
         if reason is not None:

@@ -45,8 +45,10 @@ def fields_of(reply: list[Any]) -> dict[str, Any]:
 class Node:
     """A server that keeps its folder, port and earlier logs when it is started again."""
 
-    def __init__(self, server: str, folder: Path, options: Sequence[object], password: str | None) -> None:
-        self.port = next(_ports)
+    def __init__(
+        self, server: str, folder: Path, options: Sequence[object], password: str | None, port: int | None = None
+    ) -> None:
+        self.port = port or next(_ports)
         self.address = f"127.0.0.1:{self.port}"
         self._program, self._folder, self._password = program(server), folder / str(self.port), password
         self._options = [*options, *(["--requirepass", password, "--masterauth", password] if password else [])]

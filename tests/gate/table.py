@@ -44,7 +44,7 @@ def nextest(plan: Plan, tests: str, threads: int) -> str:
 
 def installations(plan: Plan) -> Iterator[Stage]:
     install = partial(step, lane=Lane.INSTALL, niceness=7)
-    yield install("oracles", f"tests/oracles/install {plan.in_campaign('--with-8.10 --with-go')}")
+    yield install("oracles", f"tests/oracles/install {plan.in_campaign('--with-8.10 --with-go --with-model')}")
     yield install("console-tools", "tests/console/run --install", since=FULL)
     yield install("iproute2", "command -v ip || (apt-get -q update && apt-get -qy install iproute2)", since=FULL)
     yield install("package-tools", "tests/packages/run --campaign --install", since=CAMPAIGN)
@@ -194,7 +194,10 @@ def clients(plan: Plan) -> Iterator[Stage]:
     yield serving("console", console, needs=("build", "oracles", "console-tools"), since=FULL)
     packages = f"tests/packages/run --campaign --built={PACKAGES}"
     yield serving("packages", packages, needs=("build-packages",), since=CAMPAIGN, network=Network.HOST)
-    yield serving("redis-py-suite", f"tests/clients/redis_py_suite {plan.unless_campaign('--lanes RESP3')}")
+    lanes = plan.unless_campaign("--lanes RESP3,search-RESP3")
+    yield serving("redis-py-suite", f"tests/clients/redis_py_suite {lanes}")
+    libraries = "tests/clients/frameworks/search/run " + plan.amount("", "--on node,group", "--with-model")
+    yield serving("search-libraries", libraries, since=FULL, network=Network.HOST)
     yield serving("getting-started", "tests/getting_started.py", network=Network.HOST)
     yield serving("monitoring", f"{PYTEST} tests/monitoring")
 

@@ -42,6 +42,7 @@ const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-node", "actors/node", Uses::AllBelow),
     ("simurgh-replication", "actors/replication", Uses::AllBelow),
     ("simurgh-group", "actors/group", Uses::AllBelow),
+    ("simurgh-queries", "actors/search", Uses::AllBelow),
     ("simurgh-admin", "actors/admin", Uses::AllBelow),
     ("simurgh-system", "actors/system", Uses::AllBelow),
     ("simurgh-tools", "actors/tools", Uses::AllBelow),

@@ -200,7 +200,7 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Audits every shard.
+/// Audits every shard and every index.
 fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
     for index in 0..client.node.store.layout.shards {
         if let Err(error) = shards.shard(index).audit() {
@@ -208,6 +208,7 @@ fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandErro
             return Err(CommandError::Repeats(text.as_bytes().into()));
         }
     }
+    simurgh_queries::audit(client, shards)?;
     client.reply.ok();
     Ok(())
 }

@@ -33,6 +33,7 @@ pub mod pubsub;
 pub mod role;
 pub mod script;
 pub mod scripting;
+pub mod search;
 pub mod sentinel;
 pub mod shutdown;
 pub mod slowlog;

@@ -20,6 +20,7 @@ pub mod execution;
 pub mod listening;
 mod node;
 pub mod observers;
+pub mod peer_pool;
 pub mod registry;
 pub mod side_port;
 pub mod status;

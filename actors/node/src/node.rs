@@ -5,6 +5,7 @@ use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
 use crate::listening::Listening;
 use crate::observers::Observers;
+use crate::peer_pool::PeerPool;
 use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::Core;
@@ -44,6 +45,7 @@ pub struct Node {
     pub debug: DebugSwitches,
     pub group: GroupHandle,
     pub slots: SlotTable,
+    pub peers: PeerPool,
     pub tls: NodeTls,
     pub audit: Option<Arc<AuditTrail>>,
     acl_log: Lock<AclLog>,
@@ -80,6 +82,7 @@ impl Node {
             configuration: store.configuration.clone(),
             scripting: store.scripting.clone(),
             stats: store.stats.clone(),
+            peers: PeerPool::new(process.cores),
             process,
             cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),

@@ -19,6 +19,7 @@ use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_store::facts::DiskFact;
+use simurgh_store::indexes::IndexWait;
 use simurgh_store::shards::{ShardHold, hold_all};
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
@@ -106,6 +107,7 @@ impl StreamApplier {
                 return Ok(0);
             }
         }
+        node.store.indexes.backlog.wait(IndexWait::Queue).await;
         let mut held = hold_all(&node.store.shards).await;
         check_epoch(node, self.epoch)?;
         if node.store.puts_off_changes() {

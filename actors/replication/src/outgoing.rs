@@ -9,6 +9,7 @@ use simurgh_node::Node;
 use simurgh_protocol::acl::{AclUsers, DEFAULT_USER};
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::{ConfigKey, HostPort};
+use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -104,6 +105,41 @@ pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream
     Ok(socket)
 }
 
+/// The reply of another node: a string, or the text of an error.
+pub type PeerReply = Result<Vec<u8>, String>;
+
+/// Sends a command to another node, on a connection of this core's pool if `core` is given. A reply beyond `bytes_max` is a failure.
+pub async fn ask_peer(
+    node: &Node,
+    core: Option<usize>,
+    peer: &HostPort,
+    (name, arguments): (&str, &[&[u8]]),
+    bytes_max: usize,
+) -> Result<PeerReply, String> {
+    let mut request = Vec::new();
+    let words = [&[new_name_of(node, name).unwrap_or(name.as_bytes())], arguments].concat();
+    encode_command(&mut request, words.into_iter());
+    let mut pooled = core.and_then(|core| node.peers.take(core, peer));
+    loop {
+        let is_pooled = pooled.is_some();
+        let mut socket = match pooled.take() {
+            Some(socket) => socket,
+            None => sign_in(node, peer).await.map_err(|error| error.to_string())?,
+        };
+        match PeerExchange::new(&mut socket, &request, timeout_of(node)).string(bytes_max).await {
+            Ok(reply) => {
+                core.into_iter()
+                    .zip([socket])
+                    .for_each(|(core, socket)| node.peers.put_back(core, peer.clone(), socket));
+                return Ok(reply);
+            }
+            // The other side may have closed it while it was idle.
+            Err(_) if is_pooled => {}
+            Err(error) => return Err(error.to_string()),
+        }
+    }
+}
+
 /// Requests and their replies. Sending and receiving overlap, because a peer may stop reading while its replies wait.
 pub(super) struct PeerExchange<'a> {
     socket: &'a mut NetStream,
@@ -139,10 +175,28 @@ impl<'a> PeerExchange<'a> {
             if let Some(line) = take_line(&mut self.input)? {
                 return Ok(line);
             }
-            time::timeout(self.timeout, poll_fn(|cx| self.poll_progress(cx)))
-                .await
-                .map_err(|_| LinkError::Timeout)??;
+            self.progress().await?;
         }
+    }
+
+    /// The next reply, which must be a string or an error.
+    async fn string(&mut self, bytes_max: usize) -> Result<PeerReply, LinkError> {
+        let line = self.line().await?;
+        if let Some(error) = line.strip_prefix(b"-") {
+            return Ok(Err(String::from_utf8_lossy(error).into_owned()));
+        }
+        let length = line.strip_prefix(b"$").and_then(parse_i64).and_then(|length| usize::try_from(length).ok());
+        let length =
+            length.filter(|length| *length <= bytes_max).ok_or_else(|| PeerError::refused("a query", &line))?;
+        while self.input.len() < length + b"\r\n".len() {
+            self.progress().await?;
+        }
+        self.input.truncate(length);
+        Ok(Ok(std::mem::take(&mut self.input)))
+    }
+
+    async fn progress(&mut self) -> Result<(), LinkError> {
+        time::timeout(self.timeout, poll_fn(|cx| self.poll_progress(cx))).await.map_err(|_| LinkError::Timeout)?
     }
 
     fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), LinkError>> {

@@ -267,7 +267,8 @@ impl<'a> ReplicaLink<'a> {
         let (node, _guard) = (self.node, AbortOnUnwind::new());
         // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
         let is_empty = (0..node.store.layout.shards).all(|index| held.get(index).keys() == 0)
-            && node.store.scripting.libraries().all().next().is_none();
+            && node.store.scripting.libraries().all().next().is_none()
+            && node.store.indexes.roster().catalog.is_empty();
         let is_shared = matches!(&target, SnapshotTarget::Links(links) if links.len() > 1);
         let head = self.subscribe(is_empty && !is_shared && self.profile.starts_at_zero());
         let dialect = match self.profile.field_expiry() {

@@ -5,7 +5,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `persistence` | the `Store`: shards with their append-only file, snapshots and recovery |
-//! | `scripting` | script cache, function libraries, engines |
+//! | `scripting`, `indexes` | script cache, function libraries, engines; search indexes and their feed |
 //! | `shards`, `stream` | placing keys and holding shards; the stream of changes |
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
 
@@ -16,6 +16,7 @@ pub mod control;
 pub mod facts;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
+pub mod indexes;
 pub mod persistence;
 pub mod scripting;
 pub mod shards;

@@ -138,6 +138,16 @@ impl AclSelector {
         keys.iter().any(|(granted, pattern)| granted.contains(KeyRights::READ) && pattern.covers(prefix))
     }
 
+    /// Whether `command` may use every key of database 0 that begins with one of `prefixes`.
+    pub fn allows_index(&self, command: Command, prefixes: &[Vec<u8>], needed: KeyRights) -> bool {
+        let covers = |keys: &Vec<(KeyRights, NamePattern)>, prefix: &[u8]| {
+            keys.iter().any(|(granted, pattern)| granted.contains(needed) && pattern.covers(prefix))
+        };
+        self.commands.allows(command, None)
+            && self.databases.as_ref().is_none_or(|databases| databases.contains(&0))
+            && self.keys.as_ref().is_none_or(|keys| prefixes.iter().all(|prefix| covers(keys, prefix)))
+    }
+
     /// Whether at least one key in `database` may be written.
     pub fn writes_some_key(&self, database: usize) -> bool {
         self.databases.as_ref().is_none_or(|databases| databases.contains(&database))

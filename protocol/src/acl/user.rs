@@ -3,6 +3,7 @@
 use super::denial::{Denial, DenialReason};
 use super::limits::UserLimits;
 use super::password::PasswordHash;
+use super::pattern::KeyRights;
 use super::request::AclRequest;
 use super::rule::{AclError, RuleFault, is_one_word, rules_of, without_password};
 use super::selector::{AclSelector, ChannelDefault, RemainingCheck};
@@ -203,6 +204,12 @@ impl AclUser {
     /// Whether every key that begins with `prefix` may be read.
     pub fn allows_prefix(&self, prefix: &[u8]) -> bool {
         self.selectors().any(|selector| selector.allows_prefix(prefix))
+    }
+
+    /// Whether `command` may read all keys of an index with these prefixes, and also delete them if `deletes`.
+    pub fn allows_index(&self, command: Command, prefixes: &[Vec<u8>], deletes: bool) -> bool {
+        let needed = if deletes { KeyRights::all() } else { KeyRights::READ };
+        self.selectors().any(|selector| selector.allows_index(command, prefixes, needed))
     }
 
     fn selectors(&self) -> impl Iterator<Item = &AclSelector> {

@@ -37,6 +37,7 @@ fn module_of(spec: &CommandSpec) -> Option<&'static str> {
     }
     match spec.docs.group {
         "json" => Some("ReJSON"),
+        "search" | "suggestion" => Some("search"),
         "vectorset" => Some("vectorset"),
         _ => None,
     }

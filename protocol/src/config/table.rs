@@ -61,6 +61,8 @@ pub(super) const IO_BACKENDS: &[&str] = &["auto", "epoll", "uring"];
 pub(super) const SUPERVISORS: &[&str] = &["upstart", "systemd", "auto", "no"];
 /// Names of the values of `enable-debug-command` and its kin.
 pub(super) const PERMISSIONS: &[&str] = &["no", "yes", "local"];
+const SCORERS: &[&str] =
+    &["bm25std", "bm25std.norm", "bm25std.tanh", "bm25", "tfidf", "tfidf.docnorm", "dismax", "docscore", "hamming"];
 const SHUTDOWN: &[&str] = &["default", "save", "nosave", "now", "force", "safe", "failover"];
 const FACILITIES: &[&str] = &["user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"];
 
@@ -680,6 +682,26 @@ rows! {
 
     // Redis's module `bf`.
 
+    /// The milliseconds that a query without `TIMEOUT` may take, also while it waits for a build. 0 is no limit. Redis has 500.
+    SearchTimeout => integer("search-timeout", "30000", LONG);
+    /// At that limit, `fail` answers an error, and `return` the hits so far. Redis has `return`.
+    SearchOnTimeout => choice("search-on-timeout", "fail", &["return", "fail"]);
+    /// The dialect of a query without `DIALECT`.
+    SearchDefaultDialect => integer("search-default-dialect", "1", Bounds::new(1, 4));
+    /// The scorer of a query without `SCORER`.
+    SearchDefaultScorer => choice("search-default-scorer", "bm25std", SCORERS);
+    /// The greatest offset and count in the `LIMIT` of FT.SEARCH.
+    SearchMaxSearchResults => integer("search-max-search-results", "1000000", Bounds::new(0, 1 << 31));
+    /// The same for FT.AGGREGATE.
+    SearchMaxAggregateResults => integer("search-max-aggregate-results", "2147483648", Bounds::new(0, 1 << 31));
+    /// The most terms that a prefix, a wildcard or a fuzzy term may stand for.
+    SearchMaxPrefixExpansions => integer("search-max-prefix-expansions", "200", Bounds::new(1, u32::MAX as i64));
+    /// A shorter prefix matches nothing.
+    SearchMinPrefix => integer("search-min-prefix", "2", Bounds::new(1, u32::MAX as i64));
+    /// The milliseconds for which a cursor may be idle.
+    SearchCursorMaxIdle => integer("search-cursor-max-idle", "300000", Bounds::new(1, i64::MAX));
+    /// The memory that one query or cursor may take. It is never more than a quarter of `maxmemory`.
+    SearchQueryMemoryMax => memory("search-query-memory-max", "1gb", Bounds::unsigned(1 << 20, i64::MAX));
     /// The rate of false positives of a Bloom filter that its first item creates: above 0 and below 1.
     BfErrorRate => special("bf-error-rate", "0.01", ConfigKind::Text(TextRule::Rate));
     /// The capacity of such a Bloom filter.

@@ -7,6 +7,7 @@
 use crate::context::Context;
 use simurgh_keyspace::cold::{ListedKey, LoadError, Need};
 use simurgh_keyspace::discarded::Discarded;
+use simurgh_keyspace::feed::{INDEXED_DATABASE, Upheaval};
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -106,6 +107,7 @@ pub fn flushall(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     cx.effects.force();
     cx.effects.touch_all();
     cx.effects.flush_all();
+    cx.effects.upheaval = Some(Upheaval::Flushed);
     cx.reply.ok();
     Ok(())
 }
@@ -115,6 +117,9 @@ pub fn flushdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let lazily = is_lazy(cx, args)?;
     load_observed(cx, cx.database, cx.database)?;
     flush(cx, cx.database, lazily);
+    if cx.database == INDEXED_DATABASE {
+        cx.effects.upheaval = Some(Upheaval::Flushed);
+    }
     cx.effects.force();
     cx.effects.touch_all();
     cx.reply.ok();
@@ -163,6 +168,9 @@ pub fn swapdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     };
     let (first, second) = (in_range(first)?, in_range(second)?);
     if first != second {
+        if [first, second].contains(&INDEXED_DATABASE) {
+            cx.effects.upheaval.get_or_insert(Upheaval::Swapped);
+        }
         let is_observed = (0..cx.layout.shards).any(|index| cx.shards.shard(index).is_observed());
         if is_observed {
             for (observed, database) in [(first, first), (first, second), (second, first), (second, second)] {

@@ -34,6 +34,7 @@ pub mod sorted_set;
 pub mod sources;
 pub mod stream;
 pub mod string;
+pub mod suggestions;
 pub mod vectors;
 pub mod walk;
 mod work_budget;

@@ -6,6 +6,7 @@
 
 use crate::cold::{ColdKeys, Tier};
 use crate::expiry_index::{ExpiryIndex, ExpiryItem, ITEM_BYTES};
+use crate::feed::Feed;
 use crate::key_sizes::{Bin, KeySizes, bin_of};
 use crate::prefix_sizes::PrefixSizes;
 use crate::snapshot::DatabaseCut;
@@ -73,6 +74,8 @@ pub struct Database {
     pub(crate) cut: Option<Box<DatabaseCut>>,
     /// `None` without a storage engine.
     pub cold: Option<Box<ColdKeys>>,
+    /// `None` unless this is database 0 of a node with indexes.
+    pub(crate) feed: Option<Box<Feed>>,
 }
 
 impl std::fmt::Debug for Database {
@@ -257,6 +260,9 @@ impl Database {
     pub fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
         if let Some(cold) = &mut self.cold {
             cold.note_insertion(key, entry.view());
+        }
+        if let Some(feed) = &mut self.feed {
+            feed.note_insertion(key, self.cold.is_some());
         }
         entry.set_snapshot_mark(self.mark_for(key.hash));
         if !self.tables.is_dense() {

@@ -7,6 +7,7 @@
 
 use crate::blocking::{BlockRequest, ReadyKey};
 use crate::cold::LoadError;
+use crate::feed::Upheaval;
 use crate::notify::{Class, KeyspaceEvent};
 use simurgh_protocol::config::LazyFree;
 use simurgh_protocol::resp::encode_command;
@@ -104,6 +105,8 @@ pub struct Effects {
     pub failed_load: Option<Box<LoadError>>,
     /// While a command changes a large value of a storage engine: the words of its records.
     pub captured: Option<Vec<Vec<Vec<u8>>>>,
+    /// What has happened to database 0 as a whole. The node's indexes take it.
+    pub upheaval: Option<Upheaval>,
     /// A first record that stays in the buffer of its request, with its database. It precedes `bytes`.
     large_record: Option<(usize, SharedBytes)>,
     bytes: Vec<u8>,

@@ -14,6 +14,7 @@ pub mod effects;
 pub mod eviction;
 pub mod expiry;
 mod expiry_index;
+pub mod feed;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
 pub mod hidden;

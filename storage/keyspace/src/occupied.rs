@@ -83,9 +83,14 @@ impl<'a> Occupied<'a> {
         unsafe { self.place.view() }
     }
 
-    /// The entry is about to be another: a snapshot or a checkpoint that has not seen it takes what it is now.
+    /// The entry is about to be another: a query, a snapshot or a checkpoint that has not seen it takes what it is now.
     #[inline]
     fn hand_over(&mut self) {
+        if let Some(feed) = &mut self.database.feed {
+            std::hint::cold_path();
+            // SAFETY: the place is current, and the feed refers to no table.
+            feed.note_change(self.hash, unsafe { self.place.view() });
+        }
         if let Some(cold) = &mut self.database.cold {
             std::hint::cold_path();
             // SAFETY: the place is current, and the lists of cold keys refer to no table.

@@ -209,7 +209,7 @@ impl Shard {
             self.invalidate_watches_of(other, Some(one));
         }
         if one != other {
-            self.databases.swap(one, other);
+            self.keeping_feed(|shard| shard.databases.swap(one, other));
         }
     }
 
@@ -224,7 +224,7 @@ impl Shard {
     /// Puts another content in place of a database's, which comes back as from a flush.
     pub fn replace_database(&mut self, database: usize, content: Database) -> Option<Database> {
         let taken = self.take_database(database);
-        *self.database_mut(database) = content;
+        self.keeping_feed(|shard| *shard.database_mut(database) = content);
         self.invalidate_watches_of(database, None);
         self.detach(taken)
     }
@@ -256,7 +256,7 @@ impl Shard {
     pub fn take_database(&mut self, database: usize) -> Database {
         self.invalidate_watches_of(database, None);
         self.hidden.flushes += 1;
-        let mut taken = self.databases.take(database);
+        let mut taken = self.keeping_feed(|shard| shard.databases.take(database));
         taken.prefix_sizes = None;
         taken.collect_changes(usize::MAX, &mut self.flushed_changes);
         taken.forget_frozen_keys();

@@ -5,11 +5,13 @@
 //! Nodes remove expired keys and fields at different moments, so a digest leaves out all that has expired, removed or not.
 
 use simurgh_node::client::Client;
+use simurgh_node::execution::commit::catch_up_indexes;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::Need;
 use simurgh_storage::values::stream::Stream;
 use simurgh_storage::{Collection, EntryRef, Shards};
+use simurgh_store::indexes::encode_catalog;
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
 
 /// A digest of 160 bits.
@@ -122,9 +124,10 @@ fn of_key(database: usize, entry: EntryRef<'_>, now_ms: i64) -> Digest {
 
 /// DEBUG DIGEST \[unix-time-milliseconds\].
 pub(super) fn all(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let layout = &client.node.store.layout;
+    catch_up_indexes(client, shards);
+    let (layout, catalog) = (&client.node.store.layout, encode_catalog(&client.node.store.indexes.roster().catalog));
     let now_ms = args.get(2).map_or(Some(client.batch.now_ms), parse_i64).ok_or(CommandError::NotAnInteger)?;
-    let mut digest = Digest::default();
+    let mut digest = if catalog.is_empty() { Digest::default() } else { Digest::of(&catalog) };
     for index in 0..layout.shards {
         for database in 0..layout.databases {
             shards.shard(index).database(database).for_each_value(|entry| {

@@ -163,7 +163,7 @@ impl Client {
 
     /// Enters a refusal into ACL LOG and the audit trail.
     #[cold]
-    pub(crate) fn record_refusal(&self, reason: &'static str, object: &[u8], user: &[u8]) {
+    pub fn record_refusal(&self, reason: &'static str, object: &[u8], user: &[u8]) {
         let in_multi = self.origin() == Origin::Transaction || self.session.transaction.is_some();
         let context = if self.origin() == Origin::Script {
             "lua"

@@ -26,6 +26,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 pub mod blocking;
 pub mod caching;
+pub mod deferred;
 pub mod durability;
 pub mod identity;
 pub mod incoming;

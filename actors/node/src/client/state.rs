@@ -10,6 +10,7 @@ use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::GroupId;
 use simurgh_protocol::ShardSet;
 use simurgh_storage::Discarded;
+use simurgh_store::indexes::IndexWait;
 use simurgh_store::shards::contention::Contention;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::ReplicaCandidate;
@@ -135,6 +136,8 @@ pub struct HoldState {
     /// The range of the latest replies that reveal no key, such as INFO and refusals. A hold with only such replies waits
     /// for no position, so an operator can still see that the disk is full.
     pub keyless: Option<(usize, usize)>,
+    /// What the client waits for behind the commit, because of a flush.
+    pub index_wait: Option<IndexWait>,
 }
 
 /// Whether there is room for the next command.

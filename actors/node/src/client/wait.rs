@@ -1,6 +1,7 @@
 //! The reasons for which a client's next request has to wait.
 
 use crate::client::blocking::BlockingCall;
+use crate::client::deferred::DeferredRead;
 use crate::client::durability::{Acknowledged, AofWait};
 use crate::client::state::RouteState;
 use simurgh_cluster::SlotSet;
@@ -10,6 +11,7 @@ use simurgh_storage::blocking::{Waiter, WaiterState};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::walk::Walk;
 use simurgh_store::control::group::OrderOutcome;
+use simurgh_store::indexes::IndexWait;
 use simurgh_store::persistence::engine::Loads;
 use simurgh_store::persistence::{Reload, SnapshotOutcome};
 use simurgh_store::shards::census::{Census, CensusDetail};
@@ -66,6 +68,10 @@ pub enum Wait {
     Residence,
     /// INFO: the figures of the shards. The INFO runs afterwards.
     Census(CensusDetail),
+    /// A query: its [`DeferredRead`]. The request runs again afterwards, and replies.
+    Deferred,
+    /// A write has left the indexes too far behind. Its reply is written already.
+    Indexes(IndexWait),
     /// GROUP, and changes of users in a group: the group's answer.
     Order,
     /// DEBUG PANIC-CONNECTION: panics in the connection's task.
@@ -95,6 +101,8 @@ pub struct Pending {
     pub map_changes: Option<Box<(Vec<MapChange>, ClusterMap)>>,
     /// The result of [`Wait::Census`], until its request ends.
     pub census: Option<Box<Census>>,
+    /// The work of [`Wait::Deferred`] and then its result, until its request ends.
+    pub deferred: Option<Box<DeferredRead>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// The client has written while a replica was too far behind.

@@ -5,11 +5,12 @@
 //! | client-side caches, keyspace events | after each command, because pushes stand between replies | `announce` |
 //! | waiting commands, the memory gauge | after each request, so the next request sees the result | `commit_request` |
 //! | change stream, snapshots, counters | once for a hold | `Node::commit` |
+//! | search indexes | behind that, because they need its position | `commit_to_indexes` |
 //!
 //! A shard sets the flags of WATCH itself, as part of the change (`Shard::key_changed`).
 
 use crate::client::Client;
-use crate::client::wait::Wait;
+use crate::client::wait::{Pending, Wait};
 use crate::execution::cases::SpecialCases;
 use crate::execution::hold::assert_committed;
 use crate::node::Node;
@@ -73,6 +74,9 @@ impl Node {
         effects.lazy_free = live.config.replication.lazy_free;
         let result = change(held.get(index), &mut effects);
         self.commit(&mut effects, &mut HeldShards(held), 0, time::wall_ms());
+        if self.store.indexes.is_fed() {
+            self.store.indexes.commit(&mut HeldShards(held));
+        }
         let shard = held.get(index);
         if effects.has_news() {
             let (embargo, mut for_prefixes) = (Embargo::new(self.store.log.promise(None)), Vec::new());
@@ -143,9 +147,18 @@ impl Client {
 
     /// Commits in the middle of a hold, for example before the cut of a snapshot.
     pub fn commit_so_far(&mut self, shards: &mut dyn Shards) {
+        self.commit_upheaval(shards);
         self.commit_flush();
         if let Some(position) = self.node.commit(&mut self.effects, shards, self.shared.core(), self.batch.now_ms) {
             self.session.durability.logged(position);
+        }
+    }
+
+    /// Tells the indexes of a flush or a SWAPDB, before a snapshot takes their definitions. All shards are held then.
+    #[inline]
+    fn commit_upheaval(&mut self, shards: &mut dyn Shards) {
+        if self.effects.upheaval.is_some() {
+            catch_up_indexes(self, shards);
         }
     }
 
@@ -194,6 +207,7 @@ impl Client {
             self.broadcast_changes();
         }
         self.follow_up();
+        self.commit_upheaval(&mut HeldShards(held));
         self.commit_flush();
         if std::mem::take(&mut self.pending.has_flushed) {
             self.pending.after_flush = self.pending.wait.replace(Wait::Flush);
@@ -206,6 +220,9 @@ impl Client {
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
         let has_written = self.effects.has_uncommitted_changes();
         let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
+        if self.node.store.indexes.is_fed() {
+            commit_to_indexes(self, held);
+        }
         let mut needed = 0;
         if change.is_some() || (promise.is_some() && !is_keyless) {
             needed = change.unwrap_or_else(|| last_change(held)).max(self.hold.waits_for);
@@ -237,6 +254,28 @@ impl Client {
             self.deliver_served(needed);
         }
         self.settle_messages(Some(held));
+    }
+}
+
+/// Gives the indexes what a hold of all shards has changed so far. Only that hold's commands see it before its commit.
+#[cold]
+pub fn catch_up_indexes(client: &mut Client, shards: &mut dyn Shards) {
+    let indexes = &client.node.store.indexes;
+    let flush = client.effects.upheaval.take().and_then(|upheaval| indexes.follow_upheaval(upheaval, shards));
+    client.hold.index_wait = flush.or(client.hold.index_wait);
+    if indexes.is_fed() {
+        indexes.catch_up(shards);
+    }
+}
+
+#[inline(never)]
+fn commit_to_indexes(client: &mut Client, held: &mut ShardHold<'_>) {
+    let backlog = client.node.store.indexes.commit(&mut HeldShards(held));
+    let Some(wait) = client.hold.index_wait.take().or(backlog).filter(|_| !client.rules.is_relayed) else { return };
+    let Pending { wait: first, after_flush, blocked, .. } = &mut client.pending;
+    let place = if *first == Some(Wait::Flush) { after_flush } else { first };
+    if blocked.is_none() {
+        place.get_or_insert(Wait::Indexes(wait));
     }
 }
 

@@ -106,7 +106,7 @@ impl Client {
             self.script.attempt = ScriptAttempt::Repeated(lack);
             return false;
         }
-        !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
+        !self.runs_again() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
     }
 
     /// Admits a request whose slot is moving, or has no primary for now. Returns `None` if the client waits first.
@@ -134,10 +134,10 @@ impl Client {
         Some(admission)
     }
 
-    /// Whether the command has done nothing yet, and runs again once the shards have been visited.
+    /// Whether the command has done nothing yet, and runs again behind a census or its deferred work.
     #[inline]
-    fn awaits_census(&self) -> bool {
-        matches!(self.pending.wait, Some(Wait::Census(_)))
+    fn runs_again(&self) -> bool {
+        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred))
     }
 
     /// Whether MULTI queues the command.
@@ -189,7 +189,7 @@ impl Client {
                 self.node.note_local_key(simurgh_store::stream::peers::LocalKey { database, name }, shards);
             }
         });
-        if self.script.attempt.is_abandoned() || self.awaits_census() {
+        if self.script.attempt.is_abandoned() || self.runs_again() {
             self.batch.commands -= 1;
         } else {
             let succeeded =
@@ -206,7 +206,7 @@ impl Client {
         self.batch.commands += 1;
         // Only such a command can weaken the promise.
         self.keep_promise();
-        let started = self.batch.ticks;
+        let started = self.pending.deferred.as_ref().map_or(self.batch.ticks, |deferred| deferred.began_ticks);
         let loaded =
             if self.node.store.layout.tier.is_some() { Residence::load(self, command, args, shards) } else { Ok(()) };
         let result = loaded.and_then(|()| (self.dispatch)(self, command, args, shards));

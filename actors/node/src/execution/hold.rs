@@ -52,6 +52,7 @@ impl Client {
             self.session.asking = self.session.asking.after_request(self.session.transaction.is_some());
         }
         self.pending.census = None;
+        self.pending.deferred = None;
         self.batch.room = Room::Unknown;
         self.batch.venue = if self.batch.venue == Venue::Away { Venue::Done } else { Venue::Here };
         self.keep_time(self.batch.ticks);

@@ -25,6 +25,7 @@ use simurgh_store::shards::{HeldShards, ShardHold};
 const CHECKED_AHEAD_MAX: usize = 16;
 
 const DISK_SHORT: &str = "OOM command not allowed when the disk has less room than 'engine-disk-reserve'.";
+const INDEXES_FULL: &str = "OOM command not allowed when search indexes fill three quarters of 'maxmemory'.";
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
 
 /// The database that is selected once a command has run in `database`.
@@ -103,7 +104,7 @@ impl<'a> Residence<'a> {
         let Some(engine) = client.node.store.engine.as_ref().filter(|_| !client.live.config.engine_drops_keys) else {
             return &[];
         };
-        let hinders_writes = engine.hinders_writes(&client.live.config);
+        let hinders_writes = engine.hinders_writes(&client.live.config) || self.has_no_cache();
         let mut may_run = |next: &Prepared, data: DataCommand| {
             let (command, args) = (Command::Data(data), incoming.args(next));
             if hinders_writes && data.spec().flags.contains(CommandFlags::WRITE) {
@@ -144,12 +145,15 @@ impl<'a> Residence<'a> {
 
     /// Whether the data exceeds `engine-max-size` and eviction does not help, or the disk is down to its reserve.
     pub(super) fn is_full(&self) -> bool {
-        self.0
-            .node
-            .store
-            .engine
-            .as_ref()
-            .is_some_and(|engine| engine.refuses_growth(&self.0.live.config) || engine.is_disk_short())
+        self.0.node.store.engine.as_ref().is_some_and(|engine| {
+            engine.refuses_growth(&self.0.live.config) || engine.is_disk_short() || self.has_no_cache()
+        })
+    }
+
+    /// Whether the search indexes, which never leave memory, fill three quarters of it.
+    fn has_no_cache(&self) -> bool {
+        let max = self.0.live.config.max_memory_bytes as usize;
+        max > 0 && self.0.node.store.memory.index_bytes() > max / 4 * 3
     }
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
@@ -158,7 +162,9 @@ impl<'a> Residence<'a> {
         if let Some(why) = engine.refusal(&self.0.live.config) {
             return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
         }
-        if grows && self.is_full() {
+        if grows && self.has_no_cache() {
+            Err(CommandError::Text(INDEXES_FULL))
+        } else if grows && self.is_full() {
             Err(CommandError::Text(if engine.is_disk_short() { DISK_SHORT } else { FULL }))
         } else {
             Ok(())

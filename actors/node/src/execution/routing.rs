@@ -71,6 +71,11 @@ pub fn client_route(client: &Client) -> ClientRoute {
     ClientRoute { endpoint_type, is_tls, is_ipv6: ip.is_ipv6(), own_host: (!is_announced).then(|| ip.to_string()) }
 }
 
+/// Whether this node is a replica of a cluster whose keys the client may read.
+pub fn reads_replica(client: &Client, routes: &Routes) -> bool {
+    Router::of(client).is_some_and(|router| router.standing(routes) == Standing::ReadableReplica)
+}
+
 /// Judges the requests of one client on a node in cluster mode.
 pub(super) struct Router<'a> {
     client: &'a Client,

@@ -124,7 +124,8 @@ impl Client {
         }
         self.batch.limited_since = Some(time::ticks());
         let waiting = self.incoming.waiting();
-        if waiting[0].plain.is_some() && self.special_cases().is_empty() {
+        // A slide gives up shards before the commit, which would leave their changed keys unindexed.
+        if waiting[0].plain.is_some() && self.special_cases().is_empty() && !node.store.indexes.is_fed() {
             self.batch.slides = true;
             return;
         }

@@ -50,6 +50,7 @@ use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::SlotSet;
+use simurgh_search::Catalog;
 use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use simurgh_storage::{Shards, slot_for};
@@ -89,6 +90,8 @@ pub(crate) struct PendingSnapshot {
     pub hints: Vec<DatabaseSizeHint>,
     /// The source of each function library at the cut.
     pub libraries: Vec<Arc<[u8]>>,
+    /// The definitions of indexes at the cut.
+    pub catalog: Catalog,
     /// The position of the append-only file at the cut.
     pub position: Option<u64>,
     /// Where the change stream stood at the cut.
@@ -266,6 +269,7 @@ impl Store {
             active,
             hints: Vec::new(),
             libraries,
+            catalog: if is_whole { self.indexes.roster().catalog.clone() } else { Catalog::default() },
             position,
             stream,
             is_replicated: self.stream.is_continuable(),

@@ -28,6 +28,8 @@ pub struct OfflineData {
     pub shards: Vec<Shard>,
     /// The texts of the libraries of functions.
     pub libraries: Vec<Vec<u8>>,
+    /// The commands that define the indexes.
+    pub catalog: Vec<Vec<Vec<u8>>>,
     /// The warnings about skipped commands and keys.
     pub warnings: Vec<String>,
 }
@@ -86,5 +88,6 @@ fn idle_store(settings: ConfigValues, disk: Arc<dyn Disk>) -> Result<Arc<Store>,
 
 async fn finish(loader: Loader<'_>) -> Result<OfflineData, RecoveryError> {
     let loaded = loader.finish().await?;
-    Ok(OfflineData { shards: loaded.shards, libraries: loaded.functions.sources(), warnings: loaded.warnings })
+    let (libraries, catalog) = (loaded.definitions.sources(), loaded.definitions.catalog().commands());
+    Ok(OfflineData { shards: loaded.shards, libraries, catalog, warnings: loaded.warnings })
 }

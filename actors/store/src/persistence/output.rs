@@ -144,6 +144,7 @@ fn write_header(store: &Store, begun: &PendingSnapshot, out: &mut Vec<u8>) -> Sn
         is_replicated: begun.is_replicated,
         is_for_valkey: plan.dialect == RdbDialect::Valkey,
         libraries: &begun.libraries,
+        catalog: &crate::indexes::encode_catalog(&begun.catalog),
         hints: &begun.hints,
     };
     SnapshotFile::begin(out, plan.format, &front)

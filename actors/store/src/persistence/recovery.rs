@@ -20,7 +20,7 @@ pub use resume::ClosedAof;
 pub(crate) use strays::Strays;
 
 use crate::persistence::loading::StreamOrigin;
-use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingLibraries};
+use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions};
 use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifest, install_manifest, write_new};
 use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
@@ -94,9 +94,9 @@ pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<Reco
         (BaseSource::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
         _ => loader.load_all(&manifest, path_of).await?,
     }
-    let LoadedData { shards: loaded, sealer, end, functions, origin, whole, .. } = loader.finish().await?;
+    let LoadedData { shards: loaded, sealer, end, definitions, origin, whole, .. } = loader.finish().await?;
     *shards = loaded;
-    functions.install();
+    definitions.install();
 
     disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
     strays.set_aside(disk, &place).await?;
@@ -158,7 +158,7 @@ async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryEr
 /// The contents of a snapshot other than keys.
 pub struct SnapshotExtras {
     /// Libraries, not installed yet.
-    pub functions: PendingLibraries,
+    pub definitions: PendingDefinitions,
     pub origin: StreamOrigin,
 }
 
@@ -166,7 +166,7 @@ pub struct SnapshotExtras {
 pub async fn load_snapshot(
     store: &Arc<Store>,
     shards: &mut Vec<Shard>,
-    functions: PendingLibraries,
+    definitions: PendingDefinitions,
 ) -> Result<Option<SnapshotExtras>, RecoveryError> {
     let path = store.configuration.current().config.names.db_file_name.clone();
     let length = length_of(store.disk.as_ref(), &path).await?;
@@ -179,12 +179,12 @@ pub async fn load_snapshot(
     store.loading.keys_loaded.store(0, Ordering::Relaxed);
     store.loading.keys_expired.store(0, Ordering::Relaxed);
     let mut loader = Loader::start(store, std::mem::take(shards)).await?;
-    loader.functions = functions;
+    loader.definitions = definitions;
     loader.expired_before_ms = Some(time::wall_ms());
     loader.load_rdb(&path, length).await?;
     let loaded = loader.finish().await?;
     *shards = loaded.shards;
-    Ok(Some(SnapshotExtras { functions: loaded.functions, origin: loaded.origin }))
+    Ok(Some(SnapshotExtras { definitions: loaded.definitions, origin: loaded.origin }))
 }
 
 /// With `appendonly no`: loads the engine's last checkpoint, and what a run with `appendonly yes` has left behind it.
@@ -209,7 +209,7 @@ pub async fn load_checkpoint(
     *shards = loaded.shards;
     // The checkpoint's offset does not count the increments.
     let origin = if manifest.increments().is_empty() { loaded.origin } else { StreamOrigin::default() };
-    Ok(SnapshotExtras { functions: loaded.functions, origin })
+    Ok(SnapshotExtras { definitions: loaded.definitions, origin })
 }
 
 /// The total length of the files. Missing files are reported later, by the loader.

@@ -3,10 +3,10 @@
 use super::SnapshotJob;
 use super::snapshotter::{self, AllHeld};
 use crate::persistence::Store;
-use crate::persistence::loading::{LoadedData, Loader, PendingLibraries};
+use crate::persistence::loading::{LoadedData, Loader, PendingDefinitions};
 use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
 use crate::scripting::functions::Collision;
-use crate::shards::hold_all;
+use crate::shards::{HeldShards, hold_all};
 use simurgh_kernel::{core, time};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name};
 use simurgh_storage::{Discarded, Shard};
@@ -84,19 +84,19 @@ async fn reload_snapshot(
     flushes: bool,
     merges: bool,
 ) -> Result<(), RecoveryError> {
-    let functions = match (flushes, merges) {
-        (true, _) => PendingLibraries::of(store),
-        (false, true) => PendingLibraries::beside(store, Collision::Replace),
-        (false, false) => PendingLibraries::beside(store, Collision::Refuse),
+    let definitions = match (flushes, merges) {
+        (true, _) => PendingDefinitions::of(store),
+        (false, true) => PendingDefinitions::beside(store, Collision::Replace),
+        (false, false) => PendingDefinitions::beside(store, Collision::Refuse),
     };
     let mut loaded = Shard::all(&store.layout);
-    let beside = load_snapshot(store, &mut loaded, functions).await?.ok_or(RecoveryError::NoSnapshot)?;
+    let beside = load_snapshot(store, &mut loaded, definitions).await?.ok_or(RecoveryError::NoSnapshot)?;
     if flushes {
         replace(store, held, loaded);
     } else {
         add(store, held, loaded, merges)?;
     }
-    beside.functions.install();
+    beside.definitions.install();
     Ok(())
 }
 
@@ -109,6 +109,7 @@ pub fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
             store.discard(replaced.into_iter().map(Discarded::Database).collect());
         }
     }
+    store.indexes.rebuild(&mut HeldShards(held));
     store.publish_sizes(held);
 }
 
@@ -127,6 +128,7 @@ fn add(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: b
             held.get(index).merge_database(database, content, hasher);
         }
     }
+    store.indexes.rebuild(&mut HeldShards(held));
     store.publish_sizes(held);
     Ok(())
 }
@@ -150,7 +152,7 @@ async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
         // Never cut a tail here: the writer has the file open, and its groups are complete.
         loader.load(format!("{folder}/{}", file.name), file, false).await?;
     }
-    let LoadedData { shards, functions, .. } = loader.finish().await?;
-    functions.install();
+    let LoadedData { shards, definitions, .. } = loader.finish().await?;
+    definitions.install();
     Ok(shards)
 }

@@ -3,6 +3,7 @@
 use crate::configuration::{Configuration, Live};
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
+use crate::indexes::Indexes;
 use crate::persistence::Persistence;
 use crate::persistence::engine::{OpenedEngine, StorageEngine};
 use crate::persistence::loading::LoadProgress;
@@ -64,6 +65,7 @@ pub struct Store {
     pub shutdown: Shutdown,
     /// Function libraries are data too, and old append-only files contain scripts.
     pub scripting: Arc<Scripting>,
+    pub indexes: Indexes,
     pub configuration: Arc<Configuration>,
     pub stats: Arc<Stats>,
     /// Seeds every random generator of the node.
@@ -115,6 +117,7 @@ impl Store {
             pause: Pause::default(),
             shutdown: Shutdown::default(),
             scripting: Arc::new(Scripting::new(seed)),
+            indexes: Indexes::new(cores, config.cluster.is_some()),
             configuration: Arc::new(Configuration::new(settings)),
             stats: Arc::new(Stats::new(cores)),
             seed,
@@ -253,6 +256,11 @@ impl Store {
             store.stats.lazyfreed_objects.add(objects);
             store.stats.lazyfree_pending.fetch_sub(objects, Ordering::Release);
         });
+    }
+
+    /// Drops something large on another thread.
+    pub fn free_later(&self, garbage: impl Send + 'static) {
+        self.reaper.spawn(async move { drop(garbage) });
     }
 
     /// Stops the node, so that it acknowledges nothing that may be lost.

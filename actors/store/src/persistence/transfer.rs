@@ -3,6 +3,7 @@
 use super::loading::LoadedData;
 use super::output::{SnapshotTarget, describe};
 use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store};
+use crate::indexes::encode_catalog;
 use crate::shards::ShardHold;
 use crate::stream::StreamHead;
 use crate::stream::log::AofStage;
@@ -44,6 +45,9 @@ pub async fn discard_sync_files(store: &Store) {
 pub fn keyless_snapshot(store: &Store, has_functions: bool) -> Vec<u8> {
     let (live, mut bytes) = (store.configuration.current(), Vec::new());
     let mut writer = RdbWriter::begin(&mut bytes, &describe(store, &live.config.names.advertised_version));
+    if has_functions {
+        writer.catalog(&mut bytes, &encode_catalog(&store.indexes.roster().catalog));
+    }
     for library in store.scripting.libraries().all().filter(|_| has_functions) {
         writer.library(&mut bytes, &library.source);
     }
@@ -103,7 +107,7 @@ impl Store {
         self.stats.changes.add(1);
         self.replication.is_unloaded.store(false, Ordering::Release);
         super::reload::replace(self, held, loaded.shards);
-        loaded.functions.install();
+        loaded.definitions.install();
         self.want_checkpoint();
         self.persistence.wake.notify_one();
     }

@@ -83,7 +83,7 @@ pub fn put_back(store: &Arc<Store>, held: &mut ShardHold<'_>, loaded: LoadedData
         sometimes!(LoadedAgain);
         planted!(StaysUnloaded, return);
         replace(store, held, loaded.shards);
-        loaded.functions.install();
+        loaded.definitions.install();
     }
 }
 

@@ -94,8 +94,10 @@ pub struct Gauge {
     stocks: Box<[AtomicU8]>,
     /// A shard's step for each mebibyte of the limit. With one shard there is no other core to spare.
     step_per_mebibyte: usize,
-    /// The sum of the published sizes.
+    /// The sum of the published sizes, with `indexes`.
     keyspace: AtomicUsize,
+    /// Bytes of the search indexes.
+    indexes: AtomicUsize,
     /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
     /// `rest` at the last reading without transient memory.
@@ -139,6 +141,7 @@ impl Gauge {
             stocks: (0..shards).map(|_| AtomicU8::new(Stock::Unknown as u8)).collect(),
             step_per_mebibyte: if shards > 1 { 1024 / shards } else { 0 },
             keyspace: AtomicUsize::new(0),
+            indexes: AtomicUsize::new(0),
             rest: AtomicI64::new(0),
             ceiling: AtomicI64::new(NO_CEILING),
             transient: TransientMemory::default(),
@@ -205,11 +208,27 @@ impl Gauge {
         bytes.saturating_sub(before)
     }
 
+    /// Publishes the size of all search indexes. They count as data, because evicting keys shrinks them.
+    pub fn publish_indexes(&self, bytes: usize) {
+        let before = self.indexes.swap(bytes, Ordering::Relaxed);
+        if bytes != before {
+            self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
+        }
+    }
+
+    pub fn index_bytes(&self) -> usize {
+        self.indexes.load(Ordering::Relaxed)
+    }
+
+    fn shard_bytes(&self) -> usize {
+        self.keyspace.load(Ordering::Relaxed).saturating_sub(self.index_bytes())
+    }
+
     /// A shard's index. Over many calls, each comes in proportion to its published size.
     pub fn draw_shard_by_size(&self) -> usize {
         // Multiples of the golden ratio spread evenly.
         let fraction = self.draws.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed);
-        let mut left = ((u128::from(fraction) * self.keyspace.load(Ordering::Relaxed) as u128) >> 64) as usize;
+        let mut left = ((u128::from(fraction) * self.shard_bytes() as u128) >> 64) as usize;
         let is_drawn =
             |bytes: &AtomicUsize| left.checked_sub(bytes.load(Ordering::Relaxed)).map(|rest| left = rest).is_none();
         self.published.iter().position(is_drawn).unwrap_or(0)
@@ -217,7 +236,7 @@ impl Gauge {
 
     /// By how much the published size of shard `index` exceeds the average.
     pub fn bytes_above_average(&self, index: usize) -> usize {
-        let average = self.keyspace.load(Ordering::Relaxed) / self.published.len();
+        let average = self.shard_bytes() / self.published.len();
         self.published[index].load(Ordering::Relaxed).saturating_sub(average)
     }
 

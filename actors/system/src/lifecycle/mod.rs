@@ -33,7 +33,7 @@ use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::persistence::AofLocation;
 use simurgh_store::persistence::engine::{EngineOpener, OpenedEngine, check_without_engine, open_engine};
-use simurgh_store::persistence::loading::{PendingLibraries, RecoveryError};
+use simurgh_store::persistence::loading::{PendingDefinitions, RecoveryError};
 use simurgh_store::persistence::recovery::{RecoveredAof, load_checkpoint, load_snapshot, recover};
 use simurgh_store::shards::hold_all;
 use simurgh_store::stats::allocator::Allocator;
@@ -146,10 +146,10 @@ async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>
         let found = if node.store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {
             Some(load_checkpoint(&node.store, &AofLocation::of(&node.store), &mut loaded).await?)
         } else {
-            load_snapshot(&node.store, &mut loaded, PendingLibraries::of(&node.store)).await?
+            load_snapshot(&node.store, &mut loaded, PendingDefinitions::of(&node.store)).await?
         };
         let origin = found.map(|beside| {
-            beside.functions.install();
+            beside.definitions.install();
             beside.origin
         });
         let (origin, is_in_group) = (origin.unwrap_or_default(), node.store.commitment.is_in_group());

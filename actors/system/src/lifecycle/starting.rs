@@ -14,6 +14,7 @@ use simurgh_node::access::tls::LoadedTls;
 use simurgh_node::listening::{bind_http, close_unused};
 use simurgh_node::{Node, NodeProcess};
 use simurgh_protocol::config::{Config, IoBackend};
+use simurgh_queries::Indexer;
 use simurgh_replication::RoleActor;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::persistence::Store;
@@ -36,6 +37,7 @@ pub(super) struct StartingNode {
     http_core: Option<Core>,
     log_core: Core,
     snapshot_core: Core,
+    index_core: Core,
     /// With a storage engine, one for the checkpointer, which blocks on the disk, and one for the timer, which waits for shards.
     engine_cores: Vec<Core>,
 }
@@ -85,10 +87,10 @@ impl StartingNode {
         let watched = node.clone();
         listeners.spawn(async move { watched.tls.watch_files(&watched.configuration).await });
         crate::sampling::start(&node, &listeners)?;
-        let (log_core, snapshot_core) = (start("log", 0)?, start("snapshot", 0)?);
+        let (log_core, snapshot_core, index_core) = (start("log", 0)?, start("snapshot", 0)?, start("index", 0)?);
         let engine_cores =
             if node.store.engine.is_some() { vec![start("engine", 0)?, start("engine", 1)?] } else { Vec::new() };
-        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core, engine_cores })
+        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core, index_core, engine_cores })
     }
 
     /// Serves HTTP, and starts the supervisor with the timer and the listeners of `sockets`.
@@ -111,7 +113,8 @@ impl StartingNode {
 
     /// The shards have their data: starts the log writer on `file`, and the snapshotter.
     pub fn run(self, supervisor: ActorCell, (file, sealer): (Option<LogFile>, Sealer), lock: DirectoryLock) -> Running {
-        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, engine_cores } = self;
+        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, index_core, engine_cores } =
+            self;
         node.store.log.begin_at(sealer.position());
         node.store.log.set_mode(mode_of(&config));
         node.store.log.set_timestamps(config.aof_tells_time);
@@ -124,11 +127,12 @@ impl StartingNode {
             spawn_supervised(checkpoint_core, Checkpointer, node.store.clone(), supervisor.clone());
             spawn_supervised(timer_core, ColdTimer, node.clone(), supervisor.clone());
         }
+        spawn_supervised(&index_core, Indexer, node.clone(), supervisor.clone());
         snapshot_core.spawn(KeptLog::prune(node.store.clone()));
         spawn_supervised(&snapshot_core, Snapshotter, node.store.clone(), supervisor);
         node.store.loading.is_loading.store(false, Ordering::Release);
         node.listening.gate.open_after_loading();
-        Running { node, cores, listeners, http_core, log_core, snapshot_core, engine_cores, writing, lock }
+        Running { node, cores, listeners, http_core, log_core, snapshot_core, index_core, engine_cores, writing, lock }
     }
 }
 

@@ -21,6 +21,7 @@ pub struct Running {
     pub(crate) http_core: Option<Core>,
     pub(crate) log_core: Core,
     pub(crate) snapshot_core: Core,
+    pub(crate) index_core: Core,
     pub(crate) engine_cores: Vec<Core>,
     pub(crate) writing: SharedAofWriter,
     pub(crate) lock: DirectoryLock,
@@ -75,6 +76,7 @@ impl Running {
         }
         self.log_core.stop();
         self.snapshot_core.stop();
+        self.index_core.stop();
         self.engine_cores.iter().for_each(Core::stop);
         is_kept
     }

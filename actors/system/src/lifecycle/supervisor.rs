@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | listener | it is started again on the same socket; one whose socket was stopped ends |
 //! | cron | it is started again |
-//! | log writer, snapshotter, role, group | the node stops: recovery goes by what is on the disk |
+//! | log writer, snapshotter, indexer, role, group | the node stops: recovery goes by what is on the disk |
 //! | the supervisor itself | the node stops, because the children end with it |
 //!
 //! Connections and shards are not supervised. A panic in a connection closes it, and a panic with a shard held stops
@@ -22,7 +22,8 @@ use simurgh_node::listening::SupervisorMessage;
 use std::sync::Arc;
 
 /// The children that are not started again, for the log.
-const VITAL_CHILD: &str = "the writer of the append-only file or of snapshots, or the actor of the role or group,";
+const VITAL_CHILD: &str =
+    "the writer of the append-only file or of snapshots, the indexer, or the actor of the role or group,";
 
 /// The arguments for starting the supervised actors.
 pub(crate) struct Children {

@@ -171,7 +171,7 @@ impl RdbReport {
             }
             RawItem::Other(RdbItem::Aux { name, value }) => self.aux.push((shown(&name), shown(&value))),
             RawItem::Other(RdbItem::Library { .. }) => self.functions += 1,
-            RawItem::Other(RdbItem::ModuleAux { module }) => {
+            RawItem::Other(RdbItem::ModuleAux(super::module::ModuleData { module, .. })) => {
                 self.modules.insert(module.to_string());
             }
             RawItem::Other(RdbItem::Resize { .. } | RdbItem::Key { .. } | RdbItem::End) => {}

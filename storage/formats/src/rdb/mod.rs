@@ -36,3 +36,6 @@ pub const VALKEY_VERSIONS: std::ops::RangeInclusive<u16> = 80..=80;
 
 /// The byte that stands before a value that is a string.
 pub const TYPE_STRING: u8 = 0;
+
+/// The auxiliary field with the definitions of indexes. Redis skips such a field, but would stop at the data of a module that it lacks.
+pub const CATALOG_FIELD: &[u8] = b"simurgh-indexes";

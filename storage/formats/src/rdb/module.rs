@@ -8,9 +8,12 @@
 //! ```
 
 use super::skip::skip_string;
+use super::value::extension::CursorInput;
 use simurgh_extension::tag::{DOUBLE, END, FLOAT, SIGNED, STRING, UNSIGNED};
+use simurgh_extension::{LoadError, ValueInput};
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::read_length;
+use simurgh_values::codec::string::STRING_BYTES_MAX;
 use std::fmt;
 
 const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -31,7 +34,7 @@ impl ModuleType {
     }
 
     /// The version of the type's encoding.
-    pub(crate) fn version(self) -> u64 {
+    pub fn version(self) -> u64 {
         self.0 % (1 << VERSION_BITS)
     }
 
@@ -71,22 +74,45 @@ pub(super) fn skip_pieces(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> R
     }
 }
 
-/// Skips what a module keeps beside the keys; returns whose it is.
-pub(super) fn skip_aux(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<ModuleType, RdbFault> {
+/// What a module keeps beside the keys.
+#[derive(Debug, Clone)]
+pub struct ModuleData<'a> {
+    /// Whose it is.
+    pub module: ModuleType,
+    /// Its pieces, with their end.
+    pieces: &'a [u8],
+}
+
+impl ModuleData<'_> {
+    /// Whether it has this name and version.
+    pub fn is_of(&self, (name, version): (&str, u16)) -> bool {
+        self.module == ModuleType::new(name, version)
+    }
+
+    /// Gives the pieces to `read`. Returns `None` if that fails, or leaves some unread.
+    pub fn read<T>(&self, read: impl FnOnce(&mut dyn ValueInput) -> Result<T, LoadError>) -> Option<T> {
+        let mut cursor = Cursor::new(self.pieces);
+        let result = CursorInput::run(&mut cursor, STRING_BYTES_MAX, read).ok()?;
+        (read_length(&mut cursor) == Ok(END)).then_some(result)
+    }
+}
+
+/// Finds the end of what a module keeps beside the keys.
+pub(super) fn read_aux<'a>(cursor: &mut Cursor<'a>, string_bytes_max: usize) -> Result<ModuleData<'a>, RdbFault> {
     let module = ModuleType(read_length(cursor)?);
     // Whether it goes before or after the keys, as a piece of its own.
     if read_length(cursor)? != UNSIGNED {
         return Err(RdbFault::Module);
     }
     read_length(cursor)?;
+    let mut start = cursor.clone();
     skip_pieces(cursor, string_bytes_max)?;
-    Ok(module)
+    Ok(ModuleData { module, pieces: start.take(cursor.consumed() - start.consumed())? })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_values::codec::string::STRING_BYTES_MAX;
 
     /// The head of a vector set in a file of Redis 8.10.2.
     const VECTOR_SET: &[u8] = b"\x81\xbd\xe7-\xa2\xbb\x1e\xb4\0";

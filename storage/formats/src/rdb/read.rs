@@ -271,7 +271,7 @@ impl RdbReaderState {
                 return Err(ValueRefusal::Unsupported("function library of a release candidate of Redis 7.0"));
             }
             opcode::MODULE_AUX => {
-                return Ok(other(RdbItem::ModuleAux { module: module::skip_aux(cursor, string_bytes_max)? }));
+                return Ok(other(RdbItem::ModuleAux(module::read_aux(cursor, string_bytes_max)?)));
             }
             opcode::SLOT_IMPORT => return Err(ValueRefusal::Unsupported("slot migration under way")),
             kind => return self.read_key(kind, cursor, string_bytes_max),

@@ -110,6 +110,13 @@ impl RdbWriter {
         });
     }
 
+    /// The commands that define the indexes, unless there are none.
+    pub fn catalog(&mut self, out: &mut Vec<u8>, commands: &[u8]) {
+        if !commands.is_empty() {
+            self.aux(out, super::CATALOG_FIELD, commands);
+        }
+    }
+
     /// A library of functions; they stand before the keys.
     pub fn library(&mut self, out: &mut Vec<u8>, source: &[u8]) {
         self.append(out, |out| super::functions::write_library(out, source));

@@ -390,9 +390,9 @@ impl Database {
 
     /// Changes the tables without listing the keys as changed.
     pub(super) fn unlisted<R>(&mut self, change: impl FnOnce(&mut Self) -> R) -> R {
-        let cold = self.cold.take();
+        let lists = (self.cold.take(), self.feed.take());
         let result = change(self);
-        self.cold = cold;
+        (self.cold, self.feed) = lists;
         result
     }
 }

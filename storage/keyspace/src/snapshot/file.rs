@@ -33,6 +33,8 @@ pub struct SnapshotHeader<'a> {
     pub is_for_valkey: bool,
     /// The texts of libraries of functions.
     pub libraries: &'a [Arc<[u8]>],
+    /// The commands that define the indexes. Empty without any.
+    pub catalog: &'a [u8],
     /// How much there is in each database.
     pub hints: &'a [DatabaseSizeHint],
 }
@@ -53,6 +55,7 @@ impl SnapshotFile {
             for source in front.libraries {
                 encode_command(out, [&b"FUNCTION"[..], b"LOAD", source].into_iter());
             }
+            out.extend_from_slice(front.catalog);
             return Self { writer: None };
         }
         let expires_fields = front.hints.iter().any(|hint| hint.hashes_expiring > 0);
@@ -65,6 +68,7 @@ impl SnapshotFile {
         if front.is_replicated {
             writer.aux(out, b"simurgh-replicated", b"1");
         }
+        writer.catalog(out, front.catalog);
         front.libraries.iter().for_each(|source| writer.library(out, source));
         for hint in front.hints.iter().filter(|hint| hint.keys > 0) {
             writer.database(out, hint.database, hint.keys, hint.expires);

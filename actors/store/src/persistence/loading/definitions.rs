@@ -88,7 +88,9 @@ impl PendingDefinitions {
 
     /// Follows a logged data command. A flush drops the indexes.
     pub(super) fn note_data_command(&mut self, command: DataCommand, database: u32) {
-        if command == DataCommand::Flushall || (command == DataCommand::Flushdb && database as usize == INDEXED_DATABASE) {
+        if command == DataCommand::Flushall
+            || (command == DataCommand::Flushdb && database as usize == INDEXED_DATABASE)
+        {
             self.catalog = self.store.indexes.after_flush(&self.catalog);
         }
     }

@@ -79,6 +79,8 @@ pub enum RecoveryError {
         "{path}: a library of functions does not load: {error}. Delete it on the server that wrote the file, and save again"
     )]
     Library { path: String, error: String },
+    #[error("{path}: the definitions of indexes do not load: {error}. Use the version of Simurgh that wrote the file")]
+    Catalog { path: String, error: String },
     #[error("there is no snapshot")]
     NoSnapshot,
     #[error("a key of it is there already (MERGE would replace it)")]

@@ -1,15 +1,14 @@
 //! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
+use super::definitions::PendingDefinitions;
 use super::delay::LoadDelay;
 use super::left_out::LeftOutKeys;
-use super::libraries::PendingLibraries;
 use super::origin::StreamOrigin;
 use super::pool::slice_sizes;
 use super::scripts::ReplayedScripts;
 use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
-use crate::scripting::replay::replay_function;
 use crate::shards::transient::CopyGuard;
 use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{core, time};
@@ -21,6 +20,7 @@ use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, Rep
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::cold::{EngineMarker, attach};
+use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
 use std::io;
@@ -43,7 +43,7 @@ pub struct LoadedData {
     pub sealer: Option<Sealer>,
     /// How the last file ends.
     pub end: Option<AofEnd>,
-    pub functions: PendingLibraries,
+    pub definitions: PendingDefinitions,
     pub origin: StreamOrigin,
     /// Length and sum of the last file.
     pub whole: FileChecksum,
@@ -77,8 +77,8 @@ pub struct Loader<'a> {
     /// How the last file of records ends.
     end: Option<AofEnd>,
     origin: StreamOrigin,
-    /// The libraries loaded so far.
-    pub functions: PendingLibraries,
+    /// The libraries and index definitions loaded so far.
+    pub definitions: PendingDefinitions,
     delay: LoadDelay,
     left_out: LeftOutKeys,
     /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
@@ -107,7 +107,7 @@ impl<'a> Loader<'a> {
             read: FileChecksum::default(),
             end: None,
             origin: StreamOrigin::default(),
-            functions: PendingLibraries::of(store),
+            definitions: PendingDefinitions::of(store),
             delay: LoadDelay::default(),
             left_out: LeftOutKeys::default(),
             unspilled_bytes: store.engine.as_ref().map(|_| 0),
@@ -124,7 +124,7 @@ impl<'a> Loader<'a> {
             shards,
             sealer: self.before.sealer(),
             end: self.end,
-            functions: self.functions,
+            definitions: self.definitions,
             origin: self.origin,
             whole: self.read,
             warnings,
@@ -310,13 +310,12 @@ impl<'a> Loader<'a> {
                     self.pool.expect(database, keys as usize).await?;
                 }
             }
-            RdbItem::Library { source } => self.functions.take(source, path)?,
-            RdbItem::ModuleAux { module } => {
-                tracing::warn!(file = path, %module, "a module's auxiliary data was skipped");
-            }
+            RdbItem::Library { source } => self.definitions.take_library(source, path)?,
+            RdbItem::ModuleAux(data) => self.definitions.take_module_data(data, path),
             RdbItem::Aux { name, value } => match name.as_ref() {
                 // A script that does not load is reported by the EVALSHA that needs it.
                 b"lua" => drop(self.scripts.load(value)),
+                CATALOG_FIELD => self.definitions.take_catalog(value, path)?,
                 name => self.origin.note_aux(name, value),
             },
             RdbItem::Key { .. } | RdbItem::End => {}
@@ -434,6 +433,7 @@ impl<'a> Loader<'a> {
         let failure = if check_arity(command.spec(), args.len()).is_err() {
             Some("ERR wrong number of arguments".to_owned())
         } else if let Command::Data(command) = command {
+            self.definitions.note_data_command(command, record.database);
             self.pool.run(command, args, record.database, offset, path).await?;
             self.spill_after(args.from(0).map(<[u8]>::len).sum()).await?;
             None
@@ -455,8 +455,8 @@ impl<'a> Loader<'a> {
         path: &str,
     ) -> Result<Option<String>, RecoveryError> {
         let (store, args) = (self.store, &record.arguments);
-        if let Some(applied) = replay_function(&store.scripting, command, args, &mut self.functions.libraries) {
-            return Ok(applied.err().map(|error| error.to_string()));
+        if let Some(applied) = self.definitions.replay(command, args) {
+            return Ok(applied.err());
         }
         Ok(match command.spec().name {
             "eval" | "evalsha" => self.scripts.run(store, self.pool.all_shards().await?, args, record.database).err(),

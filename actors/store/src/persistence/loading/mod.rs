@@ -13,7 +13,7 @@
 //! | `cache` | drops the cold keys that records have read |
 //! | `origin` | where the loaded data stands in the change stream |
 //! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
-//! | `libraries` | holds function libraries until loading has succeeded |
+//! | `definitions` | holds function libraries and index definitions until loading has succeeded |
 //! | `delay` | `key-load-delay` |
 //! | `skipped` | counts commands that failed and keys that were empty |
 //! | `error` | why data does not load |
@@ -22,22 +22,22 @@
 //! read-ahead.
 
 mod cache;
+mod definitions;
 mod delay;
 mod error;
 mod files;
 mod left_out;
-mod libraries;
 mod origin;
 mod pool;
 mod scripts;
 mod skipped;
 mod worker;
 
+pub use definitions::PendingDefinitions;
 pub use error::RecoveryError;
 pub(crate) use error::disk_error;
 pub(crate) use files::PIECE;
 pub use files::{LoadedData, Loader};
-pub use libraries::PendingLibraries;
 pub(crate) use origin::StreamOrigin;
 pub(crate) use pool::WorkerPool;
 

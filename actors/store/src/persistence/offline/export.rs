@@ -74,7 +74,7 @@ pub async fn export_with_settings(
     store.set_engine(opened);
     let store = Arc::new(store);
     let mut shards = Shard::all(&store.layout);
-    load_checkpoint(&store, &place, &mut shards).await?.functions.install();
+    load_checkpoint(&store, &place, &mut shards).await?.definitions.install();
 
     let ((sender, mut pieces), mut held) = (mpsc::channel(2), hold_all(&store.shards).await);
     shards.into_iter().enumerate().for_each(|(index, shard)| *held.get(index) = shard);

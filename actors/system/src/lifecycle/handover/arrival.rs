@@ -96,6 +96,7 @@ impl NodeImage {
             *held.get(index) = shard;
         }
         store.scripting.take_from(&self.store.scripting);
+        store.indexes.install(self.store.indexes.roster().catalog.clone());
         store.memory.startup.store(self.store.memory.startup.load(Relaxed), Relaxed);
         store.persistence.state().last_save_s = self.last_save_s;
         store.stats.changes.add(self.unsaved_changes);

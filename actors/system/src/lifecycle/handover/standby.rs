@@ -10,7 +10,7 @@ use simurgh_storage::Shard;
 use simurgh_storage::aof::replay::AofRecord;
 use simurgh_storage::rdb::read::RdbReader;
 use simurgh_store::persistence::Store;
-use simurgh_store::persistence::loading::{Loader, PendingLibraries};
+use simurgh_store::persistence::loading::{Loader, PendingDefinitions};
 use simurgh_store::scripting::functions::Collision;
 use simurgh_store::stream::mirror::StreamTail;
 use std::os::fd::OwnedFd;
@@ -44,7 +44,7 @@ impl<'a> Standby<'a> {
                 core::spawn(blocking::run(move || drop(cache)));
             }
             let mut loader = Loader::start(store, std::mem::take(&mut image.shards)).await?;
-            loader.functions = PendingLibraries::beside(store, Collision::Refuse);
+            loader.definitions = PendingDefinitions::beside(store, Collision::Refuse);
             Ok(Self {
                 backlog_bytes: image.settings.config().replication.backlog_bytes.min(StreamTail::BACKLOG_BYTES_MAX)
                     as usize,
@@ -129,7 +129,7 @@ impl<'a> Standby<'a> {
     /// The image with all records applied.
     pub async fn finish(mut self) -> Result<NodeImage, HandoverError> {
         let loaded = self.loader.finish().await?;
-        loaded.functions.install();
+        loaded.definitions.install();
         self.image.shards = loaded.shards;
         let (keys, offset) = (self.image.keys(), self.image.stream.offset);
         match self.expected.filter(|_| !self.image.has_engine()) {

@@ -9,6 +9,7 @@ use simurgh_cluster::group::order_patience_ms;
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::BlockingCall;
+use simurgh_node::client::deferred::DeferredRead;
 use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
 use simurgh_node::client::wait::{Close, OrderReply, Wait};
 use simurgh_node::execution::residence::Residence;
@@ -72,6 +73,10 @@ impl Connection {
                     client.pending.census = Some(Box::new(census));
                 }
             }
+            Wait::Deferred => {
+                DeferredRead::perform(self.client.as_mut().expect("a client waits at its connection")).await
+            }
+            Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
             Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,

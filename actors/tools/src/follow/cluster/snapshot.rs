@@ -47,7 +47,7 @@ impl SnapshotCopy {
                 RawItem::Other(RdbItem::Aux { name, value }) if *name == *b"repl-stream-db" => {
                     self.stream_database = String::from_utf8_lossy(&value).parse().unwrap_or(0);
                 }
-                RawItem::Other(RdbItem::ModuleAux { module }) => drop(self.modules.insert(module.to_string())),
+                RawItem::Other(RdbItem::ModuleAux(data)) => drop(self.modules.insert(data.module.to_string())),
                 // Libraries are copied with each comparison.
                 RawItem::Other(_) => {}
             }

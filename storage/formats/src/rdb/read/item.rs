@@ -2,7 +2,7 @@
 
 use super::{ReadError, refused};
 use crate::rdb::missing::MissingKey;
-use crate::rdb::module::ModuleType;
+use crate::rdb::module::ModuleData;
 use crate::rdb::slice::ValueSlice;
 use crate::rdb::value::{LoadOptions, LoadedValue, ValueRefusal, read_value};
 use crate::rdb::write::Access;
@@ -46,11 +46,8 @@ pub enum RdbItem<'a> {
         /// The key's idle time or frequency.
         access: Access,
     },
-    /// Data that a module keeps beside the keys; without the module it has no meaning.
-    ModuleAux {
-        /// Whose it is.
-        module: ModuleType,
-    },
+    /// Data that a module keeps beside the keys.
+    ModuleAux(ModuleData<'a>),
     /// The end; the sum fits.
     End,
 }

@@ -173,7 +173,7 @@ fn functions_and_module_data_are_handed_out_beside_the_keys() {
             while let Some(item) = reader.next_item(&fixture.loading()).unwrap() {
                 seen.push(match item {
                     RdbItem::Library { source } => String::from_utf8(source.into_owned()).unwrap(),
-                    RdbItem::ModuleAux { module } => module.to_string(),
+                    RdbItem::ModuleAux(data) => data.module.to_string(),
                     RdbItem::Key { key, .. } => String::from_utf8(key.into_owned()).unwrap(),
                     other @ (RdbItem::Aux { .. } | RdbItem::Resize { .. } | RdbItem::End) => format!("{other:?}"),
                 });

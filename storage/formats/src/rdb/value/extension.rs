@@ -15,6 +15,7 @@ static FAMILIES: &[&[&ExtensionType]] = &[
     simurgh_arrays::TYPES,
     simurgh_json::TYPES,
     simurgh_sketches::TYPES,
+    simurgh_suggestions::TYPES,
     simurgh_vectors::TYPES,
     simurgh_values::plugin::TYPES,
     #[cfg(feature = "fixture")]
@@ -114,17 +115,17 @@ pub fn write_tail(out: &mut Vec<u8>, value: &ExtensionValue) {
 }
 
 /// A cursor as an extension reads it. It keeps the fault, because a file's reader must tell missing bytes from damage.
-struct CursorInput<'c, 'a> {
+pub(crate) struct CursorInput<'c, 'a> {
     cursor: &'c mut Cursor<'a>,
     string_bytes_max: usize,
     fault: RdbFault,
 }
 
 impl<'c, 'a> CursorInput<'c, 'a> {
-    fn run<T>(
+    pub fn run<T>(
         cursor: &'c mut Cursor<'a>,
         string_bytes_max: usize,
-        read: fn(&mut dyn ValueInput) -> Result<T, LoadError>,
+        read: impl FnOnce(&mut dyn ValueInput) -> Result<T, LoadError>,
     ) -> Result<T, RdbFault> {
         let mut input = Self { cursor, string_bytes_max, fault: RdbFault::Inconsistent };
         read(&mut input).map_err(|error| match error {

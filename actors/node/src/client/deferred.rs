@@ -1,0 +1,69 @@
+//! Commands that do their work with no shard held, such as a query. Only their own client waits.
+//!
+//! The handler runs twice. First it hands over a future, and its request stays undone. Once the connection has awaited that, the
+//! request is admitted again, and the handler writes the reply. So limits, counters and CLIENT REPLY apply as to any command.
+
+use super::Client;
+use super::wait::Wait;
+use simurgh_kernel::lock::Lock;
+use simurgh_protocol::CommandError;
+use simurgh_store::stream::log::Promise;
+use std::pin::Pin;
+
+/// The rest of a command: it replies or fails.
+pub type Conclusion = Box<dyn FnOnce(&mut Client) -> Result<(), CommandError> + Send>;
+
+enum Stage {
+    Due(Pin<Box<dyn Future<Output = Conclusion> + Send>>),
+    Done(Conclusion),
+    Concluded,
+}
+
+/// The work of such a command.
+pub struct DeferredRead {
+    /// The lock only lets the client be shared between threads.
+    stage: Lock<Stage>,
+    /// The cycle counter when the command began.
+    pub(crate) began_ticks: u64,
+}
+
+impl std::fmt::Debug for DeferredRead {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("DeferredRead")
+    }
+}
+
+impl DeferredRead {
+    /// The handler's first run. The command must not be nested in a transaction or script.
+    pub fn start(client: &mut Client, work: impl Future<Output = Conclusion> + Send + 'static) {
+        let (stage, began_ticks) = (Lock::new(Stage::Due(Box::pin(work))), client.batch.ticks);
+        client.pending.deferred = Some(Box::new(Self { stage, began_ticks }));
+        client.pending.wait = Some(Wait::Deferred);
+    }
+
+    fn take_stage(client: &Client) -> Option<Stage> {
+        Some(std::mem::replace(&mut *client.pending.deferred.as_ref()?.stage.lock(), Stage::Concluded))
+    }
+
+    /// Performs [`Wait::Deferred`].
+    pub async fn perform(client: &mut Client) {
+        let Some(Stage::Due(work)) = Self::take_stage(client) else { return };
+        let conclusion = work.await;
+        client.pending.deferred.iter().zip([conclusion]).for_each(|(it, done)| *it.stage.lock() = Stage::Done(done));
+    }
+
+    /// The handler's second run. Returns `None` in its first.
+    pub fn conclude(client: &mut Client) -> Option<Result<(), CommandError>> {
+        let Stage::Done(conclusion) = Self::take_stage(client)? else { return None };
+        Some(conclusion(client))
+    }
+
+    /// Holds the reply that begins now as that of a read which has seen this position of the log.
+    pub fn hold_reply(client: &mut Client, position: u64) {
+        let (Some(promise), start) = (client.promise(), client.reply.len()) else { return };
+        client.hold_from(start, position, promise);
+        if promise == Promise::Quorum {
+            client.hold_until_confirmed(start);
+        }
+    }
+}

@@ -1,0 +1,260 @@
+//! One attempt of a query at one version of the node's indexes. It runs in the query's fiber, and holds shards only to copy hits.
+//!
+//! A hit's content must be the one that the version has indexed. The first attempt hopes that no hit changes meanwhile, which a
+//! shard's stamps tell. If one does, the next attempt has a keeper, to which writers give the old contents.
+
+use crate::access::Failure;
+use crate::documents::visit_keys;
+use crate::keeper::{Kept, OldDocuments};
+use crate::slices::Pace;
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_protocol::CommandError;
+use simurgh_protocol::knobs::Knob;
+use simurgh_search::{Activity, Budget, Content, Hits, Index, Part, Request, Scope, SearchError, Statistics};
+use simurgh_storage::cold::LoadError;
+use simurgh_storage::feed::{INDEXED_DATABASE, Keeper};
+use simurgh_storage::{Key, SLOTS, Shard};
+use simurgh_store::indexes::{CURSORS_PER_INDEX, Member, Version, VersionOffer, WantedFields, read_document};
+use simurgh_store::persistence::Store;
+use simurgh_store::shards::{HeldShards, hold_all};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The hits that one round copies.
+const BATCH_KEYS: usize = 256;
+/// A query ends after so many attempts. A keeper fails only for a cold key or a huge hash that keeps changing.
+const ATTEMPTS_MAX: usize = 32;
+
+const NOT_BUILT: CommandError = CommandError::Text("LOADING The index is being built. FT.INFO shows how far it is");
+const UNSTEADY: CommandError =
+    CommandError::Text("TRYAGAIN The documents or the index kept changing while the query ran");
+
+/// Why an attempt has no result.
+pub(crate) enum Setback {
+    /// A hit has changed, so the next attempt needs a keeper.
+    Changed(Member),
+    /// The index is not built yet.
+    Unbuilt(Member),
+    /// The index or the node's slots are others by now.
+    Outdated,
+    Failed(Failure),
+}
+
+impl<E: Into<Failure>> From<E> for Setback {
+    fn from(error: E) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+pub(crate) fn timed_out() -> Failure {
+    SearchError::Interrupted.into()
+}
+
+/// One index at an attempt's version.
+pub(crate) struct Opened {
+    pub member: Member,
+    pub index: Index,
+    pub is_built: bool,
+}
+
+pub(crate) struct Attempt<'a> {
+    pub node: &'a Arc<Node>,
+    pub pace: &'a Pace,
+    /// It is given up once the index is opened, so that it keeps no other index from changing in place.
+    version: Option<Arc<Version>>,
+    ticket: u64,
+    pub position: u64,
+    /// The time by which expiry is judged.
+    pub now_ms: i64,
+    keeper: Option<Arc<OldDocuments>>,
+}
+
+/// Makes attempts until one ends the query. `stake` runs before each takes its version, and its result goes to `run`.
+pub(crate) fn persevere<Stake, R>(
+    node: &Arc<Node>,
+    pace: &Pace,
+    kept_bytes_max: usize,
+    stake: impl Fn() -> Stake,
+    mut run: impl FnMut(&mut Attempt<'_>, Stake) -> Result<R, Setback>,
+) -> (Result<R, Failure>, u64) {
+    let (mut keeper, mut position) = (None, 0);
+    for _ in 0..ATTEMPTS_MAX {
+        let staked = stake();
+        let Some(mut attempt) = Attempt::begin(node, pace, keeper.take()) else { return (Err(timed_out()), position) };
+        position = attempt.position;
+        match run(&mut attempt, staked) {
+            Ok(result) => return (Ok(result), position),
+            Err(Setback::Failed(failure)) => return (Err(failure), position),
+            Err(Setback::Outdated) => {}
+            Err(Setback::Changed(member)) => keeper = Some(Arc::new(OldDocuments::new(member, kept_bytes_max))),
+            Err(Setback::Unbuilt(member)) => {
+                drop(attempt);
+                if pace.wait(async move { member.life.walked().await }).is_none() {
+                    return (Err(NOT_BUILT.into()), position);
+                }
+            }
+        }
+    }
+    (Err(UNSTEADY.into()), position)
+}
+
+/// Takes a version with a keeper. The clock is read while nothing can change.
+async fn keep_version(store: &Store, keeper: Arc<dyn Keeper>) -> (VersionOffer, i64) {
+    let mut held = hold_all(&store.shards).await;
+    let _guard = AbortOnUnwind::new();
+    (store.indexes.keep_version(&keeper, &mut HeldShards(&mut held)), time::wall_ms())
+}
+
+impl<'a> Attempt<'a> {
+    /// Returns `None` if the query is over before the indexes have caught up.
+    fn begin(node: &'a Arc<Node>, pace: &'a Pace, keeper: Option<Arc<OldDocuments>>) -> Option<Self> {
+        let (offer, now_ms) = match keeper.clone() {
+            Some(keeper) => {
+                let store = node.store.clone();
+                pace.wait(async move { keep_version(&store, keeper).await })?
+            }
+            None => {
+                let (indexes, now_ms) = (&node.store.indexes, time::wall_ms());
+                (indexes.version(indexes.last_ticket(), &node.store.memory), now_ms)
+            }
+        };
+        let version = match offer {
+            VersionOffer::Now(version) => version,
+            VersionOffer::Later(coming) => pace.wait(coming)?.ok()?,
+        };
+        let (ticket, position, now_ms) = (version.ticket, version.position, now_ms.max(version.at_ms));
+        Some(Self { node, pace, version: Some(version), ticket, position, now_ms, keeper })
+    }
+
+    /// The version, until an index of it is opened.
+    pub fn version(&self) -> &Version {
+        self.version.as_ref().expect("an attempt reads the catalog first")
+    }
+
+    /// Runs `read` on the index that `request` names. The request was parsed with the version's catalog.
+    pub fn with_index<R>(
+        &mut self,
+        request: &Request,
+        read: impl FnOnce(&Self, &Opened) -> Result<R, Setback>,
+    ) -> Result<R, Setback> {
+        let opened = self.open(request.definition().expect("a request that reads an index names one").name());
+        if !opened.is_built && !request.is_info() {
+            return Err(Setback::Unbuilt(opened.member));
+        }
+        let result = read(self, &opened);
+        // If the index was dropped meanwhile, this may be its last copy, and freeing that takes long.
+        if !self.pace.is_abandoned() && opened.member.life.has_ended() {
+            self.node.store.free_later(opened);
+        }
+        result
+    }
+
+    fn open(&mut self, name: &[u8]) -> Opened {
+        let version = self.version.take().expect("an attempt opens one index");
+        let place = version.roster.resolve(name).expect("a roster has each index of its catalog");
+        let (member, state) = (version.roster.members[place].clone(), &version.states[place]);
+        // A keeper for an earlier life may cover other keys.
+        self.keeper.take_if(|keeper| !keeper.is_for(&member));
+        member.life.note_use();
+        Opened { member, index: state.index.clone(), is_built: state.is_built }
+    }
+
+    /// Searches the opened index, and loads the hits.
+    pub fn part(
+        &self,
+        request: &Request,
+        opened: &Opened,
+        (scope, statistics): (&Scope<'_>, Option<&Statistics>),
+        budget: &mut Budget<'_>,
+    ) -> Result<Part, Setback> {
+        let mut hits = request.find(&opened.index, scope, statistics, budget)?;
+        self.load(&opened.member, &mut hits, request.allows_partial_answer(), budget)?;
+        let mut part = hits.into_part(budget)?;
+        if request.is_info() {
+            part.set_activity(opened.activity(&self.node.store));
+        }
+        Ok(part)
+    }
+
+    /// Gives `hits` the contents that they want.
+    fn load(&self, member: &Member, hits: &mut Hits, is_partial: bool, budget: &mut Budget<'_>) -> Result<(), Setback> {
+        while let Some((names, fields)) = next_batch(hits) {
+            let copier = Copier { member: member.clone(), ticket: self.ticket, keeper: self.keeper.clone(), fields };
+            let node = self.node.clone();
+            let copying = async move { copier.copy(&node, &names).await };
+            // An answer that may be partial loads the hits that it has, however late it is.
+            let copied = if is_partial { self.pace.complete(copying) } else { self.pace.wait(copying) };
+            hits.supply(&copied.ok_or_else(timed_out)??, budget)?;
+            self.pace.give_way();
+        }
+        Ok(())
+    }
+}
+
+/// The next keys that `hits` want, and their fields.
+pub(crate) fn next_batch(hits: &Hits) -> Option<(Vec<Box<[u8]>>, WantedFields)> {
+    let names: Vec<Box<[u8]>> = hits.wanted(Knob::DocumentBatch.or(BATCH_KEYS)).into_iter().map(Box::from).collect();
+    let named = |fields: Vec<Vec<u8>>| WantedFields::named(fields.iter().map(Vec::as_slice));
+    (!names.is_empty()).then(|| (names, hits.wanted_fields().map_or(WantedFields::All, named)))
+}
+
+/// Copies keys as they were at a version.
+struct Copier {
+    member: Member,
+    ticket: u64,
+    keeper: Option<Arc<OldDocuments>>,
+    fields: WantedFields,
+}
+
+impl Copier {
+    async fn copy(&self, node: &Arc<Node>, names: &[Box<[u8]>]) -> Result<Vec<Option<Content>>, Setback> {
+        let store = &node.store;
+        let keys: Vec<Key<'_>> = names.iter().map(|name| store.layout.hasher.key(name)).collect();
+        let mut contents = vec![None; keys.len()];
+        let mut copy_some = |shard: &mut Shard, places: &[usize]| {
+            for &place in places {
+                contents[place] = self.copy_one(shard, &keys[place])?;
+            }
+            Ok::<(), Setback>(())
+        };
+        visit_keys(store, &keys, &self.fields, &mut copy_some).await?;
+        if store.engine.is_some() {
+            simurgh_node::execution::eviction::make_room(node, &node.configuration.current());
+        }
+        Ok(contents)
+    }
+
+    fn copy_one(&self, shard: &mut Shard, key: &Key<'_>) -> Result<Option<Content>, Setback> {
+        let feed = shard.feed().filter(|_| !self.member.life.has_ended()).ok_or(Setback::Outdated)?;
+        if feed.may_have_changed(key.hash, self.ticket) {
+            match self.keeper.as_ref().map_or(Kept::Lost, |keeper| keeper.get(key.bytes)) {
+                Kept::Unchanged => {}
+                Kept::Old(content) => return Ok(Some(content)),
+                Kept::Lost => return Err(Setback::Changed(self.member.clone())),
+            }
+        }
+        Ok(read_hit(shard, key, &self.fields)?)
+    }
+}
+
+pub(crate) fn read_hit(shard: &mut Shard, key: &Key<'_>, fields: &WantedFields) -> Result<Option<Content>, LoadError> {
+    Ok(read_document(shard.database_mut(INDEXED_DATABASE), key, fields)?.content)
+}
+
+impl Opened {
+    /// What only the server knows for FT.INFO.
+    pub fn activity(&self, store: &Store) -> Activity {
+        let (life, cursors) = (&self.member.life, store.indexes.cursors.lock());
+        let walked = life.walked_slots.load(Relaxed).min(SLOTS - 1) as f64 / SLOTS as f64;
+        Activity {
+            is_indexing: !self.is_built,
+            share_indexed: if self.is_built { 1.0 } else { walked },
+            uses: life.uses(),
+            cursors: cursors.count_of(self.member.definition.name()) as u64,
+            all_cursors: cursors.count() as u64,
+            cursors_max: CURSORS_PER_INDEX as u64,
+        }
+    }
+}

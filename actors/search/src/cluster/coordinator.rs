@@ -1,0 +1,133 @@
+//! Answers a query for a whole cluster, on whichever node a client has asked.
+
+use super::claim::slots_of;
+use super::gathering::{Asked, Patience, ask_primary, gather};
+use super::part::{Body, Round, Terms, ask_here};
+use super::wire::{self, Question, Share};
+use crate::access::Failure;
+use crate::attempt::timed_out;
+use crate::query::{Found, Query};
+use crate::slices;
+use simurgh_cluster::group::GroupId;
+use simurgh_kernel::time;
+use simurgh_protocol::{CommandError, SlotSet};
+use simurgh_search::{Part, Request, Statistics};
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Each group keeps a query's limit of time itself, and has the better error. So the coordinator waits a little longer.
+const GRACE: Duration = Duration::from_secs(1);
+/// The timers take no longer limit.
+const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
+
+const MIXED_UP: CommandError = CommandError::Text("ERR another node has answered another question");
+
+struct Coordinator {
+    query: Arc<Query>,
+    reads_replica: bool,
+    /// The position that this node's own parts wait for.
+    position: AtomicU64,
+}
+
+/// A request that is read by one catalog.
+struct Reading<'a> {
+    request: &'a Request,
+    catalog: u64,
+    slots: SlotSet,
+}
+
+/// Returns the answer, and the position of this node's log that it waits for.
+pub(crate) async fn run(query: Arc<Query>, reads_replica: bool) -> (Found, u64) {
+    let coordinator = Coordinator { query, reads_replica, position: AtomicU64::new(0) };
+    let found = coordinator.answer().await;
+    (found, coordinator.position.into_inner())
+}
+
+impl Coordinator {
+    async fn answer(&self) -> Found {
+        let (node, mut patience) = (&self.query.node, Patience::default());
+        loop {
+            let roster = node.store.indexes.roster();
+            let request = self.query.parse(&roster.catalog)?;
+            let limit =
+                request.timeout_ms().map_or(Duration::MAX, |ms| Duration::from_millis(ms).saturating_add(GRACE));
+            let gathering = time::timeout(limit.min(FOR_EVER), self.parts(&request, roster.fingerprint()));
+            if let Some(parts) = gathering.await.map_err(|_| timed_out())?? {
+                return self.finish(request, parts).await;
+            }
+            patience.pause(node, || "The groups have different definitions of indexes for now".to_owned()).await?;
+        }
+    }
+
+    /// Returns `None` if a group has another catalog.
+    async fn parts(&self, request: &Request, catalog: u64) -> Result<Option<Vec<Part>>, Failure> {
+        let Some(definition) = request.definition().filter(|_| request.reads_index()) else {
+            return Ok(Some(Vec::new()));
+        };
+        let routes = self.query.node.slots.routes().ok_or(CommandError::ClusterDown)?;
+        if routes.assignment.is_cluster_down && !request.allows_some_shards() {
+            return Err(CommandError::ClusterDown.into());
+        }
+        let slots = slots_of(definition).intersection(&routes.assignment.map.assigned_slots());
+        let is_spread =
+            !routes.assignment.map.groups.values().any(|it| it.open.is_empty() && slots.without(&it.slots).is_empty());
+        let reading = Reading { request, catalog, slots };
+        let mut counts = None;
+        if request.needs_statistics() && is_spread {
+            let Some(bodies) = self.ask_all(&reading, &Round::Counting).await? else { return Ok(None) };
+            for body in bodies {
+                let Body::Counts(more) = body else { return Err(MIXED_UP.into()) };
+                counts.get_or_insert_with(Statistics::default).add(more);
+            }
+        }
+        let Some(bodies) = self.ask_all(&reading, &Round::Finding(counts)).await? else { return Ok(None) };
+        let part_of = |body| if let Body::Hits(part) = body { Ok(part) } else { Err(MIXED_UP.into()) };
+        bodies.into_iter().map(part_of).collect::<Result<_, _>>().map(Some)
+    }
+
+    async fn ask_all(&self, reading: &Reading<'_>, round: &Round) -> Result<Option<Vec<Body>>, Failure> {
+        let ask = |group, share| -> Asked<'_, Body> { Box::pin(self.ask(reading, round, group, share)) };
+        gather(&self.query.node, reading.slots.clone(), reading.request.allows_some_shards(), &ask).await
+    }
+
+    async fn ask(
+        &self,
+        reading: &Reading<'_>,
+        round: &Round,
+        group: GroupId,
+        share: Share,
+    ) -> Result<wire::Response<Body>, String> {
+        let (query, node) = (&self.query, &self.query.node);
+        let terms = Terms { reads_replica: self.reads_replica, may_be_alone: share.slots.0 == reading.slots };
+        let question = Question { share, catalog: reading.catalog, task: (round.clone(), query.settings.clone()) };
+        if self.answers_for(group) {
+            let (response, position) = ask_here(query.clone(), question, terms).await;
+            self.position.fetch_max(position, Relaxed);
+            return Ok(response);
+        }
+        let encoded = wire::encode(&question);
+        let words = [vec![&encoded[..]], query.words.to_vec()].concat();
+        Ok(wire::decode(&ask_primary(node, Some(query.client.core()), group, ("FT._PART", &words)).await?)?)
+    }
+
+    /// While slots move, a replica may have deleted keys before it learns of their new owner. So it leaves its part to the primary.
+    fn answers_for(&self, group: GroupId) -> bool {
+        let node = &self.query.node;
+        node.slots.routes().filter(|routes| routes.assignment.group == group).is_some_and(|routes| {
+            let is_calm =
+                || routes.assignment.map.running_migrations().next().is_none() && routes.ownership.open.is_empty();
+            !node.store.replication.is_replica() || (self.reads_replica && !routes.assignment.is_behind && is_calm())
+        })
+    }
+
+    async fn finish(&self, request: Request, parts: Vec<Part>) -> Found {
+        let merge = move |pace: &slices::Pace| {
+            pace.set_limit_ms(request.timeout_ms().unwrap_or(0));
+            let answer = pace.with_budget(&request, |budget| request.finish(parts, budget))?;
+            Ok((request, answer))
+        };
+        slices::run(&self.query.node, self.query.client.clone(), merge).await
+    }
+}

@@ -1,0 +1,18 @@
+//! Search in a cluster. Each group indexes its own keys, and any node answers for all of them.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `catalog` | the definitions, which are in the cluster's map |
+//! | `coordinator`, `part` | a query for all groups; one group's answer |
+//! | `deletion` | the documents of FT.DROPINDEX DD |
+//! | `gathering` | asks the groups until each slot is answered once |
+//! | `claim` | the slots that a node answers for |
+//! | `wire` | what the nodes send each other |
+
+pub(crate) mod catalog;
+pub(crate) mod claim;
+pub(crate) mod coordinator;
+pub(crate) mod deletion;
+mod gathering;
+pub(crate) mod part;
+mod wire;

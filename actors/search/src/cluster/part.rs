@@ -1,0 +1,127 @@
+//! One group's part of a query, for a coordinator on this node or another one.
+
+use super::claim::Claim;
+use super::wire::{self, Question, Response, Side, Slots};
+use crate::access::Failure;
+use crate::attempt::{Setback, persevere};
+use crate::query::{Query, hold_reply};
+use crate::settings;
+use crate::slices::{self, Pace};
+use crate::words::OwnedWords;
+use serde::{Deserialize, Serialize};
+use simurgh_node::client::Client;
+use simurgh_node::client::deferred::{Conclusion, DeferredRead};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_search::{Merge, Part, Scope, Settings, Statistics};
+use simurgh_storage::Shards;
+use std::sync::Arc;
+
+/// The round of a query.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Round {
+    /// The counts of its terms, which scores need from all groups.
+    Counting,
+    /// Its hits, scored by these counts.
+    Finding(Option<Statistics>),
+}
+
+/// A round, with the coordinator's settings. Otherwise the groups might read the query in different ways.
+pub(crate) type Task = (Round, Settings);
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum Body {
+    Counts(Statistics),
+    Hits(Part),
+}
+
+/// How the part is used.
+#[derive(Clone, Copy)]
+pub(crate) struct Terms {
+    /// The client has asked this very node, and may read it although it is a replica.
+    pub reads_replica: bool,
+    /// The coordinator is this node, and needs no other part if this one has all the slots that it asks for.
+    pub may_be_alone: bool,
+}
+
+/// Answers a question in the fiber of `query`. Returns the position that the answer waits for.
+pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pace: &Pace) -> (Response<Body>, u64) {
+    let (node, share) = (&query.node, &question.share);
+    pace.set_limit_ms(query.settings.timeout_ms);
+    let stake = || Claim::stake(node, share, terms.reads_replica);
+    let (outcome, position) = persevere(node, pace, query.settings.query_bytes_max, stake, |attempt, claim| {
+        if !claim.holds(node) {
+            return Err(Setback::Outdated);
+        }
+        if claim.slots.is_empty() {
+            return Ok(Response::Served(Slots::default(), None));
+        }
+        if attempt.version().roster.fingerprint() != question.catalog {
+            return Ok(Response::OtherCatalog);
+        }
+        let request = query.begin(&attempt.version().roster.catalog, pace)?;
+        if !request.reads_index() {
+            return Err(CommandError::Text("ERR this request has no parts").into());
+        }
+        let merge = match share.side {
+            Side::Owner if terms.may_be_alone && claim.slots == share.slots.0 => Merge::Alone,
+            Side::Owner => Merge::Disjoint,
+            Side::Source | Side::Target => Merge::ByKey,
+        };
+        let scope = Scope { now_ms: attempt.now_ms, slots: Some(&claim.slots), merge };
+        let body = attempt.with_index(&request, |attempt, opened| {
+            pace.with_budget(&request, |budget| match &question.task.0 {
+                Round::Counting => Ok(Body::Counts(request.statistics(&opened.index, &scope, budget)?)),
+                Round::Finding(counts) => {
+                    attempt.part(&request, opened, (&scope, counts.as_ref()), budget).map(Body::Hits)
+                }
+            })
+        })?;
+        Ok(Response::Served(Slots(claim.slots), Some(body)))
+    });
+    let failed = |failure| match failure {
+        Failure::Error(error) => Response::Failed(error.to_string()),
+        // The coordinator has checked the user, so the alias must name another index by now.
+        Failure::Denied(_) => Response::OtherCatalog,
+    };
+    (outcome.unwrap_or_else(failed), position)
+}
+
+/// `FT._PART question word...`, from the coordinator on another node. Its reply passes this group's gate as any read does.
+pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if let Some(outcome) = DeferredRead::conclude(client) {
+        return outcome;
+    }
+    let question: Question<Task> =
+        wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    let (node, shared, theirs) = (client.node.clone(), client.shared.clone(), &question.task.1);
+    let query_bytes_max = settings::in_force(client.live()).query_bytes_max;
+    let settings = Settings { query_bytes_max, ..theirs.clone() };
+    let query = Query {
+        node: node.clone(),
+        client: shared.clone(),
+        access: None,
+        words: OwnedWords::new(args.from(2)),
+        settings,
+        seed: 0,
+    };
+    let epoch = node.store.replication.epoch();
+    DeferredRead::start(client, async move {
+        let run = move |pace: &Pace| {
+            let (response, position) =
+                answer(&query, &question, Terms { reads_replica: false, may_be_alone: false }, pace);
+            (wire::encode(&response), position)
+        };
+        let (bytes, position) = slices::run(&node, shared, run).await;
+        Box::new(move |client: &mut Client| {
+            hold_reply(client, epoch, position)?;
+            client.reply.bulk(&bytes);
+            Ok(())
+        }) as Conclusion
+    });
+    Ok(())
+}
+
+/// Answers a question of the coordinator on this node.
+pub(crate) async fn ask_here(query: Arc<Query>, question: Question<Task>, terms: Terms) -> (Response<Body>, u64) {
+    slices::run(&query.node.clone(), query.client.clone(), move |pace| answer(&query, &question, terms, pace)).await
+}

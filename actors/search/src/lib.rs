@@ -1,0 +1,41 @@
+//! The FT commands on a node and in a cluster, and the tasks that keep the indexes.
+//!
+//! The indexes are in `simurgh_store::indexes`, and all that is pure is in `simurgh_search`.
+//!
+//! | module | holds |
+//! | --- | --- |
+//! | `indexer`, `build`, `housekeeping` | the tasks: applying changes, walking the keys, ending what is idle |
+//! | `definitions`, `query`, `cursor`, `audit` | the handlers |
+//! | `cluster` | the same for several groups |
+//! | `attempt`, `keeper`, `documents` | a query at one version, and the copies of its hits |
+//! | `slices` | the turns that long queries take |
+//! | `in_hold` | an index inside a transaction or script |
+//! | `access`, `settings`, `words` | users, directives and requests |
+
+mod access;
+mod attempt;
+mod audit;
+mod build;
+mod cluster;
+mod cursor;
+mod definitions;
+mod documents;
+mod housekeeping;
+mod in_hold;
+mod indexer;
+mod keeper;
+mod query;
+mod settings;
+mod slices;
+mod words;
+
+pub use audit::audit;
+pub use cluster::catalog::fingerprint;
+pub use cluster::deletion::drop_documents;
+pub use cluster::part::part;
+pub use cursor::{delete_cursor, read_cursor};
+pub use definitions::{change, set_catalog};
+pub use indexer::{Indexer, IndexerTick};
+pub use query::query;
+pub use settings::OLDER_NAMES;
+pub use words::OwnedWords;

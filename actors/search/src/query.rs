@@ -1,0 +1,181 @@
+//! FT.SEARCH, FT.AGGREGATE and the other commands that read the catalog or an index.
+//!
+//! | where | how |
+//! | --- | --- |
+//! | a client's request | in slices, with no shard held (`attempt`) |
+//! | the same in a cluster | this node asks all groups (`cluster::coordinator`) |
+//! | a transaction or script | in one piece, with all shards held, so it sees its own changes |
+
+use crate::access::{Access, Failure};
+use crate::attempt::{Opened, next_batch, persevere, read_hit};
+use crate::slices::{self, Pace};
+use crate::words::OwnedWords;
+use crate::{cluster, in_hold, settings};
+use simurgh_node::Node;
+use simurgh_node::client::Client;
+use simurgh_node::client::deferred::{Conclusion, DeferredRead};
+use simurgh_node::execution::commit::catch_up_indexes;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_search::{Answer, Budget, Catalog, Part, Request, Scope, Settings};
+use simurgh_storage::Shards;
+use simurgh_store::indexes::{CURSORS_PER_INDEX, OpenCursor};
+use std::sync::Arc;
+
+const ROLE_CHANGED: CommandError = CommandError::Text("TRYAGAIN This node has changed its role while the query ran");
+const TOO_MANY_CURSORS: CommandError = CommandError::Text("INDEX_CURSOR_LIMIT of 128 has been reached for an index");
+
+/// A request with all that it needs once its handler has returned.
+pub(crate) struct Query {
+    pub node: Arc<Node>,
+    pub client: Arc<ClientShared>,
+    /// `None` for a part, whose coordinator has checked the user.
+    pub access: Option<Access>,
+    pub words: OwnedWords,
+    pub settings: Settings,
+    pub seed: u64,
+}
+
+/// What a query has found.
+pub(crate) type Found = Result<(Request, Answer), Failure>;
+
+impl Query {
+    /// Reads the request by this catalog, and checks the user.
+    pub fn parse(&self, catalog: &Catalog) -> Result<Request, Failure> {
+        let request = Request::parse(&self.words.to_vec(), catalog, &self.settings)?.with_seed(self.seed);
+        if let Some((access, definition)) = self.access.as_ref().zip(request.definition()) {
+            access.check(definition, false)?;
+        }
+        Ok(request)
+    }
+
+    /// The same within a query's fiber, whose limit of time the request sets.
+    pub fn begin(&self, catalog: &Catalog, pace: &Pace) -> Result<Request, Failure> {
+        self.parse(catalog).inspect(|request| pace.set_limit_ms(request.timeout_ms().unwrap_or(0)))
+    }
+
+    /// Answers from this node's keys. Returns the position that the reply waits for.
+    fn run(&self, pace: &Pace) -> (Found, u64) {
+        pace.set_limit_ms(self.settings.timeout_ms);
+        persevere(
+            &self.node,
+            pace,
+            self.settings.query_bytes_max,
+            || (),
+            |attempt, ()| {
+                let request = self.begin(&attempt.version().roster.catalog, pace)?;
+                let answer = pace.with_budget(&request, |budget| {
+                    let scope = Scope::whole(attempt.now_ms);
+                    let part = request.reads_index().then(|| {
+                        attempt.with_index(&request, |attempt, opened| {
+                            attempt.part(&request, opened, (&scope, None), budget)
+                        })
+                    });
+                    request.finish(part.transpose()?.into_iter().collect(), budget).map_err(Into::into)
+                });
+                answer.map(|answer| (request, answer))
+            },
+        )
+    }
+
+    /// Answers with all shards held.
+    fn run_in_hold(&self, client: &mut Client, shards: &mut dyn Shards) -> Found {
+        catch_up_indexes(client, shards);
+        let (store, pace) = (&self.node.store, Pace::unsliced(self.client.clone()));
+        let roster = store.indexes.roster();
+        let request = self.begin(&roster.catalog, &pace)?;
+        let place = request.definition().filter(|_| request.reads_index()).and_then(|it| roster.resolve(it.name()));
+        let answer = pace.with_budget(&request, |budget| {
+            let Some(member) = place.map(|place| roster.members[place].clone()) else {
+                return Ok::<_, Failure>(request.finish(Vec::new(), budget)?);
+            };
+            let slots = cluster::claim::slots_in_hold(client, &member.definition)?;
+            member.life.note_use();
+            let opened = Opened { index: in_hold::index_of(store, &member, shards)?, member, is_built: true };
+            let scope = Scope { slots: slots.as_ref(), ..Scope::whole(client.batch.now_ms) };
+            let part = self.part_in_hold(&request, (&opened, &scope), shards, budget)?;
+            Ok(request.finish(vec![part], budget)?)
+        })?;
+        Ok((request, answer))
+    }
+
+    fn part_in_hold(
+        &self,
+        request: &Request,
+        (opened, scope): (&Opened, &Scope<'_>),
+        shards: &mut dyn Shards,
+        budget: &mut Budget<'_>,
+    ) -> Result<Part, Failure> {
+        let (store, mut hits) = (&self.node.store, request.find(&opened.index, scope, None, budget)?);
+        while let Some((names, fields)) = next_batch(&hits) {
+            let keys = names.iter().map(|name| store.layout.hasher.key(name));
+            let contents = keys.map(|key| read_hit(shards.shard(store.layout.shard_of(&key)), &key, &fields));
+            hits.supply(&contents.collect::<Result<Vec<_>, _>>()?, budget)?;
+        }
+        let mut part = hits.into_part(budget)?;
+        part.set_activity(opened.activity(store));
+        Ok(part)
+    }
+}
+
+/// Any command that reads the catalog or an index.
+pub fn query(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if let Some(outcome) = DeferredRead::conclude(client) {
+        return outcome;
+    }
+    let access = Access::of(client, args);
+    let query = Arc::new(Query {
+        node: client.node.clone(),
+        client: client.shared.clone(),
+        words: OwnedWords::new(access.words(args)),
+        access: Some(access),
+        settings: settings::in_force(client.live()),
+        seed: client.random.next_u64(),
+    });
+    if client.rules.is_nested {
+        let found = query.run_in_hold(client, shards);
+        // The reply waits as that of any hold. A cursor's rows may show all that the log has by the commit.
+        return reply(client, found, client.node.store.log.end());
+    }
+    let (epoch, reads_replica) = (client.node.store.replication.epoch(), cluster::claim::reads_replica(client));
+    let is_cluster = client.live().config.cluster.is_some();
+    DeferredRead::start(client, async move {
+        let (found, position) = if is_cluster {
+            Box::pin(cluster::coordinator::run(query, reads_replica)).await
+        } else {
+            slices::run(&query.node.clone(), query.client.clone(), move |pace| query.run(pace)).await
+        };
+        Box::new(move |client: &mut Client| {
+            hold_reply(client, epoch, position)?;
+            reply(client, found, position)
+        }) as Conclusion
+    });
+    Ok(())
+}
+
+/// Makes the next reply wait until what it may show is safe. `epoch` is that of the node's role when the query began.
+pub(crate) fn hold_reply(client: &mut Client, epoch: u64, position: u64) -> Result<(), CommandError> {
+    let store = &client.node.store;
+    // The version may have had writes that the group has given up since.
+    if store.commitment.is_in_group() && store.replication.epoch() != epoch {
+        return Err(ROLE_CHANGED);
+    }
+    DeferredRead::hold_reply(client, position);
+    Ok(())
+}
+
+fn reply(client: &mut Client, found: Found, position: u64) -> Result<(), CommandError> {
+    let (request, answer) = found.map_err(|failure| failure.report(client))?;
+    let Some(definition) = request.definition().filter(|_| request.cursors() > 0) else {
+        answer.write(&mut client.reply, &mut || unreachable!("only a request with cursors draws their ids"));
+        return Ok(());
+    };
+    let cursors = &client.node.store.indexes.cursors;
+    if cursors.lock().count_of(definition.name()) + request.cursors() > CURSORS_PER_INDEX {
+        return Err(TOO_MANY_CURSORS);
+    }
+    for (id, rows) in answer.write(&mut client.reply, &mut || cursors.lock().new_id()) {
+        cursors.lock().insert(id, OpenCursor { rows, definition: definition.clone(), position });
+    }
+    Ok(())
+}

@@ -1,0 +1,186 @@
+//! The indexes with the events so far applied, and their versions.
+//!
+//! An index is a persistent value. A version shares it, and a change copies only the parts that a version still has.
+
+use super::document::Document;
+use super::queue::{Event, QueuedEvent};
+use super::roster::{Member, Roster};
+use simurgh_protocol::knobs::Knob;
+use simurgh_search::{Index, Settings};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// The work of one step of upkeep, in an index's own steps of about 30 ns.
+const UPKEEP_STEPS: usize = 16_000;
+/// While events wait, upkeep gets this small a part of that.
+const HURRIED_SHARE: usize = 8;
+
+/// One index at one moment.
+#[derive(Clone, Debug)]
+pub struct IndexState {
+    pub index: Index,
+    /// False until its build has passed all keys.
+    pub is_built: bool,
+}
+
+/// All indexes between two commits.
+#[derive(Debug)]
+pub struct Version {
+    pub roster: Arc<Roster>,
+    /// One for each member of the roster.
+    pub states: Vec<Arc<IndexState>>,
+    /// It has the events up to this one.
+    pub ticket: u64,
+    /// An answer from it waits for this position in the log.
+    pub position: u64,
+    /// When its last event was queued. A query that began earlier must judge expiry by this time.
+    pub at_ms: i64,
+}
+
+#[derive(Default)]
+pub(super) struct Applied {
+    roster: Arc<Roster>,
+    states: Vec<Arc<IndexState>>,
+    pub ticket: u64,
+    position: u64,
+    at_ms: i64,
+    /// The event that is being applied. It loses its documents one by one.
+    current: Option<QueuedEvent>,
+    /// The last event was not the last of its commit.
+    is_open: bool,
+    /// The places of the indexes that may need upkeep, and the one that had it last.
+    unkept: BTreeSet<usize>,
+    last_kept: usize,
+    /// Indexes that wait to be freed.
+    dropped: Vec<Arc<IndexState>>,
+    pub bytes: usize,
+    pub pending_vectors: usize,
+}
+
+impl Applied {
+    /// Whether a version made now would have whole commits only.
+    pub fn is_whole(&self) -> bool {
+        self.current.is_none() && !self.is_open
+    }
+
+    pub fn version(&self) -> Version {
+        debug_assert_eq!(self.bytes, self.states.iter().map(|state| state.index.bytes()).sum::<usize>());
+        let (roster, states) = (self.roster.clone(), self.states.clone());
+        Version { roster, states, ticket: self.ticket, position: self.position, at_ms: self.at_ms }
+    }
+
+    pub fn has_event(&self) -> bool {
+        self.current.is_some()
+    }
+
+    pub fn begin(&mut self, event: QueuedEvent) {
+        self.current = Some(event);
+    }
+
+    /// Goes on with the current event until it ends or `allowance` is used up. Returns the weight of what it has applied.
+    pub fn advance(&mut self, allowance: &mut usize) -> usize {
+        let Some(mut queued) = self.current.take() else { return 0 };
+        let (weight, has_ended) = match &mut queued.event {
+            Event::Changed(documents) => self.apply_some(documents, None, allowance),
+            Event::Walked(members, documents) => self.apply_some(documents, Some(members), allowance),
+            Event::Built(members) => {
+                let places: Vec<usize> = members.iter().filter_map(|member| self.roster.place_of(member)).collect();
+                places.into_iter().for_each(|place| Arc::make_mut(&mut self.states[place]).is_built = true);
+                (0, true)
+            }
+            Event::Roster(roster) => {
+                self.follow(roster.clone());
+                (0, true)
+            }
+            Event::Reader(reader) => {
+                // The receiver is gone if its query has ended.
+                reader.take().into_iter().for_each(|reader| drop(reader.send(Arc::new(self.version()))));
+                (0, true)
+            }
+        };
+        if has_ended {
+            (self.ticket, self.at_ms, self.is_open) = (queued.ticket, queued.at_ms, !queued.is_whole);
+            self.position = self.position.max(queued.position);
+        } else {
+            self.current = Some(queued);
+        }
+        weight
+    }
+
+    /// Returns the weight of the applied documents, and whether they were the last.
+    fn apply_some(
+        &mut self,
+        documents: &mut Vec<Document>,
+        only: Option<&[Member]>,
+        allowance: &mut usize,
+    ) -> (usize, bool) {
+        let (roster, mut applied) = (self.roster.clone(), 0);
+        let only: Option<Vec<usize>> =
+            only.map(|members| members.iter().filter_map(|it| roster.place_of(it)).collect());
+        while let Some(document) = documents.pop_if(|_| *allowance > 0) {
+            let weight = document.weight();
+            for place in roster.covering(&document.key).filter(|at| only.as_ref().is_none_or(|only| only.contains(at)))
+            {
+                self.change(place, |index| match &document.content {
+                    Some(content) => index.put(&document.key, document.slot(), document.expires_at, content),
+                    None => _ = index.remove(&document.key),
+                });
+                if self.states[place].index.needs_maintenance() {
+                    self.unkept.insert(place);
+                }
+            }
+            (applied, *allowance) = (applied + weight, allowance.saturating_sub(weight));
+        }
+        (applied, documents.is_empty())
+    }
+
+    fn change<R>(&mut self, place: usize, change: impl FnOnce(&mut Index) -> R) -> R {
+        let index = &mut Arc::make_mut(&mut self.states[place]).index;
+        let (bytes, pending) = (index.bytes(), index.pending_vectors());
+        let result = change(index);
+        self.bytes = self.bytes + index.bytes() - bytes;
+        self.pending_vectors = self.pending_vectors + index.pending_vectors() - pending;
+        result
+    }
+
+    fn follow(&mut self, roster: Arc<Roster>) {
+        let mut old: Vec<_> = std::mem::take(&mut self.states).into_iter().map(Some).collect();
+        for member in &roster.members {
+            let kept = self.roster.place_of(member).and_then(|place| old[place].take());
+            let fresh = || IndexState {
+                index: Index::new(member.definition.clone(), &Settings::default()),
+                is_built: member.life.begins_built,
+            };
+            self.states.push(kept.unwrap_or_else(|| Arc::new(fresh())));
+        }
+        self.dropped.extend(old.into_iter().flatten());
+        self.bytes = self.states.iter().map(|state| state.index.bytes()).sum();
+        self.pending_vectors = self.states.iter().map(|state| state.index.pending_vectors()).sum();
+        self.unkept = (0..self.states.len()).filter(|place| self.states[*place].index.needs_maintenance()).collect();
+        self.roster = roster;
+    }
+
+    pub fn needs_upkeep(&self) -> bool {
+        !self.unkept.is_empty()
+    }
+
+    /// Lets the next index in turn clean up and link vectors. Returns how many it has linked.
+    pub fn keep_up(&mut self, is_hurried: bool) -> usize {
+        let Some(&place) = self.unkept.range(self.last_kept + 1..).next().or(self.unkept.first()) else { return 0 };
+        let steps = Knob::IndexStep.or(UPKEEP_STEPS).div_ceil(if is_hurried { HURRIED_SHARE } else { 1 });
+        let pending = self.pending_vectors;
+        if !self.change(place, |index| index.maintain(steps)) {
+            self.unkept.remove(&place);
+        }
+        self.last_kept = place;
+        pending.saturating_sub(self.pending_vectors)
+    }
+
+    pub fn has_dropped(&self) -> bool {
+        !self.dropped.is_empty()
+    }
+
+    pub fn take_dropped(&mut self) -> Vec<Arc<IndexState>> {
+        std::mem::take(&mut self.dropped)
+    }
+}

@@ -1,0 +1,172 @@
+//! What the indexes learn while shards are held: changed keys, new catalogs, and the keys that a build finds.
+//!
+//! Only a holder of all shards queues an event that is not whole, so no other commit comes between the events of one.
+
+use super::backlog::IndexWait;
+use super::document::{Document, read_document};
+use super::queue::{Event, Queue};
+use super::roster::{Member, Renewal};
+use super::{Indexes, VersionOffer};
+use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::ShardSet;
+use simurgh_search::Catalog;
+use simurgh_storage::feed::{Coverage, INDEXED_DATABASE, Keeper, Upheaval};
+use simurgh_storage::{Key, Shard, Shards};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{Relaxed, Release};
+
+/// The changed keys of one hold.
+#[derive(Default)]
+struct Changes {
+    documents: Vec<Document>,
+    with_vectors: usize,
+    /// The shard and the hash of each changed key.
+    places: Vec<(usize, u64)>,
+    unreadable: Vec<Box<[u8]>>,
+}
+
+fn held_shards(shards: &dyn Shards) -> ShardSet {
+    shards.held() - ShardSet::GATE
+}
+
+fn last_position(shards: &mut dyn Shards) -> u64 {
+    held_shards(shards).iter().map(|index| shards.shard(index).log_position).max().unwrap_or(0)
+}
+
+impl Indexes {
+    /// Takes what a hold has changed, behind its commit. Returns what its client should wait for.
+    #[inline(never)]
+    pub fn commit(&self, shards: &mut dyn Shards) -> Option<IndexWait> {
+        self.take_changes(shards, true)
+    }
+
+    /// The same in the middle of a hold of all shards. Other clients see these changes only after the commit.
+    pub fn catch_up(&self, shards: &mut dyn Shards) {
+        self.take_changes(shards, false);
+    }
+
+    /// Drops the indexes, or lets them be built anew. All shards are held. Returns what the client should wait for.
+    pub fn follow_upheaval(&self, upheaval: Upheaval, shards: &mut dyn Shards) -> Option<IndexWait> {
+        let is_flush = self.is_fed().then_some(upheaval)? == Upheaval::Flushed;
+        let catalog = self.roster().catalog.clone();
+        let catalog = if is_flush { self.after_flush(&catalog) } else { catalog };
+        self.replace_roster(&mut self.queue.lock(), catalog, Renewal::All, false);
+        self.cover(shards);
+        (is_flush && self.outlast_flush).then(|| {
+            let number = self.backlog.flushes.fetch_add(1, Relaxed) + 1;
+            self.roster_changed.notify_waiters();
+            IndexWait::Flush(number)
+        })
+    }
+
+    /// What a flush of database 0 leaves of a catalog.
+    pub(crate) fn after_flush(&self, catalog: &Catalog) -> Catalog {
+        if self.outlast_flush { catalog.clone() } else { catalog.without_indexes() }
+    }
+
+    fn take_changes(&self, shards: &mut dyn Shards, is_whole: bool) -> Option<IndexWait> {
+        let mut changes = Changes::default();
+        for index in held_shards(shards).iter() {
+            let shard = shards.shard(index);
+            if shard.feed().is_some_and(|feed| feed.has_notes()) {
+                self.copy_changes(shard, &mut changes);
+            }
+        }
+        if changes.places.is_empty() && !(is_whole && self.is_open.load(Relaxed)) {
+            return None;
+        }
+        let (count, position) = (changes.documents.len(), last_position(shards));
+        let mut queue = self.queue.lock();
+        for key in &changes.unreadable {
+            let catalog = queue.roster.catalog.clone();
+            self.replace_roster(&mut queue, catalog, Renewal::Covering(key), false);
+        }
+        let ticket = self.push(&mut queue, Event::Changed(changes.documents), position, is_whole);
+        self.is_fed.store(!is_whole || !queue.roster.members.is_empty(), Release);
+        drop(queue);
+        for (index, hash) in changes.places {
+            shards.shard(index).feed_mut().into_iter().for_each(|feed| feed.stamp(hash, ticket));
+        }
+        self.backlog.wait_after(count, changes.with_vectors)
+    }
+
+    fn copy_changes(&self, shard: &mut Shard, changes: &mut Changes) {
+        let (roster, notes) = (self.roster(), shard.feed_mut().map(|feed| feed.take_notes()).unwrap_or_default());
+        for (bytes, noted) in notes {
+            let (key, reader) = (Key { bytes: &bytes, hash: noted.hash }, roster.reader_of(&bytes));
+            match read_document(shard.database_mut(INDEXED_DATABASE), &key, &reader.fields) {
+                Ok(document) if document.content.is_none() && !noted.may_be_indexed => continue,
+                Ok(document) => {
+                    changes.with_vectors += usize::from(reader.has_graph && document.content.is_some());
+                    changes.documents.push(document);
+                }
+                Err(error) => {
+                    tracing::warn!("A changed key cannot be read, so its indexes are built anew: {error}");
+                    changes.unreadable.push(bytes);
+                }
+            }
+            changes.places.push((shard.index(), noted.hash));
+        }
+    }
+
+    fn replace_roster(&self, queue: &mut Queue, catalog: Catalog, renewal: Renewal<'_>, is_whole: bool) {
+        queue.roster = Arc::new(queue.roster.succeed(catalog, renewal));
+        self.is_fed.store(!is_whole || !queue.roster.members.is_empty(), Release);
+        self.push(queue, Event::Roster(queue.roster.clone()), 0, is_whole);
+        self.roster_changed.notify_waiters();
+    }
+
+    /// Puts another catalog in force. All shards are held, and [`Indexes::catch_up`] has seen their changes.
+    pub fn change_catalog(&self, catalog: Catalog, shards: &mut dyn Shards) {
+        self.replace_roster(&mut self.queue.lock(), catalog, Renewal::Changed, false);
+        self.cover(shards);
+    }
+
+    /// Takes the catalog of loaded data, and lets all indexes be built anew. All shards are held, or no client sees them yet.
+    pub fn install(&self, catalog: Catalog) {
+        let mut queue = self.queue.lock();
+        if !(catalog.is_empty() && queue.roster.catalog.is_empty()) {
+            self.replace_roster(&mut queue, catalog, Renewal::All, true);
+        }
+    }
+
+    /// All keys were replaced, so all indexes are built anew. All shards are held. The build begins their feeds again.
+    pub(crate) fn rebuild(&self, shards: &mut dyn Shards) {
+        self.install(self.roster().catalog.clone());
+        held_shards(shards).iter().for_each(|index| shards.shard(index).set_coverage(None));
+    }
+
+    /// Makes the shards note the keys that the newest roster covers. All shards are held.
+    pub fn cover(&self, shards: &mut dyn Shards) {
+        let roster = self.roster();
+        let coverage = (!roster.members.is_empty()).then_some(roster as Arc<dyn Coverage>);
+        held_shards(shards).iter().for_each(|index| shards.shard(index).set_coverage(coverage.clone()));
+    }
+
+    /// The version of this very moment. From now on `keeper` gets each key before it changes. All shards are held, between commits.
+    pub fn keep_version(&self, keeper: &Arc<dyn Keeper>, shards: &mut dyn Shards) -> VersionOffer {
+        self.commit(shards);
+        for index in held_shards(shards).iter() {
+            shards.shard(index).feed_mut().into_iter().for_each(|feed| feed.add_keeper(Arc::downgrade(keeper)));
+        }
+        let (sender, version) = oneshot::channel();
+        self.push(&mut self.queue.lock(), Event::Reader(Some(sender)), 0, true);
+        self.work.notify_one();
+        VersionOffer::Later(version)
+    }
+
+    /// Queues keys that a build has copied from `shard`, which is still held. Returns the event's ticket.
+    pub fn add_walked(&self, members: &Arc<[Member]>, documents: Vec<Document>, shard: &Shard) -> u64 {
+        let mut queue = self.queue.lock();
+        let is_whole = !queue.is_open;
+        self.push(&mut queue, Event::Walked(members.clone(), documents), shard.log_position, is_whole)
+    }
+
+    /// Ends a build. `position` is the highest of the shards that it has passed.
+    pub fn add_built(&self, members: &Arc<[Member]>, position: u64) {
+        let mut queue = self.queue.lock();
+        let is_whole = !queue.is_open;
+        self.push(&mut queue, Event::Built(members.clone()), position, is_whole);
+        members.iter().for_each(|member| member.life.note_walked());
+    }
+}

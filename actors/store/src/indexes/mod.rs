@@ -1,0 +1,233 @@
+//! The node's search indexes. They are derived from the keys, fed at the commit, and read at a version.
+//!
+//! ```text
+//! commit ──copies of changed keys──┐                             ┌─> a query: a cheap clone, with no lock
+//! walk of a build ─────────────────┼─> queue ─> applied indexes ─┤
+//! FT.CREATE, a flush ──new roster──┘                             └─> clean-up, linking of vectors
+//! ```
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `roster` | the indexes that exist, and the keys that each covers |
+//! | `document` | the copy of a key that leaves its shard |
+//! | `feeding` | what happens with shards held: commits, changes of the catalog |
+//! | `queue` | the events that are not applied yet |
+//! | `applied` | the indexes themselves, and their versions |
+//! | `backlog` | when writers wait |
+//! | `cursors` | the finished rows of FT.AGGREGATE WITHCURSOR |
+//! | `stored` | the catalog in files |
+//!
+//! `docs/decisions/0017-indexes.md` has the reasons. The actor that applies the queue, the builds and the queries are in `actors/search`.
+
+mod applied;
+mod backlog;
+mod cursors;
+mod document;
+mod feeding;
+mod queue;
+mod roster;
+mod stored;
+
+pub use applied::{IndexState, Version};
+pub use backlog::{Backlog, IndexWait};
+pub use cursors::{CURSORS_PER_INDEX, Cursors, OpenCursor};
+pub use document::{Document, WantedFields, content_of, is_whole, read_document};
+pub use roster::{Life, Member, Roster};
+pub(crate) use stored::replay;
+pub use stored::{decode_catalog, encode_catalog, fingerprint_of};
+
+use crate::shards::gauge::Gauge;
+use applied::Applied;
+use queue::{Event, Queue};
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::lock::Lock;
+use simurgh_kernel::sync::{Mutex, Notify, oneshot};
+use simurgh_protocol::knobs::Knob;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize};
+
+/// One step applies documents of about this weight, in half a millisecond or so.
+const STEP_WEIGHT: usize = 16 << 10;
+
+/// Locks are taken in this order: shards, `applied`, `queue`, `published`.
+pub struct Indexes {
+    /// Whether commits look for changed keys.
+    is_fed: AtomicBool,
+    /// In a cluster the definitions belong to all groups, so the flush of one does not drop them.
+    outlast_flush: bool,
+    queue: Lock<Queue>,
+    /// A copy of [`Queue::is_open`], which a commit without changes reads with no lock.
+    is_open: AtomicBool,
+    applied: Lock<Applied>,
+    /// The newest version, unless a step has followed it. While it is here, a change would copy what it touches.
+    published: Lock<Option<Arc<Version>>>,
+    /// How many holders of all shards are blocked on `applied`. The indexer lets them in.
+    urgent: AtomicUsize,
+    pub backlog: Backlog,
+    /// The indexer has something to do.
+    pub work: Notify,
+    /// The indexer waits for `work`. Otherwise it looks again in a moment, which spares each commit a wake-up.
+    pub is_idle: AtomicBool,
+    /// An index needs a build, or a flush has happened.
+    pub roster_changed: Notify,
+    pub cursors: Lock<Cursors>,
+    /// For each core, the right to run a slice of a long query.
+    pub turns: Box<[Mutex<()>]>,
+}
+
+/// What a query gets when it asks for a version.
+pub enum VersionOffer {
+    Now(Arc<Version>),
+    Later(oneshot::Receiver<Arc<Version>>),
+}
+
+impl Indexes {
+    pub fn new(cores: usize, is_cluster: bool) -> Self {
+        Self {
+            is_fed: AtomicBool::new(false),
+            outlast_flush: is_cluster,
+            queue: Lock::default(),
+            is_open: AtomicBool::new(false),
+            applied: Lock::default(),
+            published: Lock::default(),
+            urgent: AtomicUsize::new(0),
+            backlog: Backlog::default(),
+            work: Notify::new(),
+            is_idle: AtomicBool::new(false),
+            roster_changed: Notify::new(),
+            cursors: Lock::default(),
+            turns: (0..cores).map(|_| Mutex::new(())).collect(),
+        }
+    }
+
+    /// Whether a commit must call [`Indexes::commit`]. That begins with all shards held, or before a load has ended.
+    #[inline]
+    pub fn is_fed(&self) -> bool {
+        self.is_fed.load(Acquire)
+    }
+
+    /// The newest roster, which may not be applied yet.
+    pub fn roster(&self) -> Arc<Roster> {
+        self.queue.lock().roster.clone()
+    }
+
+    /// The ticket of the last event. A version with this ticket has every change that was committed so far.
+    pub fn last_ticket(&self) -> u64 {
+        self.queue.lock().last_ticket
+    }
+
+    /// Whether a transaction waits for the indexes, so that the indexer should pause.
+    pub fn is_wanted(&self) -> bool {
+        self.urgent.load(Relaxed) > 0
+    }
+
+    /// A version with `ticket` or a later one. The caller applies a short queue itself.
+    pub fn version(&self, ticket: u64, memory: &Gauge) -> VersionOffer {
+        if let Some(version) = self.published.lock().as_ref().filter(|version| version.ticket >= ticket) {
+            return VersionOffer::Now(version.clone());
+        }
+        let weight = Knob::IndexStep.or(STEP_WEIGHT);
+        if let Some(mut applied) = self.applied.try_lock().filter(|_| self.backlog.queued_bytes() <= weight) {
+            self.apply(&mut applied, weight, memory);
+            if applied.is_whole() && applied.ticket >= ticket {
+                return VersionOffer::Now(self.publish(&applied));
+            }
+        }
+        let (sender, version) = oneshot::channel();
+        self.queue.lock().readers.push((ticket, sender));
+        self.work.notify_one();
+        VersionOffer::Later(version)
+    }
+
+    /// A version with all queued events, also those of a transaction that has not ended. All shards are held.
+    pub fn version_in_hold(&self, memory: &Gauge) -> Arc<Version> {
+        self.urgent.fetch_add(1, Relaxed);
+        let mut applied = self.applied.lock();
+        self.urgent.fetch_sub(1, Relaxed);
+        self.apply(&mut applied, usize::MAX, memory);
+        Arc::new(applied.version())
+    }
+
+    /// One step of the indexer. Returns whether more is due.
+    pub fn step(&self, memory: &Gauge) -> bool {
+        let mut applied = self.applied.lock();
+        let has_events = self.apply(&mut applied, Knob::IndexStep.or(STEP_WEIGHT), memory);
+        if applied.needs_upkeep() {
+            self.published.lock().take();
+            let linked = applied.keep_up(has_events && !self.backlog.awaits_links());
+            self.backlog.note_linked(linked);
+            self.note_sizes(&applied, memory);
+        }
+        let (is_due, dropped) = (has_events || applied.needs_upkeep(), applied.take_dropped());
+        drop(applied);
+        // Freeing a large index takes long, so the lock is released first.
+        drop(dropped);
+        is_due
+    }
+
+    /// Applies events of about `weight`, and serves the readers that wait for them. Returns whether events are left.
+    fn apply(&self, applied: &mut Applied, mut weight: usize, memory: &Gauge) -> bool {
+        // Half a change would give wrong answers for good.
+        let _guard = AbortOnUnwind::new();
+        let mut has_served = false;
+        while weight > 0 && self.load_event(applied) {
+            self.published.lock().take();
+            self.backlog.note_applied(applied.advance(&mut weight));
+            // Each version that a query holds makes later changes copy, so a step hands out few.
+            has_served = has_served || self.serve_readers(applied);
+        }
+        self.serve_readers(applied);
+        self.note_sizes(applied, memory);
+        weight == 0
+    }
+
+    /// Gives `applied` the next event, unless it is in the middle of one. Returns false if there is none.
+    fn load_event(&self, applied: &mut Applied) -> bool {
+        applied.has_event() || self.queue.lock().pop().map(|event| applied.begin(event)).is_some()
+    }
+
+    fn serve_readers(&self, applied: &Applied) -> bool {
+        if !applied.is_whole() {
+            return false;
+        }
+        let due: Vec<_> = self.queue.lock().readers.extract_if(.., |(ticket, _)| *ticket <= applied.ticket).collect();
+        if due.is_empty() {
+            return false;
+        }
+        let version = self.publish(applied);
+        // The receiver is gone if its query has ended.
+        due.into_iter().for_each(|(_, reader)| drop(reader.send(version.clone())));
+        true
+    }
+
+    fn publish(&self, applied: &Applied) -> Arc<Version> {
+        self.published.lock().get_or_insert_with(|| Arc::new(applied.version())).clone()
+    }
+
+    fn note_sizes(&self, applied: &Applied, memory: &Gauge) {
+        memory.publish_indexes(applied.bytes);
+        self.backlog.note_step(applied.ticket, applied.pending_vectors);
+    }
+
+    /// Queues an event, and returns its ticket. Only the last event of a commit is `whole`, and so makes a version.
+    fn push(&self, queue: &mut Queue, event: Event, position: u64, is_whole: bool) -> u64 {
+        self.backlog.note_queued(event.weight());
+        let ticket = queue.push(event, position, is_whole);
+        self.is_open.store(!is_whole, Relaxed);
+        if self.is_idle.load(Relaxed) {
+            self.work.notify_one();
+        }
+        ticket
+    }
+
+    /// Whether a step would do anything.
+    pub fn has_work(&self) -> bool {
+        let queue = self.queue.lock();
+        let has_events = queue.has_events() || (!queue.readers.is_empty() && !queue.is_open);
+        drop(queue);
+        // A query may have applied events itself, and left the rest of one, or upkeep.
+        let applied = self.applied.lock();
+        has_events || applied.has_event() || applied.needs_upkeep() || applied.has_dropped()
+    }
+}

@@ -1,0 +1,221 @@
+//! The indexes that exist at one moment, and the keys that each covers.
+
+use super::document::WantedFields;
+use super::stored::{encode_catalog, fingerprint_of};
+use simurgh_kernel::sync::Notify;
+use simurgh_kernel::time;
+use simurgh_search::{Catalog, Definition};
+use simurgh_storage::feed::Coverage;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use std::sync::{Arc, OnceLock};
+
+/// One index from a build to the next. FT.ALTER, SWAPDB and a full sync each begin a new life.
+#[derive(Debug)]
+pub struct Life {
+    /// SKIPINITIALSCAN: it has only the keys that change from now on.
+    pub(super) begins_built: bool,
+    awaits_walk: AtomicBool,
+    is_walked: AtomicBool,
+    has_ended: AtomicBool,
+    /// Either of the last two has become true.
+    news: Notify,
+    /// The slots of the keyspace that its build has passed.
+    pub walked_slots: AtomicUsize,
+    uses: AtomicU64,
+    used_at_ns: AtomicU64,
+}
+
+impl Life {
+    fn new(begins_built: bool, before: Option<&Self>) -> Arc<Self> {
+        Arc::new(Self {
+            begins_built,
+            awaits_walk: AtomicBool::new(!begins_built),
+            is_walked: AtomicBool::new(begins_built),
+            has_ended: AtomicBool::new(false),
+            news: Notify::new(),
+            walked_slots: AtomicUsize::new(0),
+            uses: AtomicU64::new(before.map_or(0, Self::uses)),
+            used_at_ns: AtomicU64::new(time::monotonic_ns()),
+        })
+    }
+
+    /// Returns true for the one caller that is to build the index.
+    pub fn claim_walk(&self) -> bool {
+        self.awaits_walk.swap(false, Relaxed)
+    }
+
+    /// The end of its build is in the queue.
+    pub(super) fn note_walked(&self) {
+        self.is_walked.store(true, Release);
+        self.news.notify_waiters();
+    }
+
+    pub fn is_walked(&self) -> bool {
+        self.is_walked.load(Acquire)
+    }
+
+    /// Waits until its build has passed all keys, or it has ended.
+    pub async fn walked(&self) {
+        let news = self.news.notified();
+        if !self.is_walked() && !self.has_ended() {
+            news.await;
+        }
+    }
+
+    /// Whether the index is dropped or is being built anew. The feed then says nothing about its versions.
+    pub fn has_ended(&self) -> bool {
+        self.has_ended.load(Acquire)
+    }
+
+    pub fn note_use(&self) {
+        self.uses.fetch_add(1, Relaxed);
+        self.renew();
+    }
+
+    /// Begins its idle time anew.
+    pub fn renew(&self) {
+        self.used_at_ns.store(time::monotonic_ns(), Relaxed);
+    }
+
+    pub fn uses(&self) -> u64 {
+        self.uses.load(Relaxed)
+    }
+
+    pub fn idle_ns(&self) -> u64 {
+        time::monotonic_ns().saturating_sub(self.used_at_ns.load(Relaxed))
+    }
+}
+
+/// An index of a roster.
+#[derive(Clone, Debug)]
+pub struct Member {
+    pub definition: Arc<Definition>,
+    pub life: Arc<Life>,
+}
+
+/// Which indexes of the old roster go on in a new one.
+#[derive(Clone, Copy)]
+pub(super) enum Renewal<'a> {
+    /// Those whose definition is the same.
+    Changed,
+    /// None, because the keys are others.
+    All,
+    /// All but those that cover this key, which could not be read.
+    Covering(&'a [u8]),
+}
+
+/// What the indexes that cover a key read of it.
+#[derive(Clone, Debug)]
+pub(super) struct KeyReader {
+    pub fields: WantedFields,
+    /// Whether one of them has an HNSW field.
+    pub has_graph: bool,
+}
+
+impl KeyReader {
+    fn of<'a>(definitions: impl Iterator<Item = &'a Definition> + Clone) -> Self {
+        Self {
+            has_graph: definitions.clone().any(Definition::has_graph),
+            fields: WantedFields::of_indexes(definitions),
+        }
+    }
+}
+
+/// A catalog with the life of each index.
+#[derive(Debug, Default)]
+pub struct Roster {
+    pub catalog: Catalog,
+    /// In the order of their names.
+    pub members: Vec<Member>,
+    /// One for each member.
+    readers: Vec<KeyReader>,
+    /// The places in `members` for each prefix.
+    by_prefix: BTreeMap<Box<[u8]>, Vec<usize>>,
+    prefix_lengths: BTreeSet<usize>,
+    fingerprint: OnceLock<u64>,
+}
+
+impl Roster {
+    /// The roster that follows this one. The lives that it does not take over end.
+    pub(super) fn succeed(&self, catalog: Catalog, renewal: Renewal<'_>) -> Self {
+        let mut next = Self { catalog, ..Self::default() };
+        for definition in next.catalog.clone().definitions().cloned() {
+            next.add(self.member_for(definition, renewal));
+        }
+        for old in self.members.iter().filter(|old| next.place_of(old).is_none()) {
+            old.life.has_ended.store(true, Release);
+            old.life.news.notify_waiters();
+        }
+        next
+    }
+
+    fn member_for(&self, definition: Arc<Definition>, renewal: Renewal<'_>) -> Member {
+        let old = self.place_by_name(definition.name()).map(|place| &self.members[place]);
+        let goes_on = |old: &&Member| match renewal {
+            Renewal::Changed => old.definition == definition,
+            Renewal::All => false,
+            Renewal::Covering(key) => !definition.covers(key),
+        };
+        let skips_walk = matches!(renewal, Renewal::Changed) && old.is_none() && definition.skips_initial_scan();
+        let kept = old.filter(goes_on).map(|old| old.life.clone());
+        Member { life: kept.unwrap_or_else(|| Life::new(skips_walk, old.map(|old| &*old.life))), definition }
+    }
+
+    fn add(&mut self, member: Member) {
+        let prefixes: BTreeSet<&[u8]> = member.definition.prefixes().iter().map(Vec::as_slice).collect();
+        // A key must find an index once, so a prefix that begins with another one is left out.
+        let mut last_listed = None;
+        for prefix in prefixes {
+            if last_listed.is_none_or(|listed| !prefix.starts_with(listed)) {
+                self.by_prefix.entry(prefix.into()).or_default().push(self.members.len());
+                self.prefix_lengths.insert(prefix.len());
+                last_listed = Some(prefix);
+            }
+        }
+        self.readers.push(KeyReader::of([&*member.definition].into_iter()));
+        self.members.push(member);
+    }
+
+    /// Equal on two nodes that have the same catalog.
+    pub fn fingerprint(&self) -> u64 {
+        *self.fingerprint.get_or_init(|| fingerprint_of(&encode_catalog(&self.catalog)))
+    }
+
+    fn place_by_name(&self, name: &[u8]) -> Option<usize> {
+        self.members.binary_search_by(|member| member.definition.name().cmp(name)).ok()
+    }
+
+    /// The place of the index with this name or alias.
+    pub fn resolve(&self, name: &[u8]) -> Option<usize> {
+        self.place_by_name(self.catalog.resolve(name)?.name())
+    }
+
+    /// The place of another roster's member, if its life goes on in this one.
+    pub fn place_of(&self, member: &Member) -> Option<usize> {
+        self.place_by_name(member.definition.name())
+            .filter(|place| Arc::ptr_eq(&self.members[*place].life, &member.life))
+    }
+
+    /// The places of the indexes that have a prefix of `key`.
+    pub(super) fn covering(&self, key: &[u8]) -> impl Iterator<Item = usize> + Clone {
+        let lengths = self.prefix_lengths.range(..=key.len());
+        lengths.filter_map(|length| self.by_prefix.get(&key[..*length])).flatten().copied()
+    }
+
+    pub(super) fn reader_of(&self, key: &[u8]) -> Cow<'_, KeyReader> {
+        let mut places = self.covering(key);
+        match (places.next(), places.next()) {
+            (Some(only), None) => Cow::Borrowed(&self.readers[only]),
+            _ => Cow::Owned(KeyReader::of(self.covering(key).map(|place| &*self.members[place].definition))),
+        }
+    }
+}
+
+impl Coverage for Roster {
+    fn covers(&self, key: &[u8]) -> bool {
+        self.covering(key).next().is_some()
+    }
+}
