@@ -34,6 +34,7 @@ impl ClockedKeyspace {
             packing: config.packing.clone(),
             events: Class::of_letters(b""),
             filters: Default::default(),
+            series: Default::default(),
             trust: simurgh_storage::rdb::dump::Trust::default(),
         };
         let shards = Shard::all(&layout);

@@ -37,7 +37,7 @@ def pytest_collectstart(collector):
 def pytest_collection_modifyitems(items):
     tests = excluded()
     for item in items:
-        if item.path.name in ("test_bloom.py", "test_json.py"):
+        if item.path.name in ("test_bloom.py", "test_json.py", "test_timeseries.py"):
             item.add_marker("built_in")
         if item.path.name == "test_search.py":
             item.add_marker("built_in")

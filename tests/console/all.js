@@ -15,6 +15,7 @@ import "./cases/million.js";
 import "./cases/parsing.js";
 import "./cases/questions.js";
 import "./cases/scale.js";
+import "./cases/series.js";
 import "./cases/socket.js";
 import "./cases/terminal.js";
 import "./cases/views.js";

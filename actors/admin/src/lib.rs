@@ -35,6 +35,7 @@ pub mod script;
 pub mod scripting;
 pub mod search;
 pub mod sentinel;
+pub mod series;
 pub mod shutdown;
 pub mod slowlog;
 pub mod sync;

@@ -44,6 +44,7 @@ pub(super) const BUILT_IN: &[BuiltInModule] = &[
     BuiltInModule { name: "bf", version: 20802 },
     BuiltInModule { name: "ReJSON", version: 80200 },
     BuiltInModule { name: "search", version: 80200 },
+    BuiltInModule { name: "timeseries", version: 80200 },
     BuiltInModule { name: "vectorset", version: 1 },
 ];
 

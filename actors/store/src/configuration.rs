@@ -52,6 +52,7 @@ impl Live {
             packing: config.packing.clone(),
             events: Class::of_letters(&config.notify_keyspace_events),
             filters: settings.filter_defaults(),
+            series: simurgh_storage::series::defaults(&settings),
             trust: Trust { any_sum: debugged.any_sum, any_version: config.rdb_any_version },
         };
         // Another node has accepted these commands, whatever `proto-max-bulk-len` is here.

@@ -212,6 +212,11 @@ impl AclUser {
         self.selectors().any(|selector| selector.allows_index(command, prefixes, needed))
     }
 
+    /// Whether a command without keys, such as TS.MGET, may show a key that it has found.
+    pub fn allows_found_key(&self, request: &AclRequest<'_>, key: &[u8]) -> bool {
+        self.selectors().any(|selector| selector.allows_key(key, KeyRights::READ) && selector.check(request).is_ok())
+    }
+
     fn selectors(&self) -> impl Iterator<Item = &AclSelector> {
         std::iter::once(&self.first).chain(&self.others)
     }

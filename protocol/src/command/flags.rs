@@ -52,7 +52,7 @@ bitflags! {
 bitflags! {
     /// How this server runs a command. `COMMAND INFO` does not show these.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-    pub struct CommandTraits: u16 {
+    pub struct CommandTraits: u32 {
         /// Runs at once between MULTI and EXEC, instead of being queued.
         const RUNS_IN_MULTI = 1;
         /// Starts a script or a function.
@@ -86,6 +86,8 @@ bitflags! {
         const REPORTS_FIGURES = 1 << 14;
         /// Shows the libraries of functions, which a member must have in step like its keys.
         const REVEALS_FUNCTIONS = 1 << 15;
+        /// May use keys that it does not name: those that the rules of a time series link with its own.
+        const REACHES_PARTNERS = 1 << 16;
         /// A command with any of these traits runs in a fiber.
         const SUSPENDING = Self::RUNS_SCRIPT.bits() | Self::AWAITS_PEER.bits();
     }

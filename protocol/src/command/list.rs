@@ -38,6 +38,7 @@ fn module_of(spec: &CommandSpec) -> Option<&'static str> {
     match spec.docs.group {
         "json" => Some("ReJSON"),
         "search" | "suggestion" => Some("search"),
+        "timeseries" => Some("timeseries"),
         "vectorset" => Some("vectorset"),
         _ => None,
     }

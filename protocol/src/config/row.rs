@@ -166,6 +166,12 @@ pub enum TextRule {
     HostName,
     /// A number above 0 and below 1.
     Rate,
+    /// A finite number that is not negative.
+    Distance,
+    /// A multiple of 8 from 48 to 1048576.
+    ChunkBytes,
+    /// Nothing, for a feature that is not built.
+    Empty,
 }
 
 /// The least and the largest value, both included.

@@ -719,6 +719,23 @@ rows! {
     /// With so many layers, a cuckoo filter takes no more items.
     CfMaxExpansions => integer("cf-max-expansions", "32", Bounds::new(1, 65_536));
 
+    // Redis's module `timeseries`.
+
+    /// The retention of a new time series, in milliseconds. With 0 it keeps all samples.
+    TsRetentionPolicy => integer("ts-retention-policy", "0", Bounds::new(0, i64::MAX));
+    /// What a new time series does with a second sample at the same time.
+    TsDuplicatePolicy => choice("ts-duplicate-policy", "block", &["block", "first", "last", "min", "max", "sum"]);
+    /// The most bytes in a chunk of a new time series: a multiple of 8 from 48 to 1048576.
+    TsChunkSizeBytes => special("ts-chunk-size-bytes", "4096", ConfigKind::Text(TextRule::ChunkBytes));
+    /// How a new time series holds its samples.
+    TsEncoding => choice("ts-encoding", "compressed", &["compressed", "uncompressed"]);
+    /// The first argument of IGNORE for a new time series.
+    TsIgnoreMaxTimeDiff => integer("ts-ignore-max-time-diff", "0", Bounds::new(0, i64::MAX));
+    /// The second argument of IGNORE for a new time series.
+    TsIgnoreMaxValDiff => special("ts-ignore-max-val-diff", "0", ConfigKind::Text(TextRule::Distance));
+    /// Redis's rules for every new time series. They are not supported, so this must be empty. Use TS.CREATERULE.
+    TsCompactionPolicy => special("ts-compaction-policy", "", ConfigKind::Text(TextRule::Empty));
+
     // TLS.
 
     /// The TLS port; 0 listens on none.

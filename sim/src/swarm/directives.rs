@@ -66,6 +66,8 @@ const VALUES: &[(&str, &[&str])] = &[
     ("maxmemory", &["15kb", "25kb", "40kb", "60kb"]),
     ("maxmemory-clients", &["0", "200kb", "1mb"]),
     ("bf-error-rate", &["0.1", "0.001"]),
+    ("ts-retention-policy", &["0", "120"]),
+    ("ts-duplicate-policy", &["last", "sum"]),
     ("plugin-fuel", &["100000", "4000000"]),
     ("script-max-memory", &["16mb", "1gb"]),
     ("simurgh-advertised-version", &["7.2.4"]),

@@ -14,7 +14,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::access::{AccessPolicy, lfu_of_frequency, lru_of_idle};
 use simurgh_values::collection::Collection;
-use simurgh_values::entry::LENGTH_MAX;
+use simurgh_values::entry::{Entry, LENGTH_MAX};
 use simurgh_values::hash::Hash;
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::BTreeMap;
@@ -36,7 +36,9 @@ pub fn dump(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     };
     // A payload is rarely larger than the value in memory, so it is not moved while it grows.
     let mut payload = Vec::with_capacity(entry.memory());
-    write_payload(&mut payload, entry);
+    let copy = crate::series::copy_without_links(entry);
+    write_payload(&mut payload, copy.as_ref().map_or(entry, Entry::view));
+    copy.into_iter().for_each(Entry::free);
     cx.reply_owned(payload);
     Ok(())
 }

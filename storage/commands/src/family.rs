@@ -30,20 +30,32 @@ macro_rules! family_handlers {
 
 /// Runs a family's handler on the keyspace.
 pub fn run(cx: &mut Context<'_>, args: &Args<'_>, handler: FamilyHandler) -> Result<(), CommandError> {
-    let first = args.get(1).zip(cx.first_hash).map(|(bytes, hash)| Key { bytes, hash });
-    handler(&mut Adapter { cx, first }, args)
+    handler(&mut Adapter::new(cx, args), args)
 }
 
-struct Adapter<'r, 'c> {
-    cx: &'r mut Context<'c>,
-    /// Argument 1, if its hash is known already.
-    first: Option<Key<'r>>,
+pub(crate) struct Adapter<'r, 'c> {
+    pub cx: &'r mut Context<'c>,
+    /// Argument 1, whose hash may be known already.
+    first: Option<&'r [u8]>,
 }
 
-impl Adapter<'_, '_> {
-    fn key<'k>(&self, bytes: &'k [u8]) -> Key<'k> {
-        match &self.first {
-            Some(first) if std::ptr::eq(first.bytes, bytes) => Key { bytes, hash: first.hash },
+impl<'r, 'c> Adapter<'r, 'c> {
+    pub fn new(cx: &'r mut Context<'c>, args: &Args<'r>) -> Self {
+        Self { cx, first: args.get(1) }
+    }
+
+    /// For a command that does not name its keys.
+    pub fn without_key(cx: &'r mut Context<'c>) -> Self {
+        Self { cx, first: None }
+    }
+
+    pub fn first_key(&self) -> Option<Key<'r>> {
+        self.first.map(|bytes| self.key(bytes))
+    }
+
+    pub fn key<'k>(&self, bytes: &'k [u8]) -> Key<'k> {
+        match self.first.zip(self.cx.first_hash) {
+            Some((first, hash)) if std::ptr::eq(first, bytes) => Key { bytes, hash },
             Some(_) | None => self.cx.key(bytes),
         }
     }

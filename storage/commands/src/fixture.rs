@@ -62,6 +62,7 @@ impl Fixture {
                 packing: simurgh_protocol::config::ConfigValues::default().config().packing,
                 events: Class::NONE,
                 filters: Default::default(),
+                series: Default::default(),
                 trust: simurgh_formats::rdb::dump::Trust::default(),
             },
             random: Random::new(7),

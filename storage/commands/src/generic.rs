@@ -4,9 +4,13 @@
 //! it back under the other key. That copies a string's bytes, but only a collection's pointer.
 
 use crate::context::Context;
+use crate::family::Adapter;
+use crate::series::with_series;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_series::Series;
+use simurgh_series::links::Links;
 use simurgh_values::entry::Entry;
 use simurgh_values::primitives::key_hash::Key;
 
@@ -84,10 +88,15 @@ fn rename_to(cx: &mut Context<'_>, args: &Args<'_>, replace: bool) -> Result<boo
     if from.bytes == to.bytes || !replace && cx.touch(&to) {
         return Ok(false);
     }
+    let has_links = cx.peek(&from).and_then(|entry| with_series(entry, Series::has_links)) == Some(true);
+    let links = has_links.then(|| Links::of(&mut Adapter::new(cx, args), from.bytes)).transpose()?;
     let entry = cx.take(&from).ok_or(CommandError::NoSuchKey)?;
     cx.changed(&from);
     let new_type = entry.view().type_name();
     let old_type = cx.put(&to, entry.under(to.bytes));
+    if let Some(links) = links {
+        links.follow_rename(&mut Adapter::new(cx, args), from.bytes, to.bytes)?;
+    }
     cx.notify(Class::GENERIC, "rename_from", &from);
     cx.notify(Class::GENERIC, "rename_to", &to);
     cx.notify_overwritten(&to, old_type, new_type);

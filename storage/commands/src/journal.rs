@@ -94,6 +94,7 @@ pub fn replay_journal(value: Value, parts: &[Bytes], packing: &Packing, hasher: 
         packing: packing.clone(),
         events: Class::NONE,
         filters: Default::default(),
+        series: Default::default(),
         trust: Trust::default(),
     };
     let mut scratch = Scratch { shards: Shard::all(&layout), layout, settings };

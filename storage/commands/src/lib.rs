@@ -27,6 +27,7 @@ mod pick;
 pub mod plugin;
 pub mod residence;
 pub mod scan;
+pub mod series;
 pub mod set;
 mod sketches;
 pub mod sort;

@@ -37,6 +37,8 @@ pub enum KeyDamage {
     StaleExpiry,
     #[error("does not know which of its fields expires first")]
     WrongNextField,
+    #[error("has other labels than the index says")]
+    UnindexedLabels,
 }
 
 /// A figure that is kept up to date with each change.
@@ -54,6 +56,8 @@ pub enum Figure {
     FieldExpiries,
     /// The index of streams with producers or released entries.
     NewestStreams,
+    /// The index of the labels of time series.
+    Labels,
     /// The bytes in use.
     Bytes,
     /// The histograms of value sizes.
@@ -217,6 +221,9 @@ impl<'a> Recount<'a> {
         if let Some(collection) = entry.collection() {
             self.count_collection(key.hash, &collection)?;
         }
+        if !database.has_indexed(entry) {
+            return Err(KeyDamage::UnindexedLabels);
+        }
         if let Some(sizes) = &database.prefix_sizes {
             sizes.recount(slot, entry, &mut self.prefix_bytes);
         }
@@ -255,7 +262,9 @@ impl<'a> Recount<'a> {
     fn compare(&self) -> Result<(), AuditError> {
         let database = self.database;
         self.require(self.keys == database.len, Figure::Keys)?;
-        self.require(self.bytes == database.bytes, Figure::Bytes)?;
+        self.require(database.has_sound_label_index(self.hasher), Figure::Labels)?;
+        let label_bytes = database.labels.as_ref().map_or(0, |index| index.bytes());
+        self.require(self.bytes + label_bytes == database.bytes, Figure::Bytes)?;
         self.compare_expiries()?;
         self.compare_index(&database.field_expiries, &self.field_expiries, Figure::FieldExpiries)?;
         self.require(database.newest_streams == self.newest_streams, Figure::NewestStreams)?;

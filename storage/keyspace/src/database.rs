@@ -76,6 +76,8 @@ pub struct Database {
     pub cold: Option<Box<ColdKeys>>,
     /// `None` unless this is database 0 of a node with indexes.
     pub(crate) feed: Option<Box<Feed>>,
+    /// `None` while no time series has labels.
+    pub(crate) labels: Option<Box<simurgh_series::LabelIndex>>,
 }
 
 impl std::fmt::Debug for Database {
@@ -260,6 +262,8 @@ impl Database {
     pub fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
         if let Some(cold) = &mut self.cold {
             cold.note_insertion(key, entry.view());
+            // A cold series may be overwritten without a read.
+            self.unindex_labels(key.bytes);
         }
         if let Some(feed) = &mut self.feed {
             feed.note_insertion(key, self.cold.is_some());
@@ -277,6 +281,7 @@ impl Database {
         self.recount(None, bin_of(entry.view()));
         if let Some(collection) = entry.view().collection() {
             self.index_collection(&collection, key.hash);
+            self.index_labels(&collection, key.bytes);
         }
         let table = self.tables.get_mut(slot);
         let before = table.bytes();

@@ -9,6 +9,7 @@ use crate::blocking::{BlockRequest, ReadyKey};
 use crate::cold::LoadError;
 use crate::feed::Upheaval;
 use crate::notify::{Class, KeyspaceEvent};
+use simurgh_protocol::ShardSet;
 use simurgh_protocol::config::LazyFree;
 use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::shared_bytes::{RequestBuffer, SharedBytes};
@@ -103,6 +104,8 @@ pub struct Effects {
     pub request: RequestBuffer,
     /// A command of a file or of a primary could not load a key. The caller must not go on.
     pub failed_load: Option<Box<LoadError>>,
+    /// The command has failed before its first change, because it needs these shards too. The caller takes this, and runs it again.
+    pub lacking: Option<Box<ShardSet>>,
     /// While a command changes a large value of a storage engine: the words of its records.
     pub captured: Option<Vec<Vec<Vec<u8>>>>,
     /// What has happened to database 0 as a whole. The node's indexes take it.

@@ -20,6 +20,7 @@ pub mod fixture;
 pub mod hidden;
 mod key_map;
 pub mod key_sizes;
+mod labels;
 pub mod notify;
 pub mod occupied;
 mod prefix_sizes;

@@ -183,10 +183,16 @@ impl<'a> Occupied<'a> {
         request: &RequestBuffer,
     ) -> Option<Collection> {
         let is_collection = self.view().encoding() == Encoding::Collection;
-        let collection = if is_collection { self.take_collection() } else { None };
+        let collection = if is_collection { self.take_replaced_collection() } else { None };
         self.replace(value, encoding, expires_at, request);
         self.set_access(access);
         collection
+    }
+
+    fn take_replaced_collection(&mut self) -> Option<Collection> {
+        // SAFETY: the place is current, and the index of labels refers to no table.
+        self.database.unindex_labels(unsafe { self.place.view() }.key());
+        self.take_collection()
     }
 
     /// Grows a value that is bytes to `length` (zeros behind) and gives its bytes to `with`.
@@ -275,6 +281,7 @@ impl<'a> Occupied<'a> {
         }
         if let Some(collection) = entry.view().collection() {
             database.unindex_collection(&collection, hash);
+            database.unindex_labels(entry.view().key());
         }
         entry
     }

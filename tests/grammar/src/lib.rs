@@ -23,6 +23,7 @@ mod listening;
 pub mod random;
 mod scope;
 mod script;
+mod series;
 mod set;
 mod sketches;
 mod sorted_set;
@@ -194,7 +195,8 @@ const GROUPS_88: &[(u64, Make)] = &[
 ];
 
 /// The same for the dialect of Redis with its other modules.
-const GROUPS_STACK: &[(u64, Make)] = &[(5, |rules| (rules.basic(), Compare::Bytes)), (60, CommandGenerator::json)];
+const GROUPS_STACK: &[(u64, Make)] =
+    &[(5, |rules| (rules.basic(), Compare::Bytes)), (60, CommandGenerator::json), (40, CommandGenerator::series)];
 
 impl CommandGenerator {
     fn new(random: TestRandom, dialect: Dialect, swarm: Option<SwarmScope>) -> Self {

@@ -18,6 +18,7 @@ pub(crate) enum KeyKind {
     Stream,
     VectorSet,
     Json,
+    Series,
     Sketch(SketchKind),
 }
 

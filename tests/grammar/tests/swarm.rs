@@ -29,6 +29,7 @@ const GROUPS: &[&str] = &[
     "tdigest",
     "vectorset",
     "json",
+    "timeseries",
 ];
 
 /// Rows of those groups that the simulator sends by itself, with the reason.

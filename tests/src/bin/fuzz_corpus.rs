@@ -33,7 +33,7 @@ fn main() -> Result<()> {
             count += logs(&server, &format!("{name}-{index}"), &folder)?;
         }
     }
-    count += sketches(&folder)? + vector_sets(&folder)? + documents(&folder)?;
+    count += sketches(&folder)? + vector_sets(&folder)? + documents(&folder)? + series(&folder)?;
     println!("{count} files");
     if count == 0 { bail!("no server is installed") } else { Ok(()) }
 }
@@ -124,6 +124,22 @@ fn documents(folder: &Path) -> Result<usize> {
     ask(&mut client, &["JSON.SET", "key", "$", TEXT])?;
     let RespValue::Bulk(payload) = ask(&mut client, &["DUMP", "key"])? else { bail!("DUMP gives a string") };
     Ok(count + write(folder, "json_restore", "ours", &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?)
+}
+
+/// A filter, and a time series in each encoding.
+fn series(folder: &Path) -> Result<usize> {
+    let mut count = write(folder, "series_filter", "ours", b"a=(x,y) b!=x c=")?;
+    let server = Server::start(&Program::Ours, &[])?;
+    let mut client = TestClient::connect(server.address)?;
+    for key in ["compressed", "uncompressed"] {
+        ask(&mut client, &["TS.CREATE", key, "ENCODING", key, "CHUNK_SIZE", "48", "LABELS", "a", "x"])?;
+        for number in 0..12 {
+            ask(&mut client, &["TS.ADD", key, &(number * number).to_string(), &format!("1.{number}")])?;
+        }
+        let RespValue::Bulk(payload) = ask(&mut client, &["DUMP", key])? else { bail!("DUMP gives a string") };
+        count += write(folder, "series_restore", key, &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?;
+    }
+    Ok(count)
 }
 
 /// The end of each file of the log: there is the structure of records and seals.

@@ -7,6 +7,7 @@ mod local;
 mod mishaps;
 mod rebalance;
 mod redirects;
+mod series;
 mod serving;
 mod stale;
 mod status_and_restart;

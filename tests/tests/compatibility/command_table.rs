@@ -185,7 +185,7 @@ fn the_built_in_modules_have_the_commands_of_redis() {
         items(&list).iter().map(text).collect::<BTreeSet<_>>()
     };
     let (ours, mut of_modules) = (start(&[]), BTreeSet::new());
-    for (module, oracle) in [("bf", "redis-bloom-2.8"), ("ReJSON", "redis-stack")] {
+    for (module, oracle) in [("bf", "redis-bloom-2.8"), ("ReJSON", "redis-stack"), ("timeseries", "redis-stack")] {
         assert_eq!(names(&ours, module), names(&start_program(oracle, &[]), module));
         of_modules.extend(names(&ours, module));
     }

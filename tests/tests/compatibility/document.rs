@@ -105,7 +105,7 @@ fn command_tables(out: &mut String, groups: &[DocumentedGroup]) {
     let have: usize = groups.iter().map(|group| group.commands.iter().filter(count).count()).sum();
     let _ = write!(
         out,
-        "## Commands\n\n{have} of the {total} commands in the cores of Redis 8.10 and Valkey 9.1 and in Redis's [sketches](sketches.md) and [JSON](json.md) are built.\nThe last column names where a command comes from, if not from Redis 8.2 and Valkey 9.1 both.\n\n"
+        "## Commands\n\n{have} of the {total} commands in the cores of Redis 8.10 and Valkey 9.1 and in Redis's [sketches](sketches.md), [JSON](json.md) and [time series](time-series.md) are built.\nThe last column names where a command comes from, if not from Redis 8.2 and Valkey 9.1 both.\n\n"
     );
     let (mut whole, mut absent) = (Vec::new(), Vec::new());
     for group in groups {

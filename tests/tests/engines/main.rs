@@ -12,5 +12,6 @@ mod memory;
 mod overwrites;
 mod pages;
 mod replication;
+mod series;
 mod space;
 mod vectors;

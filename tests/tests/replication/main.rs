@@ -26,6 +26,7 @@ mod redirect;
 mod replica;
 mod restarts;
 mod sentinel;
+mod series;
 mod sketches;
 mod streams;
 mod switchover;

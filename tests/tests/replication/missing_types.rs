@@ -1,6 +1,6 @@
-//! Keys of a type that this server lacks, in files and in a primary's stream. Time series are such a type.
+//! Keys of a type that this server lacks, in files and in a primary's stream.
 //!
-//! Redis without modules takes `TS.ADD` as another name for RPUSH, and a stored vector set gets their id.
+//! The type is invented. A stored vector set gets its id, and Redis passes its payload on if RPUSH has the name RESTORE.
 
 use crate::group::Peer;
 use crate::replica::serve_once;
@@ -8,23 +8,28 @@ use simurgh_tests::kit::{assert_has, connect, failing_tool, start, wait_until};
 use simurgh_tests::server::{Program, Server};
 use std::net::TcpListener;
 
-const RENAME: &str = "--rename-command RPUSH TS.ADD";
-const ADD: &str = "TS.ADD series 1 1";
-const REFUSAL: &str = "the key 'series' has the type time series (TSDB-TYPE)";
+const RENAME: &str = "--rename-command RESTORE UNUSED --rename-command RPUSH RESTORE";
+/// The id of the type `AAAAAAAAA`.
+const INVENTED: [u8; 8] = [0; 8];
+const REFUSAL: &str = "the key 'odd' has the type AAAAAAAAA";
 
-/// Saves the keys `before`, `series` and `after`, and returns the file.
-fn save_series(redis: &mut Peer) -> Vec<u8> {
+/// Saves the keys `before`, `odd` and `after`, and returns the file.
+fn save_odd_key(redis: &mut Peer) -> Vec<u8> {
     const VECTOR_SET: [u8; 8] = 0xbde7_2da2_bb1e_b400_u64.to_be_bytes();
-    const TIME_SERIES: [u8; 8] = 0x4d20_c1f9_360f_1008_u64.to_be_bytes();
-    for request in ["SET before 1", "VADD series VALUES 1 1 a", "SET after 2", "SAVE"] {
+    for request in ["SET before 1", "VADD odd VALUES 1 1 a", "SET after 2", "SAVE"] {
         redis.ask(request);
     }
     let path = redis.server.folder().join("dump.rdb");
     let mut file = std::fs::read(&path).unwrap();
     let id = file.windows(8).position(|bytes| bytes == VECTOR_SET).expect("the file has the set");
-    file[id..id + 8].copy_from_slice(&TIME_SERIES);
+    file[id..id + 8].copy_from_slice(&INVENTED);
     std::fs::write(path, &file).unwrap();
     file
+}
+
+fn restore_odd_key(redis: &mut Peer) {
+    let payload = [&b"\x07\x81"[..], &INVENTED].concat();
+    redis.client.ask(&[&b"RESTORE"[..], b"odd", b"0", &payload]).unwrap();
 }
 
 fn start_for_snapshot() -> Peer {
@@ -41,16 +46,16 @@ fn assert_refused_until_skipped(mut theirs: Peer, appendonly: &str) {
     assert_has(&refusal, "skip-missing-types yes");
 
     let ours = start(&[&options[..], &["--skip-missing-types", "yes"]].concat());
-    simurgh_tests::kit::wait_for_reply(&mut connect(&ours), "MGET before after series", "1 2 Nil");
-    assert_has(&ours.log(), "Left out the key 'series' of database 0");
+    simurgh_tests::kit::wait_for_reply(&mut connect(&ours), "MGET before after odd", "1 2 Nil");
+    assert_has(&ours.log(), "Left out the key 'odd' of database 0");
 }
 
 #[test]
 fn a_snapshot_is_refused_with_the_key_and_loads_without_it_on_request() {
     let mut theirs = start_for_snapshot();
-    save_series(&mut theirs);
+    save_odd_key(&mut theirs);
     let report = failing_tool(&["check-rdb", &theirs.server.folder().join("dump.rdb").to_string_lossy()]);
-    for part in [REFUSAL, "at byte ", "time series (TSDB-TYPE): 1"] {
+    for part in [REFUSAL, "at byte ", "AAAAAAAAA: 1"] {
         assert_has(&report, part);
     }
     assert_refused_until_skipped(theirs, "no");
@@ -60,9 +65,9 @@ fn a_snapshot_is_refused_with_the_key_and_loads_without_it_on_request() {
 fn a_log_is_refused_with_the_key_and_loads_without_it_on_request() {
     // With `everysec`, Redis may answer before it writes, and it is killed here.
     let mut theirs = Peer::of("redis-8.8", &format!("--appendonly yes --appendfsync always {RENAME}"));
-    for request in ["SET before 1", ADD, "SET after 2"] {
-        theirs.ask(request);
-    }
+    theirs.ask("SET before 1");
+    restore_odd_key(&mut theirs);
+    theirs.ask("SET after 2");
     assert_refused_until_skipped(theirs, "yes");
 }
 
@@ -70,7 +75,7 @@ fn a_log_is_refused_with_the_key_and_loads_without_it_on_request() {
 fn a_replica_stops_at_such_a_key_until_it_may_leave_it_out() {
     let mut primary = Peer::of("redis-8.8", RENAME);
     let mut replica = primary.replica("");
-    primary.ask(ADD);
+    restore_odd_key(&mut primary);
     primary.ask("SET after 1");
     wait_until("the replica says why it stops", || replica.server.log().contains(REFUSAL));
     assert_eq!([replica.ask("GET after"), replica.info("replica_dropped_writes")], ["Nil", "0"]);
@@ -82,7 +87,7 @@ fn a_replica_stops_at_such_a_key_until_it_may_leave_it_out() {
 
 #[test]
 fn a_full_sync_leaves_such_a_key_out_on_request() {
-    let snapshot = save_series(&mut start_for_snapshot());
+    let snapshot = save_odd_key(&mut start_for_snapshot());
     let (mut replica, listener) = (Peer::ours("--skip-missing-types yes"), TcpListener::bind("127.0.0.1:0").unwrap());
     replica.follow(listener.local_addr().unwrap().port());
     serve_once(&listener, &[format!("${}\r\n", snapshot.len()).as_bytes(), &snapshot].concat());

@@ -14,6 +14,11 @@ fn the_example_of_json_runs_as_it_is_written() {
     run_example("json.md");
 }
 
+#[test]
+fn the_example_of_time_series_runs_as_it_is_written() {
+    run_example("time-series.md");
+}
+
 /// Runs the first `console` block of a page in `docs/applications`. A line of output that ends in `...` gives only its beginning.
 fn run_example(page: &str) {
     let guide = std::fs::read_to_string(repository().join("docs/applications").join(page)).unwrap();

@@ -118,10 +118,13 @@ fn append_only_files_that_are_not_loaded_are_named() {
 
 #[test]
 fn a_refused_single_file_stays_where_the_old_server_finds_it() {
-    let mut server = prepared("ours", &[], &one_file("appendonly.aof", &records("SET a 1\nTS.ADD b 1 1")));
-    assert_says(&refusal(&mut server), &["appendonly.aof", "the key 'b' has the type time series"]);
+    // The payload has the id of an invented module's type.
+    let restore = b"*4\r\n$7\r\nRESTORE\r\n$1\r\nb\r\n$1\r\n0\r\n$10\r\n\x07\x81\0\0\0\0\0\0\0\0\r\n";
+    let log = [&records("SET a 1")[..], restore].concat();
+    let mut server = prepared("ours", &[], &one_file("appendonly.aof", &log));
+    assert_says(&refusal(&mut server), &["appendonly.aof", "the key 'b' has the type AAAAAAAAA"]);
     assert!(!Path::new(&at(&server, "appendonlydir")).exists());
-    assert_says(&failing_tool(&["check-aof", &at(&server, "appendonly.aof")]), &["the type time series"]);
+    assert_says(&failing_tool(&["check-aof", &at(&server, "appendonly.aof")]), &["the type AAAAAAAAA"]);
 }
 
 #[test]

@@ -140,6 +140,13 @@ impl Incoming {
         }
     }
 
+    /// The next request has done its work, and needs a hold only for its reply.
+    pub fn narrow_next(&mut self) {
+        if let Some(prepared) = self.requests.get_mut(self.next) {
+            prepared.placement = Placement::Shards(ShardSet::one(0));
+        }
+    }
+
     /// Assigns all shards to the requests that `is_wide` selects.
     pub fn widen(&mut self, layout: &Layout, is_wide: impl Fn(&Args<'_>) -> bool) {
         for at in self.next..self.requests.len() {

@@ -138,6 +138,11 @@ impl Transaction {
         self.needs_memory
     }
 
+    /// Lets EXEC hold more shards than its commands name.
+    pub(crate) fn widen(&mut self, more: ShardSet) {
+        self.shards |= more;
+    }
+
     /// The shards that the queued commands need.
     #[must_use]
     pub fn shards(&self) -> ShardSet {

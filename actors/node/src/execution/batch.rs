@@ -241,7 +241,9 @@ impl Client {
                 break;
             }
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
-                if self.script.attempt == ScriptAttempt::Repeated(Lack::Gate) {
+                if let Some(lacking) = self.effects.lacking.take() {
+                    incoming.widen_next(*lacking);
+                } else if self.script.attempt == ScriptAttempt::Repeated(Lack::Gate) {
                     incoming.widen_next(ShardSet::GATE);
                 } else if self.script.attempt.is_repeated() && self.pending.wait.is_none() {
                     self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);

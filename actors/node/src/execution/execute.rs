@@ -8,6 +8,7 @@ use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
 use crate::execution::long_command::execute_in_fiber;
+use crate::execution::partners::widens_transaction;
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
@@ -85,6 +86,7 @@ impl Client {
                 {
                     return false;
                 }
+                Ok(Command::EXEC) if widens_transaction(self, &args, shards) => return false,
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
@@ -134,10 +136,10 @@ impl Client {
         Some(admission)
     }
 
-    /// Whether the command has done nothing yet, and runs again behind a census or its deferred work.
+    /// Whether the command has done nothing yet, and runs again after a wait or with more shards.
     #[inline]
     fn runs_again(&self) -> bool {
-        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred))
+        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred | Wait::LabelQuery)) || self.effects.lacking.is_some()
     }
 
     /// Whether MULTI queues the command.
@@ -190,6 +192,10 @@ impl Client {
             }
         });
         if self.script.attempt.is_abandoned() || self.runs_again() {
+            assert!(self.effects.lacking.is_none() || self.batch.exec_length.is_none(), "EXEC holds all that it needs");
+            if self.effects.lacking.is_some() {
+                self.reply.truncate(mark);
+            }
             self.batch.commands -= 1;
         } else {
             let succeeded =

@@ -46,7 +46,7 @@ pub struct Residence<'a>(pub &'a Client);
 
 impl<'a> Residence<'a> {
     /// Calls `with` for the database, the key and the need of each key that a command will use. EXEC uses those of its transaction.
-    fn each_key<'k>(
+    pub(super) fn each_key<'k>(
         &self,
         command: Command,
         args: &Args<'k>,

@@ -101,6 +101,11 @@ impl<'a, S: Source<'a>> Run<S> {
                 let is_small = (raw.len() as u64) < self.large_request && cx.reply.len() < self.reply_end;
                 if !succeeded || !is_small || nanos >= self.slow_ns || cx.effects.concern_others() {
                     std::hint::cold_path();
+                    // The general path gets the command its other shards.
+                    if cx.effects.lacking.take().is_some() {
+                        cx.reply.truncate(reply_start);
+                        return None;
+                    }
                     return Some(Outcome { reply_start, succeeded });
                 }
                 tally.add(nanos);

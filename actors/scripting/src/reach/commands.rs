@@ -10,6 +10,16 @@ use simurgh_protocol::resp::{Args, Range};
 /// The reach of a call with these words, of which the last may stand for many.
 pub(super) fn reach(words: &[Value<'_>]) -> KeyReach {
     let Some(spec) = row(words) else { return KeyReach::Any };
+    let of_named_keys = reach_of_named(spec, words);
+    // In a cluster, the partners of a time series lie in its own slot.
+    if spec.traits.contains(CommandTraits::REACHES_PARTNERS) {
+        of_named_keys.max(KeyReach::Named)
+    } else {
+        of_named_keys
+    }
+}
+
+fn reach_of_named(spec: &CommandSpec, words: &[Value<'_>]) -> KeyReach {
     match spec.shards {
         // No shard keeps the messages of two scripts apart, so the gate must.
         ShardNeed::None if spec.traits.contains(CommandTraits::REPLICATED) => KeyReach::Any,

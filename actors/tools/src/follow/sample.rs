@@ -35,6 +35,7 @@ impl KeySample {
             b"array" => ("ARCOUNT", "ARSCAN 0 18446744073709551614 LIMIT 1000", None),
             // Redis has VRANGE only since 8.4.
             b"vectorset" => ("VCARD", "VDIM", None),
+            b"TSDB-TYPE" => ("TS.GET", "TS.RANGE - + COUNT 1000", None),
             b"set" => ("SCARD", "SMEMBERS", Some(1)),
             b"hash" => ("HLEN", "HGETALL", Some(2)),
             _ => return Ok(Self { kind, expires, size: Value::Null, elements: Vec::new(), document }),

@@ -63,6 +63,8 @@ pub struct HandlerSettings {
     pub events: Class,
     /// The defaults of new Bloom and cuckoo filters.
     pub filters: simurgh_protocol::config::FilterDefaults,
+    /// The defaults of new time series.
+    pub series: simurgh_series::Settings,
     /// The checks that RESTORE skips.
     pub trust: simurgh_formats::rdb::dump::Trust,
 }
@@ -385,7 +387,8 @@ impl<'a> Context<'a> {
 
     /// Stores an entry and returns the type of the value that it replaces. Watches are invalidated. The caller counts
     /// the change, since it may have done so at the entry's source.
-    pub(crate) fn put(&mut self, key: &Key<'_>, entry: Entry) -> Option<&'static str> {
+    pub(crate) fn put(&mut self, key: &Key<'_>, mut entry: Entry) -> Option<&'static str> {
+        crate::series::name_after_key(&mut entry);
         let old = self.database_of(key).occupied(key).map(Occupied::take);
         let old_type = old.as_ref().map(|old| old.view().type_name());
         if let Some(old) = old {

@@ -17,6 +17,7 @@ const COUNTS: u8 = b'c';
 const DUE: u8 = b'd';
 const GARBAGE: u8 = b'g';
 const HEAD: u8 = b'h';
+const LABELS: u8 = b'l';
 const PART: u8 = b'p';
 const SUMMARY: u8 = b's';
 const VALUE: u8 = b'v';
@@ -89,6 +90,14 @@ pub fn heads(space: u64, hashes: &RangeInclusive<u64>) -> KeyRange {
 /// The hash in a head's record key, and the key unless it is long.
 pub fn split_head(record_key: &[u8]) -> Option<(u64, &[u8])> {
     number_in(record_key.get(PREFIX_BYTES..)?)
+}
+
+pub fn labels(space: u64, key: &Key<'_>) -> Vec<u8> {
+    with_key(prefix(space, LABELS, &[key.hash]), key.bytes)
+}
+
+pub fn all_labels(space: u64) -> KeyRange {
+    KeyRange::prefix(&prefix(space, LABELS, &[]))
 }
 
 /// A part of a large value, or a piece of a page.

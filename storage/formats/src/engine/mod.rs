@@ -8,6 +8,7 @@
 //! | part | space, value id, number | a piece of a page or of a large value, or commands that have changed the latter since | `journal` |
 //! | garbage | space, value id, page | nothing. The page and all below it are dead | `keys` |
 //! | due | space, time, hash, key | a long key | `keys` |
+//! | labels | space, hash, key | the key and the labels of a time series | `labels` |
 //! | counts | space, group of slots | the numbers of keys | `counts` |
 //! | summary | space | the bytes of data, and the histogram of sizes | `counts` |
 
@@ -15,6 +16,7 @@ pub mod counts;
 pub mod head;
 pub mod journal;
 pub mod keys;
+pub mod labels;
 pub mod root;
 
 use simurgh_engines::Error;

@@ -10,15 +10,12 @@ use std::fmt;
 /// The longest part of a key that a message repeats.
 const SHOWN_BYTES: usize = 128;
 
-/// The names that people know the types of Redis's modules by.
-const KNOWN_AS: [(&str, &str); 1] = [("TSDB-TYPE", "time series")];
-
 /// A key whose type this server does not have.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MissingKey {
     /// The key, escaped and shortened for a message.
     pub key: String,
-    /// The type, such as `time series (TSDB-TYPE)`.
+    /// The type, as its module names it.
     pub type_name: String,
 }
 
@@ -29,29 +26,16 @@ impl MissingKey {
         if extension::has_module_name(module) {
             return Self::new(key, format!("{module} in encoding version {}", module.version()));
         }
-        Self::named(key, &module.to_string())
+        Self::new(key, module.to_string())
     }
 
     /// The key that a recorded command writes, if its type is missing here.
     #[must_use]
     pub fn of_command(args: &Args<'_>) -> Option<Self> {
-        let begins_with =
-            |prefix: &[u8]| args.at(0).get(..prefix.len()).is_some_and(|front| front.eq_ignore_ascii_case(prefix));
-        let key = args.get(1)?;
-        if begins_with(b"TS.") {
-            Some(Self::named(key, "TSDB-TYPE"))
-        } else if args.is(0, "RESTORE") || args.is(0, "RESTORE-ASKING") {
-            missing_module(args.get(3)?).map(|module| Self::of_module(key, module))
-        } else {
-            None
+        if !args.is(0, "RESTORE") && !args.is(0, "RESTORE-ASKING") {
+            return None;
         }
-    }
-
-    fn named(key: &[u8], module: &str) -> Self {
-        match KNOWN_AS.iter().find(|(name, _)| *name == module) {
-            Some((_, known_as)) => Self::new(key, format!("{known_as} ({module})")),
-            None => Self::new(key, module.to_owned()),
-        }
+        missing_module(args.get(3)?).map(|module| Self::of_module(args.at(1), module))
     }
 
     fn new(key: &[u8], type_name: String) -> Self {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
 use simurgh_formats::engine::head::{APART_BYTES_MIN, Head, KeyFacts, Parts, ValuePlace};
-use simurgh_formats::engine::{damaged, keys};
+use simurgh_formats::engine::{damaged, keys, labels};
 use simurgh_values::paged::StoredRoot;
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::btree_map::Entry;
@@ -63,14 +63,20 @@ impl<'a> CheckpointBatch<'a> {
         builder.finish()
     }
 
-    fn add(&mut self, EncodedChange { space, key, hash, before, after }: EncodedChange) -> Result<(), Error> {
+    fn add(&mut self, EncodedChange { space, key, hash, before, after, labels }: EncodedChange) -> Result<(), Error> {
         let key = Key { bytes: &key, hash };
+        let mut may_have_labels = matches!(before, Before::Stored | Before::Lost);
         let old = match before {
             Before::Absent | Before::Lost => None,
             Before::Text { facts, data_bytes } => Some((facts, data_bytes)),
             Before::Unread => return Err(Error::Io("the head of an overwritten key cannot be read".to_owned())),
-            Before::Stored => self.read_old(space, &key)?,
+            Before::Stored => self.read_old(space, &key, &mut may_have_labels)?,
         };
+        match labels {
+            Some(labels) => self.batch.put(keys::labels(space, &key), labels::encode(key.bytes, &labels)),
+            None if may_have_labels => self.batch.delete(keys::labels(space, &key)),
+            None => {}
+        }
         let was_there = !matches!(before, Before::Absent);
         let may_lie_apart = was_there && old.is_none_or(|(_, data_bytes)| data_bytes >= APART_BYTES_MIN);
         if may_lie_apart && after.as_ref().is_none_or(|new| new.apart.is_none()) {
@@ -92,12 +98,18 @@ impl<'a> CheckpointBatch<'a> {
     }
 
     /// Returns `None` if the head has been damaged since its key was loaded. That must not stop all checkpoints.
-    fn read_old(&mut self, space: u64, key: &Key<'_>) -> Result<Option<(KeyFacts, u64)>, Error> {
+    fn read_old(
+        &mut self,
+        space: u64,
+        key: &Key<'_>,
+        may_have_labels: &mut bool,
+    ) -> Result<Option<(KeyFacts, u64)>, Error> {
         let record = match stored_head(self.view, space, key) {
             Err(Error::Damaged(_)) => return Ok(None),
             found => found?.ok_or_else(wrong_counts)?,
         };
         let head = Head::decode(key.bytes, &record)?;
+        *may_have_labels = head.type_name == simurgh_series::SERIES.name;
         self.old_parts.extend(head.parts.map(|parts| (space, parts)));
         if let ValuePlace::Pages(_) = head.place {
             self.garbage.add_old(space, &StoredRoot::decode(head.value).map_err(|_| damaged("the root of a value"))?);

@@ -177,6 +177,11 @@ impl ColdKeys {
         self.journaling.is_some()
     }
 
+    /// The running command depends on another key, so a journal could not replay it. Its value will be written anew.
+    pub fn forgo_journal(&mut self) {
+        self.journaling = None;
+    }
+
     /// Adds the records of that command to the value's journal. A value whose journal has outgrown half of it is written anew.
     /// So is one whose journal is slow to replay. `steps` is the command's work, or 0 if that follows from its bytes.
     pub fn end_journal(&mut self, key: &Key<'_>, now_ms: i64, records: &[Vec<Vec<u8>>], steps: usize) {

@@ -7,9 +7,11 @@
 //! | [`Shard::end_checkpoint`] | They become clean, or changed again if the batch was not stored |
 
 use super::changes::{Before, ChangePlace, ChangeSet};
+use super::series::attach_labels;
 use super::values::with_head;
 use super::{ColdKeys, LargeValue, Root, Space, Tier};
 use crate::database::Database;
+use crate::labels::labels_of;
 use crate::shard::{Layout, Shard, Shards};
 use bytes::Bytes;
 use simurgh_engines::Error;
@@ -20,6 +22,7 @@ use simurgh_formats::rdb::paged::annex_of;
 use simurgh_formats::rdb::value::write_value;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
+use simurgh_series::Labels;
 use simurgh_values::entry::EntryRef;
 use simurgh_values::paged::PageWrites;
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
@@ -40,6 +43,8 @@ pub struct EncodedChange {
     pub(super) before: Before,
     /// `None` if it was deleted.
     pub(super) after: Option<EncodedKey>,
+    /// Those of a time series that has some.
+    pub(super) labels: Option<Labels>,
 }
 
 #[derive(Debug)]
@@ -80,7 +85,8 @@ impl ColdKeys {
         let after = entry.map(|entry| with_head(entry, |head| self.encode_value(head, entry)));
         let bytes = key.len() + after.as_ref().map_or(0, EncodedKey::bytes);
         let space = self.space.as_ref().expect("the cut has given the database a space").id;
-        self.encoded.push(EncodedChange { space, key, hash: place.0, before, after });
+        let labels = entry.and_then(labels_of);
+        self.encoded.push(EncodedChange { space, key, hash: place.0, before, after, labels });
         bytes
     }
 
@@ -230,6 +236,7 @@ pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root
         for index in 0..layout.shards {
             shards.shard(index).database_mut(number).cold.iter_mut().for_each(|cold| cold.space = Some(space.clone()));
         }
+        attach_labels(shards, layout, &*view, (number, id))?;
         for group in 0..SLOTS / GROUP_SLOTS {
             let Some(record) = view.get(&keys::counts(id, group))? else { continue };
             for (slot, counts) in (group * GROUP_SLOTS..).zip(GroupCounts::decode(&record)?.0) {

@@ -4,6 +4,7 @@ use super::paging::unpaged_memory;
 use super::values::facts_of;
 use crate::database::Database;
 use crate::discarded::Discarded;
+use crate::labels::labels_of;
 use crate::occupied::Occupied;
 use crate::shard::Shard;
 use simurgh_formats::engine::counts::KeyCounts;
@@ -32,7 +33,10 @@ impl Database {
         cold.tier.recent_uses.note_drop(space.id, key.hash, access);
         space.count_size(facts.bin, 1);
         facts.due_at().into_iter().for_each(|at| _ = space.due_from.fetch_min(at, Relaxed));
-        self.unlisted(|database| database.occupied(key).map(Occupied::take))
+        let entry = self.unlisted(|database| database.occupied(key).map(Occupied::take))?;
+        // Filters find cold series too.
+        labels_of(entry.view()).iter().for_each(|labels| self.set_labels(key.bytes, labels));
+        Some(entry)
     }
 
     /// Some clean entries from `place` on, with their ranks. The order of hashes makes them a random sample.

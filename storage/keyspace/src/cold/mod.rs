@@ -25,6 +25,7 @@
 //! | `export`, `paged_export` | the cold keys of a snapshot; a collection in pages among them |
 //! | `sampling` | due keys, and keys to evict from the disk |
 //! | `recent_uses` | when keys were read that are on the disk |
+//! | `series` | the labels of cold time series, and reading those for a query |
 //! | `slices` | a huge collection that is loaded from a file |
 //! | `audit` | checks the records against each other |
 
@@ -42,6 +43,7 @@ mod paging;
 mod recent_uses;
 mod residence;
 mod sampling;
+mod series;
 mod slices;
 pub mod stream_notes;
 mod stub;
@@ -59,6 +61,7 @@ pub use large::ValuePin;
 pub use listing::{ListedKey, ScanPlace};
 pub use residence::{Fetch, Fetched, LoadError, Need};
 pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
+pub use series::ColdSeries;
 pub use simurgh_formats::engine::root::{EngineMarker, Root};
 pub use simurgh_values::paged::{LoadedPage, WantedPage};
 pub(crate) use stub::Stub;

@@ -49,6 +49,7 @@ pub(super) fn value(kind: KeyKind, field_expiry_ms: Option<i64>) -> Vec<u8> {
         (KeyKind::Hash, Some(expiry_ms)) => expiring_hash(expiry_ms),
         (KeyKind::VectorSet, _) => VECTOR_SET.to_vec(),
         (KeyKind::Json, _) => [with_strings(JSON_FRONT, &[br#"{"n":1,"a":[2]}"#]), vec![0]].concat(),
+        (KeyKind::Series, _) => series(),
         (KeyKind::Sketch(kind), _) => sketch(kind).to_vec(),
     })
 }
@@ -122,4 +123,12 @@ fn sealed(mut payload: Vec<u8>) -> Vec<u8> {
     }
     payload.extend(checksum.to_le_bytes());
     payload
+}
+
+/// A time series with the label `kind=a` and the uncompressed sample (5, 0). The tag 2 precedes a number, and 5 a string.
+fn series() -> Vec<u8> {
+    const ZERO: &[u8] = b"\x04\0\0\0\0\0\0\0\0";
+    let front = b"\x07\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x08\x05\x01k\x02\x00\x02\x30\x02\x01\x02\x05";
+    let chunk = b"\x02\x01\x05\x04kind\x05\x01a\x02\x00\x02\x01\x02\x05\x02\x01\x02\x10\x05\x10\x05";
+    [front, ZERO, b"\x02\x01\x02\x02\x02\x00\x02\x00", ZERO, chunk, &[0; 16]].concat()
 }

@@ -70,4 +70,5 @@ pub(super) const FAMILIES: &[Family] = &[
     family(Kind(KeyKind::Sketch(TDigest)), 100, 40, |rules| rules.sketch(TDigest)),
     family(Kind(VectorSet), 100, 40, |rules| rules.vector_set().0),
     family(Kind(Json), 100, 40, |rules| rules.json().0),
+    family(Kind(KeyKind::Series), 100, 40, |rules| rules.series().0),
 ];

@@ -16,7 +16,7 @@ use families::{FAMILIES, Family, Subject};
 /// Commands that no seed leaves out of their family, because the others would find nothing to work on.
 const ESSENTIAL: &[&str] = &[
     "SET", "ARINSERT", "PFADD", "HSET", "RPUSH", "SADD", "ZADD", "GEOADD", "XADD", "XGROUP", "VADD", "JSON.SET",
-    "PEXPIRE",
+    "TS.ADD", "PEXPIRE",
 ];
 
 /// The same for the sketches that only one command creates.
@@ -176,8 +176,8 @@ impl SwarmGenerator {
 
 /// The kind of each key: of few kinds in some seeds, and of all in others.
 fn draw_kinds(random: &mut TestRandom) -> Vec<KeyKind> {
-    use KeyKind::{Array, Hash, HyperLogLog, Json, List, Set, SortedSet, Stream, String, VectorSet};
-    let mut unused = vec![String, Array, HyperLogLog, Hash, List, Set, SortedSet, Stream, VectorSet, Json];
+    use KeyKind::{Array, Hash, HyperLogLog, Json, List, Series, Set, SortedSet, Stream, String, VectorSet};
+    let mut unused = vec![String, Array, HyperLogLog, Hash, List, Set, SortedSet, Stream, VectorSet, Json, Series];
     let distinct = one_of(&[1, 1, 2, 2, 3, 3, 4, 5, 7], random);
     // Two of the five, so that the sketches do not crowd out the other kinds.
     unused.extend([(); 2].map(|()| KeyKind::Sketch(one_of(&SketchKind::ALL, random))));

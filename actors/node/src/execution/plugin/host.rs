@@ -263,6 +263,9 @@ impl Host for CommandHost<'_> {
             None => self.execute(command, args, reply),
         }
         reply.give_up_at(usize::MAX);
+        if self.client.effects.lacking.take().is_some() {
+            return Err(UNDECLARED.into());
+        }
         if reply.is_stopped() {
             *reply = Reply::new(reply.protocol());
             return Err("ERR the reply of a command that the plug-in has called is too long".into());

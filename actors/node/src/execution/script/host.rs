@@ -132,13 +132,17 @@ impl<'a> ScriptHost<'a> {
             return Err(KILLED.into());
         }
         self.client.script.has_written |= command.spec().flags.contains(CommandFlags::WRITE);
-        self.has_acted |= command.has(CommandTraits::REPLICATED);
         reply.give_up_at(self.memory_max());
         let large_replies = &self.client.node.store.memory.large_replies;
         reply.set_watch(self.client.script.call_watch.get_or_insert_with(|| large_replies.watch_for_calls()));
-        std::mem::swap(&mut self.client.reply, reply);
-        self.client.execute(command, args, None, placement.first_hash(), self.shards);
-        std::mem::swap(&mut self.client.reply, reply);
+        loop {
+            std::mem::swap(&mut self.client.reply, reply);
+            self.client.execute(command, args, None, placement.first_hash(), self.shards);
+            std::mem::swap(&mut self.client.reply, reply);
+            let Some(partners) = self.client.effects.lacking.take() else { break };
+            self.reach(*partners - self.shards.held())?;
+        }
+        self.has_acted |= command.has(CommandTraits::REPLICATED);
         if reply.is_stopped() { Err(self.refuse(None, TOO_LONG.into())) } else { Ok(()) }
     }
 }

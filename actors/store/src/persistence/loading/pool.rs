@@ -10,7 +10,7 @@ use crate::shards::placement::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{mpsc, oneshot};
-use simurgh_protocol::command::{Command, DataCommand};
+use simurgh_protocol::command::{Command, CommandTraits, DataCommand};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, ShardSet, planted};
@@ -216,6 +216,8 @@ impl WorkerPool {
         let bytes: usize = args.from(0).map(<[u8]>::len).sum();
         // A huge record runs here, because a batch would copy it.
         let has_one_worker = !shards.is_empty() && self.masks[index].covers(shards) && bytes < HUGE_BYTES;
+        // Only the value tells which other keys the rules of a time series write.
+        let has_one_worker = has_one_worker && !Command::Data(command).has(CommandTraits::REACHES_PARTNERS);
         let record = BatchedRecord { command, database, offset, first_hash, arguments: 0..args.len() };
         match &mut self.alone {
             Some((_, 0)) if has_one_worker => self.resume().await?,

@@ -114,6 +114,7 @@ impl PlacementFixture {
             packing: simurgh_protocol::config::ConfigValues::default().config().packing,
             events: Class::NONE,
             filters: Default::default(),
+            series: Default::default(),
             trust: simurgh_storage::rdb::dump::Trust::default(),
         };
         Self { layout, watched, settings, random: Random::new(seed), now_ms: 1_700_000_000_000 }

@@ -42,6 +42,7 @@ const FILES: &[(&str, &[u8])] = embed![
     "keys/rows.js",
     "keys/sample.js",
     "keys/scope.js",
+    "keys/series.js",
     "keys/string.js",
     "keys/summary.js",
     "keys/transaction.js",

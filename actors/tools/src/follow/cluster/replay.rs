@@ -158,8 +158,7 @@ mod tests {
         for command in ["TRIMSLOTS RANGES 1 0 5", "cluster syncslots establish", "CLUSTER SETSLOT 5 MIGRATING id"] {
             assert_eq!(step(command).unwrap(), Step::Migration, "{command}");
         }
-        for command in ["SET", "SELECT x", "SWAPDB 0 1", "EVAL x 0", "CLUSTER FLUSHSLOT 16384", "TS.ADD k 1 1", "NEW k"]
-        {
+        for command in ["SET", "SELECT x", "SWAPDB 0 1", "EVAL x 0", "CLUSTER FLUSHSLOT 16384", "NEW k"] {
             assert!(step(command).is_err(), "{command}");
         }
     }

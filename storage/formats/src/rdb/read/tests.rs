@@ -133,8 +133,8 @@ fn refused_by_name_and_offset() {
         "this file holds an unsupported type at byte 9: function library of a release candidate of Redis 7.0"
     );
     assert_eq!(
-        after_header(b"\x07\x01v\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x08\x02\x01\x00").to_string(),
-        "at byte 9, the key 'v' has the type time series (TSDB-TYPE), which this server does not support"
+        after_header(b"\x07\x01v\x81\x00\x00\x00\x00\x00\x00\x00\x00\x02\x01\x00").to_string(),
+        "at byte 9, the key 'v' has the type AAAAAAAAA, which this server does not support"
     );
     assert_eq!(after_header(b"\xf3"), ReadError::Unsupported { name: "slot migration under way", offset: 9 });
     assert_eq!(after_header(b"\x63"), ReadError::Unknown { code: 0x63, offset: 9 });

@@ -14,6 +14,7 @@ use std::borrow::Cow;
 static FAMILIES: &[&[&ExtensionType]] = &[
     simurgh_arrays::TYPES,
     simurgh_json::TYPES,
+    simurgh_series::TYPES,
     simurgh_sketches::TYPES,
     simurgh_suggestions::TYPES,
     simurgh_vectors::TYPES,

@@ -9,6 +9,7 @@ import { collectionValue } from "./collection.js";
 import { documentValue } from "./document.js";
 import { KEY_COMMANDS, KeyEditor } from "./editor.js";
 import { ConsumerGroups } from "./groups.js";
+import { seriesValue } from "./series.js";
 import { stringValue } from "./string.js";
 import { summaryValue } from "./summary.js";
 import { COLLECTIONS } from "./types.js";
@@ -42,6 +43,7 @@ function viewOf(type) {
   if (type === "string") return stringValue;
   if (type === "stream") return streamValue;
   if (type === "ReJSON-RL") return documentValue;
+  if (type === "TSDB-TYPE") return seriesValue;
   return isCollection(type) ? collectionValue : summaryValue;
 }
 

@@ -6,7 +6,8 @@ import { clock, size } from "./format.js";
 import { card } from "./widgets.js";
 /** @import { Point } from "../client/rates.js" */
 
-const SPAN_MS_MIN = 60_000;
+/** The axes of figures that are polled, and that begin at zero. */
+const POLLED = { gapMs: 3 * POLL_MS, spanMsMin: 60_000, fitsValues: false, time: clock };
 
 /** A round top for the axis. @param {number} value @param {number} step between units */
 function roundUp(value, step) {
@@ -15,14 +16,14 @@ function roundUp(value, step) {
   return unit * (multiples.find((multiple) => multiple * unit >= value) ?? step);
 }
 
-/** Splits the points where readings are missing. @param {Point[]} points @param {string} field */
-function unbrokenRuns(points, field) {
+/** Splits the points where readings are missing. @param {Point[]} points @param {string} field @param {number} gapMs */
+function unbrokenRuns(points, field, gapMs) {
   /** @type {Point[][]} */
   const runs = [];
   points.forEach((point, at) => {
     if (Number.isNaN(point[field])) return;
     const before = points[at - 1];
-    if (!before || Number.isNaN(before[field]) || point.time - before.time > 3 * POLL_MS) runs.push([]);
+    if (!before || Number.isNaN(before[field]) || point.time - before.time > gapMs) runs.push([]);
     runs.at(-1)?.push(point);
   });
   return runs;
@@ -39,9 +40,11 @@ export class Plot {
   #cursor = null;
   #series;
   #format;
+  #axes;
 
   /** @param {string} title @param {Record<string, string>} series labels by field @param {(value: unknown) => string} format */
-  constructor(title, series, format) {
+  constructor(title, series, format, axes = POLLED) {
+    this.#axes = axes;
     this.#series = Object.entries(series);
     this.#format = format;
     this.element = card(title, this.#legend, el("div", "plot", this.#values, this.#canvas, this.#times));
@@ -58,9 +61,8 @@ export class Plot {
   show(points) {
     this.#points = points;
     const end = points.at(-1)?.time ?? Date.now();
-    const start = Math.min(points[0]?.time ?? end, end - SPAN_MS_MIN);
-    const highest = Math.max(2, ...this.#series.flatMap(([field]) => points.map((point) => point[field] || 0)));
-    const top = roundUp(highest, this.#format === size ? 1024 : 1000);
+    const start = Math.min(points[0]?.time ?? end, end - this.#axes.spanMsMin);
+    const [bottom, top] = this.#valueRange();
     const x = (/** @type {Point} */ point) => (100 * (point.time - start)) / (end - start);
     const distance = (/** @type {Point} */ point) => Math.abs(x(point) - (this.#cursor ?? 100));
     const chosen = points.toSorted((a, b) => distance(a) - distance(b)).at(0);
@@ -72,17 +74,26 @@ export class Plot {
     const entries = this.#series.map(([field, label], index) =>
       el("span", `series-${index}`, `${label} `, el("b", {}, this.#format(chosen?.[field]))),
     );
-    fill(this.#canvas, grid, ...this.#paths(x, top));
-    fill(this.#legend, ...entries, hasCursor && el("time", {}, clock(chosen.time)));
-    fill(this.#values, ...[top, top / 2, 0].map((value) => el("span", {}, this.#format(value))));
-    fill(this.#times, ...[start, end].map((time) => el("span", {}, clock(time))));
+    fill(this.#canvas, grid, ...this.#paths(x, bottom, top));
+    fill(this.#legend, ...entries, hasCursor && el("time", {}, this.#axes.time(chosen.time)));
+    fill(this.#values, ...[top, (top + bottom) / 2, bottom].map((value) => el("span", {}, this.#format(value))));
+    fill(this.#times, ...[start, end].map((time) => el("span", {}, this.#axes.time(time))));
   }
 
-  /** @param {(point: Point) => number} x @param {number} top */
-  #paths(x, top) {
+  #valueRange() {
+    const values = this.#series.flatMap(([field]) => this.#points.map((point) => point[field] || 0));
+    if (!this.#axes.fitsValues) return [0, roundUp(Math.max(2, ...values), this.#format === size ? 1024 : 1000)];
+    const [lowest, highest] = values.length > 0 ? [Math.min(...values), Math.max(...values)] : [0, 0];
+    const margin = lowest === highest ? Math.abs(lowest) || 1 : 0;
+    return [lowest - margin, highest + margin];
+  }
+
+  /** @param {(point: Point) => number} x @param {number} bottom @param {number} top */
+  #paths(x, bottom, top) {
+    const y = (/** @type {number} */ value) => (100 * (top - value)) / (top - bottom);
     return this.#series.flatMap(([field], index) =>
-      unbrokenRuns(this.#points, field).flatMap((run) => {
-        const line = `M${run.map((point) => `${x(point)} ${100 - (100 * point[field]) / top}`).join("L")}h0`;
+      unbrokenRuns(this.#points, field, this.#axes.gapMs).flatMap((run) => {
+        const line = `M${run.map((point) => `${x(point)} ${y(point[field])}`).join("L")}h0`;
         const area = index === 0 && svg("path", { class: "area series-0", d: `${line}V100H${x(run[0])}` });
         return [area, svg("path", { class: `line series-${index}`, d: line })];
       }),

@@ -1,0 +1,99 @@
+//! Runs the commands that find time series by their labels.
+//!
+//! All shards are held only to select the series, which copies no sample. A long query is then computed by a worker, and its
+//! request runs once more to give the reply. That second hold makes the reply wait for the disk and the group as any other.
+
+use crate::client::Client;
+use crate::client::blocking::BlockingCall;
+use crate::client::wait::Wait;
+use simurgh_kernel::blocking;
+use simurgh_protocol::command::{Command, Lookup, lookup};
+use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_storage::Shards;
+use simurgh_storage::series::{LabelQuery, Selection};
+
+const SHARDED: CommandError =
+    CommandError::Text("ERR TSDB: a query by labels needs a cluster in which one group has all slots");
+
+/// A query that a worker computes.
+#[derive(Debug)]
+pub struct LongLabelQuery {
+    /// The latest change that the selection may have seen.
+    seen_position: u64,
+    stage: Stage,
+}
+
+#[derive(Debug)]
+enum Stage {
+    Selected(Box<LabelQuery>, Selection),
+    Answered(Result<Reply, CommandError>),
+}
+
+/// Answers a request, or lets its client wait for a worker.
+pub fn run_label_query(
+    client: &mut Client,
+    args: &Args<'_>,
+    shards: &mut dyn Shards,
+    query: LabelQuery,
+) -> Result<(), CommandError> {
+    if let Some(LongLabelQuery { seen_position, stage: Stage::Answered(reply) }) =
+        client.pending.label_query.take().map(|long| *long)
+    {
+        client.wait_for_position(seen_position);
+        return reply.map(|reply| client.reply.append(&reply));
+    }
+    let selection = select(client, args, shards, &query)?;
+    if !selection.is_long() || !BlockingCall::can_defer(client) {
+        return answer(&query, selection, &mut client.reply);
+    }
+    let positions = (0..client.node.store.layout.shards).map(|index| shards.shard(index).log_position);
+    let stage = Stage::Selected(Box::new(query), selection);
+    client.pending.label_query = Some(Box::new(LongLabelQuery { seen_position: positions.max().unwrap_or(0), stage }));
+    client.pending.wait = Some(Wait::LabelQuery);
+    Ok(())
+}
+
+fn select(
+    client: &mut Client,
+    args: &Args<'_>,
+    shards: &mut dyn Shards,
+    query: &LabelQuery,
+) -> Result<Selection, CommandError> {
+    let has_all_slots = || client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded());
+    if client.live().config.cluster.is_some() && !has_all_slots() {
+        return Err(SHARDED);
+    }
+    let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
+    let request = command_of(args).map(|command| client.acl_request(command, args));
+    let may_read = |key: &[u8]| {
+        user.as_ref().is_none_or(|user| request.as_ref().is_some_and(|request| user.allows_found_key(request, key)))
+    };
+    client.with_context(shards, None, |cx| Selection::take(cx, query, None, &may_read))
+}
+
+/// An admitted request has its command's original name.
+fn command_of(args: &Args<'_>) -> Option<Command> {
+    if let Lookup::Found(command) = lookup(args.at(0), None) { Some(command) } else { None }
+}
+
+fn answer(query: &LabelQuery, selection: Selection, reply: &mut Reply) -> Result<(), CommandError> {
+    query.merge(vec![selection.compute(query)?], reply);
+    Ok(())
+}
+
+impl LongLabelQuery {
+    /// Performs [`Wait::LabelQuery`].
+    pub async fn perform(client: &mut Client) {
+        let Some(Self { seen_position, stage: Stage::Selected(query, selection) }) =
+            client.pending.label_query.take().map(|long| *long)
+        else {
+            return;
+        };
+        let (is_cold, mut reply) = (selection.is_cold(), client.reply.for_part());
+        let work = move || answer(&query, selection, &mut reply).map(|()| reply);
+        client.node.stats.long_commands.add(1);
+        let answered = if is_cold { blocking::read(work).await } else { blocking::compute(work).await };
+        client.pending.label_query = Some(Box::new(Self { seen_position, stage: Stage::Answered(answered) }));
+        client.incoming.narrow_next();
+    }
+}

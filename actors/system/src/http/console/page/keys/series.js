@@ -1,0 +1,76 @@
+// Plots a time series. The server reduces it to a few hundred buckets, so its size does not matter to the page.
+
+import { pairs } from "../client/resp.js";
+import { el, select } from "../ui/dom.js";
+import { count, counted, dateTime } from "../ui/format.js";
+import { Panel } from "../ui/loading.js";
+import { Plot } from "../ui/plot.js";
+import { data, facts, note } from "../ui/widgets.js";
+/** @import { ViewContext } from "../ui/loading.js" */
+
+const BUCKETS = 300;
+/** Each span in milliseconds ends at the last sample. */
+const SPANS = [
+  ["Infinity", "All samples"],
+  ["604800000", "Last 7 days"],
+  ["86400000", "Last day"],
+  ["3600000", "Last hour"],
+  ["60000", "Last minute"],
+];
+
+/** Samples may be negative, and lie any time apart. */
+const RECORDED = { gapMs: Infinity, spanMsMin: 1, fitsValues: true, time: dateTime };
+
+const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 4, notation: "compact" });
+
+/** @param {unknown} value */
+const measured = (value) => (Number.isFinite(value) ? digits.format(Number(value)) : "–");
+
+/** @param {any} reply a map, or an array of pairs @returns {any[][]} */
+const entriesOf = (reply) => (reply instanceof Map ? [...reply] : reply);
+
+/** @param {Record<string, any>} info */
+function description(info) {
+  const labels = entriesOf(info.labels).map(([name, value]) => el("div", {}, data(name), " = ", data(value)));
+  const rules = entriesOf(info.rules)
+    .map((rule) => rule.flat())
+    .map(([key, ms, aggregator]) => el("div", {}, data(key), `: ${aggregator} of ${count(ms)} ms`));
+  return facts({
+    Samples: count(info.totalSamples),
+    Retention: Number(info.retentionTime) > 0 && `${count(info.retentionTime)} ms`,
+    Labels: labels.length > 0 && el("div", {}, ...labels),
+    Source: info.sourceKey !== null && data(info.sourceKey),
+    Rules: rules.length > 0 && el("div", {}, ...rules),
+  });
+}
+
+/** @param {ViewContext} context @param {import("./editor.js").KeyEditor} editor */
+export function seriesValue(context, { key }) {
+  const panel = new Panel(context);
+  const refresh = () => panel.load(describe);
+  const span = select("Time span", SPANS, refresh);
+
+  /** @param {Record<string, any>} info */
+  async function plot(info) {
+    const last = Number(info.lastTimestamp);
+    if (!Number.isSafeInteger(last)) return note("The times of this series are too large to plot.");
+    const from = Math.max(Number(info.firstTimestamp), last - Number(span.value));
+    const bucketMs = Math.floor((last - from) / BUCKETS) + 1;
+    const options = ["ALIGN", "start", "AGGREGATION", "avg,min,max", String(bucketMs)];
+    /** @type {unknown[][]} */
+    const rows = await context.session.call("TS.RANGE", key, String(from), String(last), ...options);
+    const points = rows.map((row) => row.map(Number)).map(([time, avg, min, max]) => ({ time, avg, min, max }));
+    const view = new Plot("Samples", { avg: "Mean", min: "Lowest", max: "Highest" }, measured, RECORDED);
+    view.show(points.filter((point) => Object.values(point).every(Number.isFinite)));
+    return el("div", "stack", view.element, note(`${counted(rows.length, "bucket")} of ${count(bucketMs)} ms`));
+  }
+
+  async function describe() {
+    const reply = await context.session.call("TS.INFO", key);
+    const info = Object.fromEntries(reply instanceof Map ? reply : pairs(reply));
+    const samples = Number(info.totalSamples) > 0 ? await plot(info) : note("This series has no samples.");
+    return el("div", "stack", samples, description(info));
+  }
+
+  return { element: el("div", "stack", el("div", "tools", span), panel.element), refresh };
+}

@@ -1,0 +1,64 @@
+//! The commands of time series, and what other commands must do for them. Their handlers are in `storage/types/series`.
+
+mod partners;
+mod selection;
+
+pub use partners::may_have_partners;
+pub use selection::Selection;
+pub use simurgh_series::{LabelQuery, Part, Settings};
+
+use crate::context::Context;
+use crate::family::Adapter;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_protocol::number::{parse_f64, parse_i64};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_series::{DuplicatePolicy, Encoding, Series};
+use simurgh_values::collection::CollectionKind;
+use simurgh_values::entry::{Entry, EntryRef};
+
+macro_rules! series_handlers {
+    ($($name:ident),+) => {
+        $(
+            #[doc = concat!("Runs the family's `", stringify!($name), "`.")]
+            pub fn $name(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+                simurgh_series::commands::$name(&mut Adapter::new(cx, args), args)
+            }
+        )+
+    };
+}
+
+series_handlers!(add, alter, create, createrule, decrby, del, deleterule, get, incrby, info, madd, range, revrange);
+
+/// The settings of a new series, by the directives `ts-*`.
+#[must_use]
+pub fn defaults(values: &ConfigValues) -> Settings {
+    const CHECKED: &str = "the row's rule has checked it";
+    Settings {
+        retention: values.number(ConfigKey::TsRetentionPolicy),
+        chunk_bytes: parse_i64(&values.text(ConfigKey::TsChunkSizeBytes)).expect(CHECKED) as usize,
+        encoding: Encoding::named(values.choice(ConfigKey::TsEncoding).as_bytes()).expect(CHECKED),
+        policy: DuplicatePolicy::named(values.choice(ConfigKey::TsDuplicatePolicy).as_bytes()).expect(CHECKED),
+        ignored_time: values.number(ConfigKey::TsIgnoreMaxTimeDiff),
+        ignored_value: parse_f64(&values.text(ConfigKey::TsIgnoreMaxValDiff)).expect(CHECKED),
+    }
+}
+
+/// `None` unless the entry is a series.
+pub(crate) fn with_series<R>(entry: EntryRef<'_>, read: impl FnOnce(&Series) -> R) -> Option<R> {
+    Series::of(&*entry.collection()?).map(read)
+}
+
+/// Tells a series the key that RENAME, COPY or RESTORE gives it.
+pub(crate) fn name_after_key(entry: &mut Entry) {
+    if with_series(entry.view(), |_| ()).is_some()
+        && let Some(mut collection) = entry.take_collection()
+    {
+        Series::of_mut(&mut collection).into_iter().for_each(|series| series.set_name(entry.view().key()));
+        entry.put_collection(collection);
+    }
+}
+
+/// What DUMP shows in place of a series with rules: as in Redis, a copy without them. The caller frees it.
+pub(crate) fn copy_without_links(entry: EntryRef<'_>) -> Option<Entry> {
+    with_series(entry, Series::has_links)?.then(|| Entry::copy_of(entry, entry.key(), 0))
+}

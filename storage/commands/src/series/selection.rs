@@ -1,0 +1,100 @@
+//! The series that pass a filter at one moment. They are selected with all shards held, and computed with none.
+
+use super::with_series;
+use crate::context::Context;
+use crate::effort::long_steps;
+use crate::family::Adapter;
+use simurgh_keyspace::cold::{ColdSeries, Need};
+use simurgh_protocol::{CommandError, HashSlot, SlotSet};
+use simurgh_series::links::open_sample;
+use simurgh_series::{Capture, LabelQuery, Part};
+use std::sync::Arc;
+
+const NOT_READABLE: CommandError = CommandError::Text(
+    "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter",
+);
+
+/// The matches of a query.
+#[derive(Debug)]
+pub struct Selection {
+    resident: Vec<Capture>,
+    cold: Vec<ColdSeries>,
+    /// The time that their expiries are compared with.
+    now_ms: i64,
+    steps: usize,
+}
+
+impl Selection {
+    /// Selects from `slots`, or from all slots that are not hidden. It fails unless the user `may_read` every match.
+    pub fn take(
+        cx: &mut Context<'_>,
+        query: &LabelQuery,
+        slots: Option<&SlotSet>,
+        may_read: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<Self, CommandError> {
+        let (database, mut keys) = (cx.database, Vec::new());
+        cx.each_shard(|shard| {
+            let matches = shard.database(database).keys_with_labels(query.filter());
+            keys.extend(matches.into_iter().filter(|key| !shard.hidden.has_key(key)));
+        });
+        keys.retain(|key| slots.is_none_or(|slots| slots.contains(HashSlot::of_key(key))));
+        let mut selection = Self { resident: Vec::new(), cold: Vec::new(), now_ms: cx.expiry_clock(), steps: 0 };
+        // Looking at an expired source must not remove it, because nothing would record that.
+        let keeps_expired = std::mem::replace(&mut cx.effects.keeps_expired, true);
+        let outcome = keys.iter().try_for_each(|key| match selection.add(cx, query, key)? {
+            true if !may_read(key) => Err(NOT_READABLE),
+            _ => Ok(()),
+        });
+        cx.effects.keeps_expired = keeps_expired;
+        outcome.map(|()| selection)
+    }
+
+    /// Returns false for a series that is known to have expired.
+    fn add(&mut self, cx: &mut Context<'_>, query: &LabelQuery, name: &Arc<[u8]>) -> Result<bool, CommandError> {
+        let (key, number, mut open) = (cx.key(name), cx.database, None);
+        if query.shows_open_buckets() {
+            // Only the series itself names its source.
+            cx.load(&key, Need::Value)?;
+            open = open_sample(&mut Adapter::without_key(cx), name)?;
+        }
+        let database = cx.shard_of(&key).database(number);
+        let Some(entry) = database.get(&key) else {
+            self.cold.extend(database.cold_series(name.clone(), key.hash));
+            return Ok(true);
+        };
+        let is_alive = entry.expires_at().is_none_or(|at| at > self.now_ms);
+        if is_alive && let Some(capture) = with_series(entry, |series| query.capture(name.clone(), series, open)) {
+            self.steps = self.steps.saturating_add(query.steps(&capture));
+            self.resident.push(capture);
+        }
+        Ok(is_alive)
+    }
+
+    /// Whether [`Selection::compute`] reads from the disk.
+    #[must_use]
+    pub fn is_cold(&self) -> bool {
+        !self.cold.is_empty()
+    }
+
+    /// Whether [`Selection::compute`] would delay the other clients of its core.
+    #[must_use]
+    pub fn is_long(&self) -> bool {
+        self.is_cold() || self.steps >= long_steps()
+    }
+
+    /// Runs the query that has made the selection. Only one cold series is in memory at a time.
+    pub fn compute(self, query: &LabelQuery) -> Result<Part, CommandError> {
+        let mut part = Part::default();
+        self.resident.into_iter().try_for_each(|capture| part.add(query, &capture))?;
+        for series in &self.cold {
+            let key = series.key().clone();
+            let capture = if query.needs_only_keys() {
+                series.is_alive(self.now_ms)?.then(|| Capture::of_key(key))
+            } else {
+                series.read(self.now_ms, |series| query.capture(key, series, None))?
+            };
+            capture.iter().try_for_each(|capture| part.add(query, capture))?;
+        }
+        Ok(part)
+    }
+}

@@ -1,0 +1,158 @@
+//! A chunk: at least one sample, in the order of their times, in the bytes that Redis has for them.
+
+mod bits;
+mod gorilla;
+
+use crate::sample::{Sample, TIME_MAX};
+use crate::settings::{Encoding, Settings};
+pub(crate) use gorilla::Coder;
+use simurgh_extension::size_class;
+
+/// A change in the middle decodes a whole chunk, so a large `CHUNK_SIZE` must not make that arbitrarily slow.
+pub(crate) const SAMPLES_MAX: usize = 1 << 15;
+/// An uncompressed sample is two words.
+pub(crate) const PLAIN_BITS: usize = 128;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Chunk {
+    words: Vec<u64>,
+    encoding: Encoding,
+    count: usize,
+    first: Sample,
+    end: Coder,
+    /// The state before the last sample, so that a counter's last value changes without decoding.
+    before_end: Coder,
+}
+
+impl Chunk {
+    pub fn new(first: Sample, encoding: Encoding) -> Self {
+        let words = match encoding {
+            Encoding::Compressed => Vec::new(),
+            Encoding::Uncompressed => vec![first.time, first.value.to_bits()],
+        };
+        let end = Coder { position: words.len() * 64, ..Coder::after_first(first) };
+        Self { words, encoding, count: 1, first, end, before_end: end }
+    }
+
+    /// Checks stored bytes. Returns `None` unless they have `count` samples in order. `first` must be the first of them.
+    pub fn load(bytes: &[u8], encoding: Encoding, first: Sample, count: usize) -> Option<Self> {
+        let words = bytes.chunks(8).map(|part| part.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)));
+        let mut chunk = Self { words: words.collect(), count, ..Self::new(first, encoding) };
+        for _ in 1..count {
+            chunk.before_end = chunk.end;
+            advance(&mut chunk.end, &chunk.words, encoding);
+            if chunk.end.time <= chunk.before_end.time || chunk.end.position > bytes.len() * 8 {
+                return None;
+            }
+        }
+        bits::truncate(&mut chunk.words, chunk.end.position);
+        chunk.words.shrink_to_fit();
+        (chunk.end.time <= TIME_MAX).then_some(chunk)
+    }
+
+    pub fn count(&self) -> usize {
+        self.count
+    }
+
+    pub fn first(&self) -> Sample {
+        self.first
+    }
+
+    pub fn last(&self) -> Sample {
+        self.end.sample()
+    }
+
+    pub fn end(&self) -> &Coder {
+        &self.end
+    }
+
+    pub fn words(&self) -> &[u64] {
+        &self.words
+    }
+
+    /// Its memory, with the count of its owners.
+    pub fn bytes(&self) -> usize {
+        size_class(size_of::<usize>() + size_of::<Self>()) + size_class(self.words.capacity() * 8)
+    }
+
+    /// Appends a later sample. Returns false if the chunk is full.
+    #[inline]
+    pub fn push(&mut self, sample: Sample, bytes_max: usize) -> bool {
+        let mut end = self.end;
+        let fields = match self.encoding {
+            Encoding::Compressed => end.encode(sample),
+            Encoding::Uncompressed => {
+                (end.time, end.value_bits) = (sample.time, sample.value.to_bits());
+                [(end.time, 64), (end.value_bits, 64), (0, 0), (0, 0)]
+            }
+        };
+        let word_count = (end.position + fields.iter().map(|(_, width)| *width as usize).sum::<usize>()).div_ceil(64);
+        if word_count * 8 > bytes_max || self.count >= SAMPLES_MAX {
+            return false;
+        }
+        self.grow(word_count, bytes_max / 8);
+        for (bits, width) in fields {
+            bits::write(&mut self.words, end.position, bits, width);
+            end.position += width as usize;
+        }
+        self.before_end = std::mem::replace(&mut self.end, end);
+        self.count += 1;
+        true
+    }
+
+    /// A series with few samples takes little memory, whatever its `CHUNK_SIZE`.
+    fn grow(&mut self, word_count: usize, words_max: usize) {
+        if word_count > self.words.capacity() {
+            self.words.reserve_exact(word_count.next_power_of_two().max(4).min(words_max) - self.words.len());
+        }
+        self.words.resize(word_count, 0);
+    }
+
+    /// Gives the last sample another value. Returns false if that no longer fits: the chunk then ends before that sample, and
+    /// takes no further change of this kind.
+    pub fn replace_last(&mut self, sample: Sample, settings: &Settings) -> bool {
+        if self.count == 1 {
+            *self = Self::new(sample, self.encoding);
+            return true;
+        }
+        (self.end, self.count) = (self.before_end, self.count - 1);
+        bits::truncate(&mut self.words, self.end.position);
+        self.push(sample, settings.chunk_bytes)
+    }
+
+    /// Whether [`Chunk::replace_last`] may be called.
+    pub fn can_replace_last(&self) -> bool {
+        self.count == 1 || self.before_end != self.end
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = Sample> + '_ {
+        let start = if self.encoding == Encoding::Compressed { 0 } else { PLAIN_BITS };
+        let mut coder = Coder { position: start, ..Coder::after_first(self.first) };
+        (0..self.count).map(move |index| {
+            if index > 0 {
+                advance(&mut coder, &self.words, self.encoding);
+            }
+            coder.sample()
+        })
+    }
+}
+
+#[inline]
+fn advance(coder: &mut Coder, words: &[u64], encoding: Encoding) {
+    if encoding == Encoding::Compressed {
+        return coder.decode(words);
+    }
+    (coder.time, coder.value_bits) = (bits::peek(words, coder.position), bits::peek(words, coder.position + 64));
+    coder.position += PLAIN_BITS;
+}
+
+/// Puts ordered samples into as few chunks as will hold them, with at most `count_max` in each.
+pub(crate) fn pack(samples: &mut dyn Iterator<Item = Sample>, count_max: usize, settings: &Settings) -> Vec<Chunk> {
+    let mut chunks: Vec<Chunk> = Vec::new();
+    for sample in samples {
+        if !chunks.last_mut().is_some_and(|last| last.count < count_max && last.push(sample, settings.chunk_bytes)) {
+            chunks.push(Chunk::new(sample, settings.encoding));
+        }
+    }
+    chunks
+}

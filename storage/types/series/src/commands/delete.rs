@@ -1,0 +1,41 @@
+//! TS.DEL.
+
+use crate::context::SeriesContext;
+use crate::links::{Links, deliver};
+use crate::range::parse_bounds;
+use crate::series::Series;
+use simurgh_protocol::{Args, CommandError};
+
+const BEYOND_RETENTION: CommandError = CommandError::Text(
+    "ERR TSDB: When a series has compactions, deleting samples or compaction buckets beyond the series retention period is not \
+     possible",
+);
+
+/// `TS.DEL key from to`: the number of removed samples. Destinations follow.
+pub fn del(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandError> {
+    let (key, (from, to)) = (args.at(1), parse_bounds(args, 2)?);
+    let has_rules = cx.peek(key, |series| !series.rules.is_empty()) == Some(true);
+    let links = has_rules.then(|| Links::of(cx, key)).transpose()?;
+    let (count, deliveries) = cx.change(key, |series| {
+        if let Some(links) = &links {
+            check_retention(series, links, from)?;
+            if series.samples.forward(from, to).next().is_some() {
+                links.prune(series);
+            }
+        }
+        Ok(series.remove(from, to))
+    })?;
+    if count > 0 {
+        deliver(cx, deliveries)?;
+        cx.changed(key);
+        cx.notify("ts.del", key);
+    }
+    cx.reply().count(count);
+    Ok(())
+}
+
+/// A bucket that has lost samples to the retention cannot be computed again.
+fn check_retention(series: &Series, links: &Links, from: u64) -> Result<(), CommandError> {
+    let mut rules = series.rules.iter().filter(|rule| links.has_destination(&rule.destination));
+    if rules.any(|rule| rule.grid.bucket(from).start < series.samples.floor()) { Err(BEYOND_RETENTION) } else { Ok(()) }
+}

@@ -1,0 +1,67 @@
+//! What the handlers of time series need of the keyspace, beyond what every family gets.
+
+use crate::series::Series;
+use crate::settings::Settings;
+use simurgh_extension::FamilyContext;
+use simurgh_protocol::{CommandError, Reply};
+
+/// A [`FamilyContext`] that also reaches a series' *partners*: the keys that its rules link it with.
+pub trait SeriesContext: FamilyContext {
+    /// The settings of a new series, by the directives `ts-*`.
+    fn defaults(&self) -> Settings;
+
+    /// Lets the handler use keys that its command does not name.
+    ///
+    /// Call it before the first change, and return its error: the command may then run again with more shards.
+    fn reach(&mut self, partners: &[Box<[u8]>]) -> Result<(), CommandError>;
+
+    /// Whether a rule may link these keys. In a cluster they must share a slot, so that they move together.
+    fn may_link(&self, one: &[u8], other: &[u8]) -> bool;
+
+    /// Calls `read` if the key has a series. That counts as no use of the key.
+    fn peek_untyped(&mut self, key: &[u8], read: &mut dyn FnMut(&Series));
+
+    /// Whether the key exists, with any type.
+    fn exists(&mut self, key: &[u8]) -> bool;
+
+    /// Notes that an edit has changed the labels of the key's series.
+    fn relabeled(&mut self, key: &[u8]);
+}
+
+const NO_KEY: CommandError = CommandError::Text("ERR TSDB: the key does not exist");
+
+/// Redis gives most of these commands' WRONGTYPE a second code.
+pub(crate) fn with_code(error: CommandError) -> CommandError {
+    if matches!(error, CommandError::WrongType) { CommandError::Owned(format!("ERR {error}")) } else { error }
+}
+
+impl dyn SeriesContext + '_ {
+    pub(crate) fn family(&mut self) -> &mut dyn FamilyContext {
+        self
+    }
+
+    /// `None` if the key has no series.
+    pub(crate) fn peek<R>(&mut self, key: &[u8], mut read: impl FnMut(&Series) -> R) -> Option<R> {
+        let mut result = None;
+        self.peek_untyped(key, &mut |series| result = Some(read(series)));
+        result
+    }
+
+    /// Reads a series that must exist.
+    pub(crate) fn read<R>(
+        &mut self,
+        key: &[u8],
+        read: impl FnOnce(&Series, &mut Reply) -> Result<R, CommandError>,
+    ) -> Result<R, CommandError> {
+        self.family().look(key, |series, reply| read(series.ok_or(NO_KEY)?, reply)).map_err(with_code)
+    }
+
+    /// Edits a series that must exist.
+    pub(crate) fn change<R>(
+        &mut self,
+        key: &[u8],
+        change: impl FnOnce(&mut Series) -> Result<R, CommandError>,
+    ) -> Result<R, CommandError> {
+        self.family().edit(key, |series, _| change(series.ok_or(NO_KEY)?)).map_err(with_code)
+    }
+}

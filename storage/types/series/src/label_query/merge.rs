@@ -1,0 +1,143 @@
+//! Makes the reply from the parts of all slots. Series and groups come in the order of their names.
+
+use super::part::{Match, Part};
+use super::{Grouping, LabelQuery, ShownLabels, Subject};
+use crate::aggregation::{Accumulator, Aggregator, Bucket};
+use crate::labels::{Labels, reply_pairs};
+use crate::range::RangeQuery;
+use crate::sample::{Sample, reply_row, reply_sample};
+use simurgh_protocol::Reply;
+use simurgh_protocol::resp::Protocol;
+use std::collections::BTreeMap;
+
+fn is_resp3(reply: &Reply) -> bool {
+    reply.protocol() == Protocol::Resp3
+}
+
+/// RESP3 has a map from names to entries, and RESP2 an array of entries that begin with their names.
+fn begin_entries(reply: &mut Reply, count: usize) {
+    if is_resp3(reply) { reply.map(count) } else { reply.array(count) }
+}
+
+/// An entry has labels and samples. In RESP3, `details` more maps stand between them.
+fn begin_entry(reply: &mut Reply, name: &[u8], details: usize) {
+    if is_resp3(reply) {
+        reply.bulk(name);
+        reply.array(2 + details);
+    } else {
+        reply.array(3);
+        reply.bulk(name);
+    }
+}
+
+fn reply_detail(reply: &mut Reply, name: &str, words: &mut dyn ExactSizeIterator<Item = &[u8]>) {
+    if is_resp3(reply) {
+        reply.map(1);
+        reply.bulk(name.as_bytes());
+        reply.array(words.len());
+        words.for_each(|word| reply.bulk(word));
+    }
+}
+
+impl Match {
+    fn labels(&self) -> Labels {
+        Labels::from_bytes(&self.labels).unwrap_or_default()
+    }
+
+    fn samples(&self) -> impl Iterator<Item = Sample> {
+        self.times.iter().zip(&self.values).map(|(&time, &value)| Sample { time, value })
+    }
+}
+
+impl LabelQuery {
+    /// Answers with the matches of all parts. A key that is in several, because it has just moved, counts as in the last.
+    pub fn merge(&self, parts: Vec<Part>, reply: &mut Reply) {
+        let mut matches = Vec::from_iter(parts.into_iter().rev().flat_map(|part| part.matches));
+        matches.sort_by(|one, other| one.key.cmp(&other.key));
+        matches.dedup_by(|one, other| one.key == other.key);
+        match &self.subject {
+            Subject::Key => {
+                reply.set(matches.len());
+                matches.iter().for_each(|found| reply.bulk(&found.key));
+            }
+            Subject::LastSample { .. } => self.reply_last_samples(reply, &matches),
+            Subject::Range(range, None) => self.reply_ranges(reply, &matches, range),
+            Subject::Range(range, Some(grouping)) => self.reply_groups(reply, &matches, range, grouping),
+        }
+    }
+
+    fn reply_labels(&self, reply: &mut Reply, labels: &Labels) {
+        match &self.shown {
+            ShownLabels::None => reply_pairs(reply, &mut std::iter::empty()),
+            ShownLabels::All => reply_pairs(reply, &mut labels.iter().map(|(name, value)| (name, Some(value)))),
+            ShownLabels::Selected(names) => {
+                reply_pairs(reply, &mut names.iter().map(|name| (&**name, labels.get(name))))
+            }
+        }
+    }
+
+    fn reply_last_samples(&self, reply: &mut Reply, matches: &[Match]) {
+        begin_entries(reply, matches.len());
+        for found in matches {
+            begin_entry(reply, &found.key, 0);
+            self.reply_labels(reply, &found.labels());
+            reply_sample(reply, found.samples().next());
+        }
+    }
+
+    fn reply_ranges(&self, reply: &mut Reply, matches: &[Match], range: &RangeQuery) {
+        begin_entries(reply, matches.len());
+        for found in matches {
+            begin_entry(reply, &found.key, 1);
+            self.reply_labels(reply, &found.labels());
+            reply_detail(reply, "aggregators", &mut range.aggregators().iter().map(|it| it.name().as_bytes()));
+            let rows = found.times.iter().zip(found.values.chunks_exact(range.width()));
+            reply.array(rows.len());
+            rows.for_each(|(time, values)| reply_row(reply, *time, values));
+        }
+    }
+
+    fn reply_groups(&self, reply: &mut Reply, matches: &[Match], range: &RangeQuery, grouping: &Grouping) {
+        let mut groups = BTreeMap::<Vec<u8>, Vec<&Match>>::new();
+        for found in matches {
+            if let Some(value) = found.labels().get(&grouping.label) {
+                groups.entry(value.to_vec()).or_default().push(found);
+            }
+        }
+        begin_entries(reply, groups.len());
+        for (value, members) in &groups {
+            begin_entry(reply, &[&*grouping.label, b"=", value].concat(), 2);
+            self.reply_labels(reply, &group_labels(grouping, value, members, is_resp3(reply)));
+            reply_detail(reply, "reducers", &mut [grouping.reducer.name().as_bytes()].into_iter());
+            reply_detail(reply, "sources", &mut members.iter().map(|member| &*member.key));
+            reply_reduced(reply, members, range, grouping.reducer);
+        }
+    }
+}
+
+/// RESP2 has the reducer and the sources among the labels.
+fn group_labels(grouping: &Grouping, value: &[u8], members: &[&Match], is_resp3: bool) -> Labels {
+    let sources = Vec::from_iter(members.iter().map(|member| &*member.key)).join(&b',');
+    let words = [&*grouping.label, value, b"__reducer__", grouping.reducer.name().as_bytes(), b"__source__", &sources];
+    Labels::of_words(&mut words.into_iter().take(if is_resp3 { 2 } else { 6 }))
+}
+
+/// Answers one value for each time that a member has.
+fn reply_reduced(reply: &mut Reply, members: &[&Match], range: &RangeQuery, reducer: Aggregator) {
+    let mut samples = Vec::from_iter(members.iter().flat_map(|member| member.samples()));
+    // The sort is stable, so values are added in the order of their keys on every node.
+    samples.sort_by_key(|sample| if range.is_reverse { !sample.time } else { sample.time });
+    let rows = samples.chunk_by(|one, other| one.time == other.time).take(range.count);
+    reply.array(rows.clone().count());
+    rows.for_each(|row| reply_row(reply, row[0].time, &[reduce(row, reducer)]));
+}
+
+fn reduce(samples: &[Sample], reducer: Aggregator) -> f64 {
+    let mut accumulator = Accumulator::new(reducer, Bucket { start: 0, end: 0 }, None);
+    let mut has_value = reducer.is_count();
+    for sample in samples.iter().filter(|sample| reducer.takes(**sample)) {
+        accumulator.add(*sample);
+        has_value = true;
+    }
+    if has_value { accumulator.value(None) } else { f64::NAN }
+}

@@ -1,0 +1,67 @@
+//! TS.QUERYINDEX, TS.MGET, TS.MRANGE and TS.MREVRANGE: the commands that find series by their labels.
+//!
+//! ```text
+//! series ──capture──> Capture ──Part::add──> Part ──merge──> reply
+//!         shards held            no shard     one for each set of slots
+//! ```
+
+mod merge;
+mod parse;
+mod part;
+
+pub use part::{Capture, Part};
+
+use crate::aggregation::Aggregator;
+use crate::labels::Filter;
+use crate::range::RangeQuery;
+
+/// One of the four commands, with its arguments.
+#[derive(Clone, Debug)]
+pub struct LabelQuery {
+    filter: Filter,
+    shown: ShownLabels,
+    subject: Subject,
+}
+
+/// What a query answers for each match.
+#[derive(Clone, Debug)]
+enum Subject {
+    Key,
+    LastSample { shows_open_bucket: bool },
+    Range(RangeQuery, Option<Grouping>),
+}
+
+#[derive(Clone, Debug)]
+enum ShownLabels {
+    None,
+    All,
+    Selected(Vec<Box<[u8]>>),
+}
+
+/// GROUPBY and REDUCE.
+#[derive(Clone, Debug)]
+struct Grouping {
+    label: Box<[u8]>,
+    reducer: Aggregator,
+}
+
+impl LabelQuery {
+    /// The filter that chooses the series.
+    pub fn filter(&self) -> &Filter {
+        &self.filter
+    }
+
+    /// Whether the keys of the matches are all that it answers.
+    pub fn needs_only_keys(&self) -> bool {
+        matches!(self.subject, Subject::Key)
+    }
+
+    /// Whether a capture needs the [open bucket](crate::links::open_sample) of its series.
+    pub fn shows_open_buckets(&self) -> bool {
+        match &self.subject {
+            Subject::Key => false,
+            Subject::LastSample { shows_open_bucket } => *shows_open_bucket,
+            Subject::Range(range, _) => range.shows_open_bucket,
+        }
+    }
+}

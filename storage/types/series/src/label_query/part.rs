@@ -1,0 +1,97 @@
+//! The answer for some of the slots, and the copies of series that it is computed from.
+
+use super::{LabelQuery, ShownLabels, Subject};
+use crate::labels::Labels;
+use crate::range::EmptyCount;
+use crate::sample::Sample;
+use crate::samples::Samples;
+use crate::series::Series;
+use serde::{Deserialize, Serialize};
+use simurgh_protocol::CommandError;
+use std::sync::Arc;
+
+/// A part holds its rows until the merge, and a compressed sample grows up to 64 times when it becomes a row.
+const VALUES_MAX: usize = 10_000_000;
+const TOO_LARGE: CommandError = CommandError::Text(
+    "ERR TSDB: the series have more than 10000000 values in the range. Use COUNT, AGGREGATION or a narrower filter",
+);
+/// The steps of about 30 ns that any match takes.
+const MATCH_STEPS: usize = 16;
+
+/// What a query needs of one series. It is quick to make, and later changes of the series leave it alone.
+#[derive(Debug)]
+pub struct Capture {
+    key: Arc<[u8]>,
+    labels: Labels,
+    last: Option<Sample>,
+    samples: Samples,
+}
+
+impl Capture {
+    /// All that a query needs if it [needs only keys](LabelQuery::needs_only_keys).
+    pub fn of_key(key: Arc<[u8]>) -> Self {
+        Self { key, labels: Labels::default(), last: None, samples: Samples::default() }
+    }
+}
+
+impl LabelQuery {
+    /// Captures a match. `open` is its open bucket, if the query [shows those](LabelQuery::shows_open_buckets).
+    pub fn capture(&self, key: Arc<[u8]>, series: &Series, open: Option<Sample>) -> Capture {
+        let mut capture = Capture::of_key(key);
+        if !matches!(self.shown, ShownLabels::None) || matches!(self.subject, Subject::Range(_, Some(_))) {
+            capture.labels = series.labels.clone();
+        }
+        match &self.subject {
+            Subject::Key => {}
+            Subject::LastSample { .. } => capture.last = open.or(series.samples.last()),
+            Subject::Range(range, _) => capture.samples = range.share(&series.samples, open),
+        }
+        capture
+    }
+
+    /// Estimates the work of answering for a capture, in steps of about 30 ns.
+    pub fn steps(&self, capture: &Capture) -> usize {
+        MATCH_STEPS + if let Subject::Range(range, _) = &self.subject { range.steps(&capture.samples) } else { 0 }
+    }
+}
+
+/// The matches of some slots, before any grouping. Another node can send it.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub struct Part {
+    pub(super) matches: Vec<Match>,
+    #[serde(skip)]
+    value_count: usize,
+    #[serde(skip)]
+    empty: EmptyCount,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Match {
+    pub key: Vec<u8>,
+    /// As [`Labels::as_bytes`] gives them. Empty unless the reply needs them.
+    pub labels: Vec<u8>,
+    pub times: Vec<u64>,
+    /// For each time, one value for each aggregator.
+    pub values: Vec<f64>,
+}
+
+impl Part {
+    /// Runs the query on one more series.
+    pub fn add(&mut self, query: &LabelQuery, capture: &Capture) -> Result<(), CommandError> {
+        let mut found =
+            Match { key: capture.key.to_vec(), labels: capture.labels.as_bytes().to_vec(), ..Match::default() };
+        let mut add_row = |time: u64, values: &[f64]| {
+            found.times.push(time);
+            found.values.extend_from_slice(values);
+            self.value_count += values.len();
+            self.value_count <= VALUES_MAX
+        };
+        if let Subject::Range(range, _) = &query.subject {
+            range.run(&capture.samples, &mut self.empty, &mut add_row)?;
+        } else if let Some(last) = capture.last {
+            add_row(last.time, &[last.value]);
+        }
+        self.matches.push(found);
+        if self.value_count <= VALUES_MAX { Ok(()) } else { Err(TOO_LARGE) }
+    }
+}

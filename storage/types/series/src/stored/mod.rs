@@ -1,0 +1,60 @@
+//! The stored form, which is Redis's `TSDB-TYPE` in version 8.
+//!
+//! ```text
+//! key, retention, chunk size, encoding, last time, last value, samples, policy
+//! has a source [, source], ignored time, ignored value
+//! labels: count, then name and value
+//! rules:  count, then destination, duration, alignment, aggregator, start of the open bucket, its state
+//! chunks: count, then for each
+//!   compressed:   bytes, samples, bits, first value, first time, last time, step, last value, leading, trailing, data
+//!   uncompressed: first time, samples, bytes, data
+//! ```
+
+mod load;
+mod save;
+
+use crate::series::Series;
+use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
+use simurgh_protocol::Args;
+use simurgh_protocol::command::DataCommand;
+
+/// The type of time series.
+pub static SERIES: ExtensionType =
+    ExtensionType { name: "TSDB-TYPE", encoding: "raw", form: StoredForm::Module { version: 8 }, load: load::load };
+
+/// The flags of the encodings.
+const UNCOMPRESSED: u64 = 1;
+const COMPRESSED: u64 = 2;
+/// The start of a rule's bucket while none is open.
+const NO_BUCKET: u64 = u64::MAX;
+
+impl Extension for Series {
+    fn extension_type(&self) -> &'static ExtensionType {
+        &SERIES
+    }
+
+    fn bytes(&self) -> usize {
+        self.memory()
+    }
+
+    fn free_effort(&self) -> usize {
+        2 * self.samples.chunks().len() + self.rules.len() + 4
+    }
+
+    fn request_steps(&self, command: DataCommand, args: &Args<'_>) -> usize {
+        crate::effort::request_steps(self, command, args)
+    }
+
+    fn digest(&self) -> Option<u128> {
+        Some(save::digest(self))
+    }
+
+    /// A copy has no links, since a destination has only one source.
+    fn duplicate(&self) -> Box<dyn Extension> {
+        Box::new(Self { samples: self.samples.clone(), ..Self::new(&self.name, self.settings, self.labels.clone()) })
+    }
+
+    fn freeze(&self) -> Box<dyn Frozen> {
+        Box::new(save::FrozenSeries::new(self.clone()))
+    }
+}

@@ -1,0 +1,118 @@
+//! The stored form: hostile input, and copies that later changes leave alone.
+
+use crate::keyspace::Keyspace;
+use simurgh_extension::{Extension, Frozen, LoadError, ValueInput, ValueOutput};
+use simurgh_series::SERIES;
+use std::borrow::Cow;
+
+/// Lengths as RDB writes them, in one byte or in nine.
+#[derive(Default)]
+struct Output(Vec<u8>);
+
+impl ValueOutput for Output {
+    fn length(&mut self, number: u64) {
+        if number < 64 {
+            return self.0.push(number as u8);
+        }
+        self.0.push(0x81);
+        self.raw(&number.to_be_bytes());
+    }
+
+    fn string(&mut self, bytes: &[u8]) {
+        self.length(bytes.len() as u64);
+        self.raw(bytes);
+    }
+
+    fn raw(&mut self, bytes: &[u8]) {
+        self.0.extend_from_slice(bytes);
+    }
+}
+
+struct Input<'a>(&'a [u8]);
+
+impl ValueInput for Input<'_> {
+    fn length(&mut self) -> Result<u64, LoadError> {
+        match self.raw(1)?[0] {
+            0x81 => Ok(u64::from_be_bytes(self.raw(8)?.try_into().unwrap())),
+            short => Ok(short.into()),
+        }
+    }
+
+    fn string(&mut self) -> Result<Cow<'_, [u8]>, LoadError> {
+        let length = self.length()?;
+        self.raw(length as usize).map(Cow::Borrowed)
+    }
+
+    fn skip_string(&mut self) -> Result<(), LoadError> {
+        self.string().map(drop)
+    }
+
+    fn raw(&mut self, count: usize) -> Result<&[u8], LoadError> {
+        self.0.split_off(..count).ok_or(LoadError::Input)
+    }
+
+    fn remaining(&self) -> usize {
+        self.0.len()
+    }
+}
+
+pub fn save(mut frozen: Box<dyn Frozen>) -> Vec<u8> {
+    let mut out = Output::default();
+    while !frozen.write_some(&mut out) {}
+    out.0
+}
+
+pub fn load(stored: &[u8]) -> Result<Box<dyn Extension>, LoadError> {
+    (SERIES.load)(&mut Input(stored))
+}
+
+fn filled(options: &str) -> Keyspace {
+    let mut keyspace =
+        Keyspace::with(&format!("TS.CREATE k {options};TS.CREATE d;TS.CREATERULE k d AGGREGATION twa 40"));
+    for number in 0..24_u64 {
+        keyspace.ask(&format!("TS.ADD k {} {}", number * number, number as f64 / 7.0));
+    }
+    keyspace
+}
+
+#[test]
+fn a_frozen_series_keeps_its_samples() {
+    let mut keyspace = filled("CHUNK_SIZE 48 DUPLICATE_POLICY LAST");
+    let (frozen, digest) = (keyspace.value("k").freeze(), keyspace.value("k").digest());
+    for request in ["TS.ADD k 529 0", "TS.ADD k 1000 1", "TS.ADD k 5 1", "TS.DEL k 100 200"] {
+        keyspace.ask(request);
+        assert_ne!(keyspace.value("k").digest(), digest);
+    }
+    assert_eq!(load(&save(frozen)).unwrap().digest(), digest);
+}
+
+#[test]
+fn a_digest_does_not_depend_on_the_borders_of_chunks() {
+    let digests = ["48", "4096"].map(|size| {
+        let mut keyspace = filled(&format!("RETENTION 300 CHUNK_SIZE {size}"));
+        keyspace.ask("TS.ALTER k CHUNK_SIZE 64 RETENTION 0");
+        keyspace.value("k").digest()
+    });
+    assert_eq!(digests[0], digests[1]);
+}
+
+#[test]
+fn a_damaged_series_is_refused_or_can_be_used() {
+    for options in ["CHUNK_SIZE 48 LABELS a b", "CHUNK_SIZE 128 UNCOMPRESSED"] {
+        let mut keyspace = filled(options);
+        let stored = save(keyspace.value("k").freeze());
+        assert!((0..stored.len()).all(|length| load(&stored[..length]).is_err()));
+        for (at, flipped) in (0..stored.len()).flat_map(|at| [(at, 1), (at, 0xff)]) {
+            let mut damaged = stored.clone();
+            damaged[at] ^= flipped;
+            let Ok(series) = load(&damaged) else { continue };
+            keyspace.values.insert(b"k".to_vec(), series);
+            for request in ["TS.ADD k 600 1", "TS.ADD k 7 1", "TS.DEL k 500 +", "TS.REVRANGE k - + AGGREGATION twa 99"]
+            {
+                keyspace.ask(request);
+            }
+            let series = keyspace.value("k");
+            assert_eq!(load(&save(series.freeze())).unwrap().digest(), series.digest(), "byte {at}");
+        }
+    }
+}

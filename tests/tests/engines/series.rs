@@ -1,0 +1,46 @@
+//! Time series that an engine holds: their labels, and rules between cold keys.
+
+use crate::kit::{checkpoint, cool, for_each, restart, start_engine};
+use simurgh_tests::kit::{ask, ask_ok};
+
+#[test]
+fn labels_find_series_that_are_only_on_the_disk() {
+    let (mut server, mut client) = start_engine(&[]);
+    for_each(&mut client, 6, |number| format!("TS.ADD s{number} 1 {number} LABELS kind a"));
+    for request in ["SET s1 text", "DEL s2", "TS.ALTER s3 LABELS kind b", "RENAME s4 t4", "TS.ALTER s5 LABELS"] {
+        cool(&mut client);
+        ask_ok(&mut client, request);
+    }
+    for _ in 0..2 {
+        cool(&mut client);
+        assert_eq!([ask(&mut client, "TS.QUERYINDEX kind=a"), ask(&mut client, "DEBUG AUDIT")], ["s0 t4", "OK"]);
+        assert_eq!(ask(&mut client, "TS.MGET WITHLABELS FILTER kind=b"), "s3 kind b 1 3");
+        client = restart(&mut server);
+    }
+}
+
+#[test]
+fn a_rule_between_cold_series_survives_the_journal() {
+    let (mut server, mut client) = start_engine(&["--rdbcompression", "no"]);
+    for request in
+        ["TS.CREATE raw UNCOMPRESSED", "TS.CREATE sums LABELS k v", "TS.CREATERULE raw sums AGGREGATION sum 5000"]
+    {
+        ask_ok(&mut client, request);
+    }
+    // So many samples are stored in parts, and further ones in a journal.
+    for_each(&mut client, 50, |round| {
+        (0..100).fold("TS.MADD".to_owned(), |all, at| format!("{all} raw {} 1", round * 100 + at))
+    });
+    for time in [5000, 5001, 10_000, 10_001] {
+        cool(&mut client);
+        ask_ok(&mut client, &format!("TS.ADD raw {time} 2"));
+        checkpoint(&mut client);
+    }
+    client = restart(&mut server);
+    assert_eq!(ask(&mut client, "TS.MGET LATEST WITHLABELS FILTER k=v"), "sums k v 10000 4");
+    cool(&mut client);
+    ask_ok(&mut client, "RENAME sums totals");
+    cool(&mut client);
+    ask_ok(&mut client, "TS.ADD raw 15000 1");
+    assert_eq!(ask(&mut client, "TS.RANGE totals - +"), "0 5000 5000 4 10000 4");
+}
