@@ -1,7 +1,7 @@
 //! The commands that find time series by their labels. They need the user and all shards, so they are no data commands.
 
 use simurgh_node::client::Client;
-use simurgh_node::execution::label_query::run_label_query;
+use simurgh_node::client::label_query::run_label_query;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::series::LabelQuery;

@@ -1,7 +1,8 @@
 //! Time series. No request asks for the server's clock, so a seed gives the same samples in every run.
 //!
 //! The differential run avoids what `docs/applications/time-series.md` lists as differences, and what stops its oracle: it deletes
-//! samples only from a series without rules, and asks for no empty buckets.
+//! samples only from a series without rules, and asks for no empty buckets. Nor does it read a destination, whose last time the
+//! oracle forgets to update after a late sample.
 
 use super::{CommandGenerator, Compare, RequestWords, words};
 
@@ -14,9 +15,10 @@ const FILTERS: &[&str] = &["kind=a", "kind=b", "kind=(a,b)", "room=1"];
 impl CommandGenerator {
     pub(super) fn series(&mut self) -> (RequestWords, Compare) {
         let (key, destination) = (self.own_key(&["ts1", "ts2"]), self.own_key(&["ts3", "ts4"]));
-        let (unlinked, any) = (self.own_key(&["ts5"]), self.own_key(&["ts1", "ts2", "ts3", "ts4", "ts5"]));
+        let (unlinked, any) = (self.own_key(&["ts5"]), self.own_key(&["ts1", "ts2", "ts5"]));
         let all = match self.random.below(40) {
-            0..2 => [words(&[b"TS.CREATE", &any]), self.series_options()].concat(),
+            0 if self.swarm.is_none() => words(&[b"TS.CREATE", &destination]),
+            0 | 1 => [words(&[b"TS.CREATE", &any]), self.series_options()].concat(),
             2 => [words(&[b"TS.ALTER", &any]), self.series_options()].concat(),
             3..14 => self.series_addition(&key),
             14..17 => [words(&[b"TS.MADD", &key]), self.sample(), vec![unlinked], self.sample()].concat(),
@@ -28,7 +30,7 @@ impl CommandGenerator {
             21..25 => [words(&[b"TS.CREATERULE", &key, &destination]), self.aggregation()].concat(),
             25 => words(&[b"TS.DELETERULE", &key, &destination]),
             26 => words(&[b"TS.GET", &any]),
-            27 => words(&[b"TS.GET", &destination, b"LATEST"]),
+            27 => words(&[b"TS.GET", &any, b"LATEST"]),
             // Each server counts its own bytes.
             28 => return (words(&[b"TS.INFO", &any]), Compare::Presence),
             29..35 => [words(&[&self.from(&["TS.RANGE", "TS.REVRANGE"]), &any]), self.series_range()].concat(),

@@ -1,7 +1,7 @@
 //! Time series in a cluster.
 
 use crate::local::LocalCluster;
-use simurgh_tests::kit::{ask_ok, assert_has, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, wait_until};
 
 #[test]
 fn a_rule_moves_with_its_slot_and_keeps_its_open_bucket() {
@@ -10,11 +10,11 @@ fn a_rule_moves_with_its_slot_and_keeps_its_open_bucket() {
     let requests =
         "TS.CREATE b LABELS k v,TS.CREATE {b}sum,TS.CREATERULE b {b}sum AGGREGATION sum 10,TS.ADD b 1 1,TS.ADD b 2 2";
     requests.split(',').for_each(|request| assert!(!router.ask(request).contains("ERR"), "{request}"));
-    assert_has(&cluster.ask(1, "TS.QUERYINDEX k=v"), "one group has all slots");
+    assert_has(&ask(&mut cluster.client(1), "TS.QUERYINDEX k=v"), "one group has all slots");
 
-    let (source, target) = if cluster.ask(1, "EXISTS b") == "1" { (1, 2) } else { (2, 1) };
+    let (source, target) = if ask(&mut cluster.client(1), "EXISTS b") == "1" { (1, 2) } else { (2, 1) };
     let id = cluster.ask(target, "CLUSTER MYID");
     ask_ok(&mut cluster.client(source), &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {id}"));
-    wait_until("the slot has moved", || cluster.ask(target, "EXISTS b") == "1");
+    wait_until("the slot has moved", || ask(&mut cluster.client(target), "EXISTS b") == "1");
     assert_eq!([cluster.ask(target, "TS.ADD b 10 5"), cluster.ask(target, "TS.RANGE {b}sum - +")], ["10", "0 3"]);
 }

@@ -182,7 +182,8 @@ fn the_built_in_modules_have_the_commands_of_redis() {
     let names = |server: &Server, module| {
         let mut client = TestClient::connect(server.address).expect("it listens");
         let list = client.ask(&["COMMAND", "LIST", "FILTERBY", "MODULE", module]).expect("a reply");
-        items(&list).iter().map(text).collect::<BTreeSet<_>>()
+        // Redis's nodes talk to each other by the commands `timeseries.*`.
+        items(&list).iter().map(text).filter(|name| !name.starts_with("timeseries.")).collect::<BTreeSet<_>>()
     };
     let (ours, mut of_modules) = (start(&[]), BTreeSet::new());
     for (module, oracle) in [("bf", "redis-bloom-2.8"), ("ReJSON", "redis-stack"), ("timeseries", "redis-stack")] {

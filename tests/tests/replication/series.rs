@@ -1,7 +1,9 @@
 //! Time series with rules and labels: on several shards, on replicas, in replay, and between this server and Redis.
 
 use crate::group::Peer;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, connect_resp3, read, run_background_job, wait_for_reply};
+use simurgh_tests::kit::{
+    ask, ask_ok, assert_has, connect, connect_resp3, info, read, run_background_job, wait_for_reply,
+};
 use simurgh_tests::resp::RespValue;
 use std::ops::Range;
 
@@ -176,7 +178,7 @@ fn a_long_query_by_labels_is_computed_by_a_worker_and_is_bounded() {
     let long = "TS.MRANGE 0 49999 AGGREGATION count 1 EMPTY FILTER k=v";
     let found = peer.ask(long);
     assert!(found.ends_with(" 49999 0"));
-    assert_eq!(peer.info("long_commands"), "1");
+    assert_eq!(info(&mut peer.client, "long_commands"), "1");
     assert_eq!([peer.ask("MULTI"), peer.ask(long)], ["OK", "QUEUED"]);
     assert!(peer.ask("EXEC") == found);
     assert_has(&peer.ask("TS.MRANGE - + AGGREGATION count 1 EMPTY FILTER k=v"), "more than 1000000 empty buckets");

@@ -30,6 +30,7 @@ pub mod deferred;
 pub mod durability;
 pub mod identity;
 pub mod incoming;
+pub mod label_query;
 pub mod output;
 pub mod reply_mode;
 pub mod rules;

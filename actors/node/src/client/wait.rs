@@ -3,8 +3,8 @@
 use crate::client::blocking::BlockingCall;
 use crate::client::deferred::DeferredRead;
 use crate::client::durability::{Acknowledged, AofWait};
+use crate::client::label_query::LongLabelQuery;
 use crate::client::state::RouteState;
-use crate::execution::label_query::LongLabelQuery;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, MapChange};
 use simurgh_kernel::sync::oneshot;

@@ -30,7 +30,6 @@ mod dropping;
 mod execute;
 mod hold;
 mod hot_keys;
-pub mod label_query;
 mod local_expiry;
 mod long_command;
 mod mixed_group;

@@ -61,18 +61,18 @@ impl Series {
 
     /// Whether IGNORE covers the sample. That counts only if no rule writes this series.
     #[inline]
-    pub(crate) fn ignores(&self, sample: Sample) -> bool {
-        self.samples.last().is_some_and(|last| self.settings.ignores(last, sample))
+    pub(crate) fn ignores(&self, sample: Sample, policy: DuplicatePolicy) -> bool {
+        self.samples.last().is_some_and(|last| self.settings.ignores(last, sample, policy))
     }
 
     /// Whether adding the sample depends on a linked series, or changes one.
     #[inline]
-    pub(crate) fn needs_partners(&self, sample: Sample) -> bool {
-        (self.source.is_some() && self.ignores(sample))
+    pub(crate) fn needs_partners(&self, sample: Sample, policy: DuplicatePolicy) -> bool {
+        (self.source.is_some() && self.ignores(sample, policy))
             || self.rules.iter().any(|rule| rule.reaches_destination(sample.time, self.is_append(sample.time)))
     }
 
-    /// The sample that adding this one would store. `None` if an equal one is there.
+    /// The sample that adding this one would store. `None` if an equal one is there, and no rule could learn of it.
     #[inline]
     pub(crate) fn resolve(&self, sample: Sample, policy: DuplicatePolicy) -> Result<Option<Sample>, CommandError> {
         if sample.time < self.samples.floor() {
@@ -80,7 +80,8 @@ impl Series {
         }
         let old = self.samples.value_at(sample.time);
         let value = with_one_nan(old.map_or(Ok(sample.value), |old| policy.resolve(old, sample.value))?);
-        Ok((old.map(f64::to_bits) != Some(value.to_bits())).then_some(Sample { value, ..sample }))
+        let has_effect = old.map(f64::to_bits) != Some(value.to_bits()) || !self.rules.is_empty();
+        Ok(has_effect.then_some(Sample { value, ..sample }))
     }
 
     /// Stores a [resolved](Series::resolve) sample.

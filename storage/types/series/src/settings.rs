@@ -43,9 +43,9 @@ impl Settings {
     pub(crate) const CHUNK_BYTES_MIN: usize = 48;
     pub(crate) const CHUNK_BYTES_MAX: usize = 1 << 20;
 
-    /// Whether IGNORE covers a sample that follows `last`.
-    pub(crate) fn ignores(&self, last: Sample, sample: Sample) -> bool {
-        self.policy == DuplicatePolicy::Last
+    /// Whether IGNORE covers a sample that follows `last`, and is written under `policy`.
+    pub(crate) fn ignores(&self, last: Sample, sample: Sample, policy: DuplicatePolicy) -> bool {
+        policy == DuplicatePolicy::Last
             && sample.time.checked_sub(last.time).is_some_and(|distance| distance <= self.ignored_time)
             && (sample.value - last.value).abs() <= self.ignored_value
     }

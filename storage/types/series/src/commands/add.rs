@@ -52,15 +52,15 @@ impl Write {
 
     #[inline]
     fn attempt(&self, series: &mut Series, links: Option<&Links>) -> Result<Attempt, CommandError> {
-        let sample = self.sample_for(series)?;
-        if links.is_none() && series.needs_partners(sample) {
+        let (sample, policy) = (self.sample_for(series)?, self.policy.unwrap_or(series.settings.policy));
+        if links.is_none() && series.needs_partners(sample, policy) {
             return Ok(Attempt::NeedsLinks);
         }
         let unchanged = |time| Ok(Attempt::Done(Written { time, is_stored: false }, Vec::new()));
-        if series.ignores(sample) && links.is_none_or(|links| links.source.is_none()) {
+        if series.ignores(sample, policy) && links.is_none_or(|links| links.source.is_none()) {
             return unchanged(series.samples.last().unwrap_or(sample).time);
         }
-        let Some(resolved) = series.resolve(sample, self.policy.unwrap_or(series.settings.policy))? else {
+        let Some(resolved) = series.resolve(sample, policy)? else {
             return unchanged(sample.time);
         };
         links.into_iter().for_each(|links| links.prune(series));

@@ -1,4 +1,4 @@
-//! TS.DEL.
+//! TS.DEL, which also corrects the destinations of its series.
 
 use crate::context::SeriesContext;
 use crate::links::{Links, deliver};

@@ -1,4 +1,4 @@
-//! TS.INFO.
+//! TS.INFO, which describes a series in the words of Redis.
 
 use crate::chunk::Chunk;
 use crate::context::SeriesContext;

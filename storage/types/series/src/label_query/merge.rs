@@ -107,7 +107,8 @@ impl LabelQuery {
         begin_entries(reply, groups.len());
         for (value, members) in &groups {
             begin_entry(reply, &[&*grouping.label, b"=", value].concat(), 2);
-            self.reply_labels(reply, &group_labels(grouping, value, members, is_resp3(reply)));
+            let has_only_own = is_resp3(reply) && matches!(self.shown, ShownLabels::All);
+            self.reply_labels(reply, &group_labels(grouping, value, members, has_only_own));
             reply_detail(reply, "reducers", &mut [grouping.reducer.name().as_bytes()].into_iter());
             reply_detail(reply, "sources", &mut members.iter().map(|member| &*member.key));
             reply_reduced(reply, members, range, grouping.reducer);
@@ -115,11 +116,11 @@ impl LabelQuery {
     }
 }
 
-/// RESP2 has the reducer and the sources among the labels.
-fn group_labels(grouping: &Grouping, value: &[u8], members: &[&Match], is_resp3: bool) -> Labels {
+/// The reducer and the sources are labels too, except for WITHLABELS in RESP3.
+fn group_labels(grouping: &Grouping, value: &[u8], members: &[&Match], has_only_own: bool) -> Labels {
     let sources = Vec::from_iter(members.iter().map(|member| &*member.key)).join(&b',');
     let words = [&*grouping.label, value, b"__reducer__", grouping.reducer.name().as_bytes(), b"__source__", &sources];
-    Labels::of_words(&mut words.into_iter().take(if is_resp3 { 2 } else { 6 }))
+    Labels::of_words(&mut words.into_iter().take(if has_only_own { 2 } else { 6 }))
 }
 
 /// Answers one value for each time that a member has.
