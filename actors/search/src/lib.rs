@@ -32,6 +32,7 @@ mod words;
 pub use audit::audit;
 pub use cluster::catalog::fingerprint;
 pub use cluster::deletion::drop_documents;
+pub use cluster::labels;
 pub use cluster::part::part;
 pub use cursor::{delete_cursor, read_cursor};
 pub use definitions::{change, set_catalog};

@@ -13,7 +13,7 @@ use simurgh_storage::Shards;
 use simurgh_storage::series::{LabelQuery, Selection};
 
 const SHARDED: CommandError =
-    CommandError::Text("ERR TSDB: a query by labels needs a cluster in which one group has all slots");
+    CommandError::Text("CROSSSLOT This query needs other groups, so it cannot run in a transaction or script");
 
 /// A query that a worker computes.
 #[derive(Debug)]
@@ -61,14 +61,17 @@ fn select(
 ) -> Result<Selection, CommandError> {
     let has_all_slots = || client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded());
     if client.live().config.cluster.is_some() && !has_all_slots() {
-        return Err(SHARDED);
+        return Err(if client.rules.is_nested { SHARDED } else { CommandError::ClusterDown });
     }
+    let may_read = may_read(client, args);
+    client.with_context(shards, None, |cx| Selection::take(cx, query, None, &may_read))
+}
+
+/// Tells whether the client's user may see a key that this request has found.
+pub fn may_read<'a>(client: &Client, args: &Args<'a>) -> impl Fn(&[u8]) -> bool + use<'a> {
     let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
     let request = command_of(args).map(|command| client.acl_request(command, args));
-    let may_read = |key: &[u8]| {
-        user.as_ref().is_none_or(|user| request.as_ref().is_some_and(|request| user.allows_found_key(request, key)))
-    };
-    client.with_context(shards, None, |cx| Selection::take(cx, query, None, &may_read))
+    move |key| user.as_ref().is_none_or(|user| request.as_ref().is_some_and(|it| user.allows_found_key(it, key)))
 }
 
 /// An admitted request has its command's original name.

@@ -5,6 +5,7 @@
 //! | `catalog` | the definitions, which are in the cluster's map |
 //! | `coordinator`, `part` | a query for all groups; one group's answer |
 //! | `deletion` | the documents of FT.DROPINDEX DD |
+//! | `labels` | the queries of time series by their labels |
 //! | `gathering` | asks the groups until each slot is answered once |
 //! | `claim` | the slots that a node answers for |
 //! | `wire` | what the nodes send each other |
@@ -14,5 +15,6 @@ pub(crate) mod claim;
 pub(crate) mod coordinator;
 pub(crate) mod deletion;
 mod gathering;
+pub mod labels;
 pub(crate) mod part;
 mod wire;

@@ -4,7 +4,7 @@ mod partners;
 mod selection;
 
 pub use partners::may_have_partners;
-pub use selection::Selection;
+pub use selection::{NOT_READABLE, Selection};
 pub use simurgh_series::{LabelQuery, Part, Settings};
 
 use crate::context::Context;

@@ -10,7 +10,8 @@ use simurgh_series::links::open_sample;
 use simurgh_series::{Capture, LabelQuery, Part};
 use std::sync::Arc;
 
-const NOT_READABLE: CommandError = CommandError::Text(
+/// The error for a user who may not read one of the matches.
+pub const NOT_READABLE: CommandError = CommandError::Text(
     "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter",
 );
 

@@ -76,6 +76,11 @@ pub(super) struct Match {
 }
 
 impl Part {
+    /// The keys of its series.
+    pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
+        self.matches.iter().map(|found| &found.key[..])
+    }
+
     /// Runs the query on one more series.
     pub fn add(&mut self, query: &LabelQuery, capture: &Capture) -> Result<(), CommandError> {
         let mut found =
