@@ -7,6 +7,7 @@ mod local;
 mod mishaps;
 mod rebalance;
 mod redirects;
+mod search;
 mod series;
 mod serving;
 mod stale;

@@ -10,7 +10,13 @@ fn a_rule_moves_with_its_slot_and_keeps_its_open_bucket() {
     let requests =
         "TS.CREATE b LABELS k v,TS.CREATE {b}sum,TS.CREATERULE b {b}sum AGGREGATION sum 10,TS.ADD b 1 1,TS.ADD b 2 2";
     requests.split(',').for_each(|request| assert!(!router.ask(request).contains("ERR"), "{request}"));
-    assert_has(&ask(&mut cluster.client(1), "TS.QUERYINDEX k=v"), "one group has all slots");
+    router.ask("TS.ADD a 1 4 LABELS k v");
+    assert_eq!(cluster.ask_all("TS.QUERYINDEX k=v"), ["a b", "a b"]);
+    assert_has(&cluster.ask(2, "TS.MRANGE - + FILTER k=v GROUPBY k REDUCE sum"), "1 5 2 2");
+    let mut reader = cluster.client(1);
+    ask_ok(&mut reader, "ACL SETUSER reader on nopass +@all ~b");
+    ask_ok(&mut reader, "AUTH reader any");
+    assert_has(&ask(&mut reader, "TS.MGET FILTER k=v"), "NOPERM");
 
     let (source, target) = if ask(&mut cluster.client(1), "EXISTS b") == "1" { (1, 2) } else { (2, 1) };
     let id = cluster.ask(target, "CLUSTER MYID");

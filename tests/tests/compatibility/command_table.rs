@@ -27,6 +27,24 @@ const OWN: &[(&str, &str)] = &[
     ("sentinel", "the oracles have it only as Sentinels"),
 ];
 
+/// Commands of modules that only we have, or only the oracle.
+const NOT_IN_BOTH: &[(&str, &str)] = &[
+    ("ft._catalog", "the nodes of a cluster use it among themselves"),
+    ("ft._dropdocs", "the same"),
+    ("ft._part", "the same"),
+    ("ft._setcatalog", "the same"),
+    ("ts._part", "the same"),
+    ("ft.aliaslist", "it is newer than the oracle"),
+    ("ft.hybrid", "the same"),
+    ("ft.config", "it has subcommands since Redis 8"),
+    ("ft.cursor", "the same"),
+    ("ft.add", "it is of RediSearch 1, whose documents were no keys"),
+    ("ft.del", "the same"),
+    ("ft.safeadd", "the same"),
+    ("ft.synadd", "the oracle only refuses it"),
+    ("ft.debug", "it shows the inside of Redis's indexes"),
+];
+
 /// Commands that only Redis 8.10 has.
 const NEWEST: &[&str] = &["blmovem", "delex", "digest", "hotkeys", "increx", "lmovem", "sdiffcard", "sunioncard"];
 
@@ -183,11 +201,15 @@ fn the_built_in_modules_have_the_commands_of_redis() {
         let mut client = TestClient::connect(server.address).expect("it listens");
         let list = client.ask(&["COMMAND", "LIST", "FILTERBY", "MODULE", module]).expect("a reply");
         // Redis's nodes talk to each other by the commands `timeseries.*`.
-        items(&list).iter().map(text).filter(|name| !name.starts_with("timeseries.")).collect::<BTreeSet<_>>()
+        let names = items(&list).iter().map(|name| text(name).to_lowercase());
+        names.filter(|name| !name.starts_with("timeseries.")).collect::<BTreeSet<_>>()
     };
     let (ours, mut of_modules) = (start(&[]), BTreeSet::new());
-    for (module, oracle) in [("bf", "redis-bloom-2.8"), ("ReJSON", "redis-stack"), ("timeseries", "redis-stack")] {
-        assert_eq!(names(&ours, module), names(&start_program(oracle, &[]), module));
+    let (bloom, stack) = (start_program("redis-bloom-2.8", &[]), start_program("redis-stack", &[]));
+    let is_compared = |name: &String| !NOT_IN_BOTH.iter().any(|(listed, _)| *listed == top(name) || listed == name);
+    for (module, oracle) in [("bf", &bloom), ("ReJSON", &stack), ("timeseries", &stack), ("search", &stack)] {
+        let compared = |server| names(server, module).into_iter().filter(is_compared).collect::<Vec<_>>();
+        assert_eq!(compared(&ours), compared(oracle));
         of_modules.extend(names(&ours, module));
     }
     let mut all = CommandCatalog::of(&ours).names;

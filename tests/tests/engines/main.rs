@@ -12,6 +12,7 @@ mod memory;
 mod overwrites;
 mod pages;
 mod replication;
+mod search;
 mod series;
 mod space;
 mod vectors;

@@ -25,6 +25,7 @@ mod records;
 mod redirect;
 mod replica;
 mod restarts;
+mod search;
 mod sentinel;
 mod series;
 mod sketches;

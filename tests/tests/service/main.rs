@@ -28,6 +28,7 @@ mod network;
 mod passwords;
 mod process;
 mod script_limits;
+mod search;
 mod site;
 mod stalls;
 mod statistics;

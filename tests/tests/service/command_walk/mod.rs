@@ -42,6 +42,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("array", &["ARSET K 0 L L"]),
     ("vectorset", &["VADD K VALUES 1 1 0 SETATTR L", "VADD K VALUES 1 -1 L"]),
     ("json", &["JSON.SET K $ J"]),
+    ("suggestion", &["FT.SUGADD K 0 1 PAYLOAD L", "FT.SUGADD K 00 1 PAYLOAD L"]),
     ("timeseries", &["TS.ADD K 1 1 LABELS large L"]),
     ("list", &["RPUSH K L L"]),
     ("set", &["SADD K L 0"]),

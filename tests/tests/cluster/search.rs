@@ -1,0 +1,81 @@
+//! A cluster answers a query as one node would, also while slots move. The key `b` is in slot 3300, which node 1 has.
+
+use crate::local::{LocalCluster, Stopped};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, start, wait_for_reply};
+
+const CREATE: &str = "FT.CREATE i SCHEMA text TEXT n NUMERIC";
+const QUERIES: [&str; 4] = [
+    "FT.SEARCH i w1|w2 WITHSCORES LIMIT 3 9",
+    "FT.SEARCH i * SORTBY n DESC RETURN 1 text",
+    "FT.AGGREGATE i * LOAD 1 text GROUPBY 1 @text REDUCE SUM 1 n AS sum SORTBY 2 @sum DESC",
+    "FT.SEARCH i * LIMIT 0 0",
+];
+
+#[test]
+fn each_node_answers_as_one_server_while_a_slot_moves_key_by_key() {
+    let (cluster, single) = (LocalCluster::start_with(2, 2, ""), start(&[]));
+    let (mut router, mut alone) = (cluster.router(), connect(&single));
+    for number in 0..60 {
+        let key = if number < 20 { format!("{{b}}{number}") } else { format!("d:{number}") };
+        let request = format!("HSET {key} text w{},w{} n {number}", number % 3, number % 7);
+        assert_eq!(router.ask(&request), ask(&mut alone, &request));
+    }
+    assert_eq!(cluster.ask(2, CREATE), ask(&mut alone, CREATE));
+    assert_has(&ask(&mut cluster.client(1), CREATE), "Index already exists");
+    let mut assert_same = || {
+        for query in QUERIES {
+            assert_eq!(cluster.ask_all(query), vec![ask_ok(&mut alone, query); 2], "{query}");
+        }
+    };
+    assert_same();
+
+    let [source, target] = [1, 2].map(|node| cluster.ask(node, "CLUSTER MYID"));
+    cluster.ask(2, &format!("CLUSTER SETSLOT 3300 IMPORTING {source}"));
+    cluster.ask(1, &format!("CLUSTER SETSLOT 3300 MIGRATING {target}"));
+    for keys in [0..8, 8..20] {
+        let keys: Vec<_> = keys.map(|number| format!("{{b}}{number}")).collect();
+        let request = format!("MIGRATE {} - 0 9000 KEYS {}", cluster.address(2).replace(':', " "), keys.join(" "));
+        let words: Vec<&str> = request.split(' ').map(|word| if word == "-" { "" } else { word }).collect();
+        ask_ok(&mut cluster.client(1), &words);
+        assert_same();
+    }
+    cluster.ask(2, &format!("CLUSTER SETSLOT 3300 NODE {target}"));
+    assert_same();
+    cluster.ask(2, &format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {source}"));
+    while !cluster.ask(2, "CLUSTER GETSLOTMIGRATIONS").contains("success") {
+        assert_same();
+    }
+    assert_same();
+
+    cluster.ask(1, "FT.DROPINDEX i DD");
+    assert_eq!(cluster.ask_all("FT._LIST"), ["", ""]);
+    (1..=2).for_each(|node| wait_for_reply(&mut cluster.client(node), "DBSIZE", "0"));
+}
+
+#[test]
+fn a_silent_group_fails_a_query_unless_some_shards_will_do() {
+    let cluster = LocalCluster::start_with(3, 3, "group-timeout-ms 1000");
+    let mut router = cluster.router();
+    for request in ["HSET b n 1", "HSET a n 2", "HSET {b}1 n 3"] {
+        router.ask(request);
+    }
+    cluster.ask(1, CREATE);
+    cluster.ask(1, "FT.CREATE near PREFIX 1 {b} SCHEMA n NUMERIC");
+    let mut client = cluster.client(1);
+    for request in ["MULTI", "FT.SEARCH near * NOCONTENT", "FT.SEARCH i *"] {
+        ask_ok(&mut client, request);
+    }
+    assert_has(&ask(&mut client, "EXEC"), "1 {b}1 CROSSSLOT");
+
+    let stopped = Stopped::new(&cluster, 3);
+    assert_has(&ask(&mut client, "FT.SEARCH i *"), "CLUSTERDOWN");
+    assert_eq!(ask(&mut client, "FT.SEARCH i * NOCONTENT SOMESHARDS"), "2 b {b}1");
+    drop(stopped);
+    wait_for_reply(&mut client, "FT.SEARCH i * LIMIT 0 0", "3");
+
+    for node in 1..=3 {
+        assert_eq!(cluster.ask(1, "FT._LIST"), "i near");
+        wait_for_reply(&mut cluster.client(node), "FLUSHALL", "OK");
+    }
+    wait_for_reply(&mut client, CREATE, "OK");
+}
