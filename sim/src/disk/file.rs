@@ -254,7 +254,7 @@ mod tests {
     fn damage_is_at_rest() {
         let mut file = synced(&[0; 4]);
         assert_eq!(file.damage(2, &[8]), [0]);
-        assert_eq!(file.damage(100, &[1]), []);
+        assert!(file.damage(100, &[1]).is_empty());
         file.lose_power(&mut SeededRandom::of(0, ""));
         assert_eq!(file.platter(), [0, 0, 8, 0]);
     }

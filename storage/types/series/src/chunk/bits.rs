@@ -3,8 +3,12 @@
 /// The 64 bits from `position` on. Zeros follow the last word.
 #[inline]
 pub(super) fn peek(words: &[u64], position: usize) -> u64 {
-    let word = |index: usize| u128::from(words.get(index).copied().unwrap_or(0));
-    ((word(position / 64) | word(position / 64 + 1) << 64) >> (position % 64)) as u64
+    let pair = match words.get(position / 64..) {
+        Some([low, high, ..]) => u128::from(*low) | u128::from(*high) << 64,
+        Some([low]) => u128::from(*low),
+        Some([]) | None => 0,
+    };
+    (pair >> (position % 64)) as u64
 }
 
 /// The lowest `width` bits.

@@ -3,7 +3,7 @@
 use super::{Grouping, LabelQuery, ShownLabels, Subject};
 use crate::aggregation::Aggregator;
 use crate::labels::Filter;
-use crate::range::{RangeParser, unknown_option};
+use crate::range::{RangeParser, skip_unknown};
 use simurgh_protocol::{Args, CommandError};
 
 const SELECTED_MAX: usize = 1024;
@@ -23,8 +23,8 @@ impl LabelQuery {
         let filter_at = find(args, 1, "FILTER").ok_or(CommandError::WrongArity("ts.mget"))?;
         let mut shows_open_bucket = false;
         let shown = parse_options(args, 1..filter_at, &mut |at| {
-            shows_open_bucket = true;
-            if args.is(at, "LATEST") { Ok(1) } else { Err(unknown_option(args.at(at))) }
+            shows_open_bucket |= args.is(at, "LATEST");
+            skip_unknown(args, at)
         })?;
         let filter = Filter::parse(&mut args.from(0).skip(filter_at + 1))?;
         Ok(Self { filter, shown, subject: Subject::LastSample { shows_open_bucket } })

@@ -53,16 +53,18 @@ impl Buckets<'_> {
 
     fn forward(&mut self, from: u64, to: u64, sink: RowSink<'_>) -> Result<(), CommandError> {
         let (aggregation, mut row) = (self.aggregation, Row::new(self.aggregation, self.number_before(from)));
-        let mut samples = self.scan.forward(from, to).peekable();
+        let mut samples = self.scan.forward(from, to);
+        let mut waiting = samples.next();
         let mut ahead = self.scan.forward(from, TIME_MAX).filter(is_number).peekable();
         let mut next = from;
-        while let Some(time) = if aggregation.shows_empty { Some(next) } else { samples.peek().map(|it| it.time) }
+        while let Some(time) = if aggregation.shows_empty { Some(next) } else { waiting.map(|it| it.time) }
             && time <= to
         {
             let bucket = aggregation.grid.bucket(time);
             row.begin(Bucket { start: bucket.start.max(self.query.from), end: bucket.end.min(self.query.to) });
-            while let Some(sample) = samples.next_if(|sample| sample.time < bucket.end) {
-                row.add(sample);
+            if let Some(first) = waiting.filter(|sample| sample.time < bucket.end) {
+                row.add(first);
+                waiting = samples.find(|sample| !row.add_if_before(*sample, bucket.end));
             }
             next = bucket.end;
             let after = aggregation.is_weighted().then(|| {
@@ -141,6 +143,14 @@ impl<'a> Row<'a> {
         (self.span, self.has_numbers, self.has_samples) = (span, false, false);
         self.accumulators.clear();
         self.accumulators.extend(self.aggregators.iter().map(|it| Accumulator::new(*it, span, self.last_number)));
+    }
+
+    #[inline]
+    fn add_if_before(&mut self, sample: Sample, end: u64) -> bool {
+        if sample.time < end {
+            self.add(sample);
+        }
+        sample.time < end
     }
 
     #[inline]

@@ -4,7 +4,7 @@ mod buckets;
 mod parse;
 mod scan;
 
-pub(crate) use parse::{RangeParser, parse_bounds, unknown_option};
+pub(crate) use parse::{RangeParser, parse_bounds, skip_unknown};
 
 use crate::aggregation::{Aggregator, Grid};
 use crate::sample::{Sample, TIME_MAX};

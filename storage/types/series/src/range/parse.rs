@@ -19,8 +19,9 @@ pub(crate) fn parse_bounds(args: &Args<'_>, at: usize) -> Result<(u64, u64), Com
     Ok((from, to.ok_or(CommandError::Text("ERR TSDB: wrong toTimestamp"))?))
 }
 
-pub(crate) fn unknown_option(word: &[u8]) -> CommandError {
-    CommandError::repeats("ERR TSDB: unknown option '", word, "'")
+/// Skips an unknown word, as Redis does. An option of a later Redis is refused, because the reply would be wrong without it.
+pub(crate) fn skip_unknown(args: &Args<'_>, at: usize) -> Result<usize, CommandError> {
+    if args.is(at, "EXCLUDEEMPTY") { Err(CommandError::Text("ERR TSDB: EXCLUDEEMPTY is not supported")) } else { Ok(1) }
 }
 
 fn is_any(word: &[u8], names: [&str; 2]) -> bool {
@@ -84,7 +85,7 @@ impl<'a> RangeParser<'a> {
             Some("AGGREGATION") => return self.aggregation(next.zip(second)).map(|()| 3),
             Some("FILTER_BY_VALUE") => return self.values(next.zip(second)).map(|()| 3),
             Some("FILTER_BY_TS") => return self.times(at + 1).map(|count| 1 + count),
-            Some(_) | None => return Err(unknown_option(args.at(at))),
+            Some(_) | None => return skip_unknown(&args, at),
         }
         Ok(1)
     }

@@ -12,6 +12,8 @@ use crate::settings::{DuplicatePolicy, Encoding, Settings};
 use simurgh_extension::{Extension, LoadError, PieceReader, ValueInput};
 use triomphe::Arc;
 
+type Name = Box<[u8]>;
+
 pub(super) fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
     let input = &mut PieceReader(input);
     let name = read_name(input)?;
@@ -26,7 +28,7 @@ fn require(holds: bool) -> Result<(), LoadError> {
     if holds { Ok(()) } else { Err(LoadError::Invalid) }
 }
 
-fn read_name(input: &mut PieceReader<'_>) -> Result<Box<[u8]>, LoadError> {
+fn read_name(input: &mut PieceReader<'_>) -> Result<Name, LoadError> {
     Ok(input.string()?.into())
 }
 
@@ -37,7 +39,7 @@ fn read_numbers<const COUNT: usize>(input: &mut PieceReader<'_>) -> Result<[u64;
 }
 
 /// Also returns the source, which stands among the settings.
-fn read_settings(input: &mut PieceReader<'_>) -> Result<(Settings, Option<Box<[u8]>>), LoadError> {
+fn read_settings(input: &mut PieceReader<'_>) -> Result<(Settings, Option<Name>), LoadError> {
     let [retention, chunk_bytes, flags, _last_time] = read_numbers(input)?;
     let _last_value = input.double()?;
     let [_sample_count, policy, has_source] = read_numbers(input)?;
