@@ -10,10 +10,11 @@ browserTest("a time series is plotted in buckets, with its labels and rules", as
   const sample = (at) => `heat ${1_800_000_000_000 + at * 10_000} ${(at % 50) - 20}`;
   await server.call(`TS.MADD ${Array.from({ length: 3000 }, (_, at) => sample(at)).join(" ")}`);
   await tab.openKey("heat");
-  for (const text of ["300 buckets of 99,967 ms", "-20", "<b>cellar</b>", "AVG of 3,600,000 ms"]) {
+  for (const text of ["300 buckets of 99,967 ms", "<b>cellar</b>", "AVG of 3,600,000 ms"]) {
     await tab.sees(text, "Chosen key");
   }
   assert.equal(await tab.labelled("Samples over time").locator("path.line").count(), 3);
+  assert.deepEqual(await tab.page.locator(".axis-y span").allTextContents(), ["29", "4.5", "-20"]);
   await tab.looksRight("series");
 
   await tab.labelled("Time span").selectOption({ label: "Last minute" });
