@@ -42,6 +42,21 @@ pub fn unlink(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     del(cx, args)
 }
 
+/// `FT.DEL index key [DD]`. A document is its key, so this is DEL.
+pub fn delete_document(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    if args.len() > 4 || (args.len() == 4 && !args.is(3, "DD")) {
+        return Err(CommandError::Syntax);
+    }
+    let key = cx.key(args.at(2));
+    let is_removed = cx.remove(&key);
+    if is_removed {
+        cx.log_instead(&[b"DEL", key.bytes]);
+        cx.notify(Class::GENERIC, "del", &key);
+    }
+    cx.reply.count(is_removed.into());
+    Ok(())
+}
+
 /// `EXISTS key [key ...]`: how many are there.
 pub fn exists(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     count_keys(cx, args, |cx, key| cx.inspect(key).is_some());

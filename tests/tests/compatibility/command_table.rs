@@ -39,7 +39,6 @@ const NOT_IN_BOTH: &[(&str, &str)] = &[
     ("ft.config", "it has subcommands since Redis 8"),
     ("ft.cursor", "the same"),
     ("ft.add", "it is of RediSearch 1, whose documents were no keys"),
-    ("ft.del", "the same"),
     ("ft.safeadd", "the same"),
     ("ft.synadd", "the oracle only refuses it"),
     ("ft.debug", "it shows the inside of Redis's indexes"),

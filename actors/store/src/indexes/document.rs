@@ -98,6 +98,16 @@ pub fn content_of(entry: EntryRef<'_>, wanted: &WantedFields) -> Option<Content>
     Some(Content::Hash(fields))
 }
 
+/// When a key ends. A hash ends with its last field, but a large one is not searched for that: it counts until it is deleted.
+fn end_of(entry: EntryRef<'_>) -> Option<i64> {
+    let (collection, mut last) = (entry.collection(), None);
+    let hash = collection.as_deref().and_then(Hash::of).filter(|hash| hash.next_field_expiry().is_some());
+    if let Some(hash) = hash.filter(|hash| hash.len() <= SCANNED_FIELDS_MAX && hash.pages().is_none()) {
+        hash.each_row(|row| last = last.max(Some(row.expires_at.unwrap_or(i64::MAX))));
+    }
+    last.filter(|at| *at < i64::MAX).into_iter().chain(entry.expires_at()).min()
+}
+
 /// Copies a key, expired or not. The shard waits for the disk if a part of it is not in memory.
 pub fn read_document(database: &mut Database, key: &Key<'_>, wanted: &WantedFields) -> Result<Document, LoadError> {
     if database.has_engine() {
@@ -108,6 +118,6 @@ pub fn read_document(database: &mut Database, key: &Key<'_>, wanted: &WantedFiel
         }
     }
     let entry = database.get(key);
-    let (expires_at, content) = entry.map_or((None, None), |entry| (entry.expires_at(), content_of(entry, wanted)));
+    let (expires_at, content) = entry.map_or((None, None), |entry| (end_of(entry), content_of(entry, wanted)));
     Ok(Document { key: key.bytes.into(), expires_at, content })
 }

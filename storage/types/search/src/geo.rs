@@ -95,7 +95,11 @@ impl Circle {
         if radius <= 0.0 {
             refuse!("Invalid GeoFilter radius");
         }
-        Ok(Self { centre, metres: radius * unit_metres, shown: format!("{longitude:.6},{latitude:.6} --> {radius:.6} {unit}") })
+        Ok(Self {
+            centre,
+            metres: radius * unit_metres,
+            shown: format!("{longitude:.6},{latitude:.6} --> {radius:.6} {unit}"),
+        })
     }
 
     pub fn contains(&self, code: u64) -> bool {
@@ -122,7 +126,8 @@ impl Circle {
 }
 
 fn add_cells(ranges: &mut Vec<RangeInclusive<u64>>, columns: &RangeInclusive<u32>, rows: &RangeInclusive<u32>) {
-    let is_few = |range: &RangeInclusive<u32>, shift: u32| (range.end() >> shift) - (range.start() >> shift) < CELLS_ACROSS;
+    let is_few =
+        |range: &RangeInclusive<u32>, shift: u32| (range.end() >> shift) - (range.start() >> shift) < CELLS_ACROSS;
     let shift = (0..31).find(|shift| is_few(columns, *shift) && is_few(rows, *shift)).unwrap_or(31);
     for x in columns.start() >> shift..=columns.end() >> shift {
         for y in rows.start() >> shift..=rows.end() >> shift {

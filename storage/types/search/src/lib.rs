@@ -67,6 +67,8 @@
 //! * Patterns and FT.SPELLCHECK see no stems. `-`, `~` and `@field:` take one operand before a prefix too.
 //! * Dialect 1 takes several words as one tag, and `|` between conditions on fields.
 //! * SUMMARIZE and HIGHLIGHT change only TEXT fields, and a text without matches keeps its last word.
+//! * A pattern scores as its best term in a document, not as its first. Attributes stay with a group that begins an intersection.
+//! * Only text counts for TFIDF's norm. SLOP sees every stem of a word. `a|b|(@f:c)` is valid.
 //! * A NUMERIC field sorts as a number, also without SORTABLE. An array of tags may have nulls and booleans.
 //! * An invalid JSON path in a schema, an unknown option or expander, KNN on another type of field, and the undocumented options of
 //!   FT.SEARCH in FT.AGGREGATE and the reverse are refused. The texts of some errors differ.

@@ -18,7 +18,9 @@ pub(crate) fn of_json(value: JsonValue<'_>) -> Value {
 pub(crate) fn expanded(value: JsonValue<'_>) -> Value {
     match value {
         JsonValue::Array(array) => Value::Array(array.values().map(expanded).collect()),
-        JsonValue::Object(object) => Value::Map(object.items().map(|(name, value)| (name.into(), expanded(value))).collect()),
+        JsonValue::Object(object) => {
+            Value::Map(object.items().map(|(name, value)| (name.into(), expanded(value))).collect())
+        }
         JsonValue::Null | JsonValue::Boolean(_) | JsonValue::Number(_) | JsonValue::String(_) => of_json(value),
     }
 }

@@ -51,6 +51,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("geo", &["GEOADD K 1 1 L 1 1 0"]),
     ("stream", &["XADD K 0-1 0 L", "XADD K 0-2 0 L", "XGROUP CREATE K 0 0", "XREADGROUP GROUP 0 0 STREAMS K >"]),
     ("hyperloglog", &["PFADD K L"]),
+    ("search", &["HSET K 0 L"]),
     ("generic", &["RPUSH K L L"]),
     ("server", &["RPUSH K L L"]),
     ("string", &["SET K L"]),

@@ -76,8 +76,11 @@ impl Catalog {
         let mut commands = Vec::new();
         for (name, Entry { definition, synonyms }) in self.indexes.iter() {
             for (position, statement) in definition.statements.iter().enumerate() {
-                let head: &[&[u8]] =
-                    if position == 0 { &[b"FT._CREATEIFNX", name] } else { &[b"FT._ALTERIFNX", name, b"SCHEMA", b"ADD"] };
+                let head: &[&[u8]] = if position == 0 {
+                    &[b"FT._CREATEIFNX", name]
+                } else {
+                    &[b"FT._ALTERIFNX", name, b"SCHEMA", b"ADD"]
+                };
                 commands.push(command(head, statement.iter().map(Vec::as_slice)));
             }
             for (group, terms) in synonyms.groups() {

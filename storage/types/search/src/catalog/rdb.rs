@@ -60,7 +60,11 @@ impl Catalog {
         self.load(input, Reader::dictionary)
     }
 
-    fn load<'a>(&self, input: &'a mut dyn ValueInput, read: fn(&mut Reader<'a>) -> Loading<Vec<Words>>) -> Loading<Loaded> {
+    fn load<'a>(
+        &self,
+        input: &'a mut dyn ValueInput,
+        read: fn(&mut Reader<'a>) -> Loading<Vec<Words>>,
+    ) -> Loading<Loaded> {
         let mut reader = Reader(PieceReader(input));
         let mut loaded = Loaded { catalog: self.clone(), warnings: Vec::new() };
         for _ in 0..reader.number()? {
@@ -172,7 +176,9 @@ impl Reader<'_> {
     fn synonyms(&mut self, index: &[u8]) -> Loading<Vec<Words>> {
         let mut commands = Vec::new();
         for (term, groups) in self.list(|reader| Ok((reader.string()?, reader.list(Self::string)?)))? {
-            let update = |group| Words(vec!["FT.SYNUPDATE".into(), index.to_vec(), group, "SKIPINITIALSCAN".into(), term.clone()]);
+            let update = |group| {
+                Words(vec!["FT.SYNUPDATE".into(), index.to_vec(), group, "SKIPINITIALSCAN".into(), term.clone()])
+            };
             commands.extend(groups.into_iter().map(update));
         }
         Ok(commands)

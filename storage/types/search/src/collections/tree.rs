@@ -74,6 +74,17 @@ impl<K: Ord + Clone, V: Clone> Tree<K, V> {
         Some(node)
     }
 
+    fn lowest_branch_for(&self, key: &K) -> Option<&Node<K, V>> {
+        let mut node = self.root.as_deref().filter(|root| !root.is_leaf())?;
+        loop {
+            let child = &node.children[node.child_for(key)];
+            if child.is_leaf() {
+                return Some(node);
+            }
+            node = child;
+        }
+    }
+
     pub fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
@@ -341,33 +352,60 @@ impl<'a, K, V> Iterator for Entries<'a, K, V> {
     }
 }
 
-/// Looks up numbers that lie close together. It stays on its leaf for as long as it can.
+/// Looks up numbers that lie close together. It stays on its leaf, and under that leaf's parent, for as long as it can.
 pub(crate) struct Finger<'a, V> {
     tree: &'a Tree<u32, V>,
     keys: &'a [u32],
     values: &'a [V],
+    parent: Option<&'a Node<u32, V>>,
+    /// How many of the parent's leaves it has entered.
+    leaves_entered: usize,
 }
 
 impl<'a, V: Clone> Finger<'a, V> {
+    /// After so many leaves of one parent, the others are likely to be read too.
+    const DENSE_LEAVES: usize = 3;
+
     pub fn new(tree: &'a Tree<u32, V>) -> Self {
-        Self { tree, keys: &[], values: &[] }
+        Self { tree, keys: &[], values: &[], parent: None, leaves_entered: 0 }
     }
 
     /// The first entry whose key is not less than `key`.
     #[inline]
     pub fn first_from(&mut self, key: u32) -> Option<(u32, &'a V)> {
-        // Most leaves have no gaps.
-        let guess = key.wrapping_sub(self.keys.first().copied().unwrap_or(0)) as usize;
-        if self.keys.get(guess) == Some(&key) { Some((key, &self.values[guess])) } else { self.search(key) }
+        self.guess(key).or_else(|| self.search(key))
+    }
+
+    /// Most leaves have no gaps.
+    #[inline]
+    fn guess(&self, key: u32) -> Option<(u32, &'a V)> {
+        let position = key.wrapping_sub(*self.keys.first()?) as usize;
+        (*self.keys.get(position)? == key).then(|| (key, &self.values[position]))
     }
 
     fn search(&mut self, key: u32) -> Option<(u32, &'a V)> {
         if self.keys.first().is_none_or(|first| key < *first) || self.keys.last().is_none_or(|last| key > *last) {
-            let (leaf, _) = self.tree.root.as_ref()?.first_from(&key)?;
+            let near = self.leaf_for(key).filter(|leaf| leaf.keys.last() >= Some(&key));
+            let leaf = near.or_else(|| Some(self.tree.root.as_ref()?.first_from(&key)?.0))?;
             (self.keys, self.values) = (&leaf.keys, &leaf.values);
         }
-        let position = self.keys.partition_point(|other| *other < key);
-        Some((self.keys[position], &self.values[position]))
+        self.guess(key).or_else(|| {
+            let position = self.keys.partition_point(|other| *other < key);
+            Some((self.keys[position], &self.values[position]))
+        })
+    }
+
+    fn leaf_for(&mut self, key: u32) -> Option<&'a Node<u32, V>> {
+        let is_inside = |parent: &&Node<u32, V>| (parent.keys[1]..parent.keys[parent.keys.len() - 1]).contains(&key);
+        let parent = self.parent.filter(is_inside).or_else(|| self.tree.lowest_branch_for(&key))?;
+        let is_same = self.parent.replace(parent).is_some_and(|last| std::ptr::eq(last, parent));
+        self.leaves_entered = if is_same { self.leaves_entered + 1 } else { 1 };
+        if self.leaves_entered == Self::DENSE_LEAVES {
+            // These loads do not depend on one another, so the processor waits for memory once and not for each leaf.
+            let touch = |leaf: &Arc<Node<u32, V>>| leaf.keys[0] ^ leaf.keys[leaf.keys.len() - 1];
+            std::hint::black_box(parent.children.iter().map(touch).fold(0, u32::wrapping_add));
+        }
+        Some(&parent.children[parent.child_for(&key)])
     }
 }
 
@@ -397,6 +435,10 @@ mod tests {
             }
             for (tree, model) in clones {
                 prop_assert!(tree.iter().eq(model.iter()));
+                let mut finger = Finger::new(&tree);
+                for key in (0..4000).step_by(7).chain([900, 3]) {
+                    prop_assert_eq!(finger.first_from(key), model.range(key..).next().map(|(key, value)| (*key, value)));
+                }
                 prop_assert_eq!((tree.len(), tree.bytes()), (model.len(), tree.recount()));
             }
         }

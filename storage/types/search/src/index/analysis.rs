@@ -7,6 +7,9 @@ use crate::text::{Language, SOUND_MARK, STEM_MARK, Tokens, fold_into, phonetic};
 /// The words between two values of one field, so that no phrase spans them. It is Redis's MULTI_TEXT_SLOP.
 const GAP_BETWEEN_VALUES: u32 = 99;
 
+/// As in Redis, a stem gets only a fifth of its field's weight, but at least 1.
+const STEM_WEIGHT_DIVISOR: u32 = 5;
+
 /// Hears of a term, its occurrences, and whether it is a word of the text.
 pub(super) type TermVisit<'a> = &'a mut dyn FnMut(&[u8], &[Occurrence], bool);
 
@@ -22,7 +25,15 @@ pub(super) struct Analysis<'a> {
 
 impl<'a> Analysis<'a> {
     pub fn new(definition: &'a Definition, language: Language, stem_length_min: usize) -> Self {
-        Self { definition, language, stem_length_min, words: Tally::default(), position: 0, stemmed_fields: 0, phonetic_fields: 0 }
+        Self {
+            definition,
+            language,
+            stem_length_min,
+            words: Tally::default(),
+            position: 0,
+            stemmed_fields: 0,
+            phonetic_fields: 0,
+        }
     }
 
     /// Fields come in the schema's order.
@@ -56,12 +67,15 @@ impl<'a> Analysis<'a> {
         self.words.each_term(&mut |word, occurrences| {
             visit(word, occurrences, true);
             let is_in = |fields: TextMask| occurrences.iter().any(|occurrence| fields >> occurrence.field & 1 == 1);
-            if word.len() >= self.stem_length_min && is_in(self.stemmed_fields)
+            if word.len() >= self.stem_length_min
+                && is_in(self.stemmed_fields)
                 && let Some(stem) = self.language.stem(word).filter(|stem| stem.as_bytes() != word)
             {
                 derived.derive(STEM_MARK, stem.as_bytes(), occurrences, self.stemmed_fields);
             }
-            if is_in(self.phonetic_fields) && let Some(code) = phonetic::code(word) {
+            if is_in(self.phonetic_fields)
+                && let Some(code) = phonetic::code(word)
+            {
                 derived.derive(SOUND_MARK, &code, occurrences, self.phonetic_fields);
             }
         });
@@ -95,7 +109,8 @@ impl Tally {
         self.letters.push(mark);
         self.letters.extend_from_slice(text);
         for occurrence in occurrences.iter().filter(|occurrence| fields >> occurrence.field & 1 == 1) {
-            self.note(start, *occurrence);
+            let divisor = if mark == STEM_MARK { STEM_WEIGHT_DIVISOR } else { 1 };
+            self.note(start, Occurrence { frequency: (occurrence.frequency / divisor).max(1), ..*occurrence });
         }
     }
 

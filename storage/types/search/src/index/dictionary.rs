@@ -33,7 +33,14 @@ pub(crate) type Visit<'v, 'a> = &'v mut dyn FnMut(&'a Term) -> ControlFlow<()>;
 impl Dictionary {
     pub fn new(has_suffixes: bool) -> Self {
         let suffixes = has_suffixes.then(Tree::default);
-        Self { numbers: Tree::default(), terms: Tree::default(), numbering: Numbering::default(), suffixes, postings: 0, term_bytes: 0 }
+        Self {
+            numbers: Tree::default(),
+            terms: Tree::default(),
+            numbering: Numbering::default(),
+            suffixes,
+            postings: 0,
+            term_bytes: 0,
+        }
     }
 
     pub fn len(&self) -> usize {
@@ -112,7 +119,13 @@ impl Dictionary {
     }
 
     /// Visits the terms from `least` on that match, in the order of their words.
-    pub fn scan<'a>(&'a self, pattern: &Pattern, least: &[u8], budget: &mut Budget<'_>, visit: Visit<'_, 'a>) -> Result<(), Stop> {
+    pub fn scan<'a>(
+        &'a self,
+        pattern: &Pattern,
+        least: &[u8],
+        budget: &mut Budget<'_>,
+        visit: Visit<'_, 'a>,
+    ) -> Result<(), Stop> {
         let prefix = pattern.prefix();
         if pattern.fragment().len() > prefix.len() && self.suffixes.is_some() {
             return self.scan_suffixes(pattern, least, budget, visit);
@@ -134,7 +147,13 @@ impl Dictionary {
         Ok(())
     }
 
-    fn scan_suffixes<'a>(&'a self, pattern: &Pattern, least: &[u8], budget: &mut Budget<'_>, visit: Visit<'_, 'a>) -> Result<(), Stop> {
+    fn scan_suffixes<'a>(
+        &'a self,
+        pattern: &Pattern,
+        least: &[u8],
+        budget: &mut Budget<'_>,
+        visit: Visit<'_, 'a>,
+    ) -> Result<(), Stop> {
         let start = (beginning(pattern.fragment()), 0);
         let entries = self.suffixes.iter().flat_map(|tree| tree.iter_from(&start));
         let mut matches = BTreeSet::new();

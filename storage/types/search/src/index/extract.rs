@@ -65,8 +65,9 @@ impl<'a> Inputs<'a> {
             }
             fields.push(input);
         }
-        let [language, score, payload] = [&definition.language_field, &definition.score_field, &definition.payload_field]
-            .map(|source| source.as_ref()?.first_text(content));
+        let [language, score, payload] =
+            [&definition.language_field, &definition.score_field, &definition.payload_field]
+                .map(|source| source.as_ref()?.first_text(content));
         let language = language.and_then(|name| Language::named(&name)).unwrap_or(definition.language);
         let score = score.and_then(|text| float(&text)).map_or(definition.score, |score| score as f32);
         Ok(Self { fields, language, score, payload })
@@ -90,7 +91,9 @@ impl<'a> Inputs<'a> {
 
     pub fn parse(&self, definition: &Definition) -> Result<Vec<Parsed>, Failure> {
         let fields = self.fields.iter().zip(&definition.fields).enumerate();
-        fields.map(|(position, (input, field))| input.parse(field).map_err(|reason| Failure { field: position, reason })).collect()
+        fields
+            .map(|(position, (input, field))| input.parse(field).map_err(|reason| Failure { field: position, reason }))
+            .collect()
     }
 }
 
@@ -126,7 +129,11 @@ impl<'a> Input<'a> {
             _ => self.add_scalar(field, value),
         }?;
         // A path can match the same array many times.
-        if self.texts.len() + self.numbers.len() > DOCUMENT_BYTES_MAX / VALUE_BYTES { Err("Too many values".into()) } else { Ok(()) }
+        if self.texts.len() + self.numbers.len() > DOCUMENT_BYTES_MAX / VALUE_BYTES {
+            Err("Too many values".into())
+        } else {
+            Ok(())
+        }
     }
 
     fn add_scalar(&mut self, field: &Field, value: Value<'a>) -> Result<(), String> {
@@ -134,10 +141,19 @@ impl<'a> Input<'a> {
             (Value::Null, _) => {}
             (Value::Number(number), FieldKind::Numeric) => self.numbers.push(number.to_f64()),
             (Value::Boolean(truth), FieldKind::Tag { .. }) => self.texts.push(if truth { b"true" } else { b"false" }),
-            (Value::String(text), FieldKind::Text(_) | FieldKind::Tag { .. } | FieldKind::Geo | FieldKind::Shape(_)) => {
+            (
+                Value::String(text),
+                FieldKind::Text(_) | FieldKind::Tag { .. } | FieldKind::Geo | FieldKind::Shape(_),
+            ) => {
                 self.texts.push(text);
             }
-            _ => return Err(format!("Invalid JSON type: {} cannot be indexed as {}", value.type_name(), field.kind.name())),
+            _ => {
+                return Err(format!(
+                    "Invalid JSON type: {} cannot be indexed as {}",
+                    value.type_name(),
+                    field.kind.name()
+                ));
+            }
         }
         Ok(())
     }
@@ -157,7 +173,8 @@ impl<'a> Input<'a> {
         let texts = self.texts.iter();
         Ok(match field.kind {
             FieldKind::Numeric => {
-                let parse = |text: &&[u8]| float(text).ok_or_else(|| format!("Invalid numeric value: '{}'", shown(text)));
+                let parse =
+                    |text: &&[u8]| float(text).ok_or_else(|| format!("Invalid numeric value: '{}'", shown(text)));
                 let numbers = texts.map(parse).chain(self.numbers.iter().copied().map(Ok));
                 Parsed::Codes(numbers.map(|number| number.map(code_of)).collect::<Result<_, _>>()?)
             }
@@ -167,11 +184,16 @@ impl<'a> Input<'a> {
                 let codes: Option<_> = texts.map(|text| Point::parse(text).map(Point::code)).collect();
                 Parsed::Codes(codes.ok_or("Invalid geo string")?)
             }
-            FieldKind::Tag { separator, is_case_sensitive } => Parsed::Tags(self.tags(field, separator, is_case_sensitive)),
+            FieldKind::Tag { separator, is_case_sensitive } => {
+                Parsed::Tags(self.tags(field, separator, is_case_sensitive))
+            }
             FieldKind::Vector(schema) => Parsed::Vectors(self.vectors(schema)?),
             FieldKind::Shape(surface) => {
                 let shapes: Result<_, _> = texts.map(|text| Shape::parse(text, surface)).collect();
-                Parsed::Shapes(shapes.map_err(|error| format!("Error indexing geoshape: {error}"))?, self.fingerprint(0))
+                Parsed::Shapes(
+                    shapes.map_err(|error| format!("Error indexing geoshape: {error}"))?,
+                    self.fingerprint(0),
+                )
             }
         })
     }

@@ -99,10 +99,14 @@ impl Values {
                 codes_in(&section).for_each(|code| _ = tree.insert(Coded { code, doc }, ()));
             }
             Self::Codes(_) => {}
-            Self::Vectors(index) => index.insert(doc, if let Parsed::Vectors(vectors) = &new { vectors } else { &[] }, level_seed),
+            Self::Vectors(index) => {
+                index.insert(doc, if let Parsed::Vectors(vectors) = &new { vectors } else { &[] }, level_seed)
+            }
             Self::Shapes(tree, bytes) => {
                 *bytes -= tree.remove(&doc).map_or(0, |shapes| shape_bytes(&shapes));
-                if let Parsed::Shapes(shapes, hash) = new && !shapes.is_empty() {
+                if let Parsed::Shapes(shapes, hash) = new
+                    && !shapes.is_empty()
+                {
                     *bytes += shape_bytes(&shapes);
                     tree.insert(doc, shapes.into());
                     section.extend(hash.to_le_bytes());

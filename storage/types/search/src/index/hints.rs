@@ -1,6 +1,7 @@
 //! Saves the graphs of VECTOR fields, and gives them back to an index that was built anew. A hint names documents by their keys.
 
 use super::Index;
+use crate::collections::Key;
 use simurgh_vectors::field::{Adoption, HintError, HintWriter};
 use std::sync::Arc;
 
@@ -35,7 +36,9 @@ impl Index {
     #[must_use]
     pub fn hint_savers(&self) -> Vec<HintSaver> {
         let writer = |field| HintWriter::new(self.values(field).vectors()?);
-        (0..self.fields.len()).filter_map(|field| Some(HintSaver { writer: writer(field)?, index: self.clone(), field })).collect()
+        (0..self.fields.len())
+            .filter_map(|field| Some(HintSaver { writer: writer(field)?, index: self.clone(), field }))
+            .collect()
     }
 
     /// Call it before the first [`Self::maintain`]. Then put all documents, and call [`Self::adopt_some`] until it returns false.
@@ -49,6 +52,6 @@ impl Index {
     pub fn adopt_some(&mut self, adoption: &mut HintAdoption, steps: usize) -> Result<bool, HintError> {
         let field = Arc::make_mut(&mut self.fields).get_mut(adoption.field);
         let vectors = field.and_then(|field| field.values.vectors_mut()).ok_or(HintError::OtherIndex)?;
-        adoption.adoption.adopt_some(vectors, steps, &|key| self.keys.get(&crate::collections::Key::new(key)).copied())
+        adoption.adoption.adopt_some(vectors, steps, &|key| self.keys.get(&Key::new(key)).copied())
     }
 }

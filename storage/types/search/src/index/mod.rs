@@ -29,8 +29,8 @@ pub(crate) use field::{Coded, Values};
 pub use figures::Activity;
 pub(crate) use figures::{Failures, Figures};
 pub use hints::{HintAdoption, HintSaver};
-pub use view::{Merge, Scope};
 pub(crate) use view::View;
+pub use view::{Merge, Scope};
 
 use crate::collections::{Doc, Key, Tree};
 use crate::schema::Definition;
@@ -138,9 +138,9 @@ impl Index {
     /// Links pending vectors and mends graphs after removals, for about so many steps of 30 ns. Returns whether more is due.
     pub fn maintain(&mut self, steps: usize) -> bool {
         let due = self.fields.iter().filter(|field| field.needs_linking()).count();
-        if due > 0 {
+        if let Some(share) = steps.checked_div(due) {
             for vectors in Arc::make_mut(&mut self.fields).iter_mut().filter_map(|field| field.values.vectors_mut()) {
-                vectors.link_some(steps / due);
+                vectors.link_some(share);
             }
         }
         self.needs_maintenance()

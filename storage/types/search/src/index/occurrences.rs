@@ -27,7 +27,11 @@ pub(super) fn write(out: &mut Vec<u8>, occurrences: &[Occurrence], options: Opti
     let frequency = if options.no_frequencies { 1 } else { sum };
     let by_field = || occurrences.chunk_by(|a, b| a.field == b.field);
     let field_count = by_field().count() as u64;
-    let head = if field_count > 1 { field_count << FLAG_BITS | HAS_SEVERAL_FIELDS } else { u64::from(occurrences[0].field) << FLAG_BITS };
+    let head = if field_count > 1 {
+        field_count << FLAG_BITS | HAS_SEVERAL_FIELDS
+    } else {
+        u64::from(occurrences[0].field) << FLAG_BITS
+    };
     varint::write(out, head | if frequency == 1 { 0 } else { HAS_FREQUENCY });
     if frequency != 1 {
         varint::write(out, frequency.into());

@@ -3,7 +3,7 @@
 use super::write::slot_entry;
 use super::{Index, Term};
 use crate::budget::{Budget, Stop};
-use crate::collections::{Doc, DocSet, DocSetBuilder, END};
+use crate::collections::{Doc, DocSet, DocSetBuilder, END, Finger};
 use crate::schema::TextMask;
 use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
@@ -71,7 +71,7 @@ impl<'a> View<'a> {
     }
 
     fn discount_hidden(&mut self, budget: &mut Budget<'_>) -> Result<(), Stop> {
-        let mut documents = crate::collections::Finger::new(&self.index.documents);
+        let mut documents = Finger::new(&self.index.documents);
         for doc in self.hidden.iter() {
             budget.spend(1)?;
             self.documents -= 1;
@@ -125,7 +125,12 @@ impl<'a> View<'a> {
     }
 }
 
-fn hide_other_slots(index: &Index, slots: &SlotSet, hidden: &mut DocSetBuilder, budget: &mut Budget<'_>) -> Result<(), Stop> {
+fn hide_other_slots(
+    index: &Index,
+    slots: &SlotSet,
+    hidden: &mut DocSetBuilder,
+    budget: &mut Budget<'_>,
+) -> Result<(), Stop> {
     let entry = |slot: usize| slot_entry(slot as u16, 0);
     let owned = slots.ranges().map(|(first, last)| (entry(first.index()), entry(last.index() + 1)));
     let mut gap_start = 0;

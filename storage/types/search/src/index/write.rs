@@ -15,7 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 const FINGERPRINT_BYTES: usize = size_of::<u64>();
 
 impl Index {
-    /// Indexes a key's value in place of its old one. It exists up to and in the millisecond `expires_at`.
+    /// Indexes a key's value in place of its old one. From the millisecond `expires_at` on it does not exist.
     ///
     /// A key of another type or prefix, or one that FILTER rejects, is removed. So is one with a value that its field cannot take,
     /// which counts as a failure. A hash needs only [`Definition::hash_fields`].
@@ -25,10 +25,21 @@ impl Index {
             self.remove(key);
             return;
         }
-        let gone_at = expires_at.map_or(NEVER, |time| time.saturating_add(1));
+        let gone_at = expires_at.unwrap_or(NEVER);
         let (key, record) = (Key::new(key), Bytes::default());
-        let document = Document { key: key.clone(), record, fingerprint: 0, gone_at, length: 0, frequency_max: 0, score: 0.0, slot };
-        if let Err(Failure { field, reason }) = Inputs::read(&definition, content).and_then(|inputs| self.store(document, &inputs)) {
+        let document = Document {
+            key: key.clone(),
+            record,
+            fingerprint: 0,
+            gone_at,
+            length: 0,
+            frequency_max: 0,
+            score: 0.0,
+            slot,
+        };
+        if let Err(Failure { field, reason }) =
+            Inputs::read(&definition, content).and_then(|inputs| self.store(document, &inputs))
+        {
             self.remove(&key);
             self.failures.note(&key, &reason);
             Arc::make_mut(&mut self.fields)[field].failures.note(&key, &reason);
@@ -90,7 +101,8 @@ impl Index {
     fn replace_values(&mut self, doc: Doc, old: &Document, parsed: Vec<Parsed>) -> Vec<u8> {
         let (mut record, level_seed) = (Vec::with_capacity(256), xxh3_64(&old.key));
         for (position, (field, new)) in Arc::make_mut(&mut self.fields).iter_mut().zip(parsed).enumerate() {
-            let section = field.values.replace(doc, old.section(Section::Values(position)).unwrap_or_default(), new, level_seed);
+            let section =
+                field.values.replace(doc, old.section(Section::Values(position)).unwrap_or_default(), new, level_seed);
             if !section.is_empty() {
                 Section::Values(position).write(&mut record, &section);
             }
@@ -102,7 +114,8 @@ impl Index {
         let fields = Arc::make_mut(&mut self.fields).iter_mut().zip(&definition.fields);
         for (position, ((data, field), input)) in fields.zip(&inputs.fields).enumerate() {
             if let Some(text) = input.texts.first().filter(|_| field.is_sortable && !field.is_numeric()) {
-                Section::Sortable(position).write(record, &if field.is_unnormalized { text.to_vec() } else { fold(text) });
+                Section::Sortable(position)
+                    .write(record, &if field.is_unnormalized { text.to_vec() } else { fold(text) });
             }
             if let Some(time) = input.expires_at {
                 Section::Expiry(position).write(record, &time.to_le_bytes());
@@ -120,7 +133,14 @@ impl Index {
     }
 
     /// Returns the section of the record, and sets the document's lengths. Unchanged texts keep their postings.
-    fn replace_text(&mut self, doc: Doc, old: &Document, inputs: &Inputs<'_>, fingerprint: u64, new: &mut Document) -> Vec<u8> {
+    fn replace_text(
+        &mut self,
+        doc: Doc,
+        old: &Document,
+        inputs: &Inputs<'_>,
+        fingerprint: u64,
+        new: &mut Document,
+    ) -> Vec<u8> {
         let mut section = fingerprint.to_le_bytes().to_vec();
         if let Some(kept) = old.section(Section::Text).filter(|kept| kept.starts_with(&section)) {
             (new.length, new.frequency_max) = (old.length, old.frequency_max);

@@ -42,15 +42,20 @@ impl<'a> Builder<'a, '_, '_, '_> {
             NodeKind::Everything => Kind::Everything,
             NodeKind::Term(..) | NodeKind::Pattern(_) => self.terms(&index.text, place, std::slice::from_ref(node))?,
             NodeKind::Tags(FieldName { position, .. }, tags) => {
-                let Some((field, dictionary)) = position.and_then(|field| Some((field, index.values(field).tags()?))) else {
+                let Some((field, dictionary)) = position.and_then(|field| Some((field, index.values(field).tags()?)))
+                else {
                     return Ok(Kind::Nothing);
                 };
                 self.terms(dictionary, Place::Tag(field), tags)?
             }
-            NodeKind::Phrase(children) => self.intersection(children, node.slop.or(Some(0)), node.in_order.unwrap_or(true))?,
-            NodeKind::And(children) => {
-                self.intersection(children, node.slop.or(self.selection.slop), node.in_order.unwrap_or(self.selection.in_order))?
+            NodeKind::Phrase(children) => {
+                self.intersection(children, node.slop.or(Some(0)), node.in_order.unwrap_or(true))?
             }
+            NodeKind::And(children) => self.intersection(
+                children,
+                node.slop.or(self.selection.slop),
+                node.in_order.unwrap_or(self.selection.in_order),
+            )?,
             NodeKind::Or(children) => self.union(children, node.weight)?,
             NodeKind::Not(child) => Kind::Not(Box::new(self.build(child)?)),
             NodeKind::Optional(child) => Kind::Optional(Box::new(self.build(child)?)),
@@ -93,7 +98,9 @@ impl<'a> Builder<'a, '_, '_, '_> {
         children.retain(|child| !matches!(child.kind, Kind::Nothing));
         Ok(match &children[..] {
             [] => Kind::Nothing,
-            [Matcher { kind: Kind::Term(_), weight: 1.0, .. }] if weight == 1.0 && !self.selection.explains => children.remove(0).kind,
+            [Matcher { kind: Kind::Term(_), weight: 1.0, .. }] if weight == 1.0 && !self.selection.explains => {
+                children.remove(0).kind
+            }
             _ => Kind::Or(children),
         })
     }
@@ -111,10 +118,10 @@ impl<'a> Builder<'a, '_, '_, '_> {
             self.cx.memory.clone().take(terms.len() * size_of::<TermCursor<'_>>())?;
         }
         let mut cursors = terms.into_iter().map(|term| self.cursor(term, place)).collect::<Result<Vec<_>>>()?;
-        Ok(match title.or_else(|| (nodes.len() > 1).then(|| "TAG".to_owned())) {
-            Some(title) if !cursors.is_empty() => Kind::Expansion(Expansion::new(cursors, title)),
-            _ => cursors.pop().map_or(Kind::Nothing, Kind::Term),
-        })
+        if cursors.is_empty() || (title.is_none() && nodes.len() == 1) {
+            return Ok(cursors.pop().map_or(Kind::Nothing, Kind::Term));
+        }
+        Ok(Kind::Expansion(Expansion::new(cursors, title)))
     }
 
     fn expand(&mut self, dictionary: &'a Dictionary, place: Place, pattern: &Pattern) -> Result<Vec<&'a Term>> {
@@ -131,7 +138,11 @@ impl<'a> Builder<'a, '_, '_, '_> {
         })?;
         if terms.len() > limits.expansions_max {
             if !limits.allows_partial {
-                refuse!("Max prefix expansions limit was reached: `{}` stands for more than {} terms", shown(&pattern.text), limits.expansions_max);
+                refuse!(
+                    "Max prefix expansions limit was reached: `{}` stands for more than {} terms",
+                    shown(&pattern.text),
+                    limits.expansions_max
+                );
             }
             self.has_cut_expansions = true;
             terms.pop();

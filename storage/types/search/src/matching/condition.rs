@@ -26,7 +26,8 @@ pub(super) enum Condition<'a> {
 
 impl Condition<'_> {
     pub fn numbers(NumberRange { low, high }: NumberRange) -> Self {
-        let range = code_of(low.value) + u64::from(low.is_exclusive)..=code_of(high.value) - u64::from(high.is_exclusive);
+        let range =
+            code_of(low.value) + u64::from(low.is_exclusive)..=code_of(high.value) - u64::from(high.is_exclusive);
         Self::Codes(vec![range], None)
     }
 }
@@ -80,10 +81,13 @@ impl<'a> Scan<'a> {
             (Condition::Codes(ranges, circle), _) => {
                 let document = cx.document(doc);
                 cx.budget.spend(document.record.len() / 256)?;
-                let mut covered = document.codes(self.field).filter(|code| ranges.iter().any(|range| range.contains(code)));
+                let mut covered =
+                    document.codes(self.field).filter(|code| ranges.iter().any(|range| range.contains(code)));
                 Ok(covered.any(|code| circle.is_none_or(|circle| circle.contains(code))))
             }
-            (Condition::Shape(query), Values::Shapes(tree, _)) => tree.get(&doc).map_or(Ok(false), |shapes| relates(shapes, query, cx)),
+            (Condition::Shape(query), Values::Shapes(tree, _)) => {
+                tree.get(&doc).map_or(Ok(false), |shapes| relates(shapes, query, cx))
+            }
             (Condition::Near(query, radius), Values::Vectors(vectors)) => {
                 cx.budget.spend(vectors.format().distance_steps())?;
                 Ok(vectors.distance_to(doc, &query.vector).is_some_and(|distance| distance <= *radius))
@@ -95,7 +99,11 @@ impl<'a> Scan<'a> {
     fn collect(&self, cx: &mut Context<'a, '_, '_>) -> Step<DocSet> {
         let (view, mut docs) = (cx.view, DocSetBuilder::new());
         let is_live = |doc| !view.has_lapsed(doc, self.field);
-        let mut add = |doc| if is_live(doc) { docs.add(doc) };
+        let mut add = |doc| {
+            if is_live(doc) {
+                docs.add(doc)
+            }
+        };
         match (&self.condition, view.index.values(self.field)) {
             (Condition::Codes(ranges, circle), Values::Codes(tree)) => {
                 ranges.iter().try_for_each(|range| collect_codes(tree, range, *circle, cx, &mut add))?;
@@ -107,7 +115,9 @@ impl<'a> Scan<'a> {
             }
             (Condition::Near(query, radius), Values::Vectors(vectors)) => {
                 let work = &mut |steps| cx.budget.spend(steps).is_ok();
-                let hits = vectors.within(&query.vector, *radius, query.epsilon, &is_live, work).map_err(|_| Stop::Interrupted)?;
+                let hits = vectors
+                    .within(&query.vector, *radius, query.epsilon, &is_live, work)
+                    .map_err(|_| Stop::Interrupted)?;
                 hits.into_iter().for_each(|hit| add(hit.document));
             }
             _ => {

@@ -23,6 +23,7 @@ use proximity::Proximity;
 use terms::{Expansion, TermCursor};
 
 type Step<T> = Result<T, Stop>;
+type TermVisit<'v, 'a> = &'v mut dyn FnMut(&TermCursor<'a>, &mut Budget<'_>) -> Step<()>;
 
 /// What all matchers of one query share.
 struct Context<'a, 'b, 'c> {
@@ -106,10 +107,10 @@ impl<'a> Matcher<'a> {
     }
 
     /// Visits the terms that a matching document has.
-    fn each_term(&mut self, doc: Doc, cx: &mut Context<'a, '_, '_>, visit: &mut dyn FnMut(&TermCursor<'a>)) -> Step<()> {
+    fn each_term(&mut self, doc: Doc, cx: &mut Context<'a, '_, '_>, visit: TermVisit<'_, 'a>) -> Step<()> {
         let children = match &mut self.kind {
-            Kind::Term(term) => return Ok(visit(term)),
-            Kind::Expansion(expansion) => return Ok(expansion.current().for_each(visit)),
+            Kind::Term(term) => return visit(term, cx.budget),
+            Kind::Expansion(expansion) => return expansion.current().try_for_each(|term| visit(term, cx.budget)),
             Kind::And(Intersection { children, .. }) | Kind::Or(children) => children,
             Kind::Optional(child) => std::slice::from_mut(&mut **child),
             Kind::Nothing | Kind::Everything | Kind::Scan(_) | Kind::Not(_) => &mut [],
@@ -127,16 +128,15 @@ impl<'a> Matcher<'a> {
     fn positions(&mut self, doc: Doc, cx: &mut Context<'a, '_, '_>, out: &mut Vec<u32>) -> Step<()> {
         let view = cx.view;
         out.clear();
-        self.each_term(doc, cx, &mut |term| {
-            // A term may be named any number of times.
+        self.each_term(doc, cx, &mut |term, budget| {
             let had_some = !out.is_empty();
             term.add_positions(view, out);
             if had_some {
                 out.sort();
                 out.dedup();
             }
-        })?;
-        cx.budget.spend(1 + out.len() / 4)
+            budget.spend(1 + out.len() / 4)
+        })
     }
 }
 
@@ -198,9 +198,11 @@ impl<'a> Intersection<'a> {
             }
         }
         let Some(proximity) = &mut self.proximity else { return Ok(true) };
+        let mut memory = cx.memory;
         for (child, positions) in self.children.iter_mut().zip(&mut proximity.lists) {
             child.positions(doc, cx, positions)?;
+            memory.take(size_of_val(&positions[..]))?;
         }
-        proximity.holds(cx.budget, cx.memory)
+        proximity.holds(cx.budget)
     }
 }

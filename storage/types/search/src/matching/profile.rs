@@ -17,10 +17,13 @@ impl Matcher<'_> {
             Kind::Scan(scan) => head(tape, scan.condition.title(), matches, 0),
             Kind::Expansion(expansion) => {
                 head(tape, "UNION", matches, 2);
-                tape.pair("Query type", Piece::Status(expansion.title.clone()));
+                tape.pair("Query type", Piece::Status(expansion.pattern.as_deref().unwrap_or("TAG").into()));
                 let count = expansion.terms.len();
                 if is_limited {
-                    return tape.pair("Child iterators", Piece::Status(format!("The number of iterators in the union is {count}")));
+                    return tape.pair(
+                        "Child iterators",
+                        Piece::Status(format!("The number of iterators in the union is {count}")),
+                    );
                 }
                 tape.pair("Child iterators", Piece::Array(count as u32));
                 expansion.terms.iter().for_each(|term| profile_term(tape, term, None));

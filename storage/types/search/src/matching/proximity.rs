@@ -1,7 +1,7 @@
 //! Whether the words of an intersection stand close enough together.
 
 use super::Step;
-use crate::budget::{Allowance, Budget};
+use crate::budget::Budget;
 
 pub(super) struct Proximity {
     /// The most other words between the first and the last.
@@ -14,12 +14,15 @@ pub(super) struct Proximity {
 impl Proximity {
     pub fn new(slop: Option<u32>, in_order: bool, operands: usize) -> Option<Self> {
         let is_limited = (slop.is_some() || in_order) && operands > 1;
-        is_limited.then(|| Self { slop: slop.unwrap_or(u32::MAX) as usize, in_order, lists: vec![Vec::new(); operands] })
+        is_limited.then(|| Self {
+            slop: slop.unwrap_or(u32::MAX) as usize,
+            in_order,
+            lists: vec![Vec::new(); operands],
+        })
     }
 
-    pub fn holds(&self, budget: &mut Budget<'_>, mut memory: Allowance) -> Step<bool> {
+    pub fn holds(&self, budget: &mut Budget<'_>) -> Step<bool> {
         let mut lists: Vec<&[u32]> = self.lists.iter().map(Vec::as_slice).filter(|list| !list.is_empty()).collect();
-        memory.take(lists.iter().map(|list| size_of_val(*list)).sum())?;
         if lists.len() < 2 {
             return Ok(true);
         }

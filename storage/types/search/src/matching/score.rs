@@ -2,7 +2,7 @@
 
 use super::condition::Condition;
 use super::proximity::least_distance;
-use super::terms::TermCursor;
+use super::terms::{Expansion, TermCursor};
 use super::{Context, Intersection, Kind, Matcher, Step};
 use crate::collections::Doc;
 use crate::index::{Document, Section};
@@ -59,7 +59,9 @@ impl<'a> Scoring<'_> {
             Scorer::Hamming => self.hamming(),
             Scorer::DisMax => self.sum(root, cx)?,
             Scorer::Bm25StdTanh => libm::tanh(self.weighted(root, cx)? / self.tanh_factor),
-            Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25 | Scorer::TfIdf | Scorer::TfIdfDocNorm => self.weighted(root, cx)?,
+            Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25 | Scorer::TfIdf | Scorer::TfIdfDocNorm => {
+                self.weighted(root, cx)?
+            }
         };
         Ok(if score.is_nan() { 0.0 } else { score })
     }
@@ -74,11 +76,15 @@ impl<'a> Scoring<'_> {
         }
         let slop = self.slop(root, cx)?;
         if self.scorer == Scorer::Bm25 {
-            self.close(place, 1, || format!("Final BM25 : words BM25 {sum:.2} * document score {own:.2} / slop {slop}"));
+            self.close(place, 1, || {
+                format!("Final BM25 : words BM25 {sum:.2} * document score {own:.2} / slop {slop}")
+            });
             return Ok(own * sum / slop);
         }
         let norm = if self.scorer == Scorer::TfIdf { self.document.frequency_max } else { self.document.length }.max(1);
-        self.close(place, 1, || format!("Final TFIDF : words TFIDF {sum:.2} * document score {own:.2} / norm {norm} / slop {slop}"));
+        self.close(place, 1, || {
+            format!("Final TFIDF : words TFIDF {sum:.2} * document score {own:.2} / norm {norm} / slop {slop}")
+        });
         Ok(own * sum / f64::from(norm) / slop)
     }
 
@@ -89,7 +95,7 @@ impl<'a> Scoring<'_> {
             Kind::Everything => self.leaf(&Leaf::Everything, weight),
             Kind::Nothing | Kind::Not(_) => self.leaf(&Leaf::Plain(0), weight),
             Kind::Scan(scan) => {
-                let counts = !matches!(scan.condition, Condition::Near(..) | Condition::Listed);
+                let counts = !matches!(scan.condition, Condition::Near(..) | Condition::Listed | Condition::Missing);
                 self.leaf(&Leaf::Plain(counts.into()), weight)
             }
             Kind::Optional(child) => match child.test(self.doc, cx)? {
@@ -98,6 +104,8 @@ impl<'a> Scoring<'_> {
             },
             Kind::Expansion(expansion) => {
                 let mut group = self.group(true);
+                // A pattern is one word of the query, so only its best term counts.
+                group.takes_greatest |= expansion.pattern.is_some();
                 expansion.current().for_each(|term| group.add(self.leaf(&Leaf::Term(term), 1.0)));
                 self.finish(group, weight)
             }
@@ -106,7 +114,13 @@ impl<'a> Scoring<'_> {
         })
     }
 
-    fn children(&mut self, children: &mut [Matcher<'a>], is_union: bool, weight: f64, cx: &mut Context<'a, '_, '_>) -> Step<f64> {
+    fn children(
+        &mut self,
+        children: &mut [Matcher<'a>],
+        is_union: bool,
+        weight: f64,
+        cx: &mut Context<'a, '_, '_>,
+    ) -> Step<f64> {
         let mut group = self.group(is_union);
         cx.budget.spend(children.len())?;
         for child in children {
@@ -126,7 +140,12 @@ impl<'a> Scoring<'_> {
         self.close(place, count, || match scorer {
             Scorer::DisMax => format!("{:.2} = Weight {weight:.2} * children DISMAX {sum:.2}", weight * sum),
             Scorer::TfIdf | Scorer::TfIdfDocNorm => format!("(Weight {weight:.2} * total children TFIDF {sum:.2})"),
-            Scorer::Bm25 | Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25StdTanh | Scorer::DocScore | Scorer::Hamming => {
+            Scorer::Bm25
+            | Scorer::Bm25Std
+            | Scorer::Bm25StdNorm
+            | Scorer::Bm25StdTanh
+            | Scorer::DocScore
+            | Scorer::Hamming => {
                 format!("(Weight {weight:.2} * children BM25 {sum:.2})")
             }
         });
@@ -142,7 +161,9 @@ impl<'a> Scoring<'_> {
         };
         let frequency = f64::from(frequency);
         match self.scorer {
-            Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25StdTanh => self.standard(leaf, frequency, rarity.unwrap_or(1.0), weight),
+            Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25StdTanh => {
+                self.standard(leaf, frequency, rarity.unwrap_or(1.0), weight)
+            }
             Scorer::Bm25 => self.bm25(frequency, rarity, weight),
             Scorer::TfIdf | Scorer::TfIdfDocNorm => self.tf_idf(frequency, rarity, weight),
             Scorer::DisMax | Scorer::DocScore | Scorer::Hamming => {
@@ -160,7 +181,8 @@ impl<'a> Scoring<'_> {
         }
         let (length, average) = (self.document.length, self.average_length);
         let relative_length = if average > 0.0 { B * f64::from(length) / average } else { B };
-        let score = weight * rarity * frequency * f64::from(K1 + 1.0) / (frequency + f64::from(K1) * (1.0 - B + relative_length));
+        let score = weight * rarity * frequency * f64::from(K1 + 1.0)
+            / (frequency + f64::from(K1) * (1.0 - B + relative_length));
         self.say(|| {
             let word = if let Leaf::Term(term) = leaf { shown_term(&term.term.word) } else { "*".into() };
             let weight = if weight == 1.0 { String::new() } else { format!("Weight {weight:.2} * ") };
@@ -177,8 +199,13 @@ impl<'a> Scoring<'_> {
         let score = weight * rarity.unwrap_or(1.0) * frequency / (frequency + f64::from(K1) * (1.0 - B + B * average));
         self.say(|| {
             let factor = rarity.map_or_else(|| format!("Weight {weight:.2}"), |rarity| format!("IDF {rarity:.2}"));
-            let share = format!("F {frequency} / (F {frequency} + k1 {K1} * (1 - b {B} + b {B} * Average Len {average:.2}))");
-            if frequency == 0.0 { "Frequency 0 -> value 0".into() } else { format!("({score:.2} = {factor} * {share})") }
+            let share =
+                format!("F {frequency} / (F {frequency} + k1 {K1} * (1 - b {B} + b {B} * Average Len {average:.2}))");
+            if frequency == 0.0 {
+                "Frequency 0 -> value 0".into()
+            } else {
+                format!("({score:.2} = {factor} * {share})")
+            }
         });
         score
     }
@@ -200,18 +227,17 @@ impl<'a> Scoring<'_> {
         }
         let bits: u64 = own.iter().zip(wanted).map(|(a, b)| u64::from((a ^ b).count_ones())).sum();
         let score = 1.0 / (bits + 1) as f64;
-        self.say(|| format!("String length is {}. Bit count is {bits}. Result is (1 / count + 1) = {score:.2}", own.len()));
+        self.say(|| {
+            format!("String length is {}. Bit count is {bits}. Result is (1 / count + 1) = {score:.2}", own.len())
+        });
         score
     }
 
     /// How far apart the operands of the outermost node are: the root of the summed squares of the distances between neighbours.
     fn slop(&self, root: &mut Matcher<'a>, cx: &mut Context<'a, '_, '_>) -> Step<f64> {
         let mut spread = Spread::default();
-        if let Kind::Expansion(expansion) = &root.kind {
-            for term in expansion.current() {
-                term.add_positions(cx.view, &mut spread.next);
-                spread.advance();
-            }
+        if let Kind::Expansion(tags @ Expansion { pattern: None, .. }) = &root.kind {
+            tags.current().for_each(|_| spread.advance());
         } else if let Kind::And(Intersection { children, .. }) | Kind::Or(children) = &mut root.kind {
             for child in children {
                 if child.test(self.doc, cx)? {

@@ -7,7 +7,7 @@ use crate::budget::{Allowance, Budget, Stop};
 use crate::collections::{Doc, DocSet, DocSetBuilder, END, Finger};
 use crate::error::Result;
 use crate::index::{Document, View};
-use crate::query::{Nearest, Policy, Query};
+use crate::query::{Nearest, NodeKind, Policy, Query};
 use crate::settings::{OnTimeout, Scorer, Settings};
 use crate::tape::Tape;
 use crate::text::shown_term;
@@ -93,15 +93,25 @@ impl Selection {
 
     /// As in Redis, the star before KNN adds nothing to a score.
     fn is_bare_nearest(&self) -> bool {
-        self.query.nearest.is_some() && matches!(self.query.root.kind, crate::query::NodeKind::Everything)
+        self.query.nearest.is_some() && matches!(self.query.root.kind, NodeKind::Everything)
     }
 
     fn context<'a, 'b, 'c>(&self, view: &'a View<'a>, budget: &'b mut Budget<'c>) -> Context<'a, 'b, 'c> {
-        Context { view, documents: Finger::new(&view.index.documents), budget, memory: Allowance(self.limits.bytes_max) }
+        Context {
+            view,
+            documents: Finger::new(&view.index.documents),
+            budget,
+            memory: Allowance(self.limits.bytes_max),
+        }
     }
 
-    fn builder<'a, 'x, 'b, 'c>(&'a self, cx: &'x mut Context<'a, 'b, 'c>, given: Option<&'x Statistics>) -> Builder<'a, 'x, 'b, 'c> {
-        let counted = Statistics { documents: cx.view.documents as u64, length: cx.view.length, ..Statistics::default() };
+    fn builder<'a, 'x, 'b, 'c>(
+        &'a self,
+        cx: &'x mut Context<'a, 'b, 'c>,
+        given: Option<&'x Statistics>,
+    ) -> Builder<'a, 'x, 'b, 'c> {
+        let counted =
+            Statistics { documents: cx.view.documents as u64, length: cx.view.length, ..Statistics::default() };
         Builder { selection: self, cx, given, counted, has_cut_expansions: false }
     }
 
@@ -113,14 +123,26 @@ impl Selection {
     }
 
     /// With KNN it visits the nearest documents, and those that tie with the last of them.
-    pub fn run<'a>(&'a self, view: &'a View<'a>, given: Option<&Statistics>, budget: &mut Budget<'_>, visit: Visit<'_, 'a>) -> Result<Outcome> {
+    pub fn run<'a>(
+        &'a self,
+        view: &'a View<'a>,
+        given: Option<&Statistics>,
+        budget: &mut Budget<'_>,
+        visit: Visit<'_, 'a>,
+    ) -> Result<Outcome> {
         let mut outcome = Outcome::default();
         let search = self.search(&mut self.context(view, budget), given, &mut outcome, visit);
         outcome.is_cut_short = budget.forgive(search)?;
         Ok(outcome)
     }
 
-    fn search<'a>(&'a self, cx: &mut Context<'a, '_, '_>, given: Option<&Statistics>, outcome: &mut Outcome, visit: Visit<'_, 'a>) -> Result<()> {
+    fn search<'a>(
+        &'a self,
+        cx: &mut Context<'a, '_, '_>,
+        given: Option<&Statistics>,
+        outcome: &mut Outcome,
+        visit: Visit<'_, 'a>,
+    ) -> Result<()> {
         let mut builder = self.builder(cx, given);
         let mut root = builder.build(&self.query.root)?;
         let average_length = given.unwrap_or(&builder.counted).average_length();
@@ -146,11 +168,18 @@ impl Selection {
     }
 
     #[inline]
-    fn describe<'a>(&self, doc: Doc, root: &mut Matcher<'a>, average_length: f64, cx: &mut Context<'a, '_, '_>) -> Step<Found<'a>> {
+    fn describe<'a>(
+        &self,
+        doc: Doc,
+        root: &mut Matcher<'a>,
+        average_length: f64,
+        cx: &mut Context<'a, '_, '_>,
+    ) -> Step<Found<'a>> {
         let document = cx.document(doc);
         let mut found = Found { doc, document, score: 0.0, distance: 0.0, explanation: None, terms: None };
         if let Some(scorer) = self.scorer {
-            let (tanh_factor, payload, explanation) = (self.tanh_factor, &self.payload[..], self.explains.then(Tape::default));
+            let (tanh_factor, payload, explanation) =
+                (self.tanh_factor, &self.payload[..], self.explains.then(Tape::default));
             let mut scoring = Scoring { scorer, average_length, tanh_factor, payload, doc, document, explanation };
             found.score = match self.is_bare_nearest() {
                 true => scoring.score(&mut Matcher::new(Kind::Nothing, 1.0, 0), cx)?,
@@ -161,7 +190,10 @@ impl Selection {
         }
         if self.lists_terms {
             let mut terms = Vec::new();
-            root.each_term(doc, cx, &mut |term| terms.push(Value::text(shown_term(&term.term.word).as_bytes())))?;
+            root.each_term(doc, cx, &mut |term, budget| {
+                terms.push(Value::text(shown_term(&term.term.word).as_bytes()));
+                budget.spend(4 + term.term.word.len() / 16)
+            })?;
             found.terms = Some(if terms.is_empty() { Value::Null } else { Value::Array(terms.into()) });
         }
         Ok(found)
@@ -192,9 +224,14 @@ fn find_nearest<'a>(nearest: &Nearest, filter: &mut Matcher<'a>, cx: &mut Contex
     let mut hits = match passing.as_ref().filter(|docs| is_better_compared(nearest, vectors, docs.len())) {
         Some(docs) => compare_all(nearest, vectors, docs, cx)?,
         None => {
-            let passes = |doc| passing.as_ref().map_or_else(|| view.shows(doc), |docs| docs.contains(doc)) && !view.has_lapsed(doc, field);
+            let passes = |doc| {
+                passing.as_ref().map_or_else(|| view.shows(doc), |docs| docs.contains(doc))
+                    && !view.has_lapsed(doc, field)
+            };
             let work = &mut |steps| cx.budget.spend(steps).is_ok();
-            vectors.nearest(&nearest.query.vector, nearest.count, nearest.width, &passes, work).map_err(|_| Stop::Interrupted)?
+            vectors
+                .nearest(&nearest.query.vector, nearest.count, nearest.width, &passes, work)
+                .map_err(|_| Stop::Interrupted)?
         }
     };
     hits.sort_unstable_by_key(|hit| hit.document);
@@ -203,7 +240,10 @@ fn find_nearest<'a>(nearest: &Nearest, filter: &mut Matcher<'a>, cx: &mut Contex
 
 fn collect<'a>(filter: &mut Matcher<'a>, cx: &mut Context<'a, '_, '_>) -> Step<DocSet> {
     let mut docs = DocSetBuilder::new();
-    each_match(filter, cx, |doc, _, _| Ok(docs.add(doc)))?;
+    each_match(filter, cx, |doc, _, _| {
+        docs.add(doc);
+        Ok(())
+    })?;
     Ok(docs.finish())
 }
 

@@ -68,8 +68,8 @@ impl<'a> TermCursor<'a> {
 /// The union of the terms that a pattern or a list of tags stands for.
 pub(super) struct Expansion<'a> {
     pub terms: Vec<TermCursor<'a>>,
-    /// For FT.PROFILE.
-    pub title: String,
+    /// The pattern as FT.PROFILE shows it. A list of plain tags has none.
+    pub pattern: Option<String>,
     /// The terms that are not in the present document, each with a document up to which it has no match.
     waiting: BinaryHeap<Reverse<(Doc, u32)>>,
     /// The others, in their order.
@@ -77,8 +77,8 @@ pub(super) struct Expansion<'a> {
 }
 
 impl<'a> Expansion<'a> {
-    pub fn new(terms: Vec<TermCursor<'a>>, title: String) -> Self {
-        Self { current: (0..terms.len() as u32).collect(), terms, title, waiting: BinaryHeap::new() }
+    pub fn new(terms: Vec<TermCursor<'a>>, pattern: Option<String>) -> Self {
+        Self { current: (0..terms.len() as u32).collect(), terms, pattern, waiting: BinaryHeap::new() }
     }
 
     pub fn current(&self) -> impl Iterator<Item = &TermCursor<'a>> {

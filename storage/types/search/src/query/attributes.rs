@@ -33,8 +33,12 @@ impl<'a> Parser<'a> {
     fn apply_attribute(&self, node: &mut Node, name: &[u8], value: &[u8]) -> Result<()> {
         let invalid = || refusal!("Invalid value ({}) for `{}`", shown(value), shown(name));
         match (keyword(name).as_str(), &mut node.kind) {
-            ("WEIGHT", _) => node.weight = float(value).filter(|weight| (0.0..f64::INFINITY).contains(weight)).ok_or_else(invalid)?,
-            ("SLOP", _) => node.slop = u32::try_from(parse_i64(value).filter(|slop| *slop >= -1).ok_or_else(invalid)?).ok(),
+            ("WEIGHT", _) => {
+                node.weight = float(value).filter(|weight| (0.0..f64::INFINITY).contains(weight)).ok_or_else(invalid)?
+            }
+            ("SLOP", _) => {
+                node.slop = u32::try_from(parse_i64(value).filter(|slop| *slop >= -1).ok_or_else(invalid)?).ok()
+            }
             ("INORDER", _) => node.in_order = Some(boolean(value).ok_or_else(invalid)?),
             ("PHONETIC", _) => node.is_phonetic = Some(boolean(value).ok_or_else(invalid)?),
             ("YIELD_DISTANCE_AS", NodeKind::Near(query, _)) => query.yield_as(value, self.syntax.definition)?,
@@ -46,5 +50,8 @@ impl<'a> Parser<'a> {
 }
 
 fn boolean(value: &[u8]) -> Option<bool> {
-    [("true", true), ("1", true), ("false", false), ("0", false)].into_iter().find(|(name, _)| is(value, name)).map(|(_, flag)| flag)
+    [("true", true), ("1", true), ("false", false), ("0", false)]
+        .into_iter()
+        .find(|(name, _)| is(value, name))
+        .map(|(_, flag)| flag)
 }

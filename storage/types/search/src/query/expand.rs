@@ -59,7 +59,8 @@ impl<'a> Expander<'a> {
         }
         let terms = self.expansions(word, has_sounds && is_phonetic != Some(false))?;
         if !terms.is_empty() {
-            let expansions = terms.into_iter().map(|term| Node { fields, ..Node::new(NodeKind::Term(term, Origin::Expansion)) });
+            let expansions =
+                terms.into_iter().map(|term| Node { fields, ..Node::new(NodeKind::Term(term, Origin::Expansion)) });
             let word = std::mem::replace(node, Node { fields, ..Node::new(NodeKind::Nothing) });
             node.kind = NodeKind::Or(std::iter::once(word).chain(expansions).collect());
         }

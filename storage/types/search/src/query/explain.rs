@@ -37,10 +37,11 @@ impl Writer<'_> {
         self.text.push_str(&"  ".repeat(depth));
         self.fields(node);
         let title = node.title();
-        match &node.kind {
-            NodeKind::Tags(_, tags) => self.block(&title, tags, depth),
-            _ if node.children().is_empty() => self.text.push_str(&title),
-            _ => self.block(&title, node.children(), depth),
+        let children = if let NodeKind::Tags(_, tags) = &node.kind { tags } else { node.children() };
+        if children.is_empty() {
+            self.text.push_str(&title);
+        } else {
+            self.block(&title, children, depth);
         }
         self.text.push_str(&attributes(node));
         self.text.push('\n');
@@ -84,7 +85,9 @@ impl Node {
                 format!("VECTOR {{Vectors that are within {radius} distance radius from {}}}", vector(query))
             }
             NodeKind::Missing(field) => format!("ISMISSING{{{}}}", shown(&field.text)),
-            NodeKind::Keys(keys) => format!("IDS {{{}}}", keys.iter().map(|key| shown(key)).collect::<Vec<_>>().join(",")),
+            NodeKind::Keys(keys) => {
+                format!("IDS {{{}}}", keys.iter().map(|key| shown(key)).collect::<Vec<_>>().join(","))
+            }
         }
     }
 }
@@ -107,7 +110,8 @@ fn range_title(field: &[u8], NumberRange { low, high }: &NumberRange) -> String 
 }
 
 fn vector(query: &VectorQuery) -> String {
-    let mut text = format!("`${}` in vector index associated with field @{}", query.parameter, shown(&query.field.text));
+    let mut text =
+        format!("`${}` in vector index associated with field @{}", query.parameter, shown(&query.field.text));
     text.extend(query.options.iter().map(|(name, value)| format!(", {name} = {value}")));
     text.extend(query.yielded_as.iter().map(|name| format!(", yields distance as `{}`", shown(name))));
     text
@@ -122,9 +126,6 @@ fn attributes(node: &Node) -> String {
     if node.slop.is_some() || node.in_order == Some(true) {
         parts.push(format!("$inorder: {};", node.in_order == Some(true)));
     }
-    match node.kind {
-        _ if parts.is_empty() => String::new(),
-        NodeKind::Term(..) => format!(" => {{{}}}", parts.join(" ")),
-        _ => format!(" => {{ {} }}", parts.join(" ")),
-    }
+    let margin = if matches!(node.kind, NodeKind::Term(..)) { "" } else { " " };
+    if parts.is_empty() { String::new() } else { format!(" => {{{margin}{}{margin}}}", parts.join(" ")) }
 }

@@ -12,7 +12,10 @@ pub(super) enum Kind {
     Field,
     Quoted,
     /// A word or a parameter with stars, or `w'...'`.
-    Pattern { kind: PatternKind, is_parameter: bool },
+    Pattern {
+        kind: PatternKind,
+        is_parameter: bool,
+    },
     /// One of `()[]{}|-~:;*%+`, or a quote that is not closed.
     Sign(u8),
     /// `=>`.
@@ -70,13 +73,17 @@ impl<'a> Lexer<'a> {
                 quoted(&rest[1..]).map(|text| (kind, text.strip_prefix(b"$").unwrap_or(text), text.len() + 3))
             }
             [b'"', ..] => quoted(rest).map(|text| (Kind::Quoted, text, text.len() + 2)).or(whole(Kind::Sign(b'"'), 1)),
-            [b'\'', ..] if is_modern && !self.follows_word() => quoted(rest).map(|text| (Kind::Quoted, text, text.len() + 2)),
+            [b'\'', ..] if is_modern && !self.follows_word() => {
+                quoted(rest).map(|text| (Kind::Quoted, text, text.len() + 2))
+            }
             [b'@', name @ ..] if word_length(name) > 0 => {
                 Some((Kind::Field, &name[..word_length(name)], 1 + word_length(name)))
             }
             _ if number_length(rest) > 0 => whole(Kind::Number, number_length(rest)),
             [b'+', b'$', ..] => whole(Kind::Sign(b'+'), 1),
-            [first, ..] => word(rest).or_else(|| b"()[]{}|-~:;*%".contains(first).then(|| (Kind::Sign(*first), &rest[..1], 1))),
+            [first, ..] => {
+                word(rest).or_else(|| b"()[]{}|-~:;*%".contains(first).then(|| (Kind::Sign(*first), &rest[..1], 1)))
+            }
         }
     }
 

@@ -12,7 +12,7 @@ pub(crate) use expand::{Expander, Expansions};
 pub(crate) use predicates::{NumberRange, parse_bound};
 pub(crate) use vector::{Nearest, Policy, VectorQuery};
 
-use crate::error::{Result, refusal, shown};
+use crate::error::{Result, refusal, refuse, shown};
 use crate::geo::Circle;
 use crate::schema::{ALL_TEXT, Definition, TextMask};
 use crate::text::{Language, Pattern};
@@ -21,6 +21,7 @@ use std::collections::BTreeMap;
 
 /// The most terms and other conditions of one query, after its expansion.
 const NODES_MAX: usize = 100_000;
+const YIELDED_MAX: usize = 64;
 
 /// A condition, and perhaps a search for the nearest vectors among the documents that meet it.
 #[derive(Debug)]
@@ -165,7 +166,15 @@ impl<'a> Syntax<'a> {
 
 impl Query {
     pub fn parse(text: &[u8], syntax: Syntax<'_>) -> Result<Self> {
-        parser::Parser::new(text, syntax).whole_query()
+        let query = parser::Parser::new(text, syntax).whole_query()?;
+        let names: Vec<_> = query.yielded().into_iter().filter_map(|(query, _)| query.yielded_as.as_ref()).collect();
+        if names.len() > YIELDED_MAX {
+            refuse!("A query yields at most {YIELDED_MAX} distances");
+        }
+        if let Some(repeated) = (0..names.len()).find(|position| names[..*position].contains(&names[*position])) {
+            refuse!("Property `{}` specified more than once", shown(names[repeated]));
+        }
+        Ok(query)
     }
 
     /// The searches for vectors whose distances become fields of the hits, each with its radius.

@@ -14,7 +14,8 @@ const DEPTH_MAX: usize = 200;
 const LENGTH_MAX: usize = 4 << 20;
 /// A parameter may be used many times, so the length of a query does not limit its values.
 const VALUE_BYTES_MAX: usize = 32 << 20;
-pub(super) const NEEDS_INDEXEMPTY: &str = "Use `INDEXEMPTY` in field creation in order to index and query for empty strings";
+pub(super) const NEEDS_INDEXEMPTY: &str =
+    "Use `INDEXEMPTY` in field creation in order to index and query for empty strings";
 
 /// `None` stands for stop words.
 pub(super) type Parsed = Result<Option<Node>>;
@@ -38,7 +39,18 @@ impl<'a> Parser<'a> {
     pub fn new(text: &'a [u8], syntax: Syntax<'a>) -> Self {
         let mut lexer = Lexer::new(&text[..text.len().min(LENGTH_MAX)], syntax.dialect);
         let (token, length) = (lexer.next(), text.len());
-        Self { syntax, token, lexer, last_text: &[], last_offset: 0, fields: None, length, depth: 0, nodes: 0, value_bytes: 0 }
+        Self {
+            syntax,
+            token,
+            lexer,
+            last_text: &[],
+            last_offset: 0,
+            fields: None,
+            length,
+            depth: 0,
+            nodes: 0,
+            value_bytes: 0,
+        }
     }
 
     pub fn is_modern(&self) -> bool {
@@ -87,7 +99,11 @@ impl<'a> Parser<'a> {
     }
 
     fn mask(&self) -> TextMask {
-        if self.syntax.definition.options.no_fields { ALL_TEXT } else { self.syntax.fields & self.fields.unwrap_or(ALL_TEXT) }
+        if self.syntax.definition.options.no_fields {
+            ALL_TEXT
+        } else {
+            self.syntax.fields & self.fields.unwrap_or(ALL_TEXT)
+        }
     }
 
     pub fn parameter(&mut self, name: &[u8]) -> Result<&'a [u8]> {
@@ -105,8 +121,14 @@ impl<'a> Parser<'a> {
         let value = match token.kind {
             Kind::Word | Kind::Number => unescape(token.text),
             Kind::Parameter if self.is_modern() => self.parameter(token.text)?.to_vec(),
-            Kind::Parameter | Kind::Field | Kind::Quoted | Kind::Pattern { .. } | Kind::Sign(_) | Kind::Arrow
-            | Kind::Comparison | Kind::End => return Err(self.syntax_error()),
+            Kind::Parameter
+            | Kind::Field
+            | Kind::Quoted
+            | Kind::Pattern { .. }
+            | Kind::Sign(_)
+            | Kind::Arrow
+            | Kind::Comparison
+            | Kind::End => return Err(self.syntax_error()),
         };
         self.advance();
         Ok(value)
@@ -123,7 +145,8 @@ impl<'a> Parser<'a> {
         let root = if self.token.kind == Kind::End { None } else { self.condition()? };
         let root = root.unwrap_or_else(|| Node::new(NodeKind::Nothing));
         let is_filtered = !matches!(root.kind, NodeKind::Everything);
-        let nearest = if self.is_modern() && self.token.kind == Kind::Arrow { Some(self.nearest(is_filtered)?) } else { None };
+        let nearest =
+            if self.is_modern() && self.token.kind == Kind::Arrow { Some(self.nearest(is_filtered)?) } else { None };
         self.expect(Kind::End)?;
         Ok(Query { root, nearest })
     }
@@ -174,7 +197,9 @@ impl<'a> Parser<'a> {
             return Ok(operands.pop());
         }
         let is_alike = std::mem::discriminant(&operands[0].kind) == std::mem::discriminant(&kind(Vec::new()));
-        if is_alike && !operands[0].has_attributes() && operands[0].fields == self.mask()
+        if is_alike
+            && !operands[0].has_attributes()
+            && operands[0].fields == self.mask()
             && let NodeKind::And(inner) | NodeKind::Or(inner) = &mut operands[0].kind
         {
             let mut inner = std::mem::take(inner);
@@ -306,7 +331,9 @@ impl<'a> Parser<'a> {
 
     /// `normalize` gives a text the form that the field's terms have.
     pub fn pattern(&mut self, normalize: fn(&[u8]) -> Vec<u8>) -> Result<Node> {
-        let Token { kind: Kind::Pattern { kind, is_parameter }, text, .. } = self.token else { return Err(self.syntax_error()) };
+        let Token { kind: Kind::Pattern { kind, is_parameter }, text, .. } = self.token else {
+            return Err(self.syntax_error());
+        };
         let text = match (is_parameter, kind) {
             (true, _) if !self.is_modern() => return Err(self.syntax_error()),
             (true, _) => normalize(self.parameter(text)?),

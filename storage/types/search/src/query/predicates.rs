@@ -8,7 +8,7 @@ use crate::error::{Result, refusal, refuse, shown};
 use crate::geo::Circle;
 use crate::schema::{ALL_TEXT, FieldKind};
 use crate::text::{fold, unescape};
-use simurgh_shapes::{Surface, Relation, Shape};
+use simurgh_shapes::{Relation, Shape, Surface};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bound {
@@ -56,7 +56,9 @@ impl Parser<'_> {
             return self.pattern(normalize);
         }
         let tag = if self.token.kind == Kind::Quoted { unescape(self.advance().text) } else { self.tag_words()? };
-        if tag.is_empty() && field.position.is_some_and(|position| !self.syntax.definition.fields[position].indexes_empty) {
+        if tag.is_empty()
+            && field.position.is_some_and(|position| !self.syntax.definition.fields[position].indexes_empty)
+        {
             refuse!("{NEEDS_INDEXEMPTY}");
         }
         self.node(NodeKind::Term(normalize(&tag), Origin::Verbatim))
@@ -140,7 +142,10 @@ impl Parser<'_> {
     }
 
     pub(super) fn is_at_ismissing(&self) -> bool {
-        is(self.token.text, "ismissing") && self.is_modern() && self.ahead(1) == Kind::Sign(b'(') && self.ahead(2) == Kind::Field
+        is(self.token.text, "ismissing")
+            && self.is_modern()
+            && self.ahead(1) == Kind::Sign(b'(')
+            && self.ahead(2) == Kind::Field
     }
 
     pub(super) fn missing(&mut self) -> Result<Node> {

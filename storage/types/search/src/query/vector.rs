@@ -51,12 +51,21 @@ fn bad_option(reason: &str) -> SearchError {
 impl VectorQuery {
     pub fn new(name: &[u8], parameter: &[u8], blob: &[u8], syntax: &Syntax<'_>) -> Result<Self> {
         let field = syntax.field(name, "VECTOR");
-        let Some(FieldKind::Vector(schema)) = field.position.map(|position| syntax.definition.fields[position].kind) else {
+        let Some(FieldKind::Vector(schema)) = field.position.map(|position| syntax.definition.fields[position].kind)
+        else {
             refuse!("Expected a VECTOR field `{}`", shown(name));
         };
         let vector = schema.format.parse_blob(blob);
         let vector = vector.map_err(|error| refusal!("Error parsing vector similarity query: query {error}"))?;
-        Ok(Self { field, schema, vector, parameter: shown(parameter), options: Vec::new(), yielded_as: None, epsilon: None })
+        Ok(Self {
+            field,
+            schema,
+            vector,
+            parameter: shown(parameter),
+            options: Vec::new(),
+            yielded_as: None,
+            epsilon: None,
+        })
     }
 
     pub fn yield_as(&mut self, name: &[u8], definition: &Definition) -> Result<()> {
@@ -70,12 +79,16 @@ impl VectorQuery {
     }
 
     pub fn set_epsilon(&mut self, value: &[u8]) -> Result<()> {
-        if self.schema.algorithm == Algorithm::Flat {
+        if self.is_flat() {
             return Err(bad_option(INVALID_OPTION));
         }
         self.epsilon = Some(float(value).filter(|epsilon| *epsilon > 0.0).ok_or_else(|| bad_option(INVALID_VALUE))?);
         self.options.push(("epsilon".into(), shown(value)));
         Ok(())
+    }
+
+    pub fn is_flat(&self) -> bool {
+        self.schema.algorithm == Algorithm::Flat
     }
 
     pub fn metric(&self) -> Metric {
@@ -97,7 +110,9 @@ impl Nearest {
         let schema = self.query.schema;
         match keyword(name).as_str() {
             "EF_RUNTIME" if schema.algorithm != Algorithm::Flat => self.width = Some(positive()?),
-            "SEARCH_WINDOW_SIZE" | "SEARCH_BUFFER_CAPACITY" if schema.is_svs() => self.width = self.width.max(Some(positive()?)),
+            "SEARCH_WINDOW_SIZE" | "SEARCH_BUFFER_CAPACITY" if schema.is_svs() => {
+                self.width = self.width.max(Some(positive()?))
+            }
             "HYBRID_POLICY" if is(value, "ADHOC_BF") || is(value, "ADHOC") => self.policy = Some(Policy::BruteForce),
             "HYBRID_POLICY" if is(value, "BATCHES") => self.policy = Some(Policy::Graph),
             "HYBRID_POLICY" => return Err(bad_option("invalid hybrid policy was given")),

@@ -78,7 +78,14 @@ impl<'a> Steps<'a> {
     }
 
     /// `given` are in every row. `late` are the names of scores, which any step may use.
-    pub fn build(self, given: &[&[u8]], late: &[&[u8]], query: &Query, setting: Setting<'_>, options: &Options<'_>) -> Result<Flow> {
+    pub fn build(
+        self,
+        given: &[&[u8]],
+        late: &[&[u8]],
+        query: &Query,
+        setting: Setting<'_>,
+        options: &Options<'_>,
+    ) -> Result<Flow> {
         let definition = &setting.entry.definition;
         let schema = |name: &[u8]| match definition.field(name) {
             Some((_, field)) => Some(if field.is_sortable { Property::Sortable } else { Property::Stored }),
@@ -86,7 +93,7 @@ impl<'a> Steps<'a> {
         };
         let parameters = |name: &[u8]| options.parameters.get(name).map(|value| (*value).into());
         let pipeline = self.builder.build(&Context { schema: &schema, given, parameters: &parameters })?;
-        let (mut columns, mut late_columns) = (Columns::new(definition, options), Vec::new());
+        let (mut columns, mut late_columns) = (Columns::new(definition, query, options), Vec::new());
         for (position, input) in pipeline.inputs().iter().enumerate() {
             columns.push(match input {
                 Input::AllFields => Column::All,
@@ -96,7 +103,7 @@ impl<'a> Steps<'a> {
                         late_columns.push((position, score));
                         Column::Late
                     }
-                    None => columns.named(name, query, !self.loaded.contains(&name[..]) && !self.loaded.contains(&b"*"[..])),
+                    None => columns.named(name, !self.loaded.contains(&name[..]) && !self.loaded.contains(&b"*"[..])),
                 },
             })?;
         }

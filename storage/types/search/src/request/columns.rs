@@ -24,8 +24,7 @@ pub(super) enum Column {
     /// Filled in once all parts are merged, as scores are.
     Late,
     Terms,
-    /// To a vector of the query. With a radius, a greater distance is left out.
-    Distance { field: usize, vector: Vector, radius: Option<f64> },
+    Distance(Distance),
     /// A field's first number or its sortable text, from the index.
     Recorded(usize),
     /// A field of the schema, or any other, from the key.
@@ -35,10 +34,20 @@ pub(super) enum Column {
     All,
 }
 
+/// To a vector of the query. With a radius, a greater distance is left out.
+#[derive(Clone, Debug)]
+pub(super) struct Distance {
+    field: usize,
+    vector: Vector,
+    radius: Option<f64>,
+}
+
 #[derive(Debug)]
 pub(crate) struct Columns {
     definition: Arc<Definition>,
     columns: Vec<Column>,
+    /// Those that the query yields, by name.
+    distances: Vec<(Vec<u8>, Distance)>,
     /// From dialect 3 on, a JSON path gives all its matches.
     shows_all_matches: bool,
     format: Format,
@@ -57,13 +66,30 @@ pub(crate) struct RowSource<'a> {
 }
 
 impl Columns {
-    pub(super) fn new(definition: &Arc<Definition>, options: &Options<'_>) -> Self {
+    pub(super) fn new(definition: &Arc<Definition>, query: &Query, options: &Options<'_>) -> Self {
         let shows_all_matches = options.dialect >= 3 || options.format == Format::Expand;
-        Self { shows_all_matches, format: options.format, ..Self::plain(definition) }
+        Self { shows_all_matches, format: options.format, ..Self::of_query(definition, query) }
     }
 
-    pub(super) fn plain(definition: &Arc<Definition>) -> Self {
-        Self { definition: definition.clone(), columns: Vec::new(), shows_all_matches: false, format: Format::String, highlighter: None }
+    pub(super) fn of_query(definition: &Arc<Definition>, query: &Query) -> Self {
+        let distances = query.yielded().into_iter().filter_map(|(query, radius)| {
+            Some((
+                query.yielded_as.clone()?,
+                Distance { field: query.position(), vector: query.vector.clone(), radius },
+            ))
+        });
+        Self { distances: distances.collect(), ..Self::plain(definition) }
+    }
+
+    fn plain(definition: &Arc<Definition>) -> Self {
+        Self {
+            definition: definition.clone(),
+            columns: Vec::new(),
+            distances: Vec::new(),
+            shows_all_matches: false,
+            format: Format::String,
+            highlighter: None,
+        }
     }
 
     pub(super) fn whole(definition: &Arc<Definition>) -> Self {
@@ -83,17 +109,22 @@ impl Columns {
     }
 
     /// The column of a name. With `is_for_sorting` a SORTABLE field has the form in which the index keeps it.
-    pub(super) fn named(&self, name: &[u8], query: &Query, is_for_sorting: bool) -> Column {
-        if let Some((query, radius)) = query.yielded().into_iter().find(|(query, _)| query.yielded_as.as_deref() == Some(name)) {
-            return Column::Distance { field: query.position(), vector: query.vector.clone(), radius };
+    pub(super) fn named(&self, name: &[u8], is_for_sorting: bool) -> Column {
+        if let Some((_, distance)) = self.distances.iter().find(|(other, _)| other == name) {
+            return Column::Distance(distance.clone());
         }
         let is_hash = self.definition.kind() == KeyKind::Hash;
         match self.definition.field(name) {
             Some((position, field)) => {
-                let is_kept_as_it_is = is_hash && (field.is_numeric() || field.is_unnormalized) && field.text().is_none();
+                let is_kept_as_it_is =
+                    is_hash && (field.is_numeric() || field.is_unnormalized) && field.text().is_none();
                 let is_kept_for_sorting = is_for_sorting && (field.is_sortable || field.is_numeric());
                 let is_recorded = is_kept_as_it_is || is_kept_for_sorting;
-                if is_recorded { Column::Recorded(position) } else { Column::Field(self.definition.fields[position].clone()) }
+                if is_recorded {
+                    Column::Recorded(position)
+                } else {
+                    Column::Field(self.definition.fields[position].clone())
+                }
             }
             None if name == b"__key" => Column::Key,
             None => Column::Other(Source::lenient(name, self.definition.kind())),
@@ -106,14 +137,21 @@ impl Columns {
 
     /// The fields of a hash that it reads, sorted. `None` stands for all.
     pub fn hash_fields(&self) -> Option<Vec<Vec<u8>>> {
-        let mut names: Vec<_> = self.columns.iter().filter_map(Column::source).map(|source| source.text.clone()).collect();
+        let mut names: Vec<_> =
+            self.columns.iter().filter_map(Column::source).map(|source| source.text.clone()).collect();
         names.sort_unstable();
         names.dedup();
         (!self.columns.iter().any(|column| matches!(column, Column::All))).then_some(names)
     }
 
     /// Appends a value for each column.
-    pub fn read(&self, row: RowSource<'_>, out: &mut Vec<Value>, budget: &mut Budget<'_>, mut memory: Allowance) -> Result<()> {
+    pub fn read(
+        &self,
+        row: RowSource<'_>,
+        out: &mut Vec<Value>,
+        budget: &mut Budget<'_>,
+        mut memory: Allowance,
+    ) -> Result<()> {
         let lookup_steps = if let Some(Content::Hash(fields)) = row.content { fields.iter().count() / 4 } else { 0 };
         for column in &self.columns {
             let value = self.value(column, row, budget, memory)?;
@@ -132,17 +170,21 @@ impl Columns {
 
     #[inline]
     fn recorded(&self, column: &Column, row: RowSource<'_>) -> Value {
-        let has_lapsed = |field| row.index.has_expiries() && row.document.field_expiries().any(|(other, time)| other == field && time <= row.now_ms);
+        let has_lapsed = |field| {
+            row.index.has_expiries()
+                && row.document.field_expiries().any(|(other, time)| other == field && time <= row.now_ms)
+        };
         let value = match column {
             Column::Key => Some(Value::text(&row.document.key)),
             Column::Terms => row.terms.cloned(),
-            Column::Recorded(field) | Column::Distance { field, .. } if has_lapsed(*field) => None,
+            Column::Recorded(field) | Column::Distance(Distance { field, .. }) if has_lapsed(*field) => None,
             Column::Recorded(field) if self.definition.fields[*field].is_numeric() => {
                 row.document.codes(*field).next().map(|code| Value::Number(number_of(code)))
             }
             Column::Recorded(field) => row.document.section(Section::Sortable(*field)).map(Value::text),
-            Column::Distance { field, vector, radius } => {
-                let distance = row.index.values(*field).vectors().and_then(|vectors| vectors.distance_to(row.doc, vector));
+            Column::Distance(Distance { field, vector, radius }) => {
+                let distance =
+                    row.index.values(*field).vectors().and_then(|vectors| vectors.distance_to(row.doc, vector));
                 distance.filter(|distance| radius.is_none_or(|radius| *distance <= radius)).map(Value::Number)
             }
             Column::Late | Column::Field(_) | Column::Other(_) | Column::All => None,
@@ -152,15 +194,22 @@ impl Columns {
 
     fn value(&self, column: &Column, row: RowSource<'_>, budget: &mut Budget<'_>, memory: Allowance) -> Result<Value> {
         let value = match (row.content, column.source()) {
-            (Some(Content::Hash(fields)), Some(source)) => {
-                fields.get(&source.text).filter(|field| field.is_live(row.now_ms)).map_or(Value::Missing, |field| Value::text(field.value))
+            (Some(Content::Hash(fields)), Some(source)) => fields
+                .get(&source.text)
+                .filter(|field| field.is_live(row.now_ms))
+                .map_or(Value::Missing, |field| Value::text(field.value)),
+            (Some(Content::Json(document)), Some(source)) => {
+                self.of_matches(&source.matches(document), budget, memory)?
             }
-            (Some(Content::Json(document)), Some(source)) => self.of_matches(&source.matches(document), budget, memory)?,
-            (Some(content), None) if matches!(column, Column::All) => return self.all(content, row.now_ms, budget, memory),
+            (Some(content), None) if matches!(column, Column::All) => {
+                return self.all(content, row.now_ms, budget, memory);
+            }
             _ => return Ok(self.recorded(column, row)),
         };
         match (column, &self.highlighter, &value) {
-            (Column::Field(field), Some(highlighter), Value::Text(text)) => highlighter.apply(field, text, budget, memory),
+            (Column::Field(field), Some(highlighter), Value::Text(text)) => {
+                highlighter.apply(field, text, budget, memory)
+            }
             _ => Ok(value),
         }
     }
@@ -176,7 +225,13 @@ impl Columns {
     }
 
     /// As in Redis, the fields with the language, the score and the payload are left out.
-    fn all_of_hash(&self, fields: &HashFields, now_ms: i64, budget: &mut Budget<'_>, memory: Allowance) -> Result<Value> {
+    fn all_of_hash(
+        &self,
+        fields: &HashFields,
+        now_ms: i64,
+        budget: &mut Budget<'_>,
+        memory: Allowance,
+    ) -> Result<Value> {
         let is_special = |name: &[u8]| self.definition.special_fields().any(|source| source.text == name);
         let mut members = Vec::new();
         for found in fields.iter().filter(|field| field.is_live(now_ms) && !is_special(field.name)) {
@@ -221,7 +276,7 @@ impl Column {
         match self {
             Self::Field(field) => Some(&field.source),
             Self::Other(source) => Some(source),
-            Self::Key | Self::Late | Self::Terms | Self::Distance { .. } | Self::Recorded(_) | Self::All => None,
+            Self::Key | Self::Late | Self::Terms | Self::Distance(_) | Self::Recorded(_) | Self::All => None,
         }
     }
 }

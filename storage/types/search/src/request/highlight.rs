@@ -5,7 +5,9 @@ use crate::budget::{Allowance, Budget};
 use crate::error::Result;
 use crate::query::{Node, NodeKind};
 use crate::schema::Field;
-use crate::text::{Language, Pattern, SOUND_MARK, STEM_MARK, StopWords, Tokens, Verdict, fold_into, is_separator, phonetic};
+use crate::text::{
+    Language, Pattern, SOUND_MARK, STEM_MARK, StopWords, Tokens, Verdict, fold_into, is_separator, phonetic,
+};
 use simurgh_aggregation::Value;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -51,7 +53,8 @@ impl Highlight {
 
 impl Summary {
     pub fn parse(arguments: &mut Arguments<'_>) -> Result<Self> {
-        let mut summary = Self { fields: parse_fields(arguments)?, fragments: 3, words: 20, separator: b"... ".to_vec() };
+        let mut summary =
+            Self { fields: parse_fields(arguments)?, fragments: 3, words: 20, separator: b"... ".to_vec() };
         loop {
             if arguments.accept("FRAGS") {
                 summary.fragments = arguments.converted("FRAGS", unsigned)?;
@@ -122,7 +125,13 @@ pub(super) struct Highlighter {
 }
 
 impl Highlighter {
-    pub fn new(highlight: Option<Highlight>, summary: Option<Summary>, root: &Node, language: Language, stop_words: StopWords) -> Self {
+    pub fn new(
+        highlight: Option<Highlight>,
+        summary: Option<Summary>,
+        root: &Node,
+        language: Language,
+        stop_words: StopWords,
+    ) -> Self {
         let (mut terms, mut patterns) = (BTreeSet::new(), Vec::new());
         root.visit_positive(&mut |node| {
             if let NodeKind::Term(term, _) = &node.kind {
@@ -137,7 +146,8 @@ impl Highlighter {
     pub fn apply(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>, mut memory: Allowance) -> Result<Value> {
         let highlight = self.highlight.as_ref().filter(|highlight| is_among(field, &highlight.fields));
         let summary = self.summary.as_ref().filter(|summary| is_among(field, &summary.fields));
-        let matches = if highlight.is_some() || summary.is_some() { self.matches(field, text, budget)? } else { Vec::new() };
+        let matches =
+            if highlight.is_some() || summary.is_some() { self.matches(field, text, budget)? } else { Vec::new() };
         let tag_bytes = highlight.map_or(0, |highlight| highlight.open.len() + highlight.close.len());
         memory.take(matches.len().saturating_mul(tag_bytes + summary.map_or(0, |summary| summary.separator.len())))?;
         let mut out = Vec::new();
@@ -181,11 +191,19 @@ impl Highlighter {
     }
 }
 
-fn write(out: &mut Vec<u8>, text: &[u8], Range { mut start, end }: Range<usize>, matches: &[Match], highlight: Option<&Highlight>) {
+fn write(
+    out: &mut Vec<u8>,
+    text: &[u8],
+    Range { mut start, end }: Range<usize>,
+    matches: &[Match],
+    highlight: Option<&Highlight>,
+) {
     if let Some(Highlight { open, close, .. }) = highlight {
         let from_start = &matches[matches.partition_point(|found| found.place.start < start)..];
         for Match { place, .. } in from_start.iter().take_while(|found| found.place.end <= end) {
-            [&text[start..place.start], open, &text[place.clone()], close].iter().for_each(|part| out.extend_from_slice(part));
+            [&text[start..place.start], open, &text[place.clone()], close]
+                .iter()
+                .for_each(|part| out.extend_from_slice(part));
             start = place.end;
         }
     }

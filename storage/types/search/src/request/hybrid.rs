@@ -63,7 +63,8 @@ impl Hybrid {
         given.parse_vectors(&mut arguments)?;
         given.parse_fusion(&mut arguments)?;
         given.parse_rest(&mut arguments, setting, options)?;
-        let text = Selection { scorer: Some(options.scorer), scores_tags: false, ..subquery(given.text, setting, options)? };
+        let text =
+            Selection { scorer: Some(options.scorer), scores_tags: false, ..subquery(given.text, setting, options)? };
         let query = given.vector_query(setting, options)?;
         let target = (query.position(), query.vector.clone());
         let metric = query.metric();
@@ -94,7 +95,9 @@ fn subquery(text: &[u8], setting: Setting<'_>, options: &Options<'_>) -> Result<
 }
 
 fn pairs<'a>(arguments: &mut Arguments<'a>, clause: &str) -> Result<Pairs<'a>> {
-    let (pairs, []) = arguments.list(clause)?.as_chunks() else { refuse!("{clause} needs pairs of a name and a value") };
+    let (pairs, []) = arguments.list(clause)?.as_chunks() else {
+        refuse!("{clause} needs pairs of a name and a value")
+    };
     Ok(pairs)
 }
 
@@ -120,7 +123,10 @@ impl<'a> Given<'a> {
     }
 
     fn parse_vectors(&mut self, arguments: &mut Arguments<'a>) -> Result<()> {
-        self.field = arguments.value("VSIM")?.strip_prefix(b"@").ok_or_else(|| refusal!("Missing @ prefix for vector field name"))?;
+        self.field = arguments
+            .value("VSIM")?
+            .strip_prefix(b"@")
+            .ok_or_else(|| refusal!("Missing @ prefix for vector field name"))?;
         self.vector = arguments.value("VSIM")?;
         self.is_range = arguments.accept("RANGE");
         if self.is_range || arguments.accept("KNN") {
@@ -168,14 +174,21 @@ impl<'a> Given<'a> {
         Ok(())
     }
 
-    fn parse_rest(&mut self, arguments: &mut Arguments<'a>, setting: Setting<'_>, options: &mut Options<'a>) -> Result<()> {
+    fn parse_rest(
+        &mut self,
+        arguments: &mut Arguments<'a>,
+        setting: Setting<'_>,
+        options: &mut Options<'a>,
+    ) -> Result<()> {
         loop {
             while self.steps.parse(arguments, setting.settings)? {}
             let Some(word) = arguments.next() else { return Ok(()) };
             match keyword(word).as_str() {
                 "NOSORT" => self.is_unsorted = true,
                 "WITHCURSOR" => options.cursor = Some(CursorOptions::parse(arguments, setting.settings)?),
-                "PARAMS" | "TIMEOUT" | "DIALECT" | "FORMAT" | "SOMESHARDS" | "ALLSHARDS" => _ = options.parse(word, arguments)?,
+                "PARAMS" | "TIMEOUT" | "DIALECT" | "FORMAT" | "SOMESHARDS" | "ALLSHARDS" => {
+                    _ = options.parse(word, arguments)?
+                }
                 _ => refuse!("Unknown argument `{}`", shown(word)),
             }
         }
@@ -189,10 +202,19 @@ impl<'a> Given<'a> {
         VectorQuery::new(self.field, parameter, syntax.parameter(parameter)?, &syntax)
     }
 
-    fn vector_search(&mut self, mut query: VectorQuery, setting: Setting<'_>, options: &Options<'_>) -> Result<Selection> {
+    fn vector_search(
+        &mut self,
+        mut query: VectorQuery,
+        setting: Setting<'_>,
+        options: &Options<'_>,
+    ) -> Result<Selection> {
         let mut selection = subquery(self.filter.unwrap_or(b"*"), setting, options)?;
         if let Some([_, alias]) = self.vector_options.extract_if(.., |[name, _]| is(name, "YIELD_SCORE_AS")).last() {
             self.aliases[1] = Some(alias);
+        }
+        if query.is_flat() {
+            // redisvl sends these for any field. An exact search is as good as any value of theirs.
+            self.vector_options.retain(|[name, _]| !is(name, "EF_RUNTIME") && !is(name, "EPSILON"));
         }
         if self.is_range {
             let radius = self.radius(&mut query)?;
@@ -202,7 +224,9 @@ impl<'a> Given<'a> {
         let mut nearest = Nearest::new(query, DEFAULT_NEIGHBOURS);
         for [name, value] in &self.vector_options {
             match is(name, "K") {
-                true => nearest.count = unsigned(value).filter(|count| *count > 0).ok_or_else(|| invalid(name, value))?,
+                true => {
+                    nearest.count = unsigned(value).filter(|count| *count > 0).ok_or_else(|| invalid(name, value))?
+                }
                 false => nearest.set_option(name, value)?,
             }
         }
@@ -214,7 +238,9 @@ impl<'a> Given<'a> {
         let mut radius = None;
         for [name, value] in &self.vector_options {
             match keyword(name).as_str() {
-                "RADIUS" => radius = Some(float(value).filter(|radius| *radius >= 0.0).ok_or_else(|| invalid(name, value))?),
+                "RADIUS" => {
+                    radius = Some(float(value).filter(|radius| *radius >= 0.0).ok_or_else(|| invalid(name, value))?)
+                }
                 "EPSILON" => query.set_epsilon(value)?,
                 _ => refuse!("Unknown argument `{}` in RANGE", shown(name)),
             }
@@ -229,10 +255,16 @@ impl<'a> Given<'a> {
         for [name, value] in self.fusion_options {
             let number = || float(value).filter(|number| number.is_finite()).ok_or_else(|| invalid(name, value));
             match (keyword(name).as_str(), &mut fusion) {
-                ("WINDOW", _) => window = unsigned(value).filter(|window| (1..=window_max).contains(window)).ok_or_else(|| invalid(name, value))?,
+                ("WINDOW", _) => {
+                    window = unsigned(value)
+                        .filter(|window| (1..=window_max).contains(window))
+                        .ok_or_else(|| invalid(name, value))?
+                }
                 ("YIELD_SCORE_AS", _) => self.aliases[2] = Some(value),
                 ("CONSTANT", Fusion::Ranks(_)) if number()? < 0.0 => return Err(invalid(name, value)),
-                ("CONSTANT", Fusion::Ranks(slot)) | ("ALPHA", Fusion::Linear(slot, _)) | ("BETA", Fusion::Linear(_, slot)) => *slot = number()?,
+                ("CONSTANT", Fusion::Ranks(slot))
+                | ("ALPHA", Fusion::Linear(slot, _))
+                | ("BETA", Fusion::Linear(_, slot)) => *slot = number()?,
                 _ => refuse!("Unknown argument `{}` in COMBINE", shown(name)),
             }
         }
@@ -250,7 +282,12 @@ impl<'a> Given<'a> {
             self.steps.builder.limit_by_default(DEFAULT_LIMIT);
         }
         let [of_text, of_vector, fused] = self.aliases;
-        let late = [of_text.unwrap_or(b"__text_score"), of_vector.unwrap_or(b"__vector_score"), fused.unwrap_or(b"__combined_score"), SCORE];
+        let late = [
+            of_text.unwrap_or(b"__text_score"),
+            of_vector.unwrap_or(b"__vector_score"),
+            fused.unwrap_or(b"__combined_score"),
+            SCORE,
+        ];
         self.steps.build(&given, &late, &text.query, setting, options)
     }
 }

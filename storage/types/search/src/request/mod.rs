@@ -53,7 +53,10 @@ pub(crate) enum Plan {
     /// FT.GET, or with `true` FT.MGET.
     Get(Vec<Vec<u8>>, Columns, bool),
     /// The rest need no index.
-    Explanation { text: String, is_split: bool },
+    Explanation {
+        text: String,
+        is_split: bool,
+    },
     Names(Vec<Vec<u8>>),
     Terms(Terms),
     Synonyms(Synonyms),
@@ -173,8 +176,14 @@ impl Request {
             Plan::Search(search) => Some(&search.selection),
             Plan::Aggregate(aggregate) => Some(&aggregate.selection),
             Plan::Hybrid(hybrid) => Some(&hybrid.text),
-            Plan::Spelling(_) | Plan::TagValues(_) | Plan::Info | Plan::Get(..) | Plan::Explanation { .. } | Plan::Names(_)
-            | Plan::Terms(_) | Plan::Synonyms(_) => None,
+            Plan::Spelling(_)
+            | Plan::TagValues(_)
+            | Plan::Info
+            | Plan::Get(..)
+            | Plan::Explanation { .. }
+            | Plan::Names(_)
+            | Plan::Terms(_)
+            | Plan::Synonyms(_) => None,
         }
     }
 }
@@ -191,11 +200,20 @@ fn find_index<'a>(command: &str, words: &[&[u8]], catalog: &'a Catalog) -> Resul
         _ => refuse!("ERR unknown command '{}'", shown(words.first().copied().unwrap_or_default())),
     };
     check_arity(words, least, most)?;
-    let entry = catalog.entry(words[1]).filter(|entry| command != "FT.ALIASLIST" || entry.definition.name() == words[1]);
-    entry.ok_or_else(|| unknown.map_or_else(|| refusal!("{}: no such index", shown(words[1])), |text| refusal!("{text}")))
+    let entry =
+        catalog.entry(words[1]).filter(|entry| command != "FT.ALIASLIST" || entry.definition.name() == words[1]);
+    entry.ok_or_else(|| {
+        unknown.map_or_else(|| refusal!("{}: no such index", shown(words[1])), |text| refusal!("{text}"))
+    })
 }
 
-fn plan<'a>(command: &str, words: &'a [&'a [u8]], catalog: &Catalog, setting: Setting<'_>, options: &mut Options<'a>) -> Result<Plan> {
+fn plan<'a>(
+    command: &str,
+    words: &'a [&'a [u8]],
+    catalog: &Catalog,
+    setting: Setting<'_>,
+    options: &mut Options<'a>,
+) -> Result<Plan> {
     let (definition, rest) = (&setting.entry.definition, &words[2..]);
     Ok(match command {
         "FT.SEARCH" => Plan::Search(Search::parse(rest, setting, options)?),

@@ -75,8 +75,14 @@ impl<'a> Options<'a> {
                 let name = arguments.value(&option)?;
                 self.scorer = Scorer::named(name).ok_or_else(|| refusal!("No such scorer {}", shown(name)))?;
             }
-            "BM25STD_TANH_FACTOR" => self.tanh_factor = Some(arguments.converted(&option, |word| unsigned(word).filter(|factor| *factor > 0))?),
-            "LANGUAGE" => self.language = Some(Language::named(arguments.value(&option)?).ok_or_else(|| refusal!("No such language"))?),
+            "BM25STD_TANH_FACTOR" => {
+                self.tanh_factor =
+                    Some(arguments.converted(&option, |word| unsigned(word).filter(|factor| *factor > 0))?)
+            }
+            "LANGUAGE" => {
+                self.language =
+                    Some(Language::named(arguments.value(&option)?).ok_or_else(|| refusal!("No such language"))?)
+            }
             "EXPANDER" => self.expansions = Expansions::named(arguments.value(&option)?)?,
             "VERBATIM" => self.is_verbatim = true,
             "NOSTOPWORDS" => self.keeps_stop_words = true,
@@ -96,7 +102,9 @@ impl<'a> Options<'a> {
         if !self.parameters.is_empty() {
             refuse!("Multiple PARAMS are not allowed. Parameters can be defined only once");
         }
-        let (pairs @ [_, ..], []) = words.as_chunks() else { refuse!("Parameters must be specified in PARAM VALUE pairs") };
+        let (pairs @ [_, ..], []) = words.as_chunks() else {
+            refuse!("Parameters must be specified in PARAM VALUE pairs")
+        };
         for [name, value] in pairs {
             if self.parameters.insert(name, value).is_some() {
                 refuse!("Duplicate parameter `{}`", shown(name));
@@ -126,7 +134,8 @@ impl<'a> Options<'a> {
         let definition = &setting.entry.definition;
         let mut query = Query::parse(text, self.syntax(definition))?;
         if !self.is_verbatim {
-            let mut expander = Expander::new(definition, &setting.entry.synonyms, self.language(definition), self.expansions);
+            let mut expander =
+                Expander::new(definition, &setting.entry.synonyms, self.language(definition), self.expansions);
             expander.expand(&mut query.root, None)?;
         }
         if let Some(keys) = self.keys {
@@ -135,7 +144,14 @@ impl<'a> Options<'a> {
         let plain = Selection::new(query, setting.settings);
         let tanh_factor = self.tanh_factor.map_or(plain.tanh_factor, |factor| factor as f64);
         let payload = self.payload.to_vec();
-        Ok(Selection { slop: self.slop, in_order: self.in_order, tanh_factor, payload, profile: setting.profile, ..plain })
+        Ok(Selection {
+            slop: self.slop,
+            in_order: self.in_order,
+            tanh_factor,
+            payload,
+            profile: setting.profile,
+            ..plain
+        })
     }
 }
 

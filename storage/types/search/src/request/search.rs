@@ -1,7 +1,7 @@
 //! FT.SEARCH.
 
 use super::Setting;
-use super::columns::{Column, Columns};
+use super::columns::{COLUMNS_MAX, Column, Columns};
 use super::highlight::{Highlight, Highlighter, Summary};
 use super::options::{Options, unknown_argument};
 use crate::arguments::{Arguments, float, keyword, unsigned};
@@ -9,7 +9,7 @@ use crate::error::{Result, refusal, refuse, shown};
 use crate::geo::Circle;
 use crate::matching::Selection;
 use crate::query::{Node, NodeKind, NumberRange, Query, Syntax, parse_bound};
-use crate::schema::{Definition, KeyKind};
+use crate::schema::{Definition, FIELDS_MAX, KeyKind};
 use simurgh_aggregation::Format;
 use std::sync::Arc;
 
@@ -71,15 +71,23 @@ impl Search {
         Self::new(selection, given, &setting.entry.definition, options)
     }
 
-    fn new(selection: Selection, given: Given<'_>, definition: &Arc<Definition>, options: &Options<'_>) -> Result<Self> {
+    fn new(
+        selection: Selection,
+        given: Given<'_>,
+        definition: &Arc<Definition>,
+        options: &Options<'_>,
+    ) -> Result<Self> {
         let (offset, count) = given.limit.unwrap_or((0, 10));
         let is_scored = count > 0 && (given.has_scores || given.sort_by.is_none());
         let mut search = Self {
-            sort_by: given.sort_by.map(|(name, is_descending)| SortBy::new(name, is_descending, &selection.query, definition)).transpose()?,
+            sort_by: given
+                .sort_by
+                .map(|(name, is_descending)| SortBy::new(name, is_descending, &selection.query, definition))
+                .transpose()?,
+            columns: Columns::new(definition, &selection.query, options),
             selection: Selection { scorer: is_scored.then_some(options.scorer), explains: given.explains, ..selection },
             offset,
             count,
-            columns: Columns::new(definition, options),
             names: Vec::new(),
             has_content: !given.no_content && given.returned.as_ref().is_none_or(|returned| !returned.is_empty()),
             has_scores: given.has_scores,
@@ -95,7 +103,8 @@ impl Search {
                 refuse!("Cannot use highlight/summarize because NOOFSETS was specified at index level");
             }
             let (root, stop_words) = (&search.selection.query.root, definition.stop_words.clone());
-            search.columns.highlighter = Some(Highlighter::new(given.highlight, given.summary, root, options.language(definition), stop_words));
+            search.columns.highlighter =
+                Some(Highlighter::new(given.highlight, given.summary, root, options.language(definition), stop_words));
         }
         Ok(search)
     }
@@ -122,7 +131,7 @@ impl Search {
             return Ok(());
         }
         self.names.push(Some(name.to_vec()));
-        self.columns.push(self.columns.named(source, &self.selection.query, is_for_sorting))
+        self.columns.push(self.columns.named(source, is_for_sorting))
     }
 
     /// How many of the first hits can be in the reply.
@@ -133,8 +142,8 @@ impl Search {
 
 impl SortBy {
     fn new(name: &[u8], is_descending: bool, query: &Query, definition: &Arc<Definition>) -> Result<Self> {
-        let mut key = Columns::plain(definition);
-        let column = key.named(name, query, true);
+        let mut key = Columns::of_query(definition, query);
+        let column = key.named(name, true);
         if matches!(column, Column::Other(_) | Column::Key) {
             refuse!("Property `{}` not loaded nor in schema", shown(name));
         }
@@ -155,7 +164,10 @@ impl<'a> Given<'a> {
             "SORTBY" if self.sort_by.is_some() => refuse!("Multiple SORTBY steps are not allowed"),
             "SORTBY" => {
                 let name = arguments.next().ok_or_else(|| refusal!("Bad SORTBY arguments"))?;
-                self.sort_by = Some((name.strip_prefix(b"@").unwrap_or(name), !arguments.accept("ASC") && arguments.accept("DESC")));
+                self.sort_by = Some((
+                    name.strip_prefix(b"@").unwrap_or(name),
+                    !arguments.accept("ASC") && arguments.accept("DESC"),
+                ));
             }
             "RETURN" => parse_returned(arguments.list(&option)?, self.returned.get_or_insert_default())?,
             "FILTER" => self.number_filters.push(arguments.take(3, &option)?),
@@ -168,7 +180,7 @@ impl<'a> Given<'a> {
     }
 
     fn add_filters(&self, root: &mut Node, syntax: &Syntax<'_>) -> Result<()> {
-        if self.number_filters.len() + self.geo_filters.len() > crate::schema::FIELDS_MAX {
+        if self.number_filters.len() + self.geo_filters.len() > FIELDS_MAX {
             refuse!("The request has too many filters");
         }
         for words in &self.number_filters {
@@ -177,8 +189,12 @@ impl<'a> Given<'a> {
             root.restrict(Node::new(NodeKind::Numbers(syntax.field(words[0], "NUMERIC"), range)));
         }
         for words in &self.geo_filters {
-            let number = |word, name| float(word).ok_or_else(|| refusal!("Bad arguments for <{name}>: Could not convert argument to expected type"));
-            let circle = Circle::new(number(words[1], "lon")?, number(words[2], "lat")?, number(words[3], "radius")?, words[4])?;
+            let number = |word, name| {
+                float(word)
+                    .ok_or_else(|| refusal!("Bad arguments for <{name}>: Could not convert argument to expected type"))
+            };
+            let circle =
+                Circle::new(number(words[1], "lon")?, number(words[2], "lat")?, number(words[3], "radius")?, words[4])?;
             root.restrict(Node::new(NodeKind::Circle(syntax.field(words[0], "GEO"), circle)));
         }
         Ok(())
@@ -186,8 +202,12 @@ impl<'a> Given<'a> {
 }
 
 fn parse_limit(arguments: &mut Arguments<'_>, results_max: usize) -> Result<(usize, usize)> {
-    let (Some(offset), Some(count)) = (arguments.next(), arguments.next()) else { refuse!("LIMIT requires two arguments") };
-    let (Some(offset), Some(count)) = (unsigned(offset), unsigned(count)) else { refuse!("LIMIT needs two numeric arguments") };
+    let (Some(offset), Some(count)) = (arguments.next(), arguments.next()) else {
+        refuse!("LIMIT requires two arguments")
+    };
+    let (Some(offset), Some(count)) = (unsigned(offset), unsigned(count)) else {
+        refuse!("LIMIT needs two numeric arguments")
+    };
     if count > results_max {
         refuse!("LIMIT exceeds maximum of {results_max}");
     }
@@ -202,8 +222,8 @@ fn parse_returned<'a>(words: &'a [&'a [u8]], returned: &mut Vec<(&'a [u8], &'a [
     while let Some(source) = arguments.next() {
         let name = if arguments.accept("AS") { arguments.next() } else { Some(source) };
         returned.push((source, name.ok_or_else(|| refusal!("RETURN path AS name - must be accompanied with NAME"))?));
-        if returned.len() > super::columns::COLUMNS_MAX {
-            refuse!("RETURN is limited to {} fields", super::columns::COLUMNS_MAX);
+        if returned.len() > COLUMNS_MAX {
+            refuse!("RETURN is limited to {COLUMNS_MAX} fields");
         }
     }
     Ok(())

@@ -17,7 +17,12 @@ pub(crate) struct Spelling {
 }
 
 impl Spelling {
-    pub(super) fn parse<'a>(words: &'a [&'a [u8]], catalog: &Catalog, setting: Setting<'_>, options: &mut Options<'a>) -> Result<Self> {
+    pub(super) fn parse<'a>(
+        words: &'a [&'a [u8]],
+        catalog: &Catalog,
+        setting: Setting<'_>,
+        options: &mut Options<'a>,
+    ) -> Result<Self> {
         let mut arguments = Arguments::new(&words[1..]);
         let (mut distance, mut included, mut excluded) = (1, Vec::new(), Vec::new());
         while let Some(word) = arguments.next() {
@@ -27,7 +32,9 @@ impl Spelling {
                     let (is_included, dictionary) = parse_terms(&mut arguments, catalog)?;
                     if is_included { &mut included } else { &mut excluded }.push(dictionary);
                 }
-                "DIALECT" | "PARAMS" | "TIMEOUT" | "SOMESHARDS" | "ALLSHARDS" => _ = options.parse(word, &mut arguments)?,
+                "DIALECT" | "PARAMS" | "TIMEOUT" | "SOMESHARDS" | "ALLSHARDS" => {
+                    _ = options.parse(word, &mut arguments)?
+                }
                 _ => refuse!("Unknown argument `{}`", shown(word)),
             }
         }
@@ -38,7 +45,9 @@ impl Spelling {
     }
 
     fn add_words(&mut self, node: &Node, distance: usize) {
-        if let NodeKind::Term(word, _) = &node.kind && (1..=Pattern::LENGTH_MAX).contains(&word.len()) {
+        if let NodeKind::Term(word, _) = &node.kind
+            && (1..=Pattern::LENGTH_MAX).contains(&word.len())
+        {
             self.words.push((Pattern { kind: PatternKind::Fuzzy(distance), text: word.clone() }, node.fields));
         }
         node.children().iter().for_each(|child| self.add_words(child, distance));

@@ -52,7 +52,12 @@ impl Answer {
         }
         let warnings = warnings.texts(matches!(*request.plan, Plan::Hybrid(_)));
         if let Some(options) = request.cursor {
-            return open_cursors(contents, &|rows| Cursor::new(rows, options, request.format, warnings.clone()), reply, new_id);
+            return open_cursors(
+                contents,
+                &|rows| Cursor::new(rows, options, request.format, warnings.clone()),
+                reply,
+                new_id,
+            );
         }
         if request.is_profiled {
             begin_profile(reply);
@@ -65,7 +70,12 @@ impl Answer {
     }
 }
 
-fn open_cursors(contents: Contents, open: &dyn Fn(Rows) -> Cursor, reply: &mut Reply, new_id: &mut dyn FnMut() -> u64) -> Vec<(u64, Cursor)> {
+fn open_cursors(
+    contents: Contents,
+    open: &dyn Fn(Rows) -> Cursor,
+    reply: &mut Reply,
+    new_id: &mut dyn FnMut() -> u64,
+) -> Vec<(u64, Cursor)> {
     let mut cursors = Vec::new();
     if let Contents::TwoCursors(both) = contents {
         reply.map(2);
@@ -93,7 +103,9 @@ fn write_contents(request: &Request, contents: &Contents, warnings: &[&str], ela
             tags.iter().for_each(|tag| reply.bulk(tag));
         }
         (Contents::Corrections(corrections), _) => write_corrections(corrections, reply),
-        (Contents::Figures(figures), _) if let Some(definition) = request.definition() => info::write(definition, figures, reply),
+        (Contents::Figures(figures), _) if let Some(definition) = request.definition() => {
+            info::write(definition, figures, reply)
+        }
         (_, Plan::Explanation { text, is_split: false }) => reply.bulk(text.as_bytes()),
         (_, Plan::Explanation { text, is_split: true }) => {
             reply.array(text.split('\n').count());
@@ -146,7 +158,10 @@ pub(super) fn write_rows(rows: &Rows, batch: Range<usize>, format: Format, warni
 }
 
 fn write_search(search: &Search, list: &List, warnings: &[&str], reply: &mut Reply) {
-    let items = 1 + [search.has_scores, search.has_payloads, search.has_sort_keys, search.has_content].map(usize::from).iter().sum::<usize>();
+    let items = 1 + [search.has_scores, search.has_payloads, search.has_sort_keys, search.has_content]
+        .map(usize::from)
+        .iter()
+        .sum::<usize>();
     begin_results(list.total, list.rows.len(), list.rows.len() * items, search.format, reply);
     for row in &list.rows {
         if is_resp3(reply) {
@@ -172,7 +187,11 @@ fn write_hit(search: &Search, Row { hit, values }: &Row, reply: &mut Reply) {
     begin(true, "id", reply);
     reply.bulk(&hit.key);
     if begin(search.has_scores, "score", reply) {
-        write_score(hit.score, hit.notes.as_ref().filter(|_| search.selection.explains).map(|notes| &notes.explanation), reply);
+        write_score(
+            hit.score,
+            hit.notes.as_ref().filter(|_| search.selection.explains).map(|notes| &notes.explanation),
+            reply,
+        );
     }
     if begin(search.has_payloads, "payload", reply) {
         hit.notes.as_ref().map_or(&Value::Missing, |notes| &notes.payload).write(reply, Format::String);
@@ -205,9 +224,16 @@ fn write_sort_key(key: &Value, reply: &mut Reply) {
 /// A named column hides the member of that name in the map of all fields.
 fn write_fields(search: &Search, values: &[Value], reply: &mut Reply) {
     let columns = || search.names.iter().zip(values);
-    let named = || columns().filter(|(_, value)| !value.is_missing()).filter_map(|(name, value)| Some((name.as_deref()?, value)));
+    let named = || {
+        columns().filter(|(_, value)| !value.is_missing()).filter_map(|(name, value)| Some((name.as_deref()?, value)))
+    };
     let members = if let Some((None, Value::Map(members))) = columns().next_back() { &members[..] } else { &[] };
-    let others = || members.iter().map(|(name, value)| (&name[..], value)).filter(|(name, _)| named().all(|(taken, _)| taken != *name));
+    let others = || {
+        members
+            .iter()
+            .map(|(name, value)| (&name[..], value))
+            .filter(|(name, _)| named().all(|(taken, _)| taken != *name))
+    };
     reply.map(named().count() + others().count());
     for (name, value) in named().chain(others()) {
         reply.bulk(name);

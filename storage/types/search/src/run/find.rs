@@ -5,6 +5,7 @@ use super::lexicon;
 use super::part::{Body, Hit, List, Notes, Part, Warnings};
 use super::ranking::{Best, Order, Rank};
 use crate::budget::{Allowance, Budget, Stop};
+use crate::collections::DocSet;
 use crate::error::{Result, SearchError, refuse};
 use crate::index::{Figures, Index, Merge, Scope, Section, View};
 use crate::matching::{Found, Selection, Statistics};
@@ -17,7 +18,12 @@ const LOOKUP_STEPS: usize = 16;
 
 impl Request {
     /// The counts of this index, to be [added](Statistics::add) to those of the other nodes.
-    pub fn statistics(&self, index: &Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<Statistics, SearchError> {
+    pub fn statistics(
+        &self,
+        index: &Index,
+        scope: &Scope<'_>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Statistics, SearchError> {
         let Some(selection) = self.selection().filter(|selection| selection.needs_statistics()) else {
             return Ok(Statistics::default());
         };
@@ -25,11 +31,25 @@ impl Request {
     }
 
     /// Searches one index. Without `statistics`, scores count the documents of the scope.
-    pub fn find(&self, index: &Index, scope: &Scope<'_>, statistics: Option<&Statistics>, budget: &mut Budget<'_>) -> Result<Hits, SearchError> {
+    pub fn find(
+        &self,
+        index: &Index,
+        scope: &Scope<'_>,
+        statistics: Option<&Statistics>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Hits, SearchError> {
         let started_ms = budget.elapsed_ms();
         let view = budget.shielded(|budget| self.view(index, scope, budget))?;
         let memory = Allowance(self.bytes_max);
-        let mut finder = Finder { view: &view, scope, statistics, memory, queues: Vec::new(), warnings: Warnings::default(), profiles: Vec::new() };
+        let mut finder = Finder {
+            view: &view,
+            scope,
+            statistics,
+            memory,
+            queues: Vec::new(),
+            warnings: Warnings::default(),
+            profiles: Vec::new(),
+        };
         let body = finder.run(&self.plan, budget)?;
         let profile = self.is_profiled.then(|| finder.profile(budget.elapsed_ms() - started_ms));
         let part = Part { body, is_by_key: scope.merge == Merge::ByKey, warnings: finder.warnings, profile };
@@ -37,7 +57,10 @@ impl Request {
     }
 
     fn view<'a>(&self, index: &'a Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<View<'a>> {
-        if !self.definition().is_some_and(|own| std::sync::Arc::ptr_eq(own, index.definition()) || own == index.definition()) {
+        if !self
+            .definition()
+            .is_some_and(|own| std::sync::Arc::ptr_eq(own, index.definition()) || own == index.definition())
+        {
             refuse!("The index was changed while the query ran");
         }
         Ok(View::new(index, scope, budget)?)
@@ -99,7 +122,11 @@ impl<'a> Finder<'a> {
             None if loads_key => Choice::new(Order::Key, ALL),
             None => Choice::new(Order::of_search(search), search.page_end()),
         };
-        self.collect(&search.selection, Choice { sort_key: key.filter(|_| !loads_key), wants_payloads: search.has_payloads, ..choice }, budget)
+        self.collect(
+            &search.selection,
+            Choice { sort_key: key.filter(|_| !loads_key), wants_payloads: search.has_payloads, ..choice },
+            budget,
+        )
     }
 
     fn aggregate(&mut self, aggregate: &'a Aggregate, budget: &mut Budget<'_>) -> Result<()> {
@@ -137,14 +164,19 @@ impl<'a> Finder<'a> {
         let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.scope.now_ms };
         let sort_key = choice.sort_key.map_or(Value::Missing, |key| key.read_recorded(row));
         if let Some(Hybrid { target: (field, vector), .. }) = choice.hybrid {
-            distance = index.values(*field).vectors().and_then(|vectors| vectors.distance_to(doc, vector)).unwrap_or(distance);
+            distance =
+                index.values(*field).vectors().and_then(|vectors| vectors.distance_to(doc, vector)).unwrap_or(distance);
         }
         if !best.wants(Rank { key: &document.key, score, distance, sort_key: &sort_key }) {
             return Ok(());
         }
         let payload = if choice.wants_payloads { document.section(Section::Payload).map(Value::text) } else { None };
         let notes = (explanation.is_some() || terms.is_some() || payload.is_some()).then(|| {
-            Box::new(Notes { explanation: explanation.unwrap_or_default(), terms: terms.unwrap_or_default(), payload: payload.unwrap_or_default() })
+            Box::new(Notes {
+                explanation: explanation.unwrap_or_default(),
+                terms: terms.unwrap_or_default(),
+                payload: payload.unwrap_or_default(),
+            })
         });
         best.add(Hit { key: document.key.clone(), doc, score, distance, sort_key, notes })
     }
@@ -152,8 +184,17 @@ impl<'a> Finder<'a> {
     fn get(&mut self, keys: &[Vec<u8>], budget: &mut Budget<'_>) -> Result<()> {
         budget.spend(keys.len() * LOOKUP_STEPS)?;
         let index = self.view.index;
-        let docs: crate::collections::DocSet = keys.iter().filter_map(|key| index.number_of(key)).collect();
-        let hit = |doc| Some(Hit { key: index.documents.get(&doc)?.key.clone(), doc, score: 0.0, distance: 0.0, sort_key: Value::Missing, notes: None });
+        let docs: DocSet = keys.iter().filter_map(|key| index.number_of(key)).collect();
+        let hit = |doc| {
+            Some(Hit {
+                key: index.documents.get(&doc)?.key.clone(),
+                doc,
+                score: 0.0,
+                distance: 0.0,
+                sort_key: Value::Missing,
+                notes: None,
+            })
+        };
         let hits = docs.iter().filter(|doc| self.view.shows(*doc)).filter_map(hit).collect();
         self.queues.push(Queue { hits, list: List::default() });
         Ok(())
@@ -163,7 +204,9 @@ impl<'a> Finder<'a> {
         let mut tape = Tape(vec![Piece::Map(3 + self.profiles.len() as u32)]);
         tape.pair("Total profile time", Piece::Double(elapsed_ms));
         tape.pair("Warning", Piece::Status(self.warnings.texts(false).first().copied().unwrap_or("None").into()));
-        for (name, mut profile) in ["Iterators profile", "VSIM iterators profile"].into_iter().zip(std::mem::take(&mut self.profiles)) {
+        for (name, mut profile) in
+            ["Iterators profile", "VSIM iterators profile"].into_iter().zip(std::mem::take(&mut self.profiles))
+        {
             tape.status(name);
             if self.warnings.is_cut_short.contains(&true) {
                 profile = Tape(vec![Piece::Map(0)]);
@@ -172,7 +215,9 @@ impl<'a> Finder<'a> {
         }
         tape.pair("Result processors profile", Piece::Array(2));
         let found = self.queues.iter().map(|queue| queue.list.total).sum();
-        for (name, count) in [("Index", found), ("Sorter", self.queues.iter().map(|queue| queue.hits.len() as u64).sum())] {
+        for (name, count) in
+            [("Index", found), ("Sorter", self.queues.iter().map(|queue| queue.hits.len() as u64).sum())]
+        {
             tape.0.push(Piece::Map(2));
             tape.pair("Type", Piece::Status(name.into()));
             tape.pair("Counter", Piece::Integer(count));

@@ -31,12 +31,16 @@ impl Request {
         match &*self.plan {
             Plan::Search(search) => merge_search(search, parts, budget).map(Contents::List),
             Plan::Aggregate(aggregate) => self.merge_aggregate(aggregate, parts, budget).map(Contents::Rows),
-            Plan::Hybrid(hybrid) => fusion::fuse(self, hybrid, merge_lists(parts, hybrid.flow.columns.len(), budget)?, budget),
+            Plan::Hybrid(hybrid) => {
+                fusion::fuse(self, hybrid, merge_lists(parts, hybrid.flow.columns.len(), budget)?, budget)
+            }
             Plan::Get(_, columns, _) => merge_lists(parts, columns.len(), budget).map(|[list]| Contents::List(list)),
             Plan::TagValues(_) => lexicon::merge_tags(parts, budget).map(Contents::Tags),
             Plan::Spelling(spelling) => lexicon::merge_spelling(spelling, parts, budget).map(Contents::Corrections),
             Plan::Info => {
-                let mut all = parts.into_iter().map(|part| if let Body::Figures(figures) = part.body { Ok(figures) } else { Err(misfit()) });
+                let mut all = parts
+                    .into_iter()
+                    .map(|part| if let Body::Figures(figures) = part.body { Ok(figures) } else { Err(misfit()) });
                 let mut sum = all.next().transpose()?.unwrap_or_default();
                 all.try_for_each(|figures| figures.map(|figures| sum.add(*figures)))?;
                 Ok(Contents::Figures(sum))
@@ -46,7 +50,9 @@ impl Request {
     }
 
     fn merge_aggregate(&self, aggregate: &Aggregate, mut parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Rows> {
-        if matches!(parts[..], [Part { body: Body::Aggregated(_), .. }]) && let Body::Aggregated(rows) = parts.remove(0).body {
+        if matches!(parts[..], [Part { body: Body::Aggregated(_), .. }])
+            && let Body::Aggregated(rows) = parts.remove(0).body
+        {
             return Ok(rows);
         }
         let [mut list] = merge_lists(parts, aggregate.flow.columns.len(), budget)?;

@@ -14,7 +14,12 @@ use std::collections::BTreeMap;
 /// The scores that each key has in the two searches.
 type Scores = BTreeMap<Key, [Option<f64>; 2]>;
 
-pub(super) fn fuse(request: &Request, hybrid: &Hybrid, [mut text, mut vectors]: [List; 2], budget: &mut Budget<'_>) -> Result<Contents> {
+pub(super) fn fuse(
+    request: &Request,
+    hybrid: &Hybrid,
+    [mut text, mut vectors]: [List; 2],
+    budget: &mut Budget<'_>,
+) -> Result<Contents> {
     text.arrange(&hybrid.text, Order::Score, budget)?;
     text.rows.truncate(hybrid.window);
     vectors.arrange(&hybrid.vectors, Order::Distance, budget)?;

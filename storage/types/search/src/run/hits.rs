@@ -4,12 +4,14 @@ use super::finish::{Feeder, score_divisor};
 use super::part::{Body, Hit, List, Part, Row};
 use super::ranking::{Best, Order};
 use crate::budget::{Allowance, Budget};
+use crate::collections::Finger;
 use crate::content::Content;
 use crate::error::{Result, SearchError};
-use crate::index::{Index, Merge, Scope};
+use crate::index::{Document, Index, Merge, Scope};
 use crate::request::{Columns, Plan, Request, RowSource, Search};
 use simurgh_aggregation::Value;
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 /// Hits that wait for their values, and the list that they become rows of.
 pub(super) struct Queue {
@@ -17,12 +19,24 @@ pub(super) struct Queue {
     pub list: List,
 }
 
+/// What is reused from one hit to the next.
+struct Reader<'a> {
+    documents: Finger<'a, Document>,
+    values: Vec<Value>,
+}
+
+impl<'a> Reader<'a> {
+    fn new(index: &'a Index) -> Self {
+        Self { documents: Finger::new(&index.documents), values: Vec::new() }
+    }
+}
+
 /// The result of [`Request::find`]. Call [`Self::wanted`] and [`Self::supply`] until no key is wanted, then [`Self::into_part`].
 ///
 /// It holds a clone of the index. The contents must be those that this clone has seen. After an error it is of no further use.
 pub struct Hits {
     request: Request,
-    index: Index,
+    index: Arc<Index>,
     now_ms: i64,
     merge: Merge,
     part: Part,
@@ -40,7 +54,18 @@ impl Hits {
         let held: usize = queues.iter().map(|queue| queue.hits.len() * size_of::<Hit>()).sum();
         let memory = Allowance(request.bytes_max.saturating_sub(held));
         let (now_ms, merge) = (scope.now_ms, scope.merge);
-        let mut hits = Self { request: request.clone(), index, now_ms, merge, part, queues, sorter: None, feeder: None, is_paged: false, memory };
+        let mut hits = Self {
+            request: request.clone(),
+            index: Arc::new(index),
+            now_ms,
+            merge,
+            part,
+            queues,
+            sorter: None,
+            feeder: None,
+            is_paged: false,
+            memory,
+        };
         if let Plan::Search(search) = &*request.plan {
             hits.begin_search(search);
         } else if let (Plan::Aggregate(aggregate), Merge::Alone) = (&*request.plan, merge) {
@@ -55,10 +80,14 @@ impl Hits {
         self.is_paged = self.merge == Merge::Alone || (self.merge == Merge::Disjoint && !is_nearest);
         if search.count > 0 && search.sort_by.as_ref().is_some_and(|sort_by| sort_by.key.needs_content()) {
             let count = if self.is_paged { search.page_end() } else { usize::MAX };
-            self.sorter = (!self.queues[0].hits.is_empty()).then(|| Best::new(Order::of_search(search), count, self.memory));
+            self.sorter =
+                (!self.queues[0].hits.is_empty()).then(|| Best::new(Order::of_search(search), count, self.memory));
         } else if self.is_paged {
             if is_nearest {
-                self.queues[0].hits.make_contiguous().sort_unstable_by(|a, b| Order::of_search(search).compare(a.rank(), b.rank()));
+                self.queues[0]
+                    .hits
+                    .make_contiguous()
+                    .sort_unstable_by(|a, b| Order::of_search(search).compare(a.rank(), b.rank()));
             }
             self.cut_to_page(search);
         }
@@ -78,8 +107,14 @@ impl Hits {
             Plan::Search(Search { columns, count: 1.., .. }) | Plan::Get(_, columns, _) => Some(columns),
             Plan::Aggregate(aggregate) => Some(&aggregate.flow.columns),
             Plan::Hybrid(hybrid) => Some(&hybrid.flow.columns),
-            Plan::Search(_) | Plan::Spelling(_) | Plan::TagValues(_) | Plan::Info | Plan::Explanation { .. } | Plan::Names(_)
-            | Plan::Terms(_) | Plan::Synonyms(_) => None,
+            Plan::Search(_)
+            | Plan::Spelling(_)
+            | Plan::TagValues(_)
+            | Plan::Info
+            | Plan::Explanation { .. }
+            | Plan::Names(_)
+            | Plan::Terms(_)
+            | Plan::Synonyms(_) => None,
         }
     }
 
@@ -101,12 +136,13 @@ impl Hits {
     /// Takes the contents of the first wanted keys, in their order. `None` is for a key that is gone, whose hit is dropped.
     pub fn supply(&mut self, contents: &[Option<Content>], budget: &mut Budget<'_>) -> Result<(), SearchError> {
         let plan = self.request.plan.clone();
+        let index = self.index.clone();
         budget.shielded(|budget| {
-            let mut values = Vec::new();
+            let mut reader = Reader::new(&index);
             for content in contents {
                 let Some((queue, hit)) = self.next_hit() else { break };
                 match content {
-                    Some(content) => self.take(&plan, queue, hit, Some(content), &mut values, budget)?,
+                    Some(content) => self.take(&plan, queue, hit, Some(content), &mut reader, budget)?,
                     None => self.queues[queue].list.total = self.queues[queue].list.total.saturating_sub(1),
                 }
             }
@@ -123,7 +159,9 @@ impl Hits {
         if self.feeder.as_ref().is_some_and(Feeder::is_satisfied) {
             self.queues[0].hits.clear();
         }
-        if let Plan::Search(search) = plan && let Some(sorter) = self.sorter.take_if(|_| self.queues[0].hits.is_empty()) {
+        if let Plan::Search(search) = plan
+            && let Some(sorter) = self.sorter.take_if(|_| self.queues[0].hits.is_empty())
+        {
             self.queues[0].hits = sorter.into_sorted(budget)?.into();
             if self.is_paged {
                 self.cut_to_page(search);
@@ -132,17 +170,26 @@ impl Hits {
         Ok(())
     }
 
-    fn take(&mut self, plan: &Plan, queue: usize, mut hit: Hit, content: Option<&Content>, values: &mut Vec<Value>, budget: &mut Budget<'_>) -> Result<()> {
+    fn take(
+        &mut self,
+        plan: &Plan,
+        queue: usize,
+        mut hit: Hit,
+        content: Option<&Content>,
+        reader: &mut Reader<'_>,
+        budget: &mut Budget<'_>,
+    ) -> Result<()> {
+        let Reader { documents, values } = reader;
         values.clear();
         if let Some(columns) = self.columns(plan).filter(|columns| columns.len() > 0) {
-            let document = self.index.documents.get(&hit.doc).expect("a hit is a document");
+            let (_, document) = documents.first_from(hit.doc).expect("a hit is a document");
             let terms = hit.notes.as_ref().map(|notes| &notes.terms);
             let row = RowSource { index: &self.index, doc: hit.doc, document, content, terms, now_ms: self.now_ms };
             columns.read(row, values, budget, self.memory)?;
         }
         if let Some(sorter) = &mut self.sorter {
             hit.sort_key = values.pop().unwrap_or_default();
-            return Ok(if sorter.wants(hit.rank()) { sorter.add(hit)? });
+            return if sorter.wants(hit.rank()) { Ok(sorter.add(hit)?) } else { Ok(()) };
         }
         if let (Some(feeder), Plan::Aggregate(aggregate)) = (&mut self.feeder, plan) {
             let score = hit.score / score_divisor(&aggregate.selection, self.queues[0].list.best_score);
@@ -156,10 +203,11 @@ impl Hits {
     /// Does what needs no contents.
     pub fn into_part(mut self, budget: &mut Budget<'_>) -> Result<Part, SearchError> {
         let plan = self.request.plan.clone();
+        let index = self.index.clone();
         budget.shielded(|budget| {
-            let mut values = Vec::new();
+            let mut reader = Reader::new(&index);
             while let Some((queue, hit)) = self.next_hit() {
-                self.take(&plan, queue, hit, None, &mut values, budget)?;
+                self.take(&plan, queue, hit, None, &mut reader, budget)?;
                 self.advance(&plan, budget)?;
             }
             if let Some(feeder) = self.feeder {

@@ -73,7 +73,10 @@ pub(super) fn write(definition: &Definition, figures: &Figures, reply: &mut Repl
         let mut statistics = Map::open(map.reply);
         statistics.text("identifier", &field.source.text);
         statistics.text("attribute", &field.name);
-        write_failures(figures.field_failures.get(position).unwrap_or(&Failures::default()), statistics.name("Index Errors"));
+        write_failures(
+            figures.field_failures.get(position).unwrap_or(&Failures::default()),
+            statistics.name("Index Errors"),
+        );
         statistics.close();
     }
     map.close();
@@ -115,7 +118,9 @@ fn write_field(field: &Field, reply: &mut Reply) {
         FieldKind::Text(text) => map.name("WEIGHT").double(text.weight),
         FieldKind::Tag { separator, .. } => map.text("SEPARATOR", separator.as_slice()),
         FieldKind::Vector(schema) => write_vector(schema, &mut map),
-        FieldKind::Shape(surface) => map.text("coord_system", if *surface == Surface::Flat { "FLAT" } else { "SPHERICAL" }),
+        FieldKind::Shape(surface) => {
+            map.text("coord_system", if *surface == Surface::Flat { "FLAT" } else { "SPHERICAL" })
+        }
         FieldKind::Numeric | FieldKind::Geo => {}
     }
     let flags = field_flags(field);

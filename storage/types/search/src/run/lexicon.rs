@@ -19,10 +19,16 @@ pub(super) struct Correction {
     pub suggestions: Vec<(Bytes, f64)>,
 }
 
-pub(super) fn tag_values(view: &View<'_>, field: usize, budget: &mut Budget<'_>, mut memory: Allowance) -> Result<Body> {
+pub(super) fn tag_values(
+    view: &View<'_>,
+    field: usize,
+    budget: &mut Budget<'_>,
+    mut memory: Allowance,
+) -> Result<Body> {
     let mut tags = Vec::new();
     for (_, term) in view.index.values(field).tags().into_iter().flat_map(Dictionary::terms) {
-        let absent = term.postings.iter().take_while(|(doc, _)| !view.shows(*doc) || view.has_lapsed(*doc, field)).count();
+        let absent =
+            term.postings.iter().take_while(|(doc, _)| !view.shows(*doc) || view.has_lapsed(*doc, field)).count();
         budget.spend(2 + absent)?;
         if absent < term.postings.len() {
             memory.take(size_of::<Bytes>() + term.word.len())?;
@@ -44,18 +50,32 @@ pub(super) fn merge_tags(parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Ve
     Ok(all)
 }
 
-pub(super) fn spell(view: &View<'_>, spelling: &Spelling, budget: &mut Budget<'_>, mut memory: Allowance) -> Result<Body> {
+pub(super) fn spell(
+    view: &View<'_>,
+    spelling: &Spelling,
+    budget: &mut Budget<'_>,
+    mut memory: Allowance,
+) -> Result<Body> {
     let words = spelling.words.iter().map(|(pattern, fields)| spell_word(view, pattern, *fields, budget, &mut memory));
     Ok(Body::Spelling { documents: view.documents as u64, words: words.collect::<Result<_, Stop>>()? })
 }
 
-fn spell_word(view: &View<'_>, pattern: &Pattern, fields: TextMask, budget: &mut Budget<'_>, memory: &mut Allowance) -> Result<Spelled, Stop> {
+fn spell_word(
+    view: &View<'_>,
+    pattern: &Pattern,
+    fields: TextMask,
+    budget: &mut Budget<'_>,
+    memory: &mut Allowance,
+) -> Result<Spelled, Stop> {
     let dictionary = &view.index.text;
     if dictionary.get(&pattern.text).map_or(Ok(0), |term| view.count(term, budget))? > 0 {
         return Ok(Spelled { is_known: true, suggestions: Vec::new() });
     }
     let (mut terms, mut suggestions) = (Vec::new(), Vec::new());
-    dictionary.scan(pattern, LEAST_WORD, budget, &mut |term| ControlFlow::Continue(terms.push(term)))?;
+    dictionary.scan(pattern, LEAST_WORD, budget, &mut |term| {
+        terms.push(term);
+        ControlFlow::Continue(())
+    })?;
     for term in terms {
         let count = view.count(term, budget)?;
         if count > 0 && is_in_fields(view, term, fields, budget)? {
@@ -76,7 +96,11 @@ fn is_in_fields(view: &View<'_>, term: &Term, fields: TextMask, budget: &mut Bud
     Ok(false)
 }
 
-pub(super) fn merge_spelling(spelling: &Spelling, parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Vec<Correction>> {
+pub(super) fn merge_spelling(
+    spelling: &Spelling,
+    parts: Vec<Part>,
+    budget: &mut Budget<'_>,
+) -> Result<Vec<Correction>> {
     // `None` stands for a word that some document has.
     let (mut all_documents, mut counts) = (0.0, vec![Some(BTreeMap::new()); spelling.words.len()]);
     for part in parts {
@@ -93,7 +117,13 @@ pub(super) fn merge_spelling(spelling: &Spelling, parts: Vec<Part>, budget: &mut
     unknown.map(|(pattern, counts)| correct(spelling, pattern, counts, all_documents, budget)).collect()
 }
 
-fn correct(spelling: &Spelling, pattern: &Pattern, mut counts: BTreeMap<Bytes, f64>, documents: f64, budget: &mut Budget<'_>) -> Result<Correction> {
+fn correct(
+    spelling: &Spelling,
+    pattern: &Pattern,
+    mut counts: BTreeMap<Bytes, f64>,
+    documents: f64,
+    budget: &mut Budget<'_>,
+) -> Result<Correction> {
     for term in spelling.included.iter().flat_map(|terms| terms.keys()) {
         budget.spend(pattern.steps(term))?;
         if pattern.test(term) == Verdict::Match {

@@ -31,7 +31,10 @@ pub(super) enum Body {
     /// FT.HYBRID has two lists, and the others have one.
     Lists(Vec<List>),
     Tags(Vec<Bytes>),
-    Spelling { documents: u64, words: Vec<Spelled> },
+    Spelling {
+        documents: u64,
+        words: Vec<Spelled>,
+    },
     Figures(Box<Figures>),
     /// An aggregation that has run on the only index. It cannot be encoded.
     #[serde(skip)]
@@ -76,7 +79,10 @@ pub(super) struct Notes {
 
 impl Hit {
     pub fn bytes(&self) -> usize {
-        let notes = self.notes.as_ref().map_or(0, |notes| notes.explanation.bytes() + notes.terms.bytes() + notes.payload.bytes());
+        let notes = self
+            .notes
+            .as_ref()
+            .map_or(0, |notes| notes.explanation.bytes() + notes.terms.bytes() + notes.payload.bytes());
         size_of::<Self>() + self.sort_key.bytes() + notes
     }
 }
@@ -104,7 +110,10 @@ impl Warnings {
 
     pub fn texts(self, is_hybrid: bool) -> Vec<&'static str> {
         let texts = [
-            (self.is_cut_short[0], if is_hybrid { "Timeout limit was reached (SEARCH)" } else { "Timeout limit was reached" }),
+            (
+                self.is_cut_short[0],
+                if is_hybrid { "Timeout limit was reached (SEARCH)" } else { "Timeout limit was reached" },
+            ),
             (self.is_cut_short[1], "Timeout limit was reached (VSIM)"),
             (self.has_cut_expansions, "Max prefix expansions limit was reached"),
         ];

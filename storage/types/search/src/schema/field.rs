@@ -171,6 +171,7 @@ fn parse_separator(word: Option<&[u8]>) -> Result<u8> {
 
 /// Whether a word may continue a field.
 pub(crate) fn is_field_option(word: &[u8]) -> bool {
-    const OPTIONS: &str = "INDEXMISSING INDEXEMPTY WITHSUFFIXTRIE NOSTEM WEIGHT PHONETIC SEPARATOR CASESENSITIVE SORTABLE UNF NOINDEX";
+    const OPTIONS: &str =
+        "INDEXMISSING INDEXEMPTY WITHSUFFIXTRIE NOSTEM WEIGHT PHONETIC SEPARATOR CASESENSITIVE SORTABLE UNF NOINDEX";
     OPTIONS.split(' ').any(|option| is(word, option))
 }

@@ -23,12 +23,15 @@ enum Operand {
 impl Filter {
     pub fn parse(text: &[u8], definition: &Definition) -> Result<Self> {
         let expression = Expression::parse(text, &|_| None)?;
-        let operands = expression.properties().iter().map(|name| Operand::named(name, definition)).collect::<Result<_>>()?;
+        let operands =
+            expression.properties().iter().map(|name| Operand::named(name, definition)).collect::<Result<_>>()?;
         Ok(Self { text: text.to_vec(), expression, operands })
     }
 
     pub fn sources(&self) -> impl Iterator<Item = &Source> {
-        self.operands.iter().filter_map(|operand| if let Operand::Field { source, .. } = operand { Some(source) } else { None })
+        self.operands
+            .iter()
+            .filter_map(|operand| if let Operand::Field { source, .. } = operand { Some(source) } else { None })
     }
 
     /// A key for which the expression fails, as for lack of a field, is left out.

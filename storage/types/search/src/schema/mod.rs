@@ -117,7 +117,9 @@ impl Definition {
     /// Whether it has a vector field with a graph, whose new vectors must be linked.
     #[must_use]
     pub fn has_graph(&self) -> bool {
-        self.fields.iter().any(|field| matches!(&field.kind, FieldKind::Vector(vector) if vector.algorithm_name != "FLAT"))
+        self.fields
+            .iter()
+            .any(|field| matches!(&field.kind, FieldKind::Vector(vector) if vector.algorithm_name != "FLAT"))
     }
 
     /// The fields of a hash that indexing reads, sorted and without repeats. Empty for JSON.
@@ -163,14 +165,20 @@ impl Definition {
         Ok(())
     }
 
-    fn parse_option<'a>(&mut self, word: &[u8], arguments: &mut Arguments<'a>, sources: &mut Sources<'a>) -> Result<()> {
+    fn parse_option<'a>(
+        &mut self,
+        word: &[u8],
+        arguments: &mut Arguments<'a>,
+        sources: &mut Sources<'a>,
+    ) -> Result<()> {
         let option = keyword(word);
         match option.as_str() {
             "ON" => self.kind = parse_kind(arguments.value(&option)?)?,
             "PREFIX" => self.prefixes = arguments.list(&option)?.iter().map(|prefix| prefix.to_vec()).collect(),
             "FILTER" => sources.filter = Some(arguments.value(&option)?),
             "LANGUAGE" => {
-                self.language = Language::named(arguments.value(&option)?).ok_or_else(|| refusal!("Invalid language"))?;
+                self.language =
+                    Language::named(arguments.value(&option)?).ok_or_else(|| refusal!("Invalid language"))?;
             }
             "SCORE" => {
                 let score = float(arguments.value(&option)?).filter(|score| (0.0..=1.0).contains(score));
@@ -228,7 +236,8 @@ impl Definition {
     fn with_hash_fields(mut self) -> Self {
         let of_filter = self.filter.iter().flat_map(|filter| filter.sources());
         let sources = self.fields.iter().map(|field| &field.source).chain(self.special_fields()).chain(of_filter);
-        let mut names: Vec<_> = sources.filter(|_| self.kind == KeyKind::Hash).map(|source| source.text.clone()).collect();
+        let mut names: Vec<_> =
+            sources.filter(|_| self.kind == KeyKind::Hash).map(|source| source.text.clone()).collect();
         names.sort_unstable();
         names.dedup();
         self.hash_fields = names;
@@ -256,7 +265,8 @@ impl Definition {
 
     /// Whether the index is for this value of this key.
     pub(crate) fn admits(&self, key: &[u8], content: &Content) -> bool {
-        let is_of_kind = matches!((self.kind, content), (KeyKind::Hash, Content::Hash(_)) | (KeyKind::Json, Content::Json(_)));
+        let is_of_kind =
+            matches!((self.kind, content), (KeyKind::Hash, Content::Hash(_)) | (KeyKind::Json, Content::Json(_)));
         is_of_kind && self.covers(key) && self.filter.as_ref().is_none_or(|filter| filter.admits(key, content))
     }
 }

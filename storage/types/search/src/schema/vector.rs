@@ -30,7 +30,9 @@ impl VectorField {
             refuse!("Bad arguments for vector similarity algorithm: Unknown argument");
         };
         let parameters = Parameters::parse(name, arguments)?;
-        let missing = |what| refusal!("Missing mandatory parameter: cannot create {name} index without specifying {what} argument");
+        let missing = |what| {
+            refusal!("Missing mandatory parameter: cannot create {name} index without specifying {what} argument")
+        };
         let element = parameters.element.ok_or_else(|| missing("TYPE"))?;
         let dimension = parameters.dimension.ok_or_else(|| missing("DIM"))?;
         let metric = parameters.metric.ok_or_else(|| missing("DISTANCE_METRIC"))?;
@@ -57,7 +59,9 @@ impl Parameters {
     fn parse(algorithm: &str, arguments: &mut Arguments<'_>) -> Result<Self> {
         let count = arguments.converted("vector similarity number of parameters", unsigned)?;
         if count % 2 == 1 {
-            refuse!("Bad number of arguments for vector similarity index: got {count} but expected even number as algorithm parameters (should be submitted as named arguments)");
+            refuse!(
+                "Bad number of arguments for vector similarity index: got {count} but expected even number as algorithm parameters (should be submitted as named arguments)"
+            );
         }
         let mut words = Arguments::new(arguments.take(count, "vector similarity parameters")?);
         let mut parameters = Self::default();
@@ -70,7 +74,9 @@ impl Parameters {
     fn parse_one(&mut self, algorithm: &str, word: &[u8], words: &mut Arguments<'_>) -> Result<()> {
         let name = keyword(word);
         let title = format!("vector similarity {algorithm} index {name}");
-        let unknown = || refusal!("Bad arguments for {title}: Unknown argument");
+        let unknown = || {
+            refusal!("Bad arguments for vector similarity {algorithm} index {}: Unknown argument", name.to_lowercase())
+        };
         match (name.as_str(), algorithm) {
             ("TYPE", _) => self.element = Some(ElementType::named(words.value(&title)?).ok_or_else(unknown)?),
             ("DISTANCE_METRIC", _) => self.metric = Some(Metric::named(words.value(&title)?).ok_or_else(unknown)?),

@@ -1,7 +1,7 @@
 //! Languages and their stems.
 
-use rust_stemmers::Algorithm as Classic;
 use frostem::Algorithm as Recent;
+use rust_stemmers::Algorithm as Classic;
 use std::borrow::Cow;
 
 /// Stemming takes time that grows faster than a word's length, and no language has longer words.

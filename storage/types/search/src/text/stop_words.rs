@@ -21,7 +21,9 @@ impl StopWords {
     }
 
     pub fn contains(&self, term: &[u8]) -> bool {
-        self.own.as_ref().map_or_else(|| is_default(term), |own| own.binary_search_by(|word| word[..].cmp(term)).is_ok())
+        self.own
+            .as_ref()
+            .map_or_else(|| is_default(term), |own| own.binary_search_by(|word| word[..].cmp(term)).is_ok())
     }
 }
 

@@ -59,7 +59,9 @@ impl Node {
         let result = match name.as_str() {
             "FT.CURSOR" => read_cursor(words, cursors, &mut reply),
             _ if changes_catalog.iter().any(|part| name.contains(part)) => self.change_catalog(words, &mut reply),
-            _ if name.starts_with("FT.") => self.query(words, spread, &mut Budget::new(&mut || true), cursors, &mut reply),
+            _ if name.starts_with("FT.") => {
+                self.query(words, spread, &mut Budget::new(&mut || true), cursors, &mut reply)
+            }
             _ => {
                 self.write(&name, words, &mut reply);
                 Ok(())
@@ -78,10 +80,15 @@ impl Node {
                 reply.ok();
             }
             "DEL" => reply.count(self.keys.remove(key).iter().count()),
-            "PEXPIREAT" => reply.count(self.keys.get_mut(key).map(|entry| entry.1 = Some(number(&words[2]))).iter().count()),
+            "PEXPIREAT" => {
+                reply.count(self.keys.get_mut(key).map(|entry| entry.1 = Some(number(&words[2]))).iter().count())
+            }
             "HPEXPIREAT" => {
                 if let Some((Value::Hash(fields), _)) = self.keys.get_mut(key) {
-                    fields.iter_mut().filter(|field| field.0 == words[5]).for_each(|field| field.2 = Some(number(&words[2])));
+                    fields
+                        .iter_mut()
+                        .filter(|field| field.0 == words[5])
+                        .for_each(|field| field.2 = Some(number(&words[2])));
                 }
                 reply.ok();
             }
@@ -124,7 +131,9 @@ impl Node {
             Value::Json(document) => Content::Json(document.clone()),
             Value::Hash(fields) => {
                 let mut copy = HashFields::default();
-                for (name, value, expiry) in fields.iter().filter(|field| wanted.is_none_or(|names| names.contains(&field.0))) {
+                for (name, value, expiry) in
+                    fields.iter().filter(|field| wanted.is_none_or(|names| names.contains(&field.0)))
+                {
                     copy.push(name, value, *expiry);
                 }
                 Content::Hash(copy)
@@ -134,7 +143,12 @@ impl Node {
 
     pub fn build(&self, name: &[u8]) -> Index {
         let mut index = Index::new(self.catalog.resolve(name).unwrap().clone(), &self.settings);
-        self.keys.keys().filter(|_| !index.definition().skips_initial_scan()).collect::<Vec<_>>().into_iter().for_each(|key| self.put(&mut index, key));
+        self.keys
+            .keys()
+            .filter(|_| !index.definition().skips_initial_scan())
+            .collect::<Vec<_>>()
+            .into_iter()
+            .for_each(|key| self.put(&mut index, key));
         index
     }
 
@@ -156,7 +170,14 @@ impl Node {
         Ok(())
     }
 
-    pub fn query(&self, words: &[Word], spread: Spread, budget: &mut Budget<'_>, cursors: &mut Cursors, reply: &mut Reply) -> Result<(), SearchError> {
+    pub fn query(
+        &self,
+        words: &[Word],
+        spread: Spread,
+        budget: &mut Budget<'_>,
+        cursors: &mut Cursors,
+        reply: &mut Reply,
+    ) -> Result<(), SearchError> {
         let request = Request::parse(words, &self.catalog, &self.settings)?;
         let parts = if request.reads_index() { self.parts(&request, spread, budget)? } else { Vec::new() };
         let mut id = cursors.keys().max().copied().unwrap_or(0);
@@ -173,7 +194,10 @@ impl Node {
             return Ok(vec![self.part(request, index, &Scope::whole(self.now_ms), None, budget)?]);
         }
         let shares = [0, 1, 2].map(|share| SlotSet::share(share, 3));
-        let mut scopes = shares.each_ref().map(|slots| Scope { now_ms: self.now_ms, slots: Some(slots), merge: Merge::Disjoint }).to_vec();
+        let mut scopes = shares
+            .each_ref()
+            .map(|slots| Scope { now_ms: self.now_ms, slots: Some(slots), merge: Merge::Disjoint })
+            .to_vec();
         let mut statistics = Statistics::default();
         for scope in &scopes {
             statistics.add(through_the_wire(&request.statistics(index, scope, budget)?));
@@ -183,10 +207,20 @@ impl Node {
             scopes[2].merge = Merge::ByKey;
             scopes.push(scopes[2]);
         }
-        scopes.iter().map(|scope| Ok(through_the_wire(&self.part(request, index, scope, Some(&statistics), budget)?))).collect()
+        scopes
+            .iter()
+            .map(|scope| Ok(through_the_wire(&self.part(request, index, scope, Some(&statistics), budget)?)))
+            .collect()
     }
 
-    fn part(&self, request: &Request, index: &Index, scope: &Scope<'_>, statistics: Option<&Statistics>, budget: &mut Budget<'_>) -> Result<Part, SearchError> {
+    pub fn part(
+        &self,
+        request: &Request,
+        index: &Index,
+        scope: &Scope<'_>,
+        statistics: Option<&Statistics>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Part, SearchError> {
         let mut hits = request.find(index, scope, statistics, budget)?;
         loop {
             let fields = hits.wanted_fields();
