@@ -30,8 +30,9 @@ fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
     Ok(Box::new(dictionary))
 }
 
+/// Redis means to end each string with a zero, but behind a payload it writes whatever is in memory.
 fn without_zero(string: &[u8]) -> Result<&[u8], LoadError> {
-    string.strip_suffix(&[0]).ok_or(LoadError::Invalid)
+    string.split_last().map(|(_, text)| text).ok_or(LoadError::Invalid)
 }
 
 /// A dictionary that is being written.
