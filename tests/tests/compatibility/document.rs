@@ -250,6 +250,8 @@ fn every_command_of_the_table_is_known_to_redis_or_valkey() {
         .map(|spec| spec.name)
         // The first three are our own, and Redis has the last only in a Sentinel.
         .filter(|name| !["plugin.patch", "compact", "group", "sentinel"].contains(name))
+        // Only servers send these to each other.
+        .filter(|name| !name.contains("._") || *name == "ft._list")
         .filter(|name| {
             !groups.iter().any(|group| group.commands.iter().any(|known| known.name.eq_ignore_ascii_case(name)))
         })

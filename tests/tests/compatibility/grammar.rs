@@ -99,6 +99,12 @@ fn made() -> BTreeSet<String> {
     names
 }
 
+/// Redis orders equal hits by their age and has other scores, so search has recorded cases and a model instead. Only the nodes of
+/// a cluster send `ts._part`.
+fn is_of_search(name: &str) -> bool {
+    name.starts_with("ft.") || name == "ts._part"
+}
+
 #[test]
 fn the_differential_run_generates_every_command_that_is_not_excluded() {
     let made = made();
@@ -108,7 +114,10 @@ fn the_differential_run_generates_every_command_that_is_not_excluded() {
         .flat_map(|spec| spec.subcommands.iter().chain((spec.subcommands.is_empty()).then_some(spec)));
     // What HELP says is prose too.
     let is_left_out = |name: &str| {
-        left_out.contains(name) || left_out.contains(name.split('|').next().unwrap_or(name)) || name.ends_with("|help")
+        is_of_search(name)
+            || left_out.contains(name)
+            || left_out.contains(name.split('|').next().unwrap_or(name))
+            || name.ends_with("|help")
     };
     let missing: Vec<&str> =
         all.map(|spec| spec.name).filter(|name| !made.contains(*name) && !is_left_out(name)).collect();

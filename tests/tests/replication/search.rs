@@ -56,6 +56,7 @@ fn definitions_arrive_by_a_full_sync_and_by_the_stream() {
 fn a_replica_of_redis_takes_the_definitions_in_our_stream() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of(REDIS, ""));
     replica.follow(primary.port());
+    replica.catch_up(&mut primary);
     define(&mut primary);
     redefine(&mut primary);
     replica.catch_up(&mut primary);
