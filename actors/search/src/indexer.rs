@@ -1,6 +1,6 @@
 //! The indexer: the supervised task that applies the queue of changes, and keeps the indexes tidy. It has a thread of its own.
 
-use crate::{build, housekeeping};
+use crate::{build, hints, housekeeping};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, abort_on_panic};
 use simurgh_kernel::time;
@@ -28,6 +28,7 @@ impl Actor for Indexer {
 
     async fn pre_start(&self, myself: ActorRef<IndexerTick>, node: Arc<Node>) -> Result<Arc<Node>, ActorProcessingErr> {
         core::spawn(abort_on_panic(begin_builds(node.clone())));
+        core::spawn(abort_on_panic(hints::run(node.clone())));
         core::spawn(abort_on_panic(housekeeping::run(node.clone())));
         if node.store.layout.hasher.is_for_cluster() {
             core::spawn(abort_on_panic(crate::cluster::catalog::follow_map(node.clone())));

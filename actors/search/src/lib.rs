@@ -4,7 +4,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `indexer`, `build`, `housekeeping` | the tasks: applying changes, walking the keys, ending what is idle |
+//! | `indexer`, `build`, `hints`, `housekeeping` | the tasks: applying changes, walking the keys, saving graphs, ending what is idle |
 //! | `definitions`, `query`, `cursor`, `audit` | the handlers |
 //! | `cluster` | the same for several groups |
 //! | `attempt`, `keeper`, `documents` | a query at one version, and the copies of its hits |
@@ -20,6 +20,7 @@ mod cluster;
 mod cursor;
 mod definitions;
 mod documents;
+mod hints;
 mod housekeeping;
 mod in_hold;
 mod indexer;
@@ -36,6 +37,7 @@ pub use cluster::labels;
 pub use cluster::part::part;
 pub use cursor::{delete_cursor, read_cursor};
 pub use definitions::{change, set_catalog};
+pub use hints::save_hints_at_stop;
 pub use indexer::{Indexer, IndexerTick};
 pub use query::query;
 pub use settings::OLDER_NAMES;

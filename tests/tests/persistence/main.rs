@@ -5,6 +5,7 @@ mod disk_trouble;
 mod durability;
 mod fixture;
 mod full_disk;
+mod hints;
 mod import;
 mod prefix;
 mod promises;

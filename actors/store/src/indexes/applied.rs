@@ -21,6 +21,42 @@ pub struct IndexState {
     pub index: Index,
     /// False until its build has passed all keys.
     pub is_built: bool,
+    /// It links no vector yet, because a saved graph may have the links.
+    pub awaits_hints: bool,
+    /// The vectors that were linked since its graphs were last saved.
+    pub unsaved_vectors: usize,
+}
+
+impl IndexState {
+    fn needs_upkeep(&self) -> bool {
+        !self.awaits_hints && self.index.needs_maintenance()
+    }
+}
+
+/// Figures that add up over indexes.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Totals {
+    pub bytes: usize,
+    /// The unlinked vectors that the indexer can link. Writers may wait for those only.
+    pub pending_vectors: usize,
+    pub unlinked_vectors: usize,
+    pub failures: u64,
+}
+
+impl Totals {
+    fn of(state: &IndexState) -> Self {
+        let unlinked_vectors = state.index.pending_vectors();
+        let pending_vectors = if state.awaits_hints { 0 } else { unlinked_vectors };
+        Self { bytes: state.index.bytes(), pending_vectors, unlinked_vectors, failures: state.index.failure_count() }
+    }
+
+    /// One index has changed from `old` to `new`.
+    fn replace(&mut self, old: Self, new: Self) {
+        self.bytes = self.bytes + new.bytes - old.bytes;
+        self.pending_vectors = self.pending_vectors + new.pending_vectors - old.pending_vectors;
+        self.unlinked_vectors = self.unlinked_vectors + new.unlinked_vectors - old.unlinked_vectors;
+        self.failures = self.failures + new.failures - old.failures;
+    }
 }
 
 /// All indexes between two commits.
@@ -53,8 +89,7 @@ pub(super) struct Applied {
     last_kept: usize,
     /// Indexes that wait to be freed.
     dropped: Vec<Arc<IndexState>>,
-    pub bytes: usize,
-    pub pending_vectors: usize,
+    pub totals: Totals,
 }
 
 impl Applied {
@@ -64,7 +99,7 @@ impl Applied {
     }
 
     pub fn version(&self) -> Version {
-        debug_assert_eq!(self.bytes, self.states.iter().map(|state| state.index.bytes()).sum::<usize>());
+        debug_assert_eq!(self.totals.bytes, self.states.iter().map(|state| state.index.bytes()).sum::<usize>());
         let (roster, states) = (self.roster.clone(), self.states.clone());
         Version { roster, states, ticket: self.ticket, position: self.position, at_ms: self.at_ms }
     }
@@ -121,25 +156,32 @@ impl Applied {
             let weight = document.weight();
             for place in roster.covering(&document.key).filter(|at| only.as_ref().is_none_or(|only| only.contains(at)))
             {
-                self.change(place, |index| match &document.content {
+                self.change(place, |IndexState { index, .. }| match &document.content {
                     Some(content) => index.put(&document.key, document.slot(), document.expires_at, content),
                     None => _ = index.remove(&document.key),
                 });
-                if self.states[place].index.needs_maintenance() {
-                    self.unkept.insert(place);
-                }
             }
             (applied, *allowance) = (applied + weight, allowance.saturating_sub(weight));
         }
         (applied, documents.is_empty())
     }
 
-    fn change<R>(&mut self, place: usize, change: impl FnOnce(&mut Index) -> R) -> R {
-        let index = &mut Arc::make_mut(&mut self.states[place]).index;
-        let (bytes, pending) = (index.bytes(), index.pending_vectors());
-        let result = change(index);
-        self.bytes = self.bytes + index.bytes() - bytes;
-        self.pending_vectors = self.pending_vectors + index.pending_vectors() - pending;
+    pub fn place_of(&self, member: &Member) -> Option<usize> {
+        self.roster.place_of(member)
+    }
+
+    pub fn state(&self, place: usize) -> &Arc<IndexState> {
+        &self.states[place]
+    }
+
+    pub fn change<R>(&mut self, place: usize, change: impl FnOnce(&mut IndexState) -> R) -> R {
+        let state = Arc::make_mut(&mut self.states[place]);
+        let before = Totals::of(state);
+        let result = change(state);
+        self.totals.replace(before, Totals::of(state));
+        if state.needs_upkeep() {
+            self.unkept.insert(place);
+        }
         result
     }
 
@@ -150,13 +192,15 @@ impl Applied {
             let fresh = || IndexState {
                 index: Index::new(member.definition.clone(), &Settings::default()),
                 is_built: member.life.begins_built,
+                awaits_hints: member.definition.has_graph(),
+                unsaved_vectors: 0,
             };
             self.states.push(kept.unwrap_or_else(|| Arc::new(fresh())));
         }
         self.dropped.extend(old.into_iter().flatten());
-        self.bytes = self.states.iter().map(|state| state.index.bytes()).sum();
-        self.pending_vectors = self.states.iter().map(|state| state.index.pending_vectors()).sum();
-        self.unkept = (0..self.states.len()).filter(|place| self.states[*place].index.needs_maintenance()).collect();
+        self.totals = Totals::default();
+        self.states.iter().for_each(|state| self.totals.replace(Totals::default(), Totals::of(state)));
+        self.unkept = (0..self.states.len()).filter(|place| self.states[*place].needs_upkeep()).collect();
         self.roster = roster;
     }
 
@@ -168,12 +212,15 @@ impl Applied {
     pub fn keep_up(&mut self, is_hurried: bool) -> usize {
         let Some(&place) = self.unkept.range(self.last_kept + 1..).next().or(self.unkept.first()) else { return 0 };
         let steps = Knob::IndexStep.or(UPKEEP_STEPS).div_ceil(if is_hurried { HURRIED_SHARE } else { 1 });
-        let pending = self.pending_vectors;
-        if !self.change(place, |index| index.maintain(steps)) {
-            self.unkept.remove(&place);
-        }
+        self.unkept.remove(&place);
         self.last_kept = place;
-        pending.saturating_sub(self.pending_vectors)
+        self.change(place, |state| {
+            let pending = state.index.pending_vectors();
+            state.index.maintain(steps);
+            let linked = pending.saturating_sub(state.index.pending_vectors());
+            state.unsaved_vectors += linked;
+            linked
+        })
     }
 
     pub fn has_dropped(&self) -> bool {

@@ -1,5 +1,6 @@
 //! How far the indexes are behind the keys, and when writers wait for them. A writer waits after its commit, with no shard held.
 
+use super::applied::Totals;
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::knobs::Knob;
 use std::sync::atomic::Ordering::Relaxed;
@@ -14,6 +15,8 @@ const PENDING_VECTORS_MAX: usize = 10_000;
 pub struct Backlog {
     queued_bytes: AtomicUsize,
     pending_vectors: AtomicUsize,
+    unlinked_vectors: AtomicUsize,
+    failures: AtomicU64,
     applied_ticket: AtomicU64,
     /// The vectors that were linked since the start, and how many of them waiting writers need.
     linked: AtomicU64,
@@ -33,6 +36,16 @@ impl Backlog {
         self.pending_vectors.load(Relaxed)
     }
 
+    /// The pending vectors, and those of the indexes that wait for their hints.
+    pub fn unlinked_vectors(&self) -> usize {
+        self.unlinked_vectors.load(Relaxed)
+    }
+
+    /// How often the present indexes have refused a document.
+    pub fn failures(&self) -> u64 {
+        self.failures.load(Relaxed)
+    }
+
     pub(super) fn note_queued(&self, bytes: usize) {
         self.queued_bytes.fetch_add(bytes, Relaxed);
     }
@@ -46,9 +59,11 @@ impl Backlog {
     }
 
     /// Ends each step.
-    pub(super) fn note_step(&self, ticket: u64, pending_vectors: usize) {
+    pub(super) fn note_step(&self, ticket: u64, totals: Totals) {
         self.applied_ticket.store(ticket, Relaxed);
-        self.pending_vectors.store(pending_vectors, Relaxed);
+        self.pending_vectors.store(totals.pending_vectors, Relaxed);
+        self.unlinked_vectors.store(totals.unlinked_vectors, Relaxed);
+        self.failures.store(totals.failures, Relaxed);
         self.progress.notify_waiters();
     }
 

@@ -34,7 +34,7 @@ pub use cursors::{CURSORS_PER_INDEX, Cursors, OpenCursor};
 pub use document::{Document, WantedFields, content_of, is_whole, read_document};
 pub use roster::{Life, Member, Roster};
 pub(crate) use stored::replay;
-pub use stored::{decode_catalog, encode_catalog, fingerprint_of};
+pub use stored::{decode_catalog, encode_catalog, fingerprint_of, load_module_data};
 
 use crate::shards::gauge::Gauge;
 use applied::Applied;
@@ -149,6 +149,27 @@ impl Indexes {
         Arc::new(applied.version())
     }
 
+    /// One index as far as it is applied, also in the middle of a commit. `None` if its life has ended or is still in the queue.
+    pub fn state_of(&self, member: &Member) -> Option<Arc<IndexState>> {
+        let applied = self.applied.lock();
+        applied.place_of(member).map(|place| applied.state(place).clone())
+    }
+
+    /// Changes that state for a hint. The change must leave the index's documents alone.
+    pub fn change_state<R>(
+        &self,
+        member: &Member,
+        memory: &Gauge,
+        change: impl FnOnce(&mut IndexState) -> R,
+    ) -> Option<R> {
+        let (mut applied, _guard) = (self.applied.lock(), AbortOnUnwind::new());
+        let place = applied.place_of(member)?;
+        self.published.lock().take();
+        let result = applied.change(place, change);
+        self.note_sizes(&applied, memory);
+        Some(result)
+    }
+
     /// One step of the indexer. Returns whether more is due.
     pub fn step(&self, memory: &Gauge) -> bool {
         let mut applied = self.applied.lock();
@@ -206,8 +227,8 @@ impl Indexes {
     }
 
     fn note_sizes(&self, applied: &Applied, memory: &Gauge) {
-        memory.publish_indexes(applied.bytes);
-        self.backlog.note_step(applied.ticket, applied.pending_vectors);
+        memory.publish_indexes(applied.totals.bytes);
+        self.backlog.note_step(applied.ticket, applied.totals);
     }
 
     /// Queues an event, and returns its ticket. Only the last event of a commit is `whole`, and so makes a version.

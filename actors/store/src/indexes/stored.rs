@@ -4,7 +4,8 @@ use simurgh_cluster::replication::CommandSplitter;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Categories, Command, CommandFlags, ConnectionCommand};
 use simurgh_protocol::resp::encode_command;
-use simurgh_search::{Catalog, SearchError};
+use simurgh_search::{Catalog, DICTIONARIES_AUX, INDEXES_AUX, Loaded, SearchError};
+use simurgh_storage::rdb::module::ModuleData;
 
 /// No bytes for an empty catalog.
 pub fn encode_catalog(catalog: &Catalog) -> Vec<u8> {
@@ -30,6 +31,30 @@ pub fn decode_catalog(mut catalog: Catalog, mut bytes: &[u8]) -> Result<Catalog,
         bytes = &bytes[commands.bytes.len()..];
     }
     Ok(catalog)
+}
+
+/// Adds the indexes or dictionaries of Redis's query engine. Returns `None` for the data of another module.
+///
+/// Indexes are derived data, so a failure is only a warning.
+pub fn load_module_data(catalog: &Catalog, data: &ModuleData<'_>) -> Option<Loaded> {
+    let (module, unchanged) = (data.module, |warnings| Loaded { catalog: catalog.clone(), warnings });
+    let loaded = if data.is_of(INDEXES_AUX) {
+        data.read(|input| catalog.load_redis_indexes(input))
+    } else if data.is_of(DICTIONARIES_AUX) {
+        // The one before the keys has no pieces.
+        data.read(|_| Ok(unchanged(Vec::new()))).or_else(|| data.read(|input| catalog.load_redis_dictionaries(input)))
+    } else if [INDEXES_AUX.0, DICTIONARIES_AUX.0].contains(&module.to_string().as_str()) {
+        None
+    } else {
+        return None;
+    };
+    Some(loaded.unwrap_or_else(|| {
+        unchanged(vec![format!(
+            "it has index definitions in a form that this server cannot read ({module}, version {}). No key is lost. \
+             Send FT.CREATE again",
+            module.version()
+        )])
+    }))
 }
 
 /// The catalog behind a logged command. Returns `None` for a command that is not about the catalog.

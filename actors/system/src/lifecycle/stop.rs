@@ -62,6 +62,9 @@ impl Running {
         self.node.store.shutdown.connections_gone.store(true, Ordering::Release);
         self.node.store.log.writer.notify_one();
         self.node.store.persistence.log_closed.notified().await;
+        if !is_forced {
+            simurgh_queries::save_hints_at_stop(&self.node.store).await;
+        }
         let is_kept = self.report();
         planted!(StopWithoutBase, let is_kept = true);
         if let Some(trail) = &self.node.audit {

@@ -1,13 +1,13 @@
 //! The function libraries and the index definitions of files, until loading has succeeded.
 
 use super::RecoveryError;
-use crate::indexes::{self, decode_catalog};
+use crate::indexes::{self, decode_catalog, load_module_data};
 use crate::persistence::Store;
 use crate::scripting::functions::{Collision, Libraries, LoadRules};
 use crate::scripting::replay::replay_function;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
-use simurgh_search::{Catalog, DICTIONARIES_AUX, INDEXES_AUX, Loaded};
+use simurgh_search::{Catalog, Loaded};
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_storage::rdb::module::ModuleData;
 use std::sync::Arc;
@@ -63,24 +63,10 @@ impl PendingDefinitions {
         Ok(())
     }
 
-    /// Takes the indexes and dictionaries of Redis's query engine. Indexes are derived data, so a failure is only a warning.
+    /// Takes the indexes and dictionaries of Redis's query engine.
     pub(super) fn take_module_data(&mut self, data: &ModuleData<'_>, path: &str) {
-        let (module, catalog) = (data.module, &self.catalog);
-        let loaded = if data.is_of(INDEXES_AUX) {
-            data.read(|input| catalog.load_redis_indexes(input))
-        } else if data.is_of(DICTIONARIES_AUX) {
-            data.read(|input| catalog.load_redis_dictionaries(input))
-        } else if module.to_string() == INDEXES_AUX.0 {
-            None
-        } else {
-            return tracing::warn!(file = path, %module, "a module's auxiliary data was skipped");
-        };
-        let Some(Loaded { catalog, warnings }) = loaded else {
-            return tracing::warn!(
-                "{path} has index definitions in a form that this server cannot read ({module}, version {}). All keys \
-                 are loaded. Send FT.CREATE again",
-                module.version()
-            );
+        let Some(Loaded { catalog, warnings }) = load_module_data(&self.catalog, data) else {
+            return tracing::warn!(file = path, module = %data.module, "a module's auxiliary data was skipped");
         };
         warnings.iter().for_each(|warning| tracing::warn!("{path}: {warning}"));
         self.catalog = catalog;

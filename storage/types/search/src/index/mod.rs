@@ -129,6 +129,12 @@ impl Index {
         self.fields.iter().filter_map(|field| field.values.vectors()).map(|vectors| vectors.pending()).sum()
     }
 
+    /// How often it has refused a document.
+    #[must_use]
+    pub fn failure_count(&self) -> u64 {
+        self.failures.count
+    }
+
     /// Whether [`Self::maintain`] has work.
     #[must_use]
     pub fn needs_maintenance(&self) -> bool {
