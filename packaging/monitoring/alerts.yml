@@ -114,6 +114,25 @@ groups:
           summary: "{{ $labels.instance }} cannot read keys from its storage engine"
           description: Check the disk. The log names the cause.
 
+      - alert: SimurghIndexBuildStalls
+        expr: changes(simurgh_search_build_progress_ratio{job="simurgh"}[5m])
+          + (simurgh_search_building_indexes{job="simurgh"} == bool 0) == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a search index whose build makes no progress"
+          description: Its queries fail meanwhile. Look for failed reads in the log, and for a script that does not end.
+
+      # At 0.75, writes that add data are refused.
+      - alert: SimurghIndexesNearLimit
+        expr: simurgh_search_memory_bytes{job="simurgh"} / (redis_memory_max_bytes{job="simurgh"} > 0)
+          * on (job, instance) group_left () simurgh_engine_info{job="simurgh"} > 0.65
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse writes because search indexes fill its memory"
+          description: A storage engine does not move indexes to the disk. Raise maxmemory, drop an index, or delete documents.
+
       - alert: SimurghClientsNearLimit
         expr: redis_connected_clients{job="simurgh"} / redis_config_maxclients{job="simurgh"} > 0.9
         for: 5m

@@ -128,3 +128,25 @@ tests:
           - {labels: '{alertname="SimurghEngineDiskShort"}', value: 1}
           - {labels: '{alertname="SimurghEngineMergesFail"}', value: 1}
           - {labels: '{alertname="SimurghEngineReadsFail"}', value: 1}
+
+  # Node a builds slowly, and has no engine. The build of b stops after 20 minutes, and then the indexes of c grow.
+  - interval: 1m
+    input_series:
+      - {series: 'simurgh_search_building_indexes{job="simurgh", instance="a"}', values: 1x51}
+      - {series: 'simurgh_search_build_progress_ratio{job="simurgh", instance="a"}', values: 0+0.01x51}
+      - {series: 'simurgh_search_memory_bytes{job="simurgh", instance="a"}', values: 70x51}
+      - {series: 'redis_memory_max_bytes{job="simurgh", instance="a"}', values: 100x51}
+      - {series: 'simurgh_search_building_indexes{job="simurgh", instance="b"}', values: 1x51}
+      - {series: 'simurgh_search_build_progress_ratio{job="simurgh", instance="b"}', values: 0+0.01x20 0.2x30}
+      - {series: 'simurgh_search_building_indexes{job="simurgh", instance="c"}', values: 0x51}
+      - {series: 'simurgh_search_build_progress_ratio{job="simurgh", instance="c"}', values: 1x51}
+      - {series: 'simurgh_search_memory_bytes{job="simurgh", instance="c"}', values: 50x20 70x30}
+      - {series: 'redis_memory_max_bytes{job="simurgh", instance="c"}', values: 100x51}
+      - {series: 'simurgh_engine_info{job="simurgh", instance="c", engine="fjall"}', values: 1x51}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 19m, exp_samples: []}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="SimurghIndexBuildStalls", instance="b"}', value: 1}
+          - {labels: '{alertname="SimurghIndexesNearLimit", instance="c"}', value: 1}

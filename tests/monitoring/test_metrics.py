@@ -92,6 +92,7 @@ def shipped_queries():
 
 def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, group, lone_cluster, start, spawn, tmp_path):
     engine = start("--storage-engine fjall --maxmemory 64mb --engine-max-size 1gb")
+    engine.client().execute_command("FT.CREATE", "index", "SCHEMA", "title", "TEXT")
     nodes = [*pair, *group.values(), lone_cluster, engine]
     for node in *pair, lone_cluster, engine:
         node.client().execute_command("ACL", "SETUSER", "prometheus", "on", ">secret", "+info")

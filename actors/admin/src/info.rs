@@ -7,6 +7,7 @@ mod engine;
 mod group;
 mod memory;
 mod replication;
+mod search;
 mod server;
 
 use simurgh_kernel::time;
@@ -101,6 +102,7 @@ const SECTIONS: &[Section] = &[
     section("Group", true, group::group),
     section("CPU", true, server::cpu),
     section("Modules", true, server::modules),
+    section("Search", true, search::search),
     section("Commandstats", false, counts::commandstats),
     section("Errorstats", true, counts::errorstats),
     section("Latencystats", false, counts::latencystats),
@@ -131,6 +133,7 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let is_shown = |section: &Section| match section.name {
         "Group" => node.store.commitment.is_in_group(),
         "Engine" => node.store.engine.is_some(),
+        "Search" => !node.store.indexes.roster().members.is_empty() || (1..args.len()).any(|at| args.is(at, "SEARCH")),
         _ => true,
     };
     let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args) && is_shown(section));
@@ -161,8 +164,19 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
 
 /// The sections that `/metrics` reads. No shard is held, so fields that are sums over shards are 0.
 pub fn info_without_shards(node: &Node) -> String {
-    const WANTED: [&str; 10] =
-        ["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "Group", "Engine", "CPU", "Cluster"];
+    const WANTED: [&str; 11] = [
+        "Server",
+        "Clients",
+        "Memory",
+        "Persistence",
+        "Stats",
+        "Replication",
+        "Group",
+        "Engine",
+        "CPU",
+        "Cluster",
+        "Search",
+    ];
     let mut source = InfoSource { node, census: &Census::default(), now_ms: time::wall_ms() };
     let mut lines = Lines::default();
     for section in SECTIONS.iter().filter(|section| WANTED.contains(&section.name)) {

@@ -79,7 +79,7 @@ pub fn purge(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
     Ok(())
 }
 
-/// The memory of the process, whose keys and values take `dataset` bytes.
+/// The memory of the process, whose keys, values and search indexes take `dataset` bytes.
 pub(super) fn process_memory(node: &Node, dataset: u64) -> MemoryReading {
     let scripts = node.scripting.figures();
     let exempt = node.store.exempt_memory();
@@ -127,7 +127,7 @@ impl Picture {
 fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     let node = &client.node;
     let mut databases = BTreeMap::<usize, usize>::new();
-    let mut entries = 0;
+    let mut entries = node.store.memory.index_bytes();
     for index in 0..node.store.layout.shards {
         let shard = shards.shard(index);
         entries += shard.bytes();

@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let dataset = source.sum(|shard| shard.bytes as u64);
+    let dataset = source.sum(|shard| shard.bytes as u64) + node.store.memory.index_bytes() as u64;
     let MemoryReading { allocator: figures, resident_bytes: resident, .. } = process_memory(node, dataset);
     let used = figures.map_or(dataset, |figures| used_memory(node, figures.allocated) as u64);
     let (startup, dataset) = (node.store.memory.startup.load(Relaxed) as u64, dataset.min(used));

@@ -68,7 +68,8 @@ impl KeyspaceTotals {
     /// `None` if a shard stays busy.
     pub async fn gather(node: &Node) -> Option<Self> {
         let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
-        let (mut totals, now_ms) = (Self { databases, ..Self::default() }, time::wall_ms());
+        let (mut totals, now_ms) =
+            (Self { databases, bytes: node.store.memory.index_bytes(), ..Self::default() }, time::wall_ms());
         let (shards, _exact) = (&node.store.shards, node.store.prepare_figures().await);
         let left = read_each(shards, shards.all(), PATIENCE, |shard| totals.add(shard, now_ms)).await;
         left.is_empty().then_some(totals)
@@ -86,7 +87,8 @@ impl KeyspaceTotals {
     pub fn write(&self, info: &InfoFields<'_>, page: &mut Exposition) {
         self.sums.iter().zip(SUMS).for_each(|(sum, (kind, name, help, _))| page.begin(kind, name, help).value(sum));
         let used = info.get("used_memory").parse().unwrap_or(self.bytes);
-        page.gauge("redis_memory_used_dataset_bytes", "Memory of keys and values.").value(self.bytes.min(used));
+        page.gauge("redis_memory_used_dataset_bytes", "Memory of keys, values and search indexes.")
+            .value(self.bytes.min(used));
         page.gauge("redis_memory_used_overhead_bytes", "All other memory.").value(used.saturating_sub(self.bytes));
         let names = (0..DATABASES_MAX).map(|number| format!("db{number}")).chain(["other".to_owned()]);
         let all: Vec<_> = names.zip(&self.databases).collect();

@@ -11,6 +11,7 @@ mod info_fields;
 mod internals;
 mod keyspace;
 mod replication;
+mod search;
 mod server;
 
 use super::HttpServer;
@@ -31,6 +32,7 @@ pub(super) async fn scrape(server: &HttpServer) -> HttpResponse {
     group::write(&info, &mut page);
     cluster::write(node, &mut page);
     engine::write(&info, keyspace.as_ref().map(|keyspace| keyspace.engine_lookups), &mut page);
+    search::write(&info, &mut page);
     commands::write(node, &mut page);
     internals::write(server, &mut page);
     page.gauge("simurgh_scrape_complete", "0 if a long command kept the keyspace from being counted.")
