@@ -11,6 +11,7 @@ import "./cases/document.js";
 import "./cases/edits.js";
 import "./cases/formats.js";
 import "./cases/group.js";
+import "./cases/indexes.js";
 import "./cases/million.js";
 import "./cases/parsing.js";
 import "./cases/questions.js";

@@ -13,6 +13,7 @@ import { commands } from "./views/commands.js";
 import { durability } from "./views/durability.js";
 import { group, isInGroup } from "./views/group.js";
 import { hotKeys } from "./views/hot-keys.js";
+import { indexes } from "./views/indexes.js";
 import { keys } from "./views/keys.js";
 import { memory } from "./views/memory.js";
 import { overview } from "./views/overview.js";
@@ -33,12 +34,13 @@ const VIEWS = [
   { hash: "#replication", title: "Replication", render: replication },
   { hash: "#terminal", title: "Terminal", render: terminal },
   { hash: "#pubsub", title: "Pub/Sub", render: pubSub },
+  { hash: "#indexes", title: "Indexes", render: indexes, key: "i" },
   { hash: "#group", title: "Group", render: group, key: "g", isOffered: isInGroup },
   { hash: "#cluster", title: "Cluster", render: cluster, key: "c", isOffered: isInCluster },
 ];
 
 const SHORTCUTS = {
-  "Go to a view": "1 to 9, and 0; g in a group; c in a cluster",
+  "Go to a view": "1 to 9, and 0; i for indexes; g in a group; c in a cluster",
   "Search, or type a command": "/",
   "Move through keys or history": "↑ ↓",
   "Close or open a folder": "← →",
