@@ -2,12 +2,15 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads one file, not a part of the node")]
 
 use crate::folder::{cannot, name_of, parent_of};
+use crate::indexes::SourceCatalog;
 use anyhow::Context as _;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_protocol::config::ConfigValues;
-use simurgh_storage::Shard;
-use simurgh_storage::rdb::check::RdbCheck;
+use simurgh_storage::rdb::CATALOG_FIELD;
+use simurgh_storage::rdb::check::{RdbCheck, RdbReport};
+use simurgh_storage::rdb::read::{RawItem, RdbReader};
+use simurgh_storage::{LENGTH_MAX, Shard};
 use simurgh_store::persistence::offline::{OfflineData, RecoveryError, load_snapshot};
 use std::fs::File;
 use std::io::{Read, Write};
@@ -18,19 +21,63 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// Bytes that are read at once.
 const PIECE: usize = 1 << 20;
 
+/// Finds the definitions of search indexes, also in a file that does not load.
+#[derive(Default)]
+struct IndexScan {
+    reader: RdbReader,
+    catalog: SourceCatalog,
+    has_failed: bool,
+}
+
+impl IndexScan {
+    fn feed(&mut self, bytes: &[u8]) {
+        if self.has_failed || self.reader.is_ended() {
+            return;
+        }
+        self.reader.feed(bytes);
+        self.drain();
+    }
+
+    fn drain(&mut self) {
+        loop {
+            match self.reader.next_raw(LENGTH_MAX) {
+                Ok(Some(RawItem::Other(item))) => self.catalog.take(&item),
+                Ok(Some(RawItem::Key(_) | RawItem::Missing { .. })) => {}
+                Ok(None) => return,
+                Err(_) => return self.has_failed = true,
+            }
+        }
+    }
+
+    /// Prints its findings in place of what `report` has about indexes.
+    fn tell(mut self, report: &mut RdbReport, out: &mut impl Write) -> std::io::Result<()> {
+        if !self.has_failed {
+            self.reader.finish();
+            self.drain();
+        }
+        report.aux.retain(|(name, _)| name.as_bytes() != CATALOG_FIELD);
+        report.modules.retain(|module| !SourceCatalog::reads_module(module));
+        self.catalog.warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?;
+        let definitions = self.catalog.definitions();
+        if definitions.is_empty() { Ok(()) } else { writeln!(out, "{}", definitions.summary()) }
+    }
+}
+
 /// Prints a report. Returns whether the file is intact.
 pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     let mut file = File::open(path).with_context(|| cannot("read", path))?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let (mut check, mut piece) = (RdbCheck::new(i64::try_from(now)?), vec![0; PIECE]);
+    let mut indexes = IndexScan::default();
     loop {
         let count = file.read(&mut piece).with_context(|| cannot("read", path))?;
         if count == 0 {
             break;
         }
         check.feed(&piece[..count]);
+        indexes.feed(&piece[..count]);
     }
-    let report = check.finish();
+    let mut report = check.finish();
     // Only loading finds a key that stands twice or a library that does not compile. A pipe cannot be read again.
     if report.is_good() && path.is_file() {
         let disk = Arc::new(PlainDisk::new(parent_of(path)));
@@ -38,6 +85,7 @@ pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
             return Ok(false);
         }
     }
+    indexes.tell(&mut report, out)?;
     writeln!(out, "{report}")?;
     Ok(report.is_good())
 }

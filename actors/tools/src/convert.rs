@@ -15,6 +15,7 @@ use simurgh_engines::EngineKind;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random, time};
 use simurgh_protocol::config::ConfigValues;
+use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
 use simurgh_storage::aof::seal::Sealer;
@@ -188,6 +189,9 @@ fn write_rdb(held: &OfflineData, file: File, is_version_9: bool) -> anyhow::Resu
     let mut file = BufWriter::with_capacity(PIECE, file);
     let mut bytes = Vec::new();
     let mut writer = RdbWriter::begin_as(&mut bytes, &origin, if is_version_9 { 9 } else { version });
+    let mut catalog = Vec::new();
+    held.catalog.iter().for_each(|words| encode_command(&mut catalog, words.iter().map(Vec::as_slice)));
+    writer.catalog(&mut bytes, &catalog);
     for source in &held.libraries {
         writer.library(&mut bytes, source);
     }

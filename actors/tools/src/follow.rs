@@ -78,8 +78,9 @@ impl FollowOrder {
         let (source, target) = (pair.source.url.address.clone(), pair.target.url.address.clone());
         pair.attach().await?;
         writeln!(out, "{target} is a replica of {source}, with all databases. It stays one if you stop this command.")?;
-        // The second round covers the writes during the full sync.
+        // The second round covers the writes during the full sync and the builds.
         pair.catch_up().await?;
+        progress::await_builds(&mut pair.target).await?;
         pair.catch_up().await?;
         let (equal, changing) = pair.compare_sample().await?;
         pair.compare_counts().await?;

@@ -5,6 +5,7 @@
 
 mod checks;
 mod contents;
+mod indexes;
 mod job;
 mod layout;
 mod libraries;
@@ -23,6 +24,7 @@ use crate::cluster::progress::Progress;
 use crate::connect_options::{self, ConnectOptions};
 use crate::folder::cannot;
 use crate::group::access::GroupAccess;
+use crate::indexes::{Definitions, IndexPlan};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use checks::CheckedPrimary;
 use clap::{Arg, ArgAction, ArgMatches};
@@ -56,9 +58,10 @@ pub fn arguments() -> Vec<Arg> {
         bytes_option("pattern", "GLOB", "Import only the keys that match. It may be repeated")
             .action(ArgAction::Append),
         switch("dry-run", "Write nothing, and report what would happen"),
-        switch("replace", "Overwrite keys and function libraries that exist"),
+        switch("replace", "Overwrite keys, function libraries and search indexes that exist"),
         path_option("existing", "LIST", "Write the names of all keys that existed into this new file"),
         switch("skip-functions", "Leave out the function libraries"),
+        switch("skip-indexes", "Leave out the search indexes, with their aliases and the dictionaries"),
         switch("skip-room-check", "Import although the estimate says that the target has no room"),
         option("timeout", "SECONDS", "How long to wait for a primary after a failure. Default: 60")
             .value_parser(|text: &str| seconds(text, 0.1)),
@@ -76,6 +79,7 @@ pub struct ImportOrder {
     replaces: bool,
     existing_list: Option<PathBuf>,
     skips_functions: bool,
+    skips_indexes: bool,
     skips_room_check: bool,
     timeout: Duration,
     connect: ConnectOptions,
@@ -93,6 +97,7 @@ impl ImportOrder {
             replaces: matches.get_flag("replace"),
             existing_list: path(matches, "existing"),
             skips_functions: matches.get_flag("skip-functions"),
+            skips_indexes: matches.get_flag("skip-indexes"),
             skips_room_check: matches.get_flag("skip-room-check"),
             timeout: matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT),
             connect: ConnectOptions::from_matches(matches),
@@ -136,6 +141,7 @@ struct Plan {
     libraries: FileLibraries,
     /// The number of libraries that some primary lacks.
     new_libraries: usize,
+    indexes: IndexPlan,
 }
 
 impl Import<'_> {
@@ -153,7 +159,8 @@ impl Import<'_> {
                 written.unwrap_or_else(|| Err(anyhow!("interrupted after {}", counted(tally.imported, "key"))));
             written.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
         }
-        tally.report(self.order, plan.new_libraries).iter().for_each(|line| progress.say(line));
+        plan.indexes.notes.iter().for_each(|line| progress.say(line));
+        tally.report(self.order, plan.new_libraries, plan.indexes.count).iter().for_each(|line| progress.say(line));
         Ok(())
     }
 
@@ -166,7 +173,16 @@ impl Import<'_> {
         let layout = TargetLayout::discover(&self.access).await?;
         let mut primaries = checks::check_target(&self.access, &layout, &contents).await?;
         let new_libraries = libraries.check(&mut primaries).await?;
-        Ok((Plan { contents, layout, libraries, new_libraries }, primaries))
+        let indexes = indexes::plan(self.definitions(&contents, progress), self.order.replaces, &mut primaries).await?;
+        Ok((Plan { contents, layout, libraries, new_libraries, indexes }, primaries))
+    }
+
+    fn definitions(&self, contents: &Contents, progress: &mut Progress<'_, impl Write>) -> Definitions {
+        if self.order.skips_indexes {
+            return Definitions::default();
+        }
+        contents.catalog.warnings.iter().for_each(|warning| progress.say(&format!("warning: {warning}.")));
+        contents.catalog.definitions()
     }
 
     /// Checks the rights to the keys and the room for them. A rehearsal costs a pass, so it runs only if it can tell more.
@@ -205,7 +221,10 @@ impl Import<'_> {
         // The values of a plug-in's types need their library.
         plan.libraries.load(&self.access, &mut plan.layout.clone()).await?;
         let mode = if self.order.replaces { SendMode::Replace } else { SendMode::Keep };
-        self.send_keys(plan, mode, tally, progress).await
+        self.send_keys(plan, mode, tally, progress).await?;
+        let notes = indexes::create(&plan.indexes, &self.access, plan.layout.clone()).await?;
+        notes.iter().for_each(|note| progress.say(note));
+        Ok(())
     }
 
     async fn send_keys(

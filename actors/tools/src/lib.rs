@@ -22,6 +22,7 @@ mod group_view;
 pub mod health;
 mod help;
 mod import;
+mod indexes;
 pub mod load;
 pub mod local_cluster;
 pub mod meeting;

@@ -89,6 +89,12 @@ impl RemoteInfo {
         self.0.contains("state=wait_bgsave")
     }
 
+    /// Whether it has no keys, function libraries or search indexes, and loads none.
+    pub fn is_empty(&self) -> bool {
+        let others = ["number_of_libraries", "search_number_of_indexes", "loading"];
+        self.keys() == 0 && others.iter().all(|name| self.number(name) == 0)
+    }
+
     pub fn keys(&self) -> u64 {
         self.databases().map(|(_, keys)| keys).sum()
     }

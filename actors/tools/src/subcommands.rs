@@ -104,7 +104,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         summary: "Load a snapshot or a backup into a running node, group or cluster",
         arguments: Some(import::arguments),
         details: &[
-            "It keeps databases, expiries and function libraries. Keys that exist are kept and reported, unless you add --replace.",
+            "It keeps databases, expiries, function libraries and search indexes. What exists is kept and reported, unless you add --replace.",
             "It checks the whole file, the user's rights and the target's room before the first write, and follows failovers.",
             "The exit code is 0 only if every chosen key was imported or existed. After a failure, run it again for the rest.",
             "ADDRESS is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT] of any node. REDISCLI_AUTH may hold the password.",

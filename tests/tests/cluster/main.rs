@@ -2,6 +2,7 @@
 
 mod backup;
 mod import;
+mod index_tools;
 mod json;
 mod local;
 mod mishaps;

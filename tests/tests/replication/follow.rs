@@ -180,3 +180,18 @@ fn data_moves_over_tls_and_a_refused_certificate_is_named() {
     assert_eq!(new.ask("INCR a"), "2");
     old.catch_up(&mut new);
 }
+
+#[test]
+fn search_indexes_follow_from_redis_and_their_loss_forbids_a_switch() {
+    let (mut old, mut new, plain) = (Peer::of("redis-stack", ""), Peer::ours(""), Peer::of("valkey-9.1", ""));
+    run(&mut old, "FT.CREATE early SCHEMA t TEXT;HSET a t bird");
+    assert_has(&follow("", &old, &new).unwrap(), "safe to switch");
+    run(&mut old, "FT.CREATE late SCHEMA t TAG;FT.ALIASADD shelf early");
+    assert_has(&follow("", &old, &new).unwrap(), "safe to switch");
+    run(&mut new, "REPLICAOF NO ONE");
+    assert_eq!(
+        ["FT.SEARCH shelf bird NOCONTENT", "FT.SEARCH late @t:{bird} NOCONTENT"].map(|it| new.ask(it)),
+        ["1 a"; 2]
+    );
+    assert_has(&follow("", &new, &plain).unwrap_err(), "The search index early is missing on the target");
+}

@@ -367,3 +367,20 @@ fn no_switch_until_the_dangers_are_mended_and_a_lagging_copy_expires_nothing() {
     tool.switch(&mut new, &request);
     assert_eq!(new.0[0].run("GET {a}"), "1");
 }
+
+#[test]
+fn search_indexes_move_as_they_are_at_the_switch() {
+    let (mut old, mut new) = clusters("redis-stack", (2, ""), (2, ""));
+    // This Redis has no coordinator, and takes the name of an index for a key.
+    old.owner("{a}").run("FT.CREATE {a}early SCHEMA t TEXT;FT.CREATE {a}gone SCHEMA t TEXT");
+    ["{a}", "{b}"].into_iter().for_each(|key| drop(old.owner(key).run(&format!("HSET {key} t bird"))));
+    let mut tool = Follower::start(&old, &new);
+    let request = tool.proposal();
+    assert_eq!(new.0[1].run("FT.SEARCH {a}gone bird NOCONTENT"), "2 {a} {b}");
+
+    old.owner("{a}").run("FT.DROPINDEX {a}gone;FT.ALIASADD {a}shelf {a}early");
+    old.owner("{b}").run("FT.CREATE {b}brief TEMPORARY 1000 SCHEMA t TAG");
+    tool.switch(&mut new, &request);
+    assert_eq!(new.0[1].run("FT._LIST"), "{a}early {b}brief");
+    assert_eq!(new.0[1].run("FT.SEARCH {a}shelf bird NOCONTENT"), "2 {a} {b}");
+}

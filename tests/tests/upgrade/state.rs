@@ -36,6 +36,19 @@ fn every_type_survives_a_rollback_an_upgrade_and_a_crash() {
 }
 
 #[test]
+fn search_indexes_survive_a_rollback_and_an_upgrade() {
+    let server = start(&["--appendonly", "yes"]);
+    let run = |requests: &str| requests.split(';').map(|it| ask_ok(&mut connect(&server), it)).collect::<Vec<_>>();
+    run("FT.CREATE early SCHEMA t TEXT;HSET a t bird");
+    roll_back(&server, || drop(run("FT.CREATE late SCHEMA t TAG;FT.ALIASADD shelf early;HSET b t bird")));
+    let queries = "FT.SEARCH shelf bird NOCONTENT;FT.SEARCH late @t:{bird} NOCONTENT";
+    assert_eq!(run(queries), ["2 a b"; 2]);
+    upgrade(&server);
+    run("HSET c t bird");
+    assert_eq!(run(queries), ["3 a b c"; 2]);
+}
+
+#[test]
 fn settings_users_scripts_and_functions_move_in_both_directions() {
     let server = start(&[
         "--rename-command",

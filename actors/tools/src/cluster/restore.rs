@@ -9,6 +9,7 @@ use super::snapshot_file::{BackupContents, BackupItem, read_part};
 use super::survey::{Survey, SurveyedGroup};
 use super::together::together;
 use crate::group::access::GroupAccess;
+use crate::indexes::{IndexPlan, check_right, counted_indexes, index_names};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_protocol::SlotSet;
 use simurgh_protocol::resp::decode::Value;
@@ -67,6 +68,7 @@ pub async fn restore(
     let is_refill = selection.is_refill();
     let (survey, mut receivers, contents) =
         prepare(access, folder, &manifest, is_refill, out).await.context("nothing was restored")?;
+    let indexes = plan_indexes(&contents, is_refill, &mut receivers[0]).await.context("nothing was restored")?;
     let libraries = distinct_libraries(&contents.libraries, out)?;
     let mut loaded = libraries.len();
     let restored = async {
@@ -81,6 +83,7 @@ pub async fn restore(
         for (receiver, _) in receivers.iter().zip(lagging).filter(|(_, is_lagging)| *is_lagging) {
             writeln!(out, "warning: a replica of {} does not have all keys yet.", receiver.group.primary.address)?;
         }
+        create_indexes(&indexes, &mut receivers[0], out).await?;
         let after = Survey::take_when_settled(access).await?;
         Audit(&after).notes().iter().try_for_each(|note| writeln!(out, "note: {note}."))?;
         check_kept(&survey, &after, &receivers)
@@ -98,10 +101,35 @@ pub async fn restore(
     let owners = receivers.iter().filter(|receiver| !receiver.group.slots.is_empty()).count();
     let (keys, groups) = (counted(contents.keys - existing, "key"), counted(owners, "group"));
     let libraries = if loaded == 1 { "1 library".to_owned() } else { format!("{loaded} libraries") };
-    Ok(writeln!(
-        out,
-        "Restored {keys} and {libraries} into {groups}. Keys whose time has passed since the backup are gone."
-    )?)
+    let restored = match indexes.count {
+        0 => format!("{keys} and {libraries}"),
+        count => format!("{keys}, {libraries} and {}", counted_indexes(count)),
+    };
+    Ok(writeln!(out, "Restored {restored} into {groups}. Keys whose time has passed since the backup are gone.")?)
+}
+
+/// A cluster that is in use keeps its own indexes. In an empty one, those of the backup replace them.
+async fn plan_indexes(contents: &BackupContents, is_refill: bool, any: &mut Receiver) -> Result<IndexPlan> {
+    let (definitions, mut existing) = (contents.catalog.definitions(), BTreeSet::new());
+    if !definitions.is_empty() {
+        any.server.ask(&["SELECT", "0"]).await?;
+        check_right(&mut any.server).await?;
+        existing = index_names(&mut any.server).await?.context("the cluster refuses FT._LIST")?;
+    }
+    let mut plan =
+        if is_refill { definitions.plan_beside_keys(&existing, false) } else { definitions.plan(&existing, true) };
+    plan.notes.extend(contents.catalog.warnings.iter().map(|warning| format!("warning: {warning}.")));
+    Ok(plan)
+}
+
+/// One primary defines indexes for the whole cluster. They follow the keys, so no query sees a part of the backup.
+async fn create_indexes(plan: &IndexPlan, any: &mut Receiver, out: &mut impl Write) -> Result<()> {
+    let mut notes = plan.notes.clone();
+    if !plan.is_empty() {
+        any.server.ask(&["SELECT", "0"]).await?;
+        notes.extend(plan.send(&mut any.server).await?);
+    }
+    Ok(notes.iter().try_for_each(|note| writeln!(out, "{note}"))?)
 }
 
 /// Finds what would stop the restore halfway. Returns a receiver for each group that takes part.

@@ -3,6 +3,7 @@
 
 use super::manifest::{BackupPart, sum_text};
 use crate::folder::cannot;
+use crate::indexes::SourceCatalog;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use sha2::{Digest, Sha256};
 use simurgh_protocol::{HashSlot, SlotSet};
@@ -19,6 +20,8 @@ pub enum BackupItem<'a> {
     /// A key of a slot that the group owned.
     Key(HashSlot, RawKey<'a>),
     Library(&'a [u8]),
+    /// Anything else beside the keys, such as the definitions of indexes.
+    Other(RdbItem<'a>),
 }
 
 /// The next item that the reader has whole. `source` names the snapshot.
@@ -29,7 +32,7 @@ pub fn next_item<'a>(reader: &'a mut RdbReader, source: &impl Display) -> Result
     })
 }
 
-/// Passes on the libraries and the keys of `slots` that the reader has whole. `source` names the snapshot.
+/// Passes on the keys of `slots` and the other items that the reader has whole. `source` names the snapshot.
 pub async fn take_items(
     reader: &mut RdbReader,
     source: &impl Display,
@@ -45,7 +48,7 @@ pub async fn take_items(
                 }
             }
             RawItem::Other(RdbItem::Library { source }) => take(BackupItem::Library(&source)).await?,
-            RawItem::Other(_) => {}
+            RawItem::Other(other) => take(BackupItem::Other(other)).await?,
             RawItem::Missing { key, .. } => bail!("{source} has a key of the unknown type {}", key.type_name),
         }
     }
@@ -103,6 +106,7 @@ pub struct BackupContents {
     pub largest_value_bytes: usize,
     /// Each text once. Groups may have different libraries.
     pub libraries: Vec<Vec<u8>>,
+    pub catalog: SourceCatalog,
 }
 
 impl BackupContents {
@@ -118,6 +122,7 @@ impl BackupContents {
                 }
                 BackupItem::Library(source) if self.libraries.iter().any(|known| known == source) => {}
                 BackupItem::Library(source) => self.libraries.push(source.to_vec()),
+                BackupItem::Other(other) => self.catalog.take(&other),
             }
             Ok(())
         };

@@ -5,10 +5,12 @@
 //! | --- | --- |
 //! | `topology`, `source`, `target` | the two clusters, and the watch on the source's slots and primaries |
 //! | `shard` | the copy of one shard: `link` reads, `snapshot` and `replay` translate, `writer` sends |
+//! | `indexes` | the copy of the search indexes' definitions |
 //! | `compare`, `switch` | the verdict, and the operator's orders |
 //! | `wire`, `together` | connections for bytes; several futures in one task |
 
 mod compare;
+mod indexes;
 mod link;
 mod replay;
 mod shard;

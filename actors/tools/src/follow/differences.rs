@@ -52,6 +52,7 @@ impl Differences {
         self.compare_settings(source, target);
         self.compare_users(source, target);
         self.compare_scripts(source, target);
+        self.compare_indexes(source, target);
     }
 
     /// The nodes of a cluster are mostly alike, so a finding is kept once.
@@ -229,6 +230,20 @@ impl Differences {
             self.add(
                 Severity::Note,
                 format!("The source's {scripts} cached scripts are not copied: EVALSHA will get NOSCRIPT."),
+            );
+        }
+    }
+
+    fn compare_indexes(&mut self, source: &ServerProfile, target: &ServerProfile) {
+        let (Some(originals), Some(copies)) = (&source.indexes, &target.indexes) else {
+            return self.add(Severity::Step, "Compare the search indexes yourself: a server refuses FT._LIST.");
+        };
+        for name in originals.difference(copies) {
+            let advice =
+                "Drop it on the source, without DD. If you then create it there again, it is copied as a command";
+            self.add(
+                Severity::Danger,
+                format!("The search index {} is missing on the target. {advice}.", name.escape_ascii()),
             );
         }
     }

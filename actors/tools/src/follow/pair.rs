@@ -54,7 +54,7 @@ impl ServerPair {
         ensure!(original.text("role") == "master", "{} is not a primary", url.address);
         if (copy.text("master_host"), copy.text("master_port")) != (host, &port) {
             ensure!(copy.text("role") == "master", "{target} already follows another address");
-            let is_empty = copy.keys() + copy.number("number_of_libraries") + copy.number("loading") == 0;
+            let is_empty = copy.is_empty();
             ensure!(
                 is_empty,
                 "{target} holds data, which following would delete. The source comes first, then an empty target"

@@ -1,6 +1,7 @@
 //! What a server says about itself, as far as it decides how the server behaves after a switch.
 
 use super::users::UserRules;
+use crate::indexes::index_names;
 use crate::remote::{RemoteInfo, RemoteServer, fields_of, text_of};
 use crate::url::ServerUrl;
 use anyhow::Result;
@@ -9,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// Replicas, Sentinel and operators send these. Applications do not miss them.
 const NOT_FOR_APPLICATIONS: [&str; 8] = ["psync", "sync", "replconf", "debug", "config", "acl", "module", "commandlog"];
+/// With these, the nodes of a Redis cluster talk to each other about search.
+const INTERNAL_PREFIXES: [&str; 2] = ["_ft.", "search."];
 
 /// A part is `None` if the server refuses to tell it.
 pub struct ServerProfile {
@@ -18,6 +21,8 @@ pub struct ServerProfile {
     pub users: Option<BTreeMap<String, UserRules>>,
     /// The code of each library of functions.
     pub libraries: Option<BTreeMap<String, String>>,
+    /// The names of the search indexes.
+    pub indexes: Option<BTreeSet<Vec<u8>>>,
     /// The commands that have run since the start or CONFIG RESETSTAT.
     pub used_commands: BTreeSet<String>,
 }
@@ -36,8 +41,10 @@ impl ServerProfile {
         };
         let mut used_commands = RemoteInfo(text_of(&server.exchange(&["INFO", "commandstats"]).await?)).used_commands();
         used_commands.retain(|name| !NOT_FOR_APPLICATIONS.contains(&name.as_str()));
+        used_commands.retain(|name| !INTERNAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
+        let indexes = index_names(server).await?;
         let settings = settings.filter(|settings| !settings.is_empty());
-        Ok(Self { url: server.url.clone(), info, settings, users, libraries, used_commands })
+        Ok(Self { url: server.url.clone(), info, settings, users, libraries, indexes, used_commands })
     }
 
     pub fn setting(&self, name: &str) -> Option<&str> {

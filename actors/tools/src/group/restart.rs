@@ -3,6 +3,8 @@
 use super::access::GroupAccess;
 use super::switchover::switch_over;
 use crate::group_view::{GroupNode, GroupView};
+use crate::indexes::{search_info, until_built};
+use crate::remote::within;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
@@ -41,6 +43,7 @@ impl<'a> RollingRestart<'a> {
     pub async fn restart_nodes(&self, mut view: GroupView, out: &mut impl Write) -> Result<()> {
         let mut pending = view.nodes.clone();
         let total = pending.len();
+        self.until_built(&view, out).await?;
         while !pending.is_empty() {
             // The role may move by itself meanwhile, so the order is not fixed in advance.
             let next = pending.iter().position(|node| view.primary.as_ref() != Some(&node.name)).unwrap_or(0);
@@ -91,7 +94,26 @@ impl<'a> RollingRestart<'a> {
             None => self.shut_down(node).await?,
         }
         self.until_back(node, &old_run).await?;
-        self.until_ok(view).await
+        let view = self.until_ok(view).await?;
+        self.until_built(&view, out).await?;
+        Ok(view)
+    }
+
+    /// A node that builds its search indexes is ok, but its queries wait. So it must not become the primary yet.
+    async fn until_built(&self, view: &GroupView, out: &mut impl Write) -> Result<()> {
+        for node in &view.nodes {
+            let (address, patience, mut has_told) = (&node.address, self.group.timeout, false);
+            let ask = async || {
+                within(patience, address, async { search_info(&mut self.group.connect(address).await?).await }).await
+            };
+            let tell = |state: &str| {
+                if !std::mem::replace(&mut has_told, true) {
+                    let _ = writeln!(out, "Waiting for the search indexes of {node}: {state}.");
+                }
+            };
+            until_built(patience, ask, tell).await.with_context(|| format!("{} is not ready", node.name))?;
+        }
+        Ok(())
     }
 
     async fn shut_down(&self, node: &GroupNode) -> Result<()> {

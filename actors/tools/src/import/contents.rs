@@ -5,6 +5,7 @@ use super::room::Demand;
 use super::source::Source;
 use crate::cluster::figures::{counted, size_text};
 use crate::cluster::progress::Progress;
+use crate::indexes::SourceCatalog;
 use anyhow::{Result, bail};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
@@ -83,6 +84,7 @@ pub struct Contents {
     pub has_empty_values: bool,
     /// Each text once.
     pub libraries: Vec<Vec<u8>>,
+    pub catalog: SourceCatalog,
 }
 
 impl Contents {
@@ -90,6 +92,9 @@ impl Contents {
     pub async fn read(source: &Source, filter: &KeyFilter, progress: &mut Progress<'_, impl Write>) -> Result<Self> {
         let (mut contents, codec, now_ms) = (Self::default(), ValueCodec::new(), time::wall_ms());
         let note = async |item: RawItem<'_>| {
+            if let RawItem::Other(other) = &item {
+                contents.catalog.take(other);
+            }
             match filter.sort(item, now_ms)? {
                 Sorting::Chosen(key) => contents.add(&key, &codec, now_ms)?,
                 Sorting::Library(text) if !contents.libraries.iter().any(|known| **known == *text) => {

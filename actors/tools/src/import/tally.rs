@@ -4,6 +4,7 @@ use super::ImportOrder;
 use super::room::Demand;
 use crate::cluster::figures::counted;
 use crate::folder::cannot;
+use crate::indexes::counted_indexes;
 use anyhow::{Context as _, Result};
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -59,7 +60,7 @@ impl Tally {
         file.flush().with_context(|| cannot("write", path))
     }
 
-    pub fn report(&self, order: &ImportOrder, libraries: usize) -> Vec<String> {
+    pub fn report(&self, order: &ImportOrder, libraries: usize, indexes: usize) -> Vec<String> {
         let mut lines = self.existing_lines(order);
         let notes = [
             (self.expired, "Skipped, because they have expired or are empty"),
@@ -74,9 +75,13 @@ impl Tally {
         }
         let keys = counted(self.imported + if order.replaces { self.existing } else { 0 }, "key");
         let libraries = if libraries == 1 { "1 library".to_owned() } else { format!("{libraries} libraries") };
+        let brought = match indexes {
+            0 => format!("{keys} and {libraries}"),
+            _ => format!("{keys}, {libraries} and {}", counted_indexes(indexes)),
+        };
         lines.push(match order.is_dry_run {
-            true => format!("Would import {keys} and {libraries}. Nothing was written."),
-            false => format!("Imported {keys} and {libraries}."),
+            true => format!("Would import {brought}. Nothing was written."),
+            false => format!("Imported {brought}."),
         });
         lines
     }

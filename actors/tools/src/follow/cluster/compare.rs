@@ -4,6 +4,7 @@ use super::super::differences::{Differences, Severity};
 use super::super::profile::ServerProfile;
 use super::super::progress::{bar, show_progress};
 use super::super::sample::KeySample;
+use super::indexes::Stage;
 use super::source::SourceShard;
 use super::together::all_of;
 use super::writer::shown;
@@ -172,15 +173,22 @@ impl<'a> ClusterPair<'a> {
         Ok(None)
     }
 
-    /// Copies the functions. Then compares each shard with each group that takes slots from it, in everything but the keys.
+    /// Copies the functions and the indexes. Then compares each shard with each group that takes slots from it, in everything but the keys.
     pub async fn compare_servers(&mut self) -> Result<Differences> {
         let mut found = Differences::default();
         if let Some(obstacle) = self.copy_functions().await? {
             found.add(Severity::Danger, obstacle);
         }
+        // An index that the source lists must have come through its stream.
+        self.catch_up().await?;
+        if let Some(obstacle) = self.whole.copy_indexes(&mut self.targets, Stage::Comparison).await? {
+            found.add(Severity::Danger, obstacle);
+        }
+        let temporary = self.whole.temporary_indexes();
         let (mut originals, mut used) = (Vec::new(), BTreeSet::new());
         for (shard, source) in self.whole.source.shards.iter().zip(&mut self.sources) {
-            let original = ServerProfile::read(source).await?;
+            let mut original = ServerProfile::read(source).await?;
+            original.indexes.iter_mut().for_each(|names| names.retain(|name| !temporary.contains(name)));
             used.extend(original.used_commands.iter().cloned());
             originals.push((&shard.slots, original));
         }

@@ -3,6 +3,7 @@
 use super::slots_move;
 use super::source::SourceShard;
 use super::writer::{TargetWriter, shown};
+use crate::indexes::SourceCatalog;
 use anyhow::{Context as _, Result, bail};
 use simurgh_cluster::replication::StreamCommands;
 use simurgh_protocol::command::{Lookup, check_arity, each_key, lookup};
@@ -22,6 +23,8 @@ enum Step {
     Begin,
     Commit,
     Write(HashSlot),
+    /// A change of the search indexes.
+    Define,
     FlushAll,
     FlushDatabase,
     FlushSlot(HashSlot),
@@ -37,6 +40,7 @@ impl Step {
         let word = |index| args.get(index).map(|word| String::from_utf8_lossy(word).to_uppercase()).unwrap_or_default();
         Ok(match word(0).as_str() {
             name if IGNORED.contains(&name) => Self::Nothing,
+            name if SourceCatalog::follows_command(name) => Self::Define,
             "REPLCONF" => Self::Acknowledge,
             "SELECT" => Self::Select(word(1).parse().context("SELECT names no database")?),
             "MULTI" => Self::Begin,
@@ -92,7 +96,11 @@ impl StreamReplay {
             if matches!(step, Step::Commit | Step::FlushAll | Step::FlushDatabase | Step::FlushSlot(_)) {
                 open.iter_mut().for_each(|transaction| commit(std::mem::take(transaction), writer));
             }
+            if step == Step::FlushAll || (step == Step::FlushDatabase && self.database == 0) {
+                shard.catalog.borrow_mut().follow_flush();
+            }
             match step {
+                Step::Define => shard.catalog.borrow_mut().follow(&args),
                 Step::Nothing => {}
                 Step::Acknowledge => self.is_asked = true,
                 Step::Select(database) => self.database = database,

@@ -95,9 +95,17 @@ impl<'a> ShardCopy<'a> {
         for module in &copy.modules {
             self.whole.say(&format!("What the module {module} keeps beside the keys of {address} is not copied."));
         }
+        self.shard.catalog.replace(copy.catalog);
+        self.tell_warnings();
         self.replay.database = copy.stream_database;
         self.shard.applied.replace(Some(position));
         link.acknowledge().await
+    }
+
+    fn tell_warnings(&self) {
+        for warning in self.shard.catalog.borrow_mut().warnings.drain(..) {
+            self.whole.say(&format!("warning: {}: {warning}.", self.shard.url().address));
+        }
     }
 
     /// A later snapshot replaces what the target has of the shard.
@@ -130,6 +138,7 @@ impl<'a> ShardCopy<'a> {
                 consumed += batch.bytes.len();
             }
             link.wire.input.drain(..consumed);
+            self.tell_warnings();
             self.writer.flush().await?;
             if let Some(applied) = self.shard.applied.borrow_mut().as_mut() {
                 applied.offset += consumed as u64;

@@ -3,6 +3,7 @@
 use super::slots_move;
 use super::source::SourceShard;
 use super::writer::{TargetWriter, shown};
+use crate::indexes::SourceCatalog;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::HashSlot;
 use simurgh_storage::LENGTH_MAX;
@@ -24,6 +25,7 @@ pub struct SnapshotCopy {
     pub stream_database: u32,
     /// The modules whose data beside the keys is left out.
     pub modules: BTreeSet<String>,
+    pub catalog: SourceCatalog,
 }
 
 impl SnapshotCopy {
@@ -47,9 +49,11 @@ impl SnapshotCopy {
                 RawItem::Other(RdbItem::Aux { name, value }) if *name == *b"repl-stream-db" => {
                     self.stream_database = String::from_utf8_lossy(&value).parse().unwrap_or(0);
                 }
-                RawItem::Other(RdbItem::ModuleAux(data)) => drop(self.modules.insert(data.module.to_string())),
+                RawItem::Other(RdbItem::ModuleAux(data)) if !SourceCatalog::reads_module(&data.module.to_string()) => {
+                    self.modules.insert(data.module.to_string());
+                }
                 // Libraries are copied with each comparison.
-                RawItem::Other(_) => {}
+                RawItem::Other(other) => self.catalog.take(&other),
             }
             writer.flush_if_full().await?;
         }

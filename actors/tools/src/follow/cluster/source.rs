@@ -3,6 +3,7 @@
 use super::together::all_of;
 use super::topology::{ListedNode, Topology};
 use super::{ClusterMove, slots_move};
+use crate::indexes::SourceCatalog;
 use crate::remote::RemoteServer;
 use crate::url::ServerUrl;
 use anyhow::{Result, ensure};
@@ -32,6 +33,8 @@ pub struct SourceShard {
     pub applied: RefCell<Option<StreamPosition>>,
     /// The keys of the latest snapshot that were read so far.
     pub copied_keys: Cell<u64>,
+    /// Its search indexes, as far as its stream was read.
+    pub catalog: RefCell<SourceCatalog>,
 }
 
 impl SourceShard {
@@ -56,6 +59,7 @@ impl SourceCluster {
             primary: RefCell::new(primary),
             applied: RefCell::default(),
             copied_keys: Cell::default(),
+            catalog: RefCell::default(),
         };
         let shards = topology.primaries(&seed.url.address)?.into_iter().map(shard).collect();
         let nodes = topology.0.into_iter().map(|node| (node.id, node.url)).collect();

@@ -7,6 +7,7 @@ use super::super::client_command;
 use super::super::differences::{Differences, Severity};
 use super::super::progress::show_progress;
 use super::compare::ClusterPair;
+use super::indexes::Stage;
 use super::source::SourceWatch;
 use super::{ClusterMove, Divergence, time_since};
 use crate::remote::{RemoteServer, text_of};
@@ -117,7 +118,8 @@ impl ClusterMove<'_> {
             self.source.pause(&mut pair.sources, SWITCH_PAUSE).await?;
             self.settle(&mut pair).await?;
             let (count, (equal, _)) = (pair.compare_counts().await?, pair.compare_keys(&keys, PAUSED_SAMPLING).await?);
-            if let Some(obstacle) = pair.copy_functions().await? {
+            let obstacle = pair.copy_functions().await?;
+            if let Some(obstacle) = obstacle.or(self.copy_indexes(&mut pair.targets, Stage::Switch).await?) {
                 bail!("{}", obstacle.trim_end_matches('.'));
             }
             self.source.pause(&mut pair.sources, Duration::from_secs(FINAL_PAUSE_HOURS * 3600)).await?;

@@ -5,11 +5,12 @@ use super::source::SourceCluster;
 use super::together::all_of;
 use super::topology::{ListedNode, Topology};
 use crate::cluster::audit::shortage;
+use crate::indexes::Definitions;
 use crate::remote::RemoteServer;
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_protocol::HashSlot;
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 
 pub struct TargetCluster {
     pub primaries: Vec<ListedNode>,
@@ -17,6 +18,8 @@ pub struct TargetCluster {
     owners: Vec<usize>,
     /// The longest argument that all primaries take.
     pub argument_bytes_max: Cell<usize>,
+    /// The search indexes that it has got from this tool.
+    pub definitions: RefCell<Definitions>,
 }
 
 impl TargetCluster {
@@ -26,7 +29,7 @@ impl TargetCluster {
         for (index, primary) in primaries.iter().enumerate() {
             primary.slots.iter().for_each(|slot| owners[slot.index()] = index);
         }
-        Ok(Self { primaries, owners, argument_bytes_max: Cell::new(usize::MAX) })
+        Ok(Self { primaries, owners, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default() })
     }
 
     /// An index into the primaries.
@@ -66,10 +69,7 @@ impl TargetCluster {
             mode.as_deref() != Some("yes"),
             "{address} is in import mode. If no other import runs, send it CONFIG SET import-mode no"
         );
-        ensure!(
-            info.keys() + info.number("number_of_libraries") + info.number("loading") == 0,
-            "{address} holds data. The source comes first, then an empty target"
-        );
+        ensure!(info.is_empty(), "{address} holds data. The source comes first, then an empty target");
         ensure!(
             mode.is_some(),
             "{address} has no import-mode, or refuses CONFIG GET. The target must be a Simurgh cluster"

@@ -1,0 +1,15 @@
+//! What the tools know of search indexes. Only definitions travel; each server builds the indexes from its own keys.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `catalog` | gathers the definitions of a snapshot and of a change stream |
+//! | `definitions` | turns them into the commands that a target needs |
+//! | `server` | lists a server's indexes, sends those commands, and waits for builds |
+
+mod catalog;
+mod definitions;
+mod server;
+
+pub use catalog::SourceCatalog;
+pub use definitions::{Definitions, IndexPlan, counted_indexes};
+pub use server::{IndexRefusal, check_right, index_names, search_info, until_built};

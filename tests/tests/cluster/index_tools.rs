@@ -1,0 +1,61 @@
+//! The tools carry the definitions of search indexes.
+
+use crate::local::LocalCluster;
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, start, start_program, tool};
+
+const FILLING: &str = "FT.CREATE books PREFIX 1 b: SKIPINITIALSCAN SCHEMA title TEXT;FT.ALIASADD shelf books;\
+                       FT.SYNUPDATE books g bird fowl;FT.DICTADD words simurgh;FT.CREATE taken PREFIX 1 b: SCHEMA title TAG;\
+                       FT.CREATE brief PREFIX 1 x: TEMPORARY 1000 SCHEMA title TAG;HSET b:1 title bird;HSET b:2 title bird";
+
+#[track_caller]
+fn assert_defined(mut ask: impl FnMut(&str) -> String) {
+    assert_eq!(ask("FT.SEARCH shelf fowl NOCONTENT"), "2 b:1 b:2");
+    assert_eq!(ask("FT.DICTDUMP words"), "simurgh");
+}
+
+#[test]
+fn indexes_of_redis_are_imported_and_outlast_a_backup_of_the_cluster() {
+    let redis = start_program("redis-stack", &[]);
+    FILLING.split(';').chain(["SAVE"]).for_each(|request| drop(ask_ok(&mut connect(&redis), request)));
+    let file = redis.folder().join("dump.rdb").to_string_lossy().into_owned();
+    let report = tool(&["check-rdb", &file]);
+    assert_has(&report, "search indexes: 3, aliases: 1, dictionaries: 1");
+    assert!(!report.contains("warning") && !report.contains("skipped"), "{report}");
+    let plain = start_program("valkey-9.1", &[]);
+    assert_has(&failing_tool(&["import", &file, &plain.address.to_string()]), "--skip-indexes");
+
+    let cluster = LocalCluster::start(2, 2);
+    let (address, folder) = (cluster.address(1), cluster.path("backup"));
+    cluster.ask(2, "FT.CREATE taken SCHEMA own TAG");
+    let report = tool(&["import", &file, &address]);
+    for part in ["has the index taken already", "brief is left out", "2 keys, 0 libraries and 1 search index"] {
+        assert_has(&report, part);
+    }
+    assert_defined(|request| cluster.ask(2, request));
+    assert_has(&cluster.ask(1, "FT.INFO taken"), "own");
+    assert_has(&tool(&["import", &file, &address, "--replace"]), "2 search indexes");
+    assert_eq!(cluster.ask(1, "FT.SEARCH taken @title:{bird} NOCONTENT"), "2 b:1 b:2");
+
+    tool(&["cluster", "backup", &address, &folder]);
+    cluster.ask_all("FLUSHALL");
+    cluster.ask(1, "FT.DICTDEL words simurgh");
+    assert_eq!(cluster.ask(1, "FT._LIST"), "");
+    assert_has(&tool(&["cluster", "restore", &folder, &address]), "2 search indexes into 2 groups");
+    assert_defined(|request| cluster.ask(2, request));
+}
+
+#[test]
+fn a_backup_and_its_conversion_keep_the_definitions() {
+    for options in [&["--appendonly", "yes"][..], &["--appendonly", "yes", "--storage-engine", "fjall"]] {
+        let (source, mut target) = (start(options), start(&["--appendonly", "no"]));
+        FILLING.split(';').for_each(|request| drop(ask_ok(&mut connect(&source), request)));
+        target.kill();
+        let [backup, file] =
+            ["backup", "dump.rdb"].map(|name| target.folder().join(name).to_string_lossy().into_owned());
+        tool(&["backup", &source.folder().to_string_lossy(), &backup]);
+        tool(&["convert", &backup, &file]);
+        assert_has(&tool(&["check-rdb", &file]), "search indexes: 3");
+        target.launch().unwrap();
+        assert_defined(|request| ask(&mut connect(&target), request));
+    }
+}
