@@ -37,7 +37,8 @@ These lines are no keys, so `CONFIG GET` does not show them. Each may also be an
 | `include FILE` | Reads other files in its place; the last part of the path may have wildcards. A relative path is looked for in the `dir` set so far, then in the working folder. |
 | `rename-command NAME NEW` | Clients and scripts reach the command as `NEW` only; `""` disables it. The append-only file is written with original names, and loads with either. |
 | `user NAME RULE...` | Declares a user with the [rules of `ACL SETUSER`](security.md#users). `user default` replaces `requirepass`, as in Redis. Not together with `aclfile`. |
-| `loadmodule PATH` | The four modules that packages of Redis 8 load by default (`redisbloom.so`, `redisearch.so`, `redistimeseries.so`, `rejson.so`) are skipped with a warning. Others are refused. |
+| `loadmodule PATH` | The four modules that packages of Redis 8 load by default (`redisbloom.so`, `redisearch.so`, `redistimeseries.so`, `rejson.so`) are built in, so their lines and arguments are skipped with a warning. Others are refused. |
+| `search-workers`, `search-fork-gc-*`, `ts-num-threads`, ... | Settings that tune the threads, tables or garbage collector of those modules are skipped with a warning. Other `search-*` and `ts-*` names that this page lacks are refused. |
 "#;
 
 /// The whole page.

@@ -221,17 +221,20 @@ impl ConfigValues {
                 .map_err(|reason| fail(&reason));
         }
         let directive = Directive::named(name).filter(|directive| values.len() >= directive.least_words);
-        self.follow(directive.ok_or_else(|| fail(BAD_DIRECTIVE))?, values).map_err(fail)
+        match directive {
+            Some(directive) => self.follow(directive, values).map_err(fail),
+            None => follow_module_setting(&name.to_ascii_lowercase()).map_err(fail),
+        }
     }
 
     fn follow(&mut self, directive: &Directive, values: &[Vec<u8>]) -> Result<Applied, &'static str> {
         match (directive.name, values, directive.state) {
             ("rename-command", [from, to], _) => self.renames.rename(from, to).map(|()| Applied::Done),
-            ("loadmodule", [path, ..], _) if path.ends_with(b"redisbloom.so") => {
-                Ok(Applied::WithoutMeaning("the commands of this module are built in, and its arguments are ignored"))
+            ("loadmodule", [path], _) if is_bundled_module(path) => {
+                Ok(Applied::WithoutMeaning("the commands of this module are built in; remove the line"))
             }
             ("loadmodule", [path, ..], _) if is_bundled_module(path) => Ok(Applied::WithoutMeaning(
-                "modules are not supported, so the commands of this one are unknown; remove the line if clients do not use them",
+                "the commands of this module are built in, and its arguments are ignored; set them as directives (docs/operators/configuration.md)",
             )),
             (_, _, ConfigSupport::Works) => Err(BAD_DIRECTIVE),
             (_, _, ConfigSupport::NoMeaning(reason)) => Ok(Applied::WithoutMeaning(reason)),
@@ -268,7 +271,28 @@ impl ConfigValues {
     }
 }
 
-/// Packages and images of Redis 8 load these modules by default, so their lines do not show that clients need them.
+/// The settings of Redis 8's modules that tune their threads, tables and garbage collector, and change no reply.
+const MODULE_TUNING: &str = "search-bg-index-sleep-gap search-conn-per-shard search-cursor-reply-threshold \
+    search-fork-gc-clean-threshold search-fork-gc-retry-interval search-fork-gc-run-interval search-fork-gc-sleep-before-exit \
+    search-gc-scan-size search-io-threads search-max-doctablesize search-min-operation-workers search-no-gc search-no-mem-pools \
+    search-partial-indexed-docs search-raw-docid-encoding search-threads search-tiered-hnsw-buffer-limit \
+    search-topology-validation-timeout search-union-iterator-heap search-vss-max-resize search-workers \
+    search-workers-priority-bias-threshold ts-num-threads";
+
+/// A line whose name is neither a key nor a directive.
+fn follow_module_setting(name: &[u8]) -> Result<Applied, &'static str> {
+    if MODULE_TUNING.split(' ').any(|known| known.as_bytes() == name) {
+        Ok(Applied::WithoutMeaning("it tunes a part of Redis's module that this server does not have"))
+    } else if name.starts_with(b"search-") || name.starts_with(b"ts-") {
+        Err(
+            "search and time series are built in, but have no such setting (docs/operators/configuration.md); remove this line",
+        )
+    } else {
+        Err(BAD_DIRECTIVE)
+    }
+}
+
+/// Packages and images of Redis 8 load these modules by default. Their commands are built in.
 fn is_bundled_module(path: &[u8]) -> bool {
     let name = path.rsplit(|&byte| byte == b'/').next().unwrap_or_default();
     matches!(name, b"redisbloom.so" | b"redisearch.so" | b"redistimeseries.so" | b"rejson.so")

@@ -82,6 +82,11 @@ fn the_command_line_of_the_bitnami_chart_starts() {
 fn modules_bundled_with_redis_8_are_a_warning_and_others_are_refused() {
     let mut site = Site::new("ours");
     assert_has(&site.refusal("--loadmodule modules/mine.so"), "remove this line");
-    assert_eq!(ask(&mut site.start("--loadmodule modules/rejson.so"), "PING"), "PONG");
+    assert_has(&site.refusal("--search-ext-load mine.so"), "built in, but have no such setting");
+    let modules = "--loadmodule modules/rejson.so --loadmodule redisearch.so MINPREFIX 3";
+    let mut client = site.start(&format!("{modules} --search-workers 4 --search-timeout 500"));
+    assert_eq!(ask(&mut client, "CONFIG GET search-timeout"), "search-timeout 500");
+    assert_has(&site.read("output"), "search-workers has no effect");
+    assert_has(&site.read("output"), "its arguments are ignored");
     assert_has(&site.read("output"), "loadmodule has no effect");
 }
