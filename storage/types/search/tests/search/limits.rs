@@ -1,8 +1,7 @@
 //! Limits of size, depth, work and memory, and hostile input.
 
-use crate::cases::FILES;
 use crate::node::{Cursors, Node, Spread};
-use crate::notation::{shown, words};
+use crate::notation::{sessions, shown, words};
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
 use simurgh_search::{Answer, Budget, Catalog, Cursor, Hits, Index, OnTimeout, Part, Request, SearchError};
@@ -27,6 +26,23 @@ fn a_long_query_is_interrupted_or_cut_short() {
     assert!(
         ask_briefly("FT.SEARCH i common", true).unwrap().ends_with("+warning => [+\"Timeout limit was reached\"]}")
     );
+}
+
+/// The server lets other clients in at each question.
+#[test]
+fn a_query_that_may_be_cut_short_asks_in_every_phase() {
+    let questions = |allows_partial| {
+        let mut count = 0;
+        let mut may_go_on = || {
+            count += 1;
+            true
+        };
+        let budget = &mut Budget::new(&mut may_go_on).allowing_partial(allows_partial);
+        let request = words("FT.AGGREGATE i * LOAD 1 @t SORTBY 1 @t MAX 6000");
+        LARGE.query(&request, Spread::Whole, budget, &mut Cursors::new(), &mut Reply::default()).unwrap();
+        count
+    };
+    assert_eq!(questions(true), questions(false));
 }
 
 #[test]
@@ -71,9 +87,9 @@ fn depth_and_size_are_limited() {
 /// Each recorded request is cut after each word, and each byte of its query is left out. Any reply will do, but no panic.
 #[test]
 fn damaged_requests_get_one_reply() {
-    for case in FILES.iter().flat_map(|file| file.split("\n== ").skip(1)) {
+    for requests in sessions() {
         let mut node = Node::default();
-        for request in case.lines().filter_map(|line| line.strip_prefix("> ")) {
+        for request in requests {
             let whole = words(request);
             let cut = (1..whole.len()).map(|length| whole[..length].to_vec());
             let holed = (0..whole.get(2).map_or(0, Vec::len)).map(|byte| {

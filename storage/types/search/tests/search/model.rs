@@ -127,7 +127,7 @@ fn expected(node: &Node, query: &Query) -> String {
         let Value::Hash(fields) = value else { continue };
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         let live = fields.iter().filter(|field| field.2.is_none_or(|time| time > NOW_MS));
-        if expiry.is_none_or(|time| time >= NOW_MS)
+        if expiry.is_none_or(|time| time > NOW_MS)
             && query.matches(&Fields(live.map(|field| (text(&field.0), text(&field.1))).collect()))
         {
             keys.push(text(key));
@@ -180,7 +180,7 @@ proptest! {
     fn merged_parts_and_a_fresh_build_of_the_live_keys_answer_the_same(changes in prop::collection::vec(change(), 60..120), query in query()) {
         let mut node = node_after(&changes);
         let mut fresh = node.clone();
-        fresh.keys.retain(|_, (_, expiry)| expiry.is_none_or(|time| time >= NOW_MS));
+        fresh.keys.retain(|_, (_, expiry)| expiry.is_none_or(|time| time > NOW_MS));
         fresh.indexes.insert(b"i".to_vec(), fresh.build(b"i"));
         for request in requests(&query) {
             let whole = node.ask_as(&request, Protocol::Resp2, Spread::Whole);

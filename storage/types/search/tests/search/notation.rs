@@ -104,3 +104,14 @@ impl Node {
         shown(reply.bytes())
     }
 }
+
+/// The requests of each recorded case. Their replies are checked on the server.
+pub fn sessions() -> impl Iterator<Item = impl Iterator<Item = &'static str>> {
+    let files = [
+        include_str!("../../../../../tests/cases/search-catalog.case"),
+        include_str!("../../../../../tests/cases/search-query.case"),
+        include_str!("../../../../../tests/cases/search-reply.case"),
+    ];
+    let cases = files.into_iter().flat_map(|file| file.split("\n== ").skip(1));
+    cases.map(|case| case.lines().filter_map(|line| line.strip_prefix("> ")))
+}
