@@ -36,20 +36,26 @@ pub(crate) struct Expander<'a> {
     synonyms: &'a Synonyms,
     language: Language,
     phonetic_fields: TextMask,
+    stemmed_fields: TextMask,
     added: usize,
 }
 
 impl<'a> Expander<'a> {
     pub fn new(definition: &Definition, synonyms: &'a Synonyms, language: Language, kinds: Expansions) -> Self {
-        let phonetic = definition.text_fields().filter(|(_, text)| text.is_phonetic);
-        Self { kinds, synonyms, language, phonetic_fields: phonetic.map(|(_, text)| text.mask()).sum(), added: 0 }
+        let texts = || definition.text_fields().map(|(_, text)| text);
+        let phonetic_fields = texts().filter(|text| text.is_phonetic).map(|text| text.mask()).sum();
+        let stemmed_fields = texts().filter(|text| text.has_stems).map(|text| text.mask()).sum();
+        Self { kinds, synonyms, language, phonetic_fields, stemmed_fields, added: 0 }
     }
 
-    /// As in Redis, the words of phrases and those after `-` or `~` stay as they are.
+    /// As in Redis, the words of phrases and those after `-` stay as they are.
     pub fn expand(&mut self, node: &mut Node, is_phonetic: Option<bool>) -> Result<()> {
         let is_phonetic = node.is_phonetic.or(is_phonetic);
         if let NodeKind::And(children) | NodeKind::Or(children) = &mut node.kind {
             return children.iter_mut().try_for_each(|child| self.expand(child, is_phonetic));
+        }
+        if let NodeKind::Optional(child) = &mut node.kind {
+            return self.expand(child, is_phonetic);
         }
         let NodeKind::Term(word, Origin::Word) = &node.kind else { return Ok(()) };
         let fields = node.fields;
@@ -57,7 +63,8 @@ impl<'a> Expander<'a> {
         if is_phonetic == Some(true) && !has_sounds {
             refuse!("field does not support phonetics");
         }
-        let terms = self.expansions(word, has_sounds && is_phonetic != Some(false))?;
+        let has_stems = fields & self.stemmed_fields != 0;
+        let terms = self.expansions(word, has_stems, has_sounds && is_phonetic != Some(false))?;
         if !terms.is_empty() {
             let expansions =
                 terms.into_iter().map(|term| Node { fields, ..Node::new(NodeKind::Term(term, Origin::Expansion)) });
@@ -67,7 +74,7 @@ impl<'a> Expander<'a> {
         Ok(())
     }
 
-    fn expansions(&mut self, word: &[u8], has_sounds: bool) -> Result<Vec<Vec<u8>>> {
+    fn expansions(&mut self, word: &[u8], has_stems: bool, has_sounds: bool) -> Result<Vec<Vec<u8>>> {
         let synonyms = self.synonyms.of(word).take(NODES_MAX).filter(|other| self.kinds.synonyms && &other[..] != word);
         let mut terms: Vec<_> = synonyms.map(|other| other.to_vec()).collect();
         self.added += terms.len();
@@ -79,7 +86,7 @@ impl<'a> Expander<'a> {
         if has_sounds && self.kinds.sounds {
             terms.extend(phonetic::code(word).map(|code| [&[SOUND_MARK], &code[..]].concat()));
         }
-        if let Some(stem) = self.language.stem(word).filter(|_| self.kinds.stems) {
+        if let Some(stem) = self.language.stem(word).filter(|_| has_stems && self.kinds.stems) {
             terms.push([&[STEM_MARK], stem.as_bytes()].concat());
             if stem.as_bytes() != word {
                 terms.push(stem.as_bytes().to_vec());

@@ -99,3 +99,17 @@ fn a_hint_gives_a_new_index_its_links() {
     while index.maintain(100) {}
     assert_eq!((index.pending_vectors(), index.audit(), index.digest()), (0, Ok(()), node.indexes[&b"i"[..]].digest()));
 }
+
+/// redisvl's hybrid queries make all their words optional.
+#[test]
+fn an_optional_word_scores_with_its_stem() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT\nHSET a t heart\nHSET b t lungs");
+    assert_eq!(node.ask("FT.SEARCH i ~lung NOCONTENT DIALECT 2"), "[:2, b, a]");
+}
+
+#[test]
+fn a_word_for_fields_without_stems_gets_none() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT u TEXT NOSTEM\nHSET a t run u run");
+    assert_eq!(node.ask("FT.SEARCH i @t:running NOCONTENT"), "[:1, a]");
+    assert_eq!(node.ask("FT.SEARCH i @u:running NOCONTENT"), "[:0]");
+}
