@@ -34,6 +34,7 @@ fn main() -> Result<()> {
         }
     }
     count += sketches(&folder)? + vector_sets(&folder)? + documents(&folder)? + series(&folder)?;
+    count += search_texts(&folder)? + search_files(&folder)?;
     println!("{count} files");
     if count == 0 { bail!("no server is installed") } else { Ok(()) }
 }
@@ -140,6 +141,68 @@ fn series(folder: &Path) -> Result<usize> {
         count += write(folder, "series_restore", key, &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?;
     }
     Ok(count)
+}
+
+/// Changes of a catalog that use most options. Blanks divide their words.
+const CATALOG: [&str; 6] = [
+    "FT.CREATE i FILTER @n>0 LANGUAGE german STOPWORDS 1 a SCHEMA t TEXT WEIGHT 2 PHONETIC dm:en g TAG SEPARATOR ; SORTABLE",
+    "FT.ALTER i SCHEMA ADD n NUMERIC p GEO s GEOSHAPE FLAT v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
+    "FT.CREATE j ON JSON SCHEMA $.t[*] AS t TEXT $..n AS n NUMERIC $.v VECTOR FLAT 6 TYPE FLOAT16 DIM 2 DISTANCE_METRIC IP",
+    "FT.ALIASADD alias i",
+    "FT.SYNUPDATE i group hello world",
+    "FT.DICTADD words hello",
+];
+
+/// Requests, expressions and shapes for the targets of search, which read a line end between words. A tab stands for a
+/// blank within a word.
+fn search_texts(folder: &Path) -> Result<usize> {
+    const QUERIES: [&str; 7] = [
+        "FT.SEARCH i (@t:hel*|%wurld%|w'r?n*')=>{$weight:2}-\"the\tworld\"~john WITHSCORES EXPLAINSCORE HIGHLIGHT DIALECT 2",
+        "FT.SEARCH i @g:{red|da*}@n:[(0,inf]@p:[2,48,99,km]|ismissing(@g) SORTBY n DESC RETURN 1 t LIMIT 0 2 DIALECT 2",
+        "FT.SEARCH i (@s:[WITHIN\t$s])=>[KNN\t2\t@v\t$v] PARAMS 4 v AAAAAAAA s POLYGON((0\t0,0\t9,9\t0,0\t0)) DIALECT 3",
+        "FT.AGGREGATE i * LOAD * APPLY split(@g) AS x GROUPBY 1 @x REDUCE QUANTILE 2 @n 0.5 AS q SORTBY 1 @q WITHCURSOR COUNT 1",
+        "FT.HYBRID i SEARCH world VSIM @v $v KNN 2 K 2 COMBINE LINEAR 4 ALPHA 1 BETA 2 LOAD 1 @n PARAMS 2 v AAAAAAAA",
+        "FT.PROFILE i SEARCH QUERY @v:[VECTOR_RANGE\t9\t$v] PARAMS 2 v AAAAAAAA DIALECT 2",
+        "FT.SPELLCHECK i wurld DISTANCE 2",
+    ];
+    const EXPRESSIONS: [&str; 3] = [
+        "case(exists(@m) || @n % 2 >= 1, -@n ^ 2, format('%s', substr(upper(@t), 1, -1)))\x003.5",
+        "timefmt(day(parsetime(@t, '%F')), '%c') != split(@t, '-', ' ')\x002020-02-29",
+        "!contains(@t, $p) && geodistance(@t, 1, 2) < log(@n) + @a\x002.35,48.86",
+    ];
+    const SHAPES: [&str; 2] = [
+        "POINT(1 1)\0POLYGON((0 0, 0 9, 9 0, 0 0), (1 1, 2 1, 1 2, 1 1))",
+        "POLYGON((170 0, 170 9, -170 9, 170 0))\0POLYGON((0 0, 175 5, 9 0, 0 0))",
+    ];
+    let as_lines = |request: &str| request.replace(' ', "\n").replace('\t', " ");
+    let seeds = [
+        ("search_create", vec![as_lines(&CATALOG.join("\0")), as_lines(CATALOG[2])]),
+        ("search_query", QUERIES.map(as_lines).to_vec()),
+        ("search_expression", EXPRESSIONS.map(str::to_owned).to_vec()),
+        ("search_shape", SHAPES.map(str::to_owned).to_vec()),
+    ];
+    let mut count = 0;
+    for (target, texts) in seeds {
+        for (index, text) in texts.iter().enumerate() {
+            count += write(folder, target, &format!("ours-{index}"), text.as_bytes())?;
+        }
+    }
+    Ok(count)
+}
+
+/// RediSearch's file with a catalog, and its stored form of suggestions.
+fn search_files(folder: &Path) -> Result<usize> {
+    let Ok(server) = Server::start(&Program::parse("redis-stack")?, &["--rdbcompression", "no"]) else {
+        eprintln!("redis-stack is not installed");
+        return Ok(0);
+    };
+    let mut client = TestClient::connect(server.address)?;
+    for request in CATALOG.into_iter().chain(["SAVE", "FT.SUGADD key one 1 PAYLOAD p", "FT.SUGADD key Other 2"]) {
+        ask(&mut client, &request.split(' ').collect::<Vec<_>>())?;
+    }
+    let RespValue::Bulk(payload) = ask(&mut client, &["DUMP", "key"])? else { bail!("DUMP gives a string") };
+    let count = write(folder, "suggestions_restore", "redis", &payload[MODULE_FRONT..payload.len() - FOOTER - 1])?;
+    Ok(count + write(folder, "search_redis_catalog", "redis", &std::fs::read(server.folder().join("dump.rdb"))?)?)
 }
 
 /// The end of each file of the log: there is the structure of records and seals.
