@@ -19,11 +19,16 @@ fn the_example_of_time_series_runs_as_it_is_written() {
     run_example("time-series.md");
 }
 
-/// Runs the first `console` block of a page in `docs/applications`. A line of output that ends in `...` gives only its beginning.
+#[test]
+fn the_examples_of_search_run_as_they_are_written() {
+    run_example("search.md");
+}
+
+/// Runs the `console` blocks of a page in `docs/applications`. A line of output that ends in `...` gives only its beginning.
 fn run_example(page: &str) {
     let guide = std::fs::read_to_string(repository().join("docs/applications").join(page)).unwrap();
-    let session = guide.split("```").find_map(|block| block.strip_prefix("console")).expect("it has an example");
-    let steps: Vec<&str> = session.split("\n$ simurgh cli ").skip(1).collect();
+    let sessions = guide.split("```").filter_map(|block| block.strip_prefix("console"));
+    let steps: Vec<&str> = sessions.flat_map(|session| session.split("\n$ simurgh cli ").skip(1)).collect();
     assert!(steps.len() >= 5, "only {} commands were found", steps.len());
     let (server, binary) = (start(&[]), Program::Ours.path().unwrap());
     for step in steps {
