@@ -21,18 +21,15 @@ const FRAME_BYTES: usize = 32;
 fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
     let (mut input, mut dictionary) = (PieceReader(input), Dictionary::default());
     for _ in 0..input.unsigned()? {
-        let text = without_zero(&input.string()?)?.to_vec();
+        let text = input.string()?.strip_suffix(&[0]).ok_or(LoadError::Invalid)?.to_vec();
         let score = input.double()? as f32;
         let score = if score.is_nan() { f32::NEG_INFINITY } else { score };
         let payload = input.string()?;
-        dictionary.put(Entry::new(&text, score, without_zero(&payload)?).ok_or(LoadError::Invalid)?);
+        // Redis means to end a payload with a zero too, but writes whatever byte follows it in memory.
+        let (_, payload) = payload.split_last().ok_or(LoadError::Invalid)?;
+        dictionary.put(Entry::new(&text, score, payload).ok_or(LoadError::Invalid)?);
     }
     Ok(Box::new(dictionary))
-}
-
-/// Redis means to end each string with a zero, but behind a payload it writes whatever is in memory.
-fn without_zero(string: &[u8]) -> Result<&[u8], LoadError> {
-    string.split_last().map(|(_, text)| text).ok_or(LoadError::Invalid)
 }
 
 /// A dictionary that is being written.
