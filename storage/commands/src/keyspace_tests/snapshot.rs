@@ -158,6 +158,7 @@ impl RunningSnapshot {
             log_position: Some(1),
             is_replicated: false,
             is_for_valkey: false,
+            catalog: &[],
             libraries: &[],
             hints: &hints,
         };
