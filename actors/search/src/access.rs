@@ -4,7 +4,8 @@ use simurgh_node::client::Client;
 use simurgh_protocol::acl::AclUser;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::{Args, CommandError};
-use simurgh_search::Definition;
+use simurgh_search::{Change, Definition, SearchError};
+use simurgh_storage::feed::INDEXED_DATABASE;
 use std::sync::Arc;
 
 const DENIED: &str = "NOPERM User does not have the required permissions to query the index";
@@ -31,12 +32,26 @@ impl Access {
         [self.command.spec().name.as_bytes()].into_iter().chain(args.from(1))
     }
 
-    pub fn allows(&self, definition: &Definition, deletes: bool) -> bool {
-        self.user.as_ref().is_none_or(|user| user.allows_index(self.command, definition.prefixes(), deletes))
+    fn allows(&self, database: usize, prefixes: &[Vec<u8>], deletes: bool) -> bool {
+        self.user.as_ref().is_none_or(|user| user.allows_prefixes(self.command, database, prefixes, deletes))
     }
 
     pub fn check(&self, definition: &Definition, deletes: bool) -> Result<(), Failure> {
-        if self.allows(definition, deletes) { Ok(()) } else { Err(Failure::Denied(definition.name().into())) }
+        let is_allowed = self.allows(INDEXED_DATABASE, definition.prefixes(), deletes);
+        if is_allowed { Ok(()) } else { Err(Failure::Denied(definition.name().into())) }
+    }
+
+    /// Checks the index that a change of the catalog is about, and the one whose name or alias it takes.
+    pub fn check_change(&self, change: &Change) -> Result<(), Failure> {
+        let deletes = change.deletes_documents || change.deletes_documents_later;
+        change.index.iter().try_for_each(|definition| self.check(definition, deletes))?;
+        change.displaced.iter().try_for_each(|definition| self.check(definition, false))
+    }
+
+    /// For the commands that nodes send each other. They act for any user, so their own user must have all keys.
+    pub fn check_peer(client: &Client, args: &Args<'_>, database: usize, deletes: bool) -> Result<(), CommandError> {
+        let is_allowed = Self::of(client, args).allows(database, &[Vec::new()], deletes);
+        if is_allowed { Ok(()) } else { Err(Failure::Denied(b"*"[..].into()).report(client)) }
     }
 }
 
@@ -46,6 +61,8 @@ pub(crate) enum Failure {
     Error(CommandError),
     /// The user may not use the index with this name.
     Denied(Box<[u8]>),
+    /// The query may succeed with more memory.
+    OutOfMemory,
 }
 
 impl Failure {
@@ -53,6 +70,7 @@ impl Failure {
     pub fn report(self, client: &Client) -> CommandError {
         match self {
             Self::Error(error) => error,
+            Self::OutOfMemory => CommandError::Owned(SearchError::OutOfMemory.to_string()),
             Self::Denied(index) => {
                 client.node.stats.acl_access_denied_key.add(1);
                 client.record_refusal("key", &index, client.user_name());
@@ -68,9 +86,12 @@ impl From<CommandError> for Failure {
     }
 }
 
-impl From<simurgh_search::SearchError> for Failure {
-    fn from(error: simurgh_search::SearchError) -> Self {
-        Self::Error(CommandError::Owned(error.to_string()))
+impl From<SearchError> for Failure {
+    fn from(error: SearchError) -> Self {
+        match error {
+            SearchError::OutOfMemory => Self::OutOfMemory,
+            SearchError::Interrupted | SearchError::Refused(_) => Self::Error(CommandError::Owned(error.to_string())),
+        }
     }
 }
 

@@ -6,6 +6,7 @@
 use crate::access::Failure;
 use crate::documents::visit_keys;
 use crate::keeper::{Kept, OldDocuments};
+use crate::quota::Quota;
 use crate::slices::Pace;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
@@ -22,8 +23,9 @@ use simurgh_store::shards::{HeldShards, hold_all};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The hits that one round copies.
-const BATCH_KEYS: usize = 256;
+/// One round copies at most so many hits, and about so many bytes.
+pub(crate) const BATCH_KEYS: usize = 256;
+pub(crate) const BATCH_BYTES: usize = 1 << 20;
 /// A query ends after so many attempts. A keeper fails only for a cold key or a huge hash that keeps changing.
 const ATTEMPTS_MAX: usize = 32;
 
@@ -69,32 +71,45 @@ pub(crate) struct Attempt<'a> {
     /// The time by which expiry is judged.
     pub now_ms: i64,
     keeper: Option<Arc<OldDocuments>>,
+    /// The memory that it may take.
+    pub bytes_max: usize,
 }
 
 /// Makes attempts until one ends the query. `stake` runs before each takes its version, and its result goes to `run`.
 pub(crate) fn persevere<Stake, R>(
     node: &Arc<Node>,
     pace: &Pace,
-    kept_bytes_max: usize,
+    bytes_max: usize,
     stake: impl Fn() -> Stake,
     mut run: impl FnMut(&mut Attempt<'_>, Stake) -> Result<R, Setback>,
 ) -> (Result<R, Failure>, u64) {
-    let (mut keeper, mut position) = (None, 0);
+    let (mut quota, mut keeps_for, mut position) = (Quota::new(bytes_max), None::<Member>, 0);
     for _ in 0..ATTEMPTS_MAX {
         let staked = stake();
-        let Some(mut attempt) = Attempt::begin(node, pace, keeper.take()) else { return (Err(timed_out()), position) };
+        let keeper = keeps_for.clone().map(|member| Arc::new(OldDocuments::new(member, quota.bytes())));
+        let Some(mut attempt) = Attempt::begin(node, pace, keeper, quota.bytes()) else {
+            return (Err(timed_out()), position);
+        };
         position = attempt.position;
-        match run(&mut attempt, staked) {
+        let outcome = run(&mut attempt, staked);
+        drop(attempt);
+        let needs_more = match outcome {
             Ok(result) => return (Ok(result), position),
+            Err(Setback::Failed(Failure::OutOfMemory)) if quota.can_grow() => true,
             Err(Setback::Failed(failure)) => return (Err(failure), position),
-            Err(Setback::Outdated) => {}
-            Err(Setback::Changed(member)) => keeper = Some(Arc::new(OldDocuments::new(member, kept_bytes_max))),
+            Err(Setback::Outdated) => false,
+            // If there was a keeper, it may have been full.
+            Err(Setback::Changed(member)) => keeps_for.replace(member).is_some() && quota.can_grow(),
             Err(Setback::Unbuilt(member)) => {
-                drop(attempt);
+                quota = Quota::new(bytes_max);
                 if pace.wait(async move { member.life.walked().await }).is_none() {
                     return (Err(NOT_BUILT.into()), position);
                 }
+                false
             }
+        };
+        if needs_more && let Err(failure) = quota.grow(node, pace) {
+            return (Err(failure), position);
         }
     }
     (Err(UNSTEADY.into()), position)
@@ -109,7 +124,7 @@ async fn keep_version(store: &Store, keeper: Arc<dyn Keeper>) -> (VersionOffer, 
 
 impl<'a> Attempt<'a> {
     /// Returns `None` if the query is over before the indexes have caught up.
-    fn begin(node: &'a Arc<Node>, pace: &'a Pace, keeper: Option<Arc<OldDocuments>>) -> Option<Self> {
+    fn begin(node: &'a Arc<Node>, pace: &'a Pace, keeper: Option<Arc<OldDocuments>>, bytes_max: usize) -> Option<Self> {
         let (offer, now_ms) = match keeper.clone() {
             Some(keeper) => {
                 let store = node.store.clone();
@@ -125,7 +140,7 @@ impl<'a> Attempt<'a> {
             VersionOffer::Later(coming) => pace.wait(coming)?.ok()?,
         };
         let (ticket, position, now_ms) = (version.ticket, version.position, now_ms.max(version.at_ms));
-        Some(Self { node, pace, version: Some(version), ticket, position, now_ms, keeper })
+        Some(Self { node, pace, version: Some(version), ticket, position, now_ms, keeper, bytes_max })
     }
 
     /// The version, until an index of it is opened.
@@ -180,13 +195,19 @@ impl<'a> Attempt<'a> {
 
     /// Gives `hits` the contents that they want.
     fn load(&self, member: &Member, hits: &mut Hits, is_partial: bool, budget: &mut Budget<'_>) -> Result<(), Setback> {
-        while let Some((names, fields)) = next_batch(hits) {
+        let mut count = BATCH_KEYS;
+        while let Some((names, fields)) = next_batch(hits, count) {
             let copier = Copier { member: member.clone(), ticket: self.ticket, keeper: self.keeper.clone(), fields };
             let node = self.node.clone();
             let copying = async move { copier.copy(&node, &names).await };
-            // An answer that may be partial loads the hits that it has, however late it is.
-            let copied = if is_partial { self.pace.complete(copying) } else { self.pace.wait(copying) };
-            hits.supply(&copied.ok_or_else(timed_out)??, budget)?;
+            let copied = if is_partial { self.pace.wait_late(copying) } else { self.pace.wait(copying) };
+            match copied.ok_or_else(timed_out)?? {
+                Copied::All { contents, bytes } => {
+                    hits.supply(&contents, budget)?;
+                    count = if bytes < BATCH_BYTES / 4 { (count * 2).min(BATCH_KEYS) } else { count };
+                }
+                Copied::TooLarge { fitting } => count = (fitting / 2).max(1),
+            }
             self.pace.give_way();
         }
         Ok(())
@@ -194,8 +215,9 @@ impl<'a> Attempt<'a> {
 }
 
 /// The next keys that `hits` want, and their fields.
-pub(crate) fn next_batch(hits: &Hits) -> Option<(Vec<Box<[u8]>>, WantedFields)> {
-    let names: Vec<Box<[u8]>> = hits.wanted(Knob::DocumentBatch.or(BATCH_KEYS)).into_iter().map(Box::from).collect();
+pub(crate) fn next_batch(hits: &Hits, count: usize) -> Option<(Vec<Box<[u8]>>, WantedFields)> {
+    let names: Vec<Box<[u8]>> =
+        hits.wanted(Knob::DocumentBatch.or(BATCH_KEYS).min(count)).into_iter().map(Box::from).collect();
     let named = |fields: Vec<Vec<u8>>| WantedFields::named(fields.iter().map(Vec::as_slice));
     (!names.is_empty()).then(|| (names, hits.wanted_fields().map_or(WantedFields::All, named)))
 }
@@ -208,14 +230,28 @@ struct Copier {
     fields: WantedFields,
 }
 
+enum Copied {
+    All {
+        contents: Vec<Option<Content>>,
+        bytes: usize,
+    },
+    /// So many keys have filled a round. They were read in the order of their shards, so they are of no use.
+    TooLarge {
+        fitting: usize,
+    },
+}
+
 impl Copier {
-    async fn copy(&self, node: &Arc<Node>, names: &[Box<[u8]>]) -> Result<Vec<Option<Content>>, Setback> {
+    async fn copy(&self, node: &Arc<Node>, names: &[Box<[u8]>]) -> Result<Copied, Setback> {
         let store = &node.store;
         let keys: Vec<Key<'_>> = names.iter().map(|name| store.layout.hasher.key(name)).collect();
-        let mut contents = vec![None; keys.len()];
+        let (mut contents, mut fitting, mut bytes) = (vec![None; keys.len()], 0, 0);
         let mut copy_some = |shard: &mut Shard, places: &[usize]| {
             for &place in places {
-                contents[place] = self.copy_one(shard, &keys[place])?;
+                if bytes <= BATCH_BYTES {
+                    contents[place] = self.copy_one(shard, &keys[place])?;
+                    (fitting, bytes) = (fitting + 1, bytes + contents[place].as_ref().map_or(0, Content::bytes));
+                }
             }
             Ok::<(), Setback>(())
         };
@@ -223,7 +259,7 @@ impl Copier {
         if store.engine.is_some() {
             simurgh_node::execution::eviction::make_room(node, &node.configuration.current());
         }
-        Ok(contents)
+        Ok(if fitting == keys.len() { Copied::All { contents, bytes } } else { Copied::TooLarge { fitting } })
     }
 
     fn copy_one(&self, shard: &mut Shard, key: &Key<'_>) -> Result<Option<Content>, Setback> {

@@ -29,6 +29,8 @@ const REST: Duration = Duration::from_secs(1);
 /// A build that takes longer is logged.
 const LOGGED_NS: u64 = 1_000_000_000;
 
+type KeyNames = Vec<Box<[u8]>>;
+
 /// A walk over all keys for some indexes.
 struct Walk {
     members: Arc<[Member]>,
@@ -52,7 +54,7 @@ impl Walk {
     }
 
     /// The wanted keys among the next ones of `shard`, and the place behind them.
-    fn list(&mut self, shard: &Shard) -> Result<(Vec<Box<[u8]>>, ScanPlace), LoadError> {
+    fn list(&mut self, shard: &Shard) -> Result<(KeyNames, ScanPlace), LoadError> {
         let (database, limit) = (shard.database(INDEXED_DATABASE), Knob::DocumentBatch.or(STEP_KEYS));
         let (mut keys, mut place, mut seen, end) = (Vec::new(), self.place, 0, database.slots().end);
         while place.slot < end && seen < limit {

@@ -50,11 +50,9 @@ fn change_here(
 ) -> Result<(), Failure> {
     catch_up_indexes(client, shards);
     let change = client.node.store.indexes.roster().catalog.apply(&words.to_vec())?;
-    if let Some(definition) = &change.index {
-        access.check(definition, change.deletes_documents)?;
-        if change.deletes_documents {
-            delete_documents(client, definition.name(), None, shards)?;
-        }
+    access.check_change(&change)?;
+    if let Some(definition) = change.index.as_ref().filter(|_| change.deletes_documents) {
+        delete_documents(client, definition.name(), None, shards)?;
     }
     if let Some(logged) = &change.logged {
         put_in_force(client, change.catalog.clone(), &logged.iter().map(Vec::as_slice).collect::<Vec<_>>(), shards);

@@ -34,10 +34,12 @@ pub(crate) async fn run(node: Arc<Node>) {
     }
 }
 
-/// Only a primary ends an index. A replica does not see the uses of its primary, so its clock stands still.
+/// Only a primary that sees the uses of an index ends it. On other nodes its clock stands still.
 fn is_due(node: &Node, member: &Member) -> bool {
     let Some(seconds) = member.definition.temporary_seconds() else { return false };
-    if node.store.replication.is_replica() {
+    let is_cluster = node.store.layout.hasher.is_for_cluster();
+    if node.store.replication.is_replica() || (is_cluster && !cluster::catalog::sees_all_uses(node, &member.definition))
+    {
         member.life.renew();
     }
     let (store, life) = (&node.store, &member.life);

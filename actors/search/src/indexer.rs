@@ -44,7 +44,11 @@ impl Actor for Indexer {
         node: &mut Arc<Node>,
     ) -> Result<(), ActorProcessingErr> {
         let (indexes, memory) = (&node.store.indexes, &node.store.memory);
+        let follow_limit =
+            || indexes.backlog.set_memory_max(node.configuration.current().config.max_memory_bytes as usize);
+        follow_limit();
         while indexes.step(memory) {
+            follow_limit();
             core::rest_after(STEP).await;
             while indexes.is_wanted() {
                 time::sleep(LOOK).await;

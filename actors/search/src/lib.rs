@@ -8,7 +8,7 @@
 //! | `definitions`, `query`, `cursor`, `audit` | the handlers |
 //! | `cluster` | the same for several groups |
 //! | `attempt`, `keeper`, `documents` | a query at one version, and the copies of its hits |
-//! | `slices` | the turns that long queries take |
+//! | `slices`, `quota` | the turns that long queries take, and the memory that they share |
 //! | `in_hold` | an index inside a transaction or script |
 //! | `access`, `settings`, `words` | users, directives and requests |
 
@@ -26,6 +26,7 @@ mod in_hold;
 mod indexer;
 mod keeper;
 mod query;
+mod quota;
 mod settings;
 mod slices;
 mod words;

@@ -7,7 +7,7 @@
 //! | a transaction or script | in one piece, with all shards held, so it sees its own changes |
 
 use crate::access::{Access, Failure};
-use crate::attempt::{Opened, next_batch, persevere, read_hit};
+use crate::attempt::{BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere, read_hit};
 use crate::slices::{self, Pace};
 use crate::words::OwnedWords;
 use crate::{cluster, in_hold, settings};
@@ -17,13 +17,15 @@ use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::execution::commit::catch_up_indexes;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_search::{Answer, Budget, Catalog, Part, Request, Scope, Settings};
+use simurgh_search::{Answer, Budget, Catalog, Content, Part, Request, Scope, Settings};
 use simurgh_storage::Shards;
-use simurgh_store::indexes::{CURSORS_PER_INDEX, OpenCursor};
+use simurgh_store::indexes::{CURSORS_PER_INDEX, OpenCursor, Roster};
 use std::sync::Arc;
 
 const ROLE_CHANGED: CommandError = CommandError::Text("TRYAGAIN This node has changed its role while the query ran");
 const TOO_MANY_CURSORS: CommandError = CommandError::Text("INDEX_CURSOR_LIMIT of 128 has been reached for an index");
+const CURSORS_TOO_LARGE: CommandError =
+    CommandError::Text("OOM The open cursors would take more memory than a query may. Read or delete some of them");
 
 /// A request with all that it needs once its handler has returned.
 pub(crate) struct Query {
@@ -41,17 +43,31 @@ pub(crate) type Found = Result<(Request, Answer), Failure>;
 
 impl Query {
     /// Reads the request by this catalog, and checks the user.
-    pub fn parse(&self, catalog: &Catalog) -> Result<Request, Failure> {
-        let request = Request::parse(&self.words.to_vec(), catalog, &self.settings)?.with_seed(self.seed);
-        if let Some((access, definition)) = self.access.as_ref().zip(request.definition()) {
+    pub fn parse(&self, catalog: &Catalog, query_bytes_max: usize) -> Result<Request, Failure> {
+        let words = self.words.to_vec();
+        let parsed = Request::parse(&words, catalog, &Settings { query_bytes_max, ..self.settings.clone() });
+        // An error may name the fields of the index, so it needs the same right as an answer.
+        let named = || words.get(1).and_then(|name| catalog.resolve(name));
+        let definition = parsed.as_ref().map_or_else(|_| named(), Request::definition);
+        if let Some((access, definition)) = self.access.as_ref().zip(definition) {
             access.check(definition, false)?;
         }
-        Ok(request)
+        Ok(parsed?.with_seed(self.seed))
+    }
+
+    /// Equal on two nodes that read the request alike. Other indexes may differ, for example while a primary is paused.
+    pub fn fingerprint(&self, roster: &Roster) -> u64 {
+        let words = self.words.to_vec();
+        let reads_dictionaries = words[0].eq_ignore_ascii_case(b"ft.spellcheck");
+        match words.get(1).and_then(|name| roster.resolve(name)) {
+            Some(place) if !reads_dictionaries => roster.fingerprint_at(place),
+            Some(_) | None => roster.fingerprint(),
+        }
     }
 
     /// The same within a query's fiber, whose limit of time the request sets.
-    pub fn begin(&self, catalog: &Catalog, pace: &Pace) -> Result<Request, Failure> {
-        self.parse(catalog).inspect(|request| pace.set_limit_ms(request.timeout_ms().unwrap_or(0)))
+    pub fn begin(&self, catalog: &Catalog, pace: &Pace, bytes_max: usize) -> Result<Request, Failure> {
+        self.parse(catalog, bytes_max).inspect(|request| pace.set_limit_ms(request.timeout_ms().unwrap_or(0)))
     }
 
     /// Answers from this node's keys. Returns the position that the reply waits for.
@@ -63,7 +79,7 @@ impl Query {
             self.settings.query_bytes_max,
             || (),
             |attempt, ()| {
-                let request = self.begin(&attempt.version().roster.catalog, pace)?;
+                let request = self.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
                 let answer = pace.with_budget(&request, |budget| {
                     let scope = Scope::whole(attempt.now_ms);
                     let part = request.reads_index().then(|| {
@@ -83,7 +99,7 @@ impl Query {
         catch_up_indexes(client, shards);
         let (store, pace) = (&self.node.store, Pace::unsliced(self.client.clone()));
         let roster = store.indexes.roster();
-        let request = self.begin(&roster.catalog, &pace)?;
+        let request = self.begin(&roster.catalog, &pace, self.settings.query_bytes_max)?;
         let place = request.definition().filter(|_| request.reads_index()).and_then(|it| roster.resolve(it.name()));
         let answer = pace.with_budget(&request, |budget| {
             let Some(member) = place.map(|place| roster.members[place].clone()) else {
@@ -107,10 +123,17 @@ impl Query {
         budget: &mut Budget<'_>,
     ) -> Result<Part, Failure> {
         let (store, mut hits) = (&self.node.store, request.find(&opened.index, scope, None, budget)?);
-        while let Some((names, fields)) = next_batch(&hits) {
-            let keys = names.iter().map(|name| store.layout.hasher.key(name));
-            let contents = keys.map(|key| read_hit(shards.shard(store.layout.shard_of(&key)), &key, &fields));
-            hits.supply(&contents.collect::<Result<Vec<_>, _>>()?, budget)?;
+        while let Some((names, fields)) = next_batch(&hits, BATCH_KEYS) {
+            let (mut contents, mut bytes) = (Vec::new(), 0);
+            for key in names.iter().map(|name| store.layout.hasher.key(name)) {
+                let content = read_hit(shards.shard(store.layout.shard_of(&key)), &key, &fields)?;
+                bytes += content.as_ref().map_or(0, Content::bytes);
+                contents.push(content);
+                if bytes > BATCH_BYTES {
+                    break;
+                }
+            }
+            hits.supply(&contents, budget)?;
         }
         let mut part = hits.into_part(budget)?;
         part.set_activity(opened.activity(store));
@@ -174,7 +197,15 @@ fn reply(client: &mut Client, found: Found, position: u64) -> Result<(), Command
     if cursors.lock().count_of(definition.name()) + request.cursors() > CURSORS_PER_INDEX {
         return Err(TOO_MANY_CURSORS);
     }
-    for (id, rows) in answer.write(&mut client.reply, &mut || cursors.lock().new_id()) {
+    let (start, bytes_max) = (client.reply.len(), settings::in_force(client.live()).query_bytes_max);
+    let opened = answer.write(&mut client.reply, &mut || cursors.lock().new_id());
+    let bytes: usize = opened.iter().map(|(_, rows)| rows.bytes()).sum();
+    if bytes > 0 && cursors.lock().bytes() + bytes > bytes_max {
+        client.reply.truncate(start);
+        client.node.store.free_later(opened);
+        return Err(CURSORS_TOO_LARGE);
+    }
+    for (id, rows) in opened {
         cursors.lock().insert(id, OpenCursor { rows, definition: definition.clone(), position });
     }
     Ok(())

@@ -20,6 +20,8 @@ const QUESTIONS_PER_SLICE: usize = 6;
 const SLICE: Duration = Duration::from_micros(500);
 /// How often a waiting query checks whether its client is gone.
 const LOOK: Duration = Duration::from_millis(50);
+/// With `search-on-timeout return`, a query has this long after its limit to make an answer of the hits so far.
+const LATE_NS: u64 = 1_000_000_000;
 
 /// What the fiber and its task tell each other.
 #[derive(Default)]
@@ -62,8 +64,12 @@ impl Pace {
     }
 
     /// Whether the time is up, or nobody waits for the answer.
-    fn is_over(&self) -> bool {
-        self.is_abandoned() || self.client.close_asap.load(Relaxed) || time::monotonic_ns() >= self.deadline_ns.get()
+    fn is_over(&self, deadline_ns: u64) -> bool {
+        self.is_abandoned() || self.client.close_asap.load(Relaxed) || time::monotonic_ns() >= deadline_ns
+    }
+
+    fn late_deadline_ns(&self) -> u64 {
+        self.deadline_ns.get().saturating_add(LATE_NS)
     }
 
     /// Lets the core serve others if the slice is used up.
@@ -80,23 +86,33 @@ impl Pace {
     /// The answer to a budget's question.
     fn may_go_on(&self) -> bool {
         self.give_way();
-        !self.is_over()
+        !self.is_over(self.deadline_ns.get())
     }
 
     /// Runs the phases of `request` within one budget.
     pub fn with_budget<R>(&self, request: &Request, run: impl FnOnce(&mut Budget<'_>) -> R) -> R {
         let (mut may_go_on, clock) = (|| self.may_go_on(), || self.elapsed_ns());
-        run(&mut Budget::new(&mut may_go_on).with_clock(&clock).allowing_partial(request.allows_partial_answer()))
-    }
-
-    /// Awaits `work` with no limit of time. Returns `None` if the query is abandoned.
-    pub fn complete<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> Option<T> {
-        self.signals.as_ref().filter(|_| !self.is_abandoned()).and_then(|_| fiber::wait_for(work))
+        let must_end = || self.is_over(self.late_deadline_ns());
+        let budget = Budget::new(&mut may_go_on).with_clock(&clock).with_last_limit(&must_end);
+        run(&mut budget.allowing_partial(request.allows_partial_answer()))
     }
 
     /// Awaits `work`. Returns `None` if the query is over first.
     pub fn wait<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> Option<T> {
-        let (client, deadline_ns) = (self.client.clone(), self.deadline_ns.get());
+        self.wait_until(self.deadline_ns.get(), work)
+    }
+
+    /// The same for the work on a partial answer.
+    pub fn wait_late<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> Option<T> {
+        self.wait_until(self.late_deadline_ns(), work)
+    }
+
+    fn wait_until<T: Send + 'static>(
+        &self,
+        deadline_ns: u64,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let client = self.client.clone();
         let limited = async move {
             let mut work = std::pin::pin!(work);
             loop {
@@ -108,7 +124,7 @@ impl Pace {
                 }
             }
         };
-        self.complete(limited).flatten()
+        self.signals.as_ref().filter(|_| !self.is_abandoned()).and_then(|_| fiber::wait_for(limited)).flatten()
     }
 }
 

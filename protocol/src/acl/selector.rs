@@ -138,13 +138,13 @@ impl AclSelector {
         keys.iter().any(|(granted, pattern)| granted.contains(KeyRights::READ) && pattern.covers(prefix))
     }
 
-    /// Whether `command` may use every key of database 0 that begins with one of `prefixes`.
-    pub fn allows_index(&self, command: Command, prefixes: &[Vec<u8>], needed: KeyRights) -> bool {
+    /// Whether `command` may use every key of `database` that begins with one of `prefixes`.
+    pub fn allows_prefixes(&self, command: Command, database: usize, prefixes: &[Vec<u8>], needed: KeyRights) -> bool {
         let covers = |keys: &Vec<(KeyRights, NamePattern)>, prefix: &[u8]| {
             keys.iter().any(|(granted, pattern)| granted.contains(needed) && pattern.covers(prefix))
         };
         self.commands.allows(command, None)
-            && self.databases.as_ref().is_none_or(|databases| databases.contains(&0))
+            && self.databases.as_ref().is_none_or(|databases| databases.contains(&database))
             && self.keys.as_ref().is_none_or(|keys| prefixes.iter().all(|prefix| covers(keys, prefix)))
     }
 

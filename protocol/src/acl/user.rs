@@ -206,10 +206,10 @@ impl AclUser {
         self.selectors().any(|selector| selector.allows_prefix(prefix))
     }
 
-    /// Whether `command` may read all keys of an index with these prefixes, and also delete them if `deletes`.
-    pub fn allows_index(&self, command: Command, prefixes: &[Vec<u8>], deletes: bool) -> bool {
+    /// Whether `command` may read all keys of `database` with these prefixes, and also delete them if `deletes`.
+    pub fn allows_prefixes(&self, command: Command, database: usize, prefixes: &[Vec<u8>], deletes: bool) -> bool {
         let needed = if deletes { KeyRights::all() } else { KeyRights::READ };
-        self.selectors().any(|selector| selector.allows_index(command, prefixes, needed))
+        self.selectors().any(|selector| selector.allows_prefixes(command, database, prefixes, needed))
     }
 
     /// Whether a command without keys, such as TS.MGET, may show a key that it has found.

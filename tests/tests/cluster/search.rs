@@ -2,6 +2,7 @@
 
 use crate::local::{LocalCluster, Stopped};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, start, wait_for_reply};
+use std::time::{Duration, Instant};
 
 const CREATE: &str = "FT.CREATE i SCHEMA text TEXT n NUMERIC";
 const QUERIES: [&str; 4] = [
@@ -70,6 +71,7 @@ fn a_silent_group_fails_a_query_unless_some_shards_will_do() {
     let stopped = Stopped::new(&cluster, 3);
     assert_has(&ask(&mut client, "FT.SEARCH i *"), "CLUSTERDOWN");
     assert_eq!(ask(&mut client, "FT.SEARCH i * NOCONTENT SOMESHARDS"), "2 b {b}1");
+    assert_has(&ask(&mut client, "FT.DROPINDEX i DD"), "CLUSTERDOWN");
     drop(stopped);
     wait_for_reply(&mut client, "FT.SEARCH i * LIMIT 0 0", "3");
 
@@ -78,4 +80,48 @@ fn a_silent_group_fails_a_query_unless_some_shards_will_do() {
         wait_for_reply(&mut cluster.client(node), "FLUSHALL", "OK");
     }
     wait_for_reply(&mut client, CREATE, "OK");
+}
+
+#[test]
+fn the_commands_between_nodes_need_a_user_with_all_keys() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    cluster.ask(1, CREATE);
+    cluster.ask(1, "HSET b n 1");
+    cluster.ask(1, "ACL SETUSER narrow on nopass +@all ~public:*");
+    let mut client = cluster.client(1);
+    ask_ok(&mut client, "AUTH narrow any");
+    // All slots, as their owner has them. For series, the number of the database follows.
+    let share = &b"\x01\x02\x00\xfb\x00\x40\x00"[..];
+    let of_series = [share, b"\x00"].concat();
+    let requests: [&[&[u8]]; 3] = [
+        &[b"FT._DROPDOCS", share, b"i"],
+        &[b"FT._PART", share, b"ft.search", b"i", b"*"],
+        &[b"TS._PART", &of_series, b"ts.mget", b"FILTER", b"a=b"],
+    ];
+    requests.into_iter().for_each(|request| assert_has(&ask(&mut client, request), "NOPERM"));
+    assert_eq!(cluster.ask(1, "DBSIZE"), "1");
+}
+
+#[test]
+fn a_temporary_index_lasts_while_only_its_own_group_is_asked() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    cluster.ask(2, "HSET {a}1 n 1");
+    cluster.ask(2, "FT.CREATE brief TEMPORARY 3 PREFIX 1 {a} SCHEMA n NUMERIC");
+    let (mut client, began) = (cluster.client(2), Instant::now());
+    while began.elapsed() < Duration::from_secs(5) {
+        assert_eq!(ask(&mut client, "FT.SEARCH brief * NOCONTENT"), "1 {a}1");
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    wait_for_reply(&mut client, "DBSIZE", "0");
+}
+
+#[test]
+fn a_paused_primary_answers_for_the_indexes_that_have_not_changed() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    cluster.ask(1, CREATE);
+    cluster.ask(2, "HSET a n 1");
+    cluster.ask(2, "CLIENT PAUSE 60000 WRITE");
+    cluster.ask(1, "FT.DICTADD words one");
+    assert_eq!(cluster.ask(1, "FT.SEARCH i * NOCONTENT"), "1 a");
+    cluster.ask(2, "CLIENT UNPAUSE");
 }

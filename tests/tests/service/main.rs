@@ -29,6 +29,7 @@ mod passwords;
 mod process;
 mod script_limits;
 mod search;
+mod search_memory;
 mod site;
 mod stalls;
 mod statistics;

@@ -119,7 +119,7 @@ fn a_query_that_waits_for_a_busy_shard_ends_at_its_limit() {
     let mut busy = connect(&server);
     ask_ok(&mut client, "CONFIG SET busy-reply-threshold 600000");
     ask_ok(&mut client, "FT.SEARCH i *");
-    send(&mut busy, &["EVAL", "redis.call('EXISTS', KEYS[1]) while true do end", "1", "d:1"]);
+    send(&mut busy, ["EVAL", "redis.call('EXISTS', KEYS[1]) while true do end", "1", "d:1"]);
     wait_for_reply(&mut client, "FT.SEARCH i * TIMEOUT 20", "Timeout limit was reached");
     assert_eq!(ask(&mut client, "FT.SEARCH i * NOCONTENT"), "1 d:1");
     server.kill();
@@ -137,9 +137,19 @@ fn a_user_needs_all_prefixes_of_an_index_also_behind_an_alias_or_a_cursor() {
     let cursor = first.rsplit(' ').next().unwrap();
     assert_has(&ask(&mut reader, "FT.DROPINDEX i DD"), "NOPERM");
     assert_has(&ask(&mut reader, "FT.CREATE all SCHEMA t TAG"), "NOPERM");
+    assert_has(&ask(&mut reader, "FT.CREATE brief TEMPORARY 1 PREFIX 1 d: SCHEMA t TAG"), "NOPERM");
 
     ask_ok(&mut admin, "ACL SETUSER reader resetkeys ~d:1*");
-    for request in ["FT.SEARCH other *", "FT.INFO i", "FT.DROPINDEX i", &format!("FT.CURSOR READ i {cursor}")] {
+    ask_ok(&mut reader, "FT.CREATE own PREFIX 1 d:1 SCHEMA t TAG");
+    for request in [
+        "FT.SEARCH other *",
+        "FT.SEARCH i @n:{wrong}(",
+        "FT.INFO i",
+        "FT.ALIASUPDATE other own",
+        "FT.CREATE other PREFIX 1 d:1 SCHEMA t TAG",
+        &format!("FT.CURSOR READ i {cursor}"),
+        "FT.DROPINDEX i",
+    ] {
         assert_has(&ask(&mut reader, request), "NOPERM");
     }
     assert_has(&ask(&mut admin, "ACL LOG 1"), "object i");
@@ -161,4 +171,15 @@ fn a_temporary_index_ends_with_its_documents_and_an_idle_cursor_ends_too() {
         &ask(&mut client, &format!("FT.CURSOR READ i {}", first.rsplit(' ').next().unwrap())),
         "Cursor not found",
     );
+}
+
+#[test]
+fn a_path_that_takes_too_much_work_is_a_failure_of_indexing() {
+    let (_server, mut client) = with_index();
+    ask_ok(&mut client, "FT.CREATE deep ON JSON SCHEMA $..*..*..*..*..z AS z TAG");
+    let document = format!(r#"{}{{"z":"a"}}{}"#, r#"{"a":"#.repeat(100), "}".repeat(100));
+    ask_ok(&mut client, &["JSON.SET", "j", "$", &document]);
+    let info = ask(&mut client, "FT.INFO deep");
+    assert_has(&info, "hash_indexing_failures 1");
+    assert_has(&info, "takes too much work");
 }

@@ -17,7 +17,7 @@ use crate::node::Node;
 use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
 use simurgh_kernel::time;
-use simurgh_protocol::command::Origin;
+use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::{Effects, Shard, Shards};
 use simurgh_store::configuration::Live;
@@ -265,6 +265,17 @@ pub fn catch_up_indexes(client: &mut Client, shards: &mut dyn Shards) {
     client.hold.index_wait = flush.or(client.hold.index_wait);
     if indexes.is_fed() {
         indexes.catch_up(shards);
+    }
+}
+
+/// A transaction has queued `command`. If that reads an index, the client waits for the indexer now, while it holds no shard.
+#[inline(never)]
+pub(super) fn await_indexes_before_exec(client: &mut Client, command: Command) {
+    if command.spec().categories.contains(Categories::SEARCH)
+        && !client.rules.is_relayed
+        && client.pending.wait.is_none()
+    {
+        client.pending.wait = client.node.store.indexes.wait_before_hold().map(Wait::Indexes);
     }
 }
 

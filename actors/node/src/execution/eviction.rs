@@ -297,7 +297,7 @@ impl<'a> Pass<'a> {
         let max = self.live.config.max_memory_bytes as usize;
         let ahead = ((max >> 20) * AHEAD_BYTES_PER_MEBIBYTE).min(AHEAD_BYTES_MAX);
         let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max)).max(ahead);
-        node.change_in_background(self.live, held, index, |shard, effects| {
+        let has_evicted = node.change_in_background(self.live, held, index, |shard, effects| {
             let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
             while (keys == 0 || freed < wanted)
                 && let Some(bytes) = self.terms.evict_one(shard, &mut self.random, effects)
@@ -312,7 +312,11 @@ impl<'a> Pass<'a> {
                 gauge.grace.ask();
             }
             keys > 0
-        })
+        });
+        if has_evicted && node.store.indexes.is_fed() {
+            node.store.indexes.note_eviction(gauge);
+        }
+        has_evicted
     }
 }
 

@@ -7,6 +7,7 @@ use crate::client::state::ScriptAttempt;
 use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
+use crate::execution::commit::await_indexes_before_exec;
 use crate::execution::long_command::execute_in_fiber;
 use crate::execution::partners::widens_transaction;
 use crate::execution::refusal::Refusal;
@@ -78,7 +79,10 @@ impl Client {
                 admission = routed;
             }
             match admission.and_then(|command| Ok(Residence::check_fetched(self).map(|()| command)?)) {
-                Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
+                Ok(command) if self.queues(command) => {
+                    self.queue(command, &args, &next.placement);
+                    await_indexes_before_exec(self, command);
+                }
                 Ok(Command::EXEC) if self.begins_switchover() => return false,
                 Ok(command)
                     if self.node.store.layout.tier.is_some()

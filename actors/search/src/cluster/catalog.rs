@@ -1,5 +1,6 @@
 //! The catalog of a cluster. A change goes into the map, and each primary then writes the map's catalog into its own stream.
 
+use super::claim::slots_of;
 use super::deletion::delete_everywhere;
 use super::gathering::{ask_primary, join, primary_of};
 use crate::access::{Access, Failure};
@@ -11,7 +12,7 @@ use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_protocol::{Args, CommandError};
-use simurgh_search::{Catalog, Change};
+use simurgh_search::{Catalog, Change, Definition};
 use simurgh_storage::Shards;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_store::indexes::{decode_catalog, encode_catalog, fingerprint_of};
@@ -65,12 +66,16 @@ pub(crate) fn change(client: &mut Client, access: Access, words: OwnedWords) -> 
     Ok(())
 }
 
-/// Each primary sees the uses of an index, so the one with the first slot decides.
+/// Whether this node's group has the first slot of an index. Every query of the index asks that group, so it knows the last use.
+pub(crate) fn sees_all_uses(node: &Node, definition: &Definition) -> bool {
+    node.slots.routes().is_some_and(|routes| {
+        let slots = slots_of(definition).intersection(&routes.assignment.map.assigned_slots());
+        slots.first().is_some_and(|slot| routes.ownership.owns(slot))
+    })
+}
+
 pub(crate) async fn drop_temporary(node: &Arc<Node>, name: &[u8]) -> Result<(), Failure> {
-    let has_first_slot = node.slots.routes().is_some_and(|routes| {
-        routes.assignment.map.assigned_slots().first().is_some_and(|slot| routes.ownership.owns(slot))
-    });
-    if has_first_slot { agree(node, None, &[b"FT.DROPINDEX", name, b"DD"]).await.map(drop) } else { Ok(()) }
+    agree(node, None, &[b"FT.DROPINDEX", name, b"DD"]).await.map(drop)
 }
 
 /// Applies a command to the map's catalog, and waits until the primaries have the result.
@@ -89,12 +94,10 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, words: &[&[u8]]) -> Re
                 continue;
             }
         };
-        if let Some(definition) = &change.index {
-            access.map_or(Ok(()), |access| access.check(definition, change.deletes_documents))?;
-            if change.deletes_documents {
-                await_catalog(node, &seen.bytes).await;
-                delete_everywhere(node, definition.name()).await?;
-            }
+        access.map_or(Ok(()), |access| access.check_change(&change))?;
+        if let Some(definition) = change.index.as_ref().filter(|_| change.deletes_documents) {
+            await_catalog(node, &seen.bytes).await;
+            delete_everywhere(node, definition).await?;
         }
         let bytes = encode_catalog(&change.catalog);
         if change.logged.is_none() {

@@ -48,12 +48,15 @@ pub(crate) async fn run(query: Arc<Query>, reads_replica: bool) -> (Found, u64) 
 impl Coordinator {
     async fn answer(&self) -> Found {
         let (node, mut patience) = (&self.query.node, Patience::default());
+        let began_ns = time::monotonic_ns();
         loop {
             let roster = node.store.indexes.roster();
-            let request = self.query.parse(&roster.catalog)?;
+            let request = self.query.parse(&roster.catalog, self.query.settings.query_bytes_max)?;
             let limit =
                 request.timeout_ms().map_or(Duration::MAX, |ms| Duration::from_millis(ms).saturating_add(GRACE));
-            let gathering = time::timeout(limit.min(FOR_EVER), self.parts(&request, roster.fingerprint()));
+            let left = limit.min(FOR_EVER).checked_sub(Duration::from_nanos(time::monotonic_ns() - began_ns));
+            let parts = self.parts(&request, self.query.fingerprint(&roster));
+            let gathering = time::timeout(left.ok_or_else(timed_out)?, parts);
             if let Some(parts) = gathering.await.map_err(|_| timed_out())?? {
                 return self.finish(request, parts).await;
             }

@@ -77,6 +77,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     if database >= store.layout.databases {
         return Err(CommandError::DatabaseOutOfRange);
     }
+    Access::check_peer(client, args, database, false)?;
     let (slots, epoch) = (Claim::stake(&client.node, &share, false).slots, store.replication.epoch());
     let position = (0..store.layout.shards).map(|index| shards.shard(index).log_position).max().unwrap_or(0);
     let selection = client.with_context(shards, None, |cx| {

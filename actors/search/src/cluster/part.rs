@@ -2,7 +2,7 @@
 
 use super::claim::Claim;
 use super::wire::{self, Question, Response, Side, Slots};
-use crate::access::Failure;
+use crate::access::{Access, Failure};
 use crate::attempt::{Setback, persevere};
 use crate::query::{Query, hold_reply};
 use crate::settings;
@@ -12,8 +12,9 @@ use serde::{Deserialize, Serialize};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_protocol::{Args, CommandError};
-use simurgh_search::{Merge, Part, Scope, Settings, Statistics};
+use simurgh_search::{Merge, Part, Scope, SearchError, Settings, Statistics};
 use simurgh_storage::Shards;
+use simurgh_storage::feed::INDEXED_DATABASE;
 use std::sync::Arc;
 
 /// The round of a query.
@@ -55,10 +56,10 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
         if claim.slots.is_empty() {
             return Ok(Response::Served(Slots::default(), None));
         }
-        if attempt.version().roster.fingerprint() != question.catalog {
+        if query.fingerprint(&attempt.version().roster) != question.catalog {
             return Ok(Response::OtherCatalog);
         }
-        let request = query.begin(&attempt.version().roster.catalog, pace)?;
+        let request = query.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
         if !request.reads_index() {
             return Err(CommandError::Text("ERR this request has no parts").into());
         }
@@ -80,6 +81,7 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
     });
     let failed = |failure| match failure {
         Failure::Error(error) => Response::Failed(error.to_string()),
+        Failure::OutOfMemory => Response::Failed(SearchError::OutOfMemory.to_string()),
         // The coordinator has checked the user, so the alias must name another index by now.
         Failure::Denied(_) => Response::OtherCatalog,
     };
@@ -91,6 +93,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;
     }
+    Access::check_peer(client, args, INDEXED_DATABASE, false)?;
     let question: Question<Task> =
         wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
     let (node, shared, theirs) = (client.node.clone(), client.shared.clone(), &question.task.1);

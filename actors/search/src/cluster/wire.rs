@@ -52,7 +52,7 @@ pub(crate) struct Share {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Question<Task> {
     pub share: Share,
-    /// The fingerprint of the coordinator's catalog.
+    /// The fingerprint of what the request reads of the coordinator's catalog.
     pub catalog: u64,
     pub task: Task,
 }

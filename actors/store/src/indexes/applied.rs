@@ -37,6 +37,7 @@ impl IndexState {
 #[derive(Clone, Copy, Default)]
 pub(super) struct Totals {
     pub bytes: usize,
+    pub documents: usize,
     /// The unlinked vectors that the indexer can link. Writers may wait for those only.
     pub pending_vectors: usize,
     pub unlinked_vectors: usize,
@@ -47,12 +48,19 @@ impl Totals {
     fn of(state: &IndexState) -> Self {
         let unlinked_vectors = state.index.pending_vectors();
         let pending_vectors = if state.awaits_hints { 0 } else { unlinked_vectors };
-        Self { bytes: state.index.bytes(), pending_vectors, unlinked_vectors, failures: state.index.failure_count() }
+        Self {
+            bytes: state.index.bytes(),
+            documents: state.index.len(),
+            pending_vectors,
+            unlinked_vectors,
+            failures: state.index.failure_count(),
+        }
     }
 
     /// One index has changed from `old` to `new`.
     fn replace(&mut self, old: Self, new: Self) {
         self.bytes = self.bytes + new.bytes - old.bytes;
+        self.documents = self.documents + new.documents - old.documents;
         self.pending_vectors = self.pending_vectors + new.pending_vectors - old.pending_vectors;
         self.unlinked_vectors = self.unlinked_vectors + new.unlinked_vectors - old.unlinked_vectors;
         self.failures = self.failures + new.failures - old.failures;
@@ -90,6 +98,8 @@ pub(super) struct Applied {
     /// Indexes that wait to be freed.
     dropped: Vec<Arc<IndexState>>,
     pub totals: Totals,
+    /// The applied documents that were gone, since the start.
+    pub removals: u64,
 }
 
 impl Applied {
@@ -154,6 +164,7 @@ impl Applied {
             only.map(|members| members.iter().filter_map(|it| roster.place_of(it)).collect());
         while let Some(document) = documents.pop_if(|_| *allowance > 0) {
             let weight = document.weight();
+            self.removals += u64::from(document.content.is_none());
             for place in roster.covering(&document.key).filter(|at| only.as_ref().is_none_or(|only| only.contains(at)))
             {
                 self.change(place, |IndexState { index, .. }| match &document.content {

@@ -8,12 +8,18 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 
 /// A query waits for the whole queue, so this also bounds its delay: to about a tenth of a second.
 const QUEUED_BYTES_MAX: usize = 4 << 20;
+/// The queue takes memory, and its documents soon take several times as much. So it gets at most this share of `maxmemory`.
+const MEMORY_SHARE: usize = 64;
 /// Each query compares its vector with all pending ones, which takes a millisecond for this many.
 const PENDING_VECTORS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub struct Backlog {
     queued_bytes: AtomicUsize,
+    /// `maxmemory`, or 0.
+    memory_max: AtomicUsize,
+    /// The queued documents that were gone, since the start.
+    removals: AtomicU64,
     pending_vectors: AtomicUsize,
     unlinked_vectors: AtomicUsize,
     failures: AtomicU64,
@@ -46,8 +52,17 @@ impl Backlog {
         self.failures.load(Relaxed)
     }
 
-    pub(super) fn note_queued(&self, bytes: usize) {
+    pub(super) fn removals(&self) -> u64 {
+        self.removals.load(Relaxed)
+    }
+
+    pub fn set_memory_max(&self, bytes: usize) {
+        self.memory_max.store(bytes, Relaxed);
+    }
+
+    pub(super) fn note_queued(&self, bytes: usize, removals: usize) {
         self.queued_bytes.fetch_add(bytes, Relaxed);
+        self.removals.fetch_add(removals as u64, Relaxed);
     }
 
     pub(super) fn note_applied(&self, bytes: usize) {
@@ -68,7 +83,11 @@ impl Backlog {
     }
 
     pub fn is_queue_full(&self) -> bool {
-        self.queued_bytes() > Knob::IndexQueue.or(QUEUED_BYTES_MAX)
+        let bytes_max = match self.memory_max.load(Relaxed) {
+            0 => QUEUED_BYTES_MAX,
+            memory_max => QUEUED_BYTES_MAX.min(memory_max / MEMORY_SHARE),
+        };
+        self.queued_bytes() > Knob::IndexQueue.or(bytes_max)
     }
 
     fn has_many_pending(&self) -> bool {

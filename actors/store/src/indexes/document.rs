@@ -1,6 +1,5 @@
 //! The copy of a key that leaves its shard, for an index or for a query's reply.
 
-use simurgh_extension::Extension;
 use simurgh_json::Json;
 use simurgh_protocol::HashSlot;
 use simurgh_search::{Content, Definition, HashFields};
@@ -73,12 +72,7 @@ impl Document {
 
     /// Its memory at most, which also stands for the work of indexing it.
     pub fn weight(&self) -> usize {
-        let content = match &self.content {
-            Some(Content::Hash(fields)) => fields.bytes(),
-            Some(Content::Json(document)) => document.bytes(),
-            None => 0,
-        };
-        DOCUMENT_BYTES + self.key.len() + content
+        DOCUMENT_BYTES + self.key.len() + self.content.as_ref().map_or(0, Content::bytes)
     }
 }
 

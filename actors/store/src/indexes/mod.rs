@@ -14,6 +14,7 @@
 //! | `queue` | the events that are not applied yet |
 //! | `applied` | the indexes themselves, and their versions |
 //! | `backlog` | when writers wait |
+//! | `size` | what the indexes count against `maxmemory` |
 //! | `cursors` | the finished rows of FT.AGGREGATE WITHCURSOR |
 //! | `stored` | the catalog in files |
 //!
@@ -26,6 +27,7 @@ mod document;
 mod feeding;
 mod queue;
 mod roster;
+mod size;
 mod stored;
 
 pub use applied::{IndexState, Version};
@@ -41,14 +43,17 @@ use applied::Applied;
 use queue::{Event, Queue};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::sync::{Mutex, Notify, oneshot};
+use simurgh_kernel::sync::{Mutex, Notify, Semaphore, oneshot};
 use simurgh_protocol::knobs::Knob;
+use size::Size;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 /// One step applies documents of about this weight, in half a millisecond or so.
 const STEP_WEIGHT: usize = 16 << 10;
+/// A query that needs no more than one part takes it without asking the pool.
+pub const POOL_PARTS: u32 = 64;
 
 /// Locks are taken in this order: shards, `applied`, `queue`, `published`.
 pub struct Indexes {
@@ -65,6 +70,7 @@ pub struct Indexes {
     /// How many holders of all shards are blocked on `applied`. The indexer lets them in.
     urgent: AtomicUsize,
     pub backlog: Backlog,
+    size: Lock<Size>,
     /// The indexer has something to do.
     pub work: Notify,
     /// The indexer waits for `work`. Otherwise it looks again in a moment, which spares each commit a wake-up.
@@ -74,6 +80,8 @@ pub struct Indexes {
     pub cursors: Lock<Cursors>,
     /// For each core, the right to run a slice of a long query.
     pub turns: Box<[Mutex<()>]>,
+    /// The memory that large queries share, in [`POOL_PARTS`] parts.
+    pub pool: Arc<Semaphore>,
 }
 
 /// What a query gets when it asks for a version.
@@ -93,11 +101,13 @@ impl Indexes {
             published: Lock::default(),
             urgent: AtomicUsize::new(0),
             backlog: Backlog::default(),
+            size: Lock::default(),
             work: Notify::new(),
             is_idle: AtomicBool::new(false),
             roster_changed: Notify::new(),
             cursors: Lock::default(),
             turns: (0..cores).map(|_| Mutex::new(())).collect(),
+            pool: Arc::new(Semaphore::new(POOL_PARTS as usize)),
         }
     }
 
@@ -128,7 +138,8 @@ impl Indexes {
             return VersionOffer::Now(version.clone());
         }
         let weight = Knob::IndexStep.or(STEP_WEIGHT);
-        if let Some(mut applied) = self.applied.try_lock().filter(|_| self.backlog.queued_bytes() <= weight) {
+        let is_short = self.backlog.queued_bytes() <= weight && !self.roster().has_recursive_paths;
+        if let Some(mut applied) = self.applied.try_lock().filter(|_| is_short) {
             self.apply(&mut applied, weight, memory);
             if applied.is_whole() && applied.ticket >= ticket {
                 return VersionOffer::Now(self.publish(&applied));
@@ -138,6 +149,12 @@ impl Indexes {
         self.queue.lock().readers.push((ticket, sender));
         self.work.notify_one();
         VersionOffer::Later(version)
+    }
+
+    /// What a transaction with a query should wait for first. With all shards held, its wait would stop every client.
+    pub fn wait_before_hold(&self) -> Option<IndexWait> {
+        let is_behind = self.backlog.queued_bytes() > Knob::IndexStep.or(STEP_WEIGHT);
+        is_behind.then(|| IndexWait::Ticket(self.last_ticket()))
     }
 
     /// A version with all queued events, also those of a transaction that has not ended. All shards are held.
@@ -227,13 +244,27 @@ impl Indexes {
     }
 
     fn note_sizes(&self, applied: &Applied, memory: &Gauge) {
-        memory.publish_indexes(applied.totals.bytes);
+        let mut size = self.size.lock();
+        (size.bytes, size.documents) = (applied.totals.bytes, applied.totals.documents);
+        size.applied_removals = applied.removals;
+        size.publish(&self.backlog, memory);
+        drop(size);
         self.backlog.note_step(applied.ticket, applied.totals);
+    }
+
+    /// Keys were evicted. Their part of the indexes counts as free at once, so that no further keys are evicted for it.
+    pub fn note_eviction(&self, memory: &Gauge) {
+        self.size.lock().publish(&self.backlog, memory);
+    }
+
+    /// The memory that must evict no key: what queued removals will free, and the rows of cursors.
+    pub fn exempt_bytes(&self) -> usize {
+        if self.is_fed() { self.size.lock().released_bytes + self.cursors.lock().bytes() } else { 0 }
     }
 
     /// Queues an event, and returns its ticket. Only the last event of a commit is `whole`, and so makes a version.
     fn push(&self, queue: &mut Queue, event: Event, position: u64, is_whole: bool) -> u64 {
-        self.backlog.note_queued(event.weight());
+        self.backlog.note_queued(event.weight(), event.removals());
         let ticket = queue.push(event, position, is_whole);
         self.is_open.store(!is_whole, Relaxed);
         if self.is_idle.load(Relaxed) {

@@ -29,6 +29,16 @@ impl Event {
             Self::Built(_) | Self::Roster(_) | Self::Reader(_) => 0,
         }
     }
+
+    /// How many of its documents are gone.
+    pub fn removals(&self) -> usize {
+        match self {
+            Self::Changed(documents) | Self::Walked(_, documents) => {
+                documents.iter().filter(|document| document.content.is_none()).count()
+            }
+            Self::Built(_) | Self::Roster(_) | Self::Reader(_) => 0,
+        }
+    }
 }
 
 pub(super) struct QueuedEvent {

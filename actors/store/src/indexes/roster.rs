@@ -136,6 +136,10 @@ pub struct Roster {
     by_prefix: BTreeMap<Box<[u8]>, Vec<usize>>,
     prefix_lengths: BTreeSet<usize>,
     fingerprint: OnceLock<u64>,
+    /// One for each member.
+    fingerprints: Vec<OnceLock<u64>>,
+    /// Whether a small document can take long to index.
+    pub(super) has_recursive_paths: bool,
 }
 
 impl Roster {
@@ -176,12 +180,20 @@ impl Roster {
             }
         }
         self.readers.push(KeyReader::of([&*member.definition].into_iter()));
+        self.fingerprints.push(OnceLock::new());
+        self.has_recursive_paths |= member.definition.has_recursive_path();
         self.members.push(member);
     }
 
     /// Equal on two nodes that have the same catalog.
     pub fn fingerprint(&self) -> u64 {
         *self.fingerprint.get_or_init(|| fingerprint_of(&encode_catalog(&self.catalog)))
+    }
+
+    /// Equal on two nodes that have the same definition and synonyms for the member at `place`.
+    pub fn fingerprint_at(&self, place: usize) -> u64 {
+        let name = self.members[place].definition.name();
+        *self.fingerprints[place].get_or_init(|| fingerprint_of(&encode_catalog(&self.catalog.only(name))))
     }
 
     fn place_by_name(&self, name: &[u8]) -> Option<usize> {

@@ -200,6 +200,7 @@ impl Store {
                 + self.stream.memory()
                 + self.stream.memory_of_readers()
                 + self.memory.large_replies.bytes()
+                + self.indexes.exempt_bytes()
                 + self.scripting.engines.fixed_bytes(),
             histogram_bytes: self.stats.commands.histogram_bytes(),
             is_loading: self.loading.is_loading.load(Ordering::Acquire),

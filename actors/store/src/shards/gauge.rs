@@ -65,7 +65,7 @@ impl Stock {
 /// What a reading needs to know beside the allocator's figure.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ExemptMemory {
-    /// Bytes of the log's buffers, of replication, of large replies, and of the fixed part of each Lua state.
+    /// Bytes of the log's buffers, of replication, of large replies, of search cursors, and of the fixed part of each Lua state.
     pub buffer_bytes: usize,
     /// Bytes of the latency histograms.
     pub histogram_bytes: usize,

@@ -1,6 +1,6 @@
 //! Limits on the work and the memory of one query.
 
-use crate::error::{Result, SearchError, refusal};
+use crate::error::{Result, SearchError};
 
 /// A step is about 20 ns.
 const STEPS_BETWEEN_QUESTIONS: usize = 4096;
@@ -9,9 +9,11 @@ const STEPS_BETWEEN_QUESTIONS: usize = 4096;
 pub struct Budget<'a> {
     may_go_on: &'a mut dyn FnMut() -> bool,
     clock: Option<&'a dyn Fn() -> u64>,
+    must_end: Option<&'a dyn Fn() -> bool>,
     steps_left: usize,
     allows_partial: bool,
-    /// Once it has cut a search short, the hits found so far are loaded and sent without further questions.
+    /// Once it has cut a search short, the hits found so far are loaded and sent whatever the answers are. The questions
+    /// go on, because the caller lets other work run at each.
     is_overdrawn: bool,
 }
 
@@ -26,7 +28,7 @@ impl From<Stop> for SearchError {
     fn from(stop: Stop) -> Self {
         match stop {
             Stop::Interrupted => Self::Interrupted,
-            Stop::OutOfMemory => refusal!("The query needs more memory than it may take"),
+            Stop::OutOfMemory => Self::OutOfMemory,
         }
     }
 }
@@ -35,7 +37,7 @@ impl<'a> Budget<'a> {
     /// When `may_go_on` returns false, the phase that runs fails with [`SearchError::Interrupted`].
     pub fn new(may_go_on: &'a mut dyn FnMut() -> bool) -> Self {
         let steps_left = STEPS_BETWEEN_QUESTIONS;
-        Self { may_go_on, clock: None, steps_left, allows_partial: false, is_overdrawn: false }
+        Self { may_go_on, clock: None, must_end: None, steps_left, allows_partial: false, is_overdrawn: false }
     }
 
     /// Gives it nanoseconds since the request began, for the times that FT.PROFILE and FT.HYBRID report. Without a clock they are 0.
@@ -51,6 +53,12 @@ impl<'a> Budget<'a> {
         Self { allows_partial, ..self }
     }
 
+    /// Once `must_end` returns true, the work on a partial answer is interrupted too.
+    #[must_use]
+    pub fn with_last_limit(self, must_end: &'a dyn Fn() -> bool) -> Self {
+        Self { must_end: Some(must_end), ..self }
+    }
+
     #[inline]
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Stop> {
         match self.steps_left.checked_sub(steps) {
@@ -63,11 +71,17 @@ impl<'a> Budget<'a> {
     #[cold]
     fn ask(&mut self, steps: usize) -> Result<(), Stop> {
         let questions = (steps / STEPS_BETWEEN_QUESTIONS).max(1);
-        if !self.is_overdrawn && !(0..questions).all(|_| (self.may_go_on)()) {
+        let is_excused = || self.is_overdrawn && !self.must_end.is_some_and(|must_end| must_end());
+        if !(0..questions).all(|_| (self.may_go_on)() || is_excused()) {
             return Err(Stop::Interrupted);
         }
         self.steps_left = STEPS_BETWEEN_QUESTIONS;
         Ok(())
+    }
+
+    /// A search can be cut short even if an earlier one of its request was.
+    pub(crate) fn begin_search(&mut self) {
+        self.is_overdrawn = false;
     }
 
     /// Forgives the interruption of a search, if a partial answer will do. Returns whether the search was cut short.

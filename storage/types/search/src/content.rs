@@ -1,5 +1,6 @@
 //! A copy of a key's value, which is read with no shard held.
 
+use simurgh_extension::Extension;
 use simurgh_json::Json;
 
 /// What an index or a query reads of a key.
@@ -9,6 +10,17 @@ pub enum Content {
     Hash(HashFields),
     /// A whole document.
     Json(Json),
+}
+
+impl Content {
+    /// Its memory at most. A JSON document shares it with its key until that changes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match self {
+            Self::Hash(fields) => fields.bytes(),
+            Self::Json(document) => document.bytes(),
+        }
+    }
 }
 
 /// Fields of a hash, in one buffer.

@@ -11,6 +11,9 @@ pub enum SearchError {
     /// The [budget's](crate::Budget) function has said no. The same request may succeed with a larger budget.
     #[error("Timeout limit was reached")]
     Interrupted,
+    /// The same request may succeed with a larger [`query_bytes_max`](crate::Settings::query_bytes_max).
+    #[error("The query needs more memory than it may take")]
+    OutOfMemory,
     /// Any other reason.
     #[error("{0}")]
     Refused(String),
@@ -25,7 +28,11 @@ impl SearchError {
 
 impl From<simurgh_aggregation::Error> for SearchError {
     fn from(error: simurgh_aggregation::Error) -> Self {
-        if error == simurgh_aggregation::Error::Stopped { Self::Interrupted } else { Self::Refused(error.to_string()) }
+        match error {
+            simurgh_aggregation::Error::Stopped => Self::Interrupted,
+            simurgh_aggregation::Error::Memory(_) => Self::OutOfMemory,
+            simurgh_aggregation::Error::Invalid(text) => Self::Refused(text),
+        }
     }
 }
 

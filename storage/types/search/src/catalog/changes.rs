@@ -22,6 +22,10 @@ pub struct Change {
     pub index: Option<Arc<Definition>>,
     /// Whether the keys of the dropped index are to be deleted.
     pub deletes_documents: bool,
+    /// Whether the new index is TEMPORARY, and so deletes its keys when it ends.
+    pub deletes_documents_later: bool,
+    /// The index that the new index's name or the new alias has stood for. The user must have the right to its keys too.
+    pub displaced: Option<Arc<Definition>>,
     count: Option<usize>,
 }
 
@@ -45,6 +49,8 @@ impl Change {
             return fail_unless(is_conditional, "Index already exists");
         }
         let definition = Arc::new(Definition::parse(words[1], &words[2..])?);
+        self.deletes_documents_later = definition.temporary_seconds().is_some();
+        self.displaced = self.catalog.resolve(words[1]).cloned();
         self.store(Entry { definition, synonyms: Synonyms::default() });
         self.log(&[b"FT._CREATEIFNX"], &words[1..]);
         Ok(())
@@ -115,6 +121,7 @@ impl Change {
             refuse!("Unknown index name (or name is an alias itself)");
         };
         self.index = Some(entry.definition.clone());
+        self.displaced = self.catalog.resolve(words[1]).cloned();
         Ok(self.catalog.aliases.insert(Bytes::new(words[1]), Bytes::new(words[2])))
     }
 
@@ -194,8 +201,15 @@ impl Catalog {
     fn apply_words(&self, words: &[&[u8]]) -> Result<Change> {
         let name = words.first().copied().unwrap_or_default();
         let is_conditional = name.get(3) == Some(&b'_');
-        let mut change =
-            Change { catalog: self.clone(), logged: None, index: None, deletes_documents: false, count: None };
+        let mut change = Change {
+            catalog: self.clone(),
+            logged: None,
+            index: None,
+            deletes_documents: false,
+            deletes_documents_later: false,
+            displaced: None,
+            count: None,
+        };
         match keyword(name).as_str() {
             "FT.CREATE" | "FT._CREATEIFNX" => change.create(words, is_conditional),
             "FT.ALTER" | "FT._ALTERIFNX" => change.alter(words, is_conditional),

@@ -62,6 +62,16 @@ impl Catalog {
         Self { dictionaries: self.dictionaries.clone(), ..Self::default() }
     }
 
+    /// A catalog with only this index and its synonyms.
+    #[must_use]
+    pub fn only(&self, name: &[u8]) -> Self {
+        let mut part = Self::default();
+        if let Some(entry) = self.indexes.get(name) {
+            part.indexes.insert(Bytes::new(name), entry.clone());
+        }
+        part
+    }
+
     pub(crate) fn entry(&self, name_or_alias: &[u8]) -> Option<&Entry> {
         self.indexes.get(name_or_alias).or_else(|| self.indexes.get(self.aliases.get(name_or_alias)?))
     }

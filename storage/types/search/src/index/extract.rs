@@ -108,7 +108,8 @@ impl<'a> Input<'a> {
             })),
             Content::Json(document) => {
                 let mut input = Self::default();
-                field.source.matches(document).into_iter().try_for_each(|value| input.add_match(field, value))?;
+                let matches = field.source.select(document).map_err(|error| error.to_string())?;
+                matches.into_iter().try_for_each(|value| input.add_match(field, value))?;
                 Ok(input)
             }
         }

@@ -199,7 +199,7 @@ impl Columns {
                 .filter(|field| field.is_live(row.now_ms))
                 .map_or(Value::Missing, |field| Value::text(field.value)),
             (Some(Content::Json(document)), Some(source)) => {
-                self.of_matches(&source.matches(document), budget, memory)?
+                self.of_matches(&source.select(document)?, budget, memory)?
             }
             (Some(content), None) if matches!(column, Column::All) => {
                 return self.all(content, row.now_ms, budget, memory);

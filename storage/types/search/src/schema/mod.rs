@@ -114,6 +114,13 @@ impl Definition {
         self.options.skips_initial_scan && self.statements.len() == 1
     }
 
+    /// Whether a field's JSON path has `..`, which may visit a value many times.
+    #[must_use]
+    pub fn has_recursive_path(&self) -> bool {
+        self.kind() == KeyKind::Json
+            && self.fields.iter().any(|field| field.source.text.windows(2).any(|two| two == b".."))
+    }
+
     /// Whether it has a vector field with a graph, whose new vectors must be linked.
     #[must_use]
     pub fn has_graph(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use super::KeyKind;
 use crate::content::{Content, HashField};
-use crate::error::{Result, refuse, shown};
+use crate::error::{Result, refusal, refuse, shown};
 use simurgh_json::{Json, Path, Value};
 
 /// The name of a hash's field, or a JSON path.
@@ -28,9 +28,15 @@ impl Source {
         Self { text: text.to_vec(), path: if is_path { Path::parse(text).ok() } else { None } }
     }
 
-    /// A path that takes too much work has no matches.
+    /// Fails if the path takes too much work.
+    pub fn select<'a>(&'a self, document: &'a Json) -> Result<Vec<Value<'a>>> {
+        let found = self.path.as_ref().map_or(Ok(Vec::new()), |path| document.select(path));
+        found.map_err(|_| refusal!("The path '{}' takes too much work on this document", shown(&self.text)))
+    }
+
+    /// For a FILTER or a document's score, where a path that takes too much work has no matches.
     pub fn matches<'a>(&'a self, document: &'a Json) -> Vec<Value<'a>> {
-        self.path.as_ref().and_then(|path| document.select(path).ok()).unwrap_or_default()
+        self.select(document).unwrap_or_default()
     }
 
     /// A hash's field, or the text of a path's first match.
