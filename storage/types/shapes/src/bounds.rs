@@ -1,4 +1,4 @@
-//! Bounding boxes.
+//! The box around a shape, which settles most comparisons quickly.
 
 /// A box around a shape.
 ///

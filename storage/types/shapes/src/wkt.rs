@@ -1,4 +1,4 @@
-//! Well-known text.
+//! Reads points and polygons from well-known text (WKT).
 
 use crate::error::Error;
 

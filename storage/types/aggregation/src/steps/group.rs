@@ -1,4 +1,4 @@
-//! GROUPBY.
+//! GROUPBY: rows with equal keys become one row of reduced values.
 
 use super::Receiver;
 use super::distinct::Distinct;

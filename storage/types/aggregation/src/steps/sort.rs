@@ -1,4 +1,4 @@
-//! SORTBY.
+//! SORTBY: keeps the best rows, and passes them on in order.
 
 use std::cmp::Ordering;
 use std::mem;

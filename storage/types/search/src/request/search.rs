@@ -1,4 +1,4 @@
-//! FT.SEARCH.
+//! The options of FT.SEARCH, and what they ask for.
 
 use super::Setting;
 use super::columns::{COLUMNS_MAX, Column, Columns};

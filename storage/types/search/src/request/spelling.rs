@@ -1,4 +1,4 @@
-//! FT.SPELLCHECK.
+//! The options of FT.SPELLCHECK, and what they ask for.
 
 use super::Setting;
 use super::options::Options;
