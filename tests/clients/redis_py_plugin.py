@@ -44,3 +44,10 @@ def pytest_collection_modifyitems(items):
         reason = reason_for(item.nodeid, tests)
         if reason is not None:
             item.add_marker(pytest.mark.xfail(reason=reason, strict=False))
+
+
+@pytest.fixture(autouse=True)
+def default_protocol(request, monkeypatch):
+    """These tests want a client that was given no protocol, and --protocol would give it one."""
+    if request.node.name.endswith("[default-resp3]"):
+        monkeypatch.setattr(request.config.option, "protocol", None)

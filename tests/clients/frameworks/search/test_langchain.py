@@ -1,6 +1,7 @@
 """langchain-redis's vector store and its chat history."""
 
 import pytest
+from deployments import Cluster
 from embedding import WordEmbeddings, distance
 from langchain_core.documents import Document
 from langchain_redis import RedisChatMessageHistory, RedisVectorStore
@@ -15,6 +16,8 @@ NOTES = {
 
 @pytest.mark.parametrize("storage", ["hash", "json"])
 def test_the_vector_store_retrieves_documents(servers, storage):
+    if isinstance(servers, Cluster):
+        pytest.skip("the vector store takes no client of a cluster")
     metadata = [{"name": "topic", "type": "tag"}, {"name": "year", "type": "numeric"}]
     options = {"index_name": f"{storage}_notes", "storage_type": storage, "metadata_schema": metadata}
     store = RedisVectorStore(WordEmbeddings(), redis_client=servers.client(), **options)

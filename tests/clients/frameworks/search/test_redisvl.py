@@ -1,6 +1,7 @@
 """redisvl's indexes and queries, its semantic cache and its message histories."""
 
 import pytest
+from deployments import Cluster
 from embedding import DIMENSIONS, distance, embed
 from redis.commands.search import reducers
 from redis.commands.search.aggregation import Desc
@@ -101,14 +102,18 @@ def test_an_index_answers_every_kind_of_query(servers, storage, algorithm):
 
 
 def test_a_hybrid_query_fuses_two_rankings(servers, beyond_the_oracle):
+    if isinstance(servers, Cluster):
+        pytest.skip("redis-py does not know where to send FT.HYBRID in a cluster")
     index = catalogue(servers, "fused")
 
     servers.disturb()
 
     wanted = {"text": "leaves", "vector": embed("green tea"), "yield_combined_score_as": "fused", **BOTH}
     rows = index.query(HybridQuery(**wanted, combination_method="RRF"))
-    assert [row["sku"] for row in rows] == ["b", "a", "c", "d"]
-    assert [float(row["fused"]) for row in rows] == pytest.approx([1 / 61 + 1 / 63, 1 / 61, 1 / 62, 1 / 64])
+    # redisvl makes the words optional, so the text ranks all: b, a, c, d. The vector ranks a, c, b, d.
+    ranks = {"a": (2, 1), "b": (1, 3), "c": (3, 2), "d": (4, 4)}
+    expected = [(sku, pytest.approx(1 / (60 + text) + 1 / (60 + vector))) for sku, (text, vector) in ranks.items()]
+    assert [(row["sku"], float(row["fused"])) for row in rows] == expected
     assert skus(index, HybridQuery(**wanted, combination_method="LINEAR", linear_alpha=0.01)) == "acbd"
     assert skus(index, HybridQuery(**wanted, combination_method="RRF", filter_expression=Num("price") > 10)) == "cd"
 
