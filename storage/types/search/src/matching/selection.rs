@@ -131,6 +131,7 @@ impl Selection {
         visit: Visit<'_, 'a>,
     ) -> Result<Outcome> {
         let mut outcome = Outcome::default();
+        budget.begin_search();
         let search = self.search(&mut self.context(view, budget), given, &mut outcome, visit);
         outcome.is_cut_short = budget.forgive(search)?;
         Ok(outcome)

@@ -28,6 +28,18 @@ fn a_long_query_is_interrupted_or_cut_short() {
     );
 }
 
+#[test]
+fn both_searches_of_a_hybrid_query_are_cut_short() {
+    let documents: String = (0..6000).map(|key| format!("\nHSET k{key} t x v x")).collect();
+    let schema = "FT.CREATE i SCHEMA t TEXT NOSTEM v VECTOR FLAT 6 TYPE INT8 DIM 1 DISTANCE_METRIC L2";
+    let (node, mut may_go_on, mut reply) = (Node::after(&format!("{schema}{documents}")), || false, Reply::default());
+    let budget = &mut Budget::new(&mut may_go_on).allowing_partial(true);
+    let request = words("FT.HYBRID i SEARCH x VSIM @v $v PARAMS 2 v x");
+    node.query(&request, Spread::Whole, budget, &mut Cursors::new(), &mut reply).unwrap();
+    let reply = shown(reply.bytes());
+    assert!(reply.contains("reached (SEARCH)") && reply.contains("reached (VSIM)"), "{reply}");
+}
+
 /// The server lets other clients in at each question.
 #[test]
 fn a_query_that_may_be_cut_short_asks_in_every_phase() {
