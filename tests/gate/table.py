@@ -28,6 +28,8 @@ SHARE_JEMALLOC = (
     'JEMALLOC_OVERRIDE=$(ls -t "$PWD"/target/release/build/tikv-jemalloc-sys-*/out/lib/libjemalloc_pic.a | sed -n 1p)\n'
     "export JEMALLOC_OVERRIDE\n"
 )
+# Clippy can compile too, which spares the gate a second analysis of every crate.
+COMPILE_WITH_CLIPPY = "export RUSTC_WORKSPACE_WRAPPER=clippy-driver\n"
 
 step = partial(Stage, counts_tests=False)
 serving = partial(Stage, lane=Lane.SERVERS, needs=("build", "oracles"), network=Network.LOOPBACK, niceness=0)
@@ -70,8 +72,10 @@ def release_builds(plan: Plan) -> Iterator[Stage]:
 def workspace_builds(plan: Plan) -> Iterator[Stage]:
     """They take the whole workspace: another choice of packages would compile the dependencies with other features."""
     build = partial(step, lane=Lane.DEBUG, niceness=5)
-    yield build("build-tests", "cargo build --workspace --all-targets")
-    note_binaries = (
+    compiler = plan.amount("", COMPILE_WITH_CLIPPY, "")
+    build_all = f"{compiler}cargo build --workspace --all-targets"
+    yield build("build-tests", build_all)
+    note_binaries = compiler + (
         "cargo metadata --format-version 1 --no-deps >target/tests/workspace.json\n"
         f"{NEXTEST} list --workspace --list-type binaries-only --message-format json >target/tests/binaries.json"
     )
@@ -79,8 +83,13 @@ def workspace_builds(plan: Plan) -> Iterator[Stage]:
     yield build("released", "tests/released/build", needs=("build-tests",))
     for commit in OLDER_RELEASES:
         yield build(f"released-{commit}", f"tests/released/build {commit}", needs=("build-tests",), since=CAMPAIGN)
-    yield Stage("documentation", "cargo test --workspace --doc --no-fail-fast", Lane.DEBUG)
-    yield step("lints", "cargo clippy --workspace --all-targets -- -D warnings", Lane.DEBUG)
+    yield Stage("documentation", f"{compiler}cargo test --workspace --doc --no-fail-fast", Lane.DEBUG)
+    if plan.mode is FULL:
+        # Cargo repeats the warnings of a finished build.
+        no_warning = f"{build_all} 2>&1 | awk '{{ print }} /generated [0-9]+ warning/ {{ n++ }} END {{ exit n > 0 }}'"
+        yield step("lints", no_warning, Lane.DEBUG, ("build-tests",))
+    else:
+        yield step("lints", "cargo clippy --workspace --all-targets -- -D warnings", Lane.DEBUG)
     api_docs = "RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps --keep-going"
     yield step("api-docs", api_docs, Lane.DEBUG, since=CAMPAIGN)
     long = partial(Stage, lane=Lane.DEBUG, needs=("build-tests", "oracles"), since=CAMPAIGN, niceness=0)
@@ -94,8 +103,7 @@ def debug_builds(plan: Plan) -> Iterator[Stage]:
         yield stage if plan.mode is Mode.QUICK else sharing
     # These reuse most dependencies of the workspace's build.
     later = partial(Stage, lane=Lane.DEBUG, needs=("build-tests",))
-    rounds = plan.amount("", "10 100 4", "500 5000 513")
-    yield later("engines", f"tests/engines/run {plan.seed} {rounds}", since=FULL)
+    yield later("engines", f"tests/engines/run {plan.seed} 500 5000 513", since=CAMPAIGN)
     yield later("model", f"tests/model/run {plan.amount(2000, 2000, 1_000_000)} {plan.seed}")
     yield later("fuzz-targets", "tests/fuzz/run --check", since=FULL, counts_tests=False)
 
