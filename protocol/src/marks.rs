@@ -129,6 +129,14 @@ marks! {
     PurgeInterrupted = "a purge of leftovers had to begin again",
     CheckpointUndone = "a stored checkpoint could not be installed",
     FlushInCheckpoint = "a database was flushed during a checkpoint",
+    IndexerLagged = "the indexer fell behind",
+    WriterAwaitedIndexes = "a writer waited for the indexes",
+    QueryAwaitedVersion = "a query waited for the indexer",
+    BuiltInHold = "an index was built inside a transaction",
+    QueryBeganAgain = "a query began again because a hit had changed",
+    OldCopyUsed = "a query answered with the old copy of a changed key",
+    SlotsAskedAgain = "the coordinator of a query asked for slots again",
+    BothSidesAsked = "a query asked both groups of a slot that moves key by key",
 }
 
 #[cfg(madsim)]

@@ -89,17 +89,21 @@ mod group;
 mod migration;
 mod node;
 mod replication;
+mod search;
 
 pub use engine::EngineMistake;
 pub use group::GroupMistake;
 pub use migration::MigrationMistake;
 pub use node::NodeMistake;
 pub use replication::ReplicationMistake;
+pub use search::SearchMistake;
 
 /// The names that `planted!` accepts.
 #[doc(hidden)]
 pub mod by_name {
-    pub use super::{EngineMistake::*, GroupMistake::*, MigrationMistake::*, NodeMistake::*, ReplicationMistake::*};
+    pub use super::{
+        EngineMistake::*, GroupMistake::*, MigrationMistake::*, NodeMistake::*, ReplicationMistake::*, SearchMistake::*,
+    };
 
     /// For switching off an assertion that would find these mistakes before a judge can.
     pub struct AnyEngineMistake;
@@ -148,6 +152,7 @@ mod tests {
             names(GroupMistake::ALL),
             names(MigrationMistake::ALL),
             names(EngineMistake::ALL),
+            names(SearchMistake::ALL),
         ];
         let mut seen = std::collections::BTreeSet::new();
         for name in kinds.concat() {

@@ -55,7 +55,7 @@ pub const USAGE: &str =
     | check-replay A..B | mutants A..B | canaries A..B | score A..B | regressions
     [--workload FILE.lua [--topology node | replicas:2 | group:3 | cluster:3x2] [--config FILE]]
     [--scenario node | mixed | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
-     mishaps | engine | engine-NAME | excess-NAME |
+     mishaps | engine | engine-NAME | search | search-NAME | excess-NAME |
                 mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART] [--lasting[=NAME]]";
 
 /// Reads the words after the program's name.

@@ -236,10 +236,10 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
             worst = TimelineResult::Broken;
         }
     }
-    let TimelineTally { operations, linearized, undecided, serialized, .. } = sum;
+    let TimelineTally { operations, linearized, undecided, serialized, searched, .. } = sum;
     println!(
         "{operations} operations answered, {linearized} judged for linearizability, {undecided} undecided, {serialized} steps of \
-         transactions judged for serializability"
+         transactions judged for serializability, {searched} answers of queries judged"
     );
     for OpenFault { name, story, .. } in OPEN_FAULTS {
         if let Some(timelines) = sum.open.get(*name) {

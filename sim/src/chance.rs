@@ -15,9 +15,9 @@ pub struct Chances {
 }
 
 impl Chances {
-    /// Only the mixed scenario has them, so a regression seed or a planted mistake keeps its timeline.
+    /// Only the mixed scenarios have them, so a regression seed or a planted mistake keeps its timeline.
     pub fn draw(seed: u64, scenario: Scenario) -> Self {
-        if scenario != Scenario::Mixed {
+        if !scenario.is_mixed() {
             return Self::default();
         }
         let mut random = SeededRandom::of(seed, "chances");

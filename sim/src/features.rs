@@ -43,6 +43,8 @@ crate::named_enum! {
         MemoryLimit = "maxmemory",
         /// Workloads with exact judges run.
         Workloads = "workloads",
+        /// Queries are judged against a scan of their documents.
+        Search = "search",
         /// Clients send any data command.
         Commands = "commands",
         /// Clients pause, save, kill, load plug-ins and run slow scripts.

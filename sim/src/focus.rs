@@ -3,7 +3,7 @@
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::mistakes::{NodeMistake as Node, ReplicationMistake};
+use simurgh_protocol::mistakes::{NodeMistake as Node, ReplicationMistake, SearchMistake};
 
 use crate::disk::DiskFaults;
 use crate::options::{Busy, Course, Crash, DurabilityMode, LastingFault, Scenario, TimelineOptions, ToyMistake as Toy};
@@ -52,6 +52,8 @@ pub fn apply(options: &mut TimelineOptions) {
             return options.course = if is_swarm { Course::Swarm } else { Course::Replication };
         }
         Scenario::Mutant(mistake) => shows_in_node(mistake),
+        Scenario::Search(None) => return options.course = Course::draw_for_search(options.seed),
+        Scenario::Search(Some(mistake)) => shows_in_search(mistake),
         Scenario::Canary(mistake) => shows_in_toy(mistake),
         Scenario::Flawed(_) => "ledger rewriter power always",
         Scenario::Leaking(_) => "expiry teller bank kills busy-shards",
@@ -113,6 +115,19 @@ fn shows_in_node(mistake: Node) -> &'static str {
         Node::LatePromise | Node::UnfinishedWaiter => "swarm alone",
         Node::SnapshotEvicts => "swarm alone cache family:snapshots",
         Node::CopyEvicts => "swarm chain cache directive:key-load-delay",
+    }
+}
+
+/// Each of these timelines gets the workload of search anyway.
+fn shows_in_search(mistake: SearchMistake) -> &'static str {
+    use SearchMistake as Search;
+    match mistake {
+        Search::QueueNotAwaited | Search::ExpiryIgnored => "shelver",
+        Search::CommitSplit | Search::HalfBuiltAnswers | Search::NewerContent => "shelver knobs busy-shards",
+        Search::AnswerUnheld => "shelver always power stalls",
+        Search::AnswerUnconfirmed => "group",
+        Search::OldIndexKept | Search::NoFeedWithoutLog => "replication",
+        Search::HiddenKeysCount | Search::TargetBeforeSource | Search::SilentGroupSkipped => "cluster",
     }
 }
 
@@ -190,6 +205,10 @@ fn add(options: &mut TimelineOptions, part: &str) {
         }
         "replication" => options.course = Course::Replication,
         "swarm" => options.course = Course::Swarm,
+        "search" => {
+            (options.scenario, options.course) = (Scenario::Search(None), Course::draw_for_search(options.seed))
+        }
+        "knobs" => options.has_knobs = true,
         "always" => options.mode = DurabilityMode::Always,
         "kills" => options.crashes.extend([Crash::Kill; 4]),
         "power" => options.crashes.extend([Crash::Power; 4]),

@@ -42,6 +42,9 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         SimTask::Mutants(seeds) if scenario == Scenario::Cluster(None) => {
             campaign::mutants(&seeds, Scenario::with_migration_mistakes(), &plan)?
         }
+        SimTask::Mutants(seeds) if scenario == Scenario::Search(None) => {
+            campaign::mutants(&seeds, Scenario::with_search_mistakes(), &plan)?
+        }
         SimTask::Mutants(seeds) if scenario != Scenario::Node => {
             campaign::mutants(&seeds, [scenario].into_iter(), &plan)?
         }

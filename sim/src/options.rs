@@ -5,6 +5,7 @@ mod course;
 mod faults;
 mod lasting;
 mod mix;
+mod search;
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -100,6 +100,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Cluster(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Engine(Some(mistake)) if options.is_planted => mistake.plant(),
+        Scenario::Search(Some(mistake)) if options.is_planted => mistake.plant(),
         _ => {}
     }
     let may_diverge = options.swarm.may_diverge();

@@ -4,7 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 
 use simurgh_kernel::rehearsal;
-use simurgh_protocol::mistakes::{EngineMistake, GroupMistake, MigrationMistake, NodeMistake, ReplicationMistake};
+use simurgh_protocol::mistakes::{
+    EngineMistake, GroupMistake, MigrationMistake, NodeMistake, ReplicationMistake, SearchMistake,
+};
 
 /// The kind of server under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,6 +39,8 @@ pub enum Scenario {
     Mishaps,
     /// Nodes with a storage engine, with or without a planted mistake.
     Engine(Option<EngineMistake>),
+    /// The workload of search, with a planted mistake or in any topology with added features.
+    Search(Option<SearchMistake>),
     /// Whole nodes under the workload that `--workload` names.
     Custom,
 }
@@ -141,16 +145,27 @@ impl Scenario {
         EngineMistake::ALL.iter().map(|(mistake, _)| Self::Engine(Some(*mistake)))
     }
 
-    /// Every scenario with a planted mistake.
+    /// Every scenario with a mistake in search.
+    pub fn with_search_mistakes() -> impl Iterator<Item = Self> {
+        SearchMistake::ALL.iter().map(|(mistake, _)| Self::Search(Some(*mistake)))
+    }
+
+    /// Every scenario with a planted mistake that the gate must find.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
         let mutants = NodeMistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
         let flawed = Flaw::ALL.iter().map(|flaw| Self::Flawed(*flaw));
-        mutants.chain(flawed).chain(ToyMistake::ALL.iter().map(|mistake| Self::Canary(*mistake)))
+        let canaries = ToyMistake::ALL.iter().map(|mistake| Self::Canary(*mistake));
+        mutants.chain(flawed).chain(canaries).chain(Self::with_search_mistakes())
     }
 
     /// Every scenario that the real world gets into.
     pub fn leaking() -> impl Iterator<Item = Self> {
         rehearsal::Leak::ALL.iter().map(|(leak, _)| Self::Leaking(*leak))
+    }
+
+    /// Whether its timelines get added features and chances.
+    pub fn is_mixed(self) -> bool {
+        matches!(self, Self::Mixed | Self::Search(None))
     }
 
     /// Whether a whole node runs.
@@ -168,7 +183,7 @@ impl FromStr for Scenario {
             .chain(Self::with_replication_mistakes())
             .chain(Self::with_group_mistakes())
             .chain(Self::with_migration_mistakes())
-            .chain([Self::Mixed, Self::Mishaps, Self::Toy, Self::Custom])
+            .chain([Self::Mixed, Self::Mishaps, Self::Search(None), Self::Toy, Self::Custom])
             .chain(Self::with_engine_mistakes())
             .chain(Self::with_mistakes())
             .chain(Self::leaking());
@@ -191,6 +206,8 @@ impl fmt::Display for Scenario {
             Self::Cluster(Some(mistake)) => write!(f, "cluster-{}", mistake.name()),
             Self::Engine(None) => f.write_str("engine"),
             Self::Engine(Some(mistake)) => write!(f, "engine-{}", mistake.name()),
+            Self::Search(None) => f.write_str("search"),
+            Self::Search(Some(mistake)) => write!(f, "search-{}", mistake.name()),
             Self::Swarm => f.write_str("swarm"),
             Self::Custom => f.write_str("workload"),
             Self::Toy => f.write_str("toy"),

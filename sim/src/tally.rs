@@ -136,21 +136,24 @@ pub struct TimelineTally {
     pub undecided: u64,
     /// Steps of transactions that were judged for strict serializability.
     pub serialized: u64,
+    /// Answers of queries that were judged against a scan.
+    pub searched: u64,
     /// Milliseconds of virtual time.
     pub lasted_ms: u64,
 }
 
 impl TimelineTally {
-    fn numbers(&self) -> [(&'static str, u64); 5] {
+    fn numbers(&self) -> [(&'static str, u64); 6] {
         self.clone().numbers_mut().map(|(name, number)| (name, *number))
     }
 
-    fn numbers_mut(&mut self) -> [(&'static str, &mut u64); 5] {
+    fn numbers_mut(&mut self) -> [(&'static str, &mut u64); 6] {
         [
             ("operations", &mut self.operations),
             ("linearized", &mut self.linearized),
             ("undecided", &mut self.undecided),
             ("serialized", &mut self.serialized),
+            ("searched", &mut self.searched),
             ("lasted", &mut self.lasted_ms),
         ]
     }
@@ -247,6 +250,11 @@ pub fn serialized(steps: usize) {
     TALLY.with_borrow_mut(|tally| tally.serialized += steps as u64);
 }
 
+/// The answer to a query is judged.
+pub fn searched() {
+    TALLY.with_borrow_mut(|tally| tally.searched += 1);
+}
+
 /// The search for an order of these was given up.
 pub fn undecided(operations: usize) {
     TALLY.with_borrow_mut(|tally| tally.undecided += operations as u64);
@@ -332,6 +340,7 @@ mod tests {
             linearized: 5,
             undecided: 1,
             serialized: 4,
+            searched: 7,
             lasted_ms: 60,
         };
         assert_eq!(tally.to_string().parse(), Ok(tally));

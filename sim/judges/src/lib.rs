@@ -12,3 +12,4 @@ pub mod model;
 pub mod picture;
 pub mod queue;
 pub mod random;
+pub mod search;

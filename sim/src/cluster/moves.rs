@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
 use simurgh_kernel::time;
+use simurgh_protocol::mistakes::SearchMistake;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
 
@@ -15,7 +16,7 @@ use crate::director::Steps;
 use crate::disk::DiskFaults;
 use crate::features::Feature;
 use crate::group::{self, GroupSteps, lasting, procedures, resources};
-use crate::options::LastingFault;
+use crate::options::{LastingFault, Scenario};
 use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::node::host_and_port;
@@ -65,7 +66,7 @@ impl Steps for ClusterSteps {
     async fn take_step(&mut self, number: usize) {
         self.faults.begin_step(number);
         self.faults.work(40).await;
-        if self.random.chance(12) {
+        if self.random.chance(self.by_keys_one_in()) {
             self.move_by_keys().await;
         } else if !self.faults.take_aimed_step().await
             && let Some(planned) = self.plan()
@@ -100,6 +101,15 @@ impl ClusterSteps {
         let (world, faults) = (cluster.nodes.world.clone(), GroupSteps::new(cluster.nodes.clone()));
         let random = SeededRandom::of(world.options.seed, "moves of the cluster");
         Self { cluster, world, faults, random, last: None }
+    }
+
+    /// A query asks such a slot in a way of its own, so timelines with search have more of these moves.
+    fn by_keys_one_in(&self) -> u64 {
+        match self.world.options.scenario {
+            Scenario::Search(Some(SearchMistake::TargetBeforeSource)) => 1,
+            _ if self.world.options.has_search() => 4,
+            _ => 12,
+        }
     }
 
     /// Returns `None` while one of the two groups has no primary, or if all groups have merged.
@@ -247,7 +257,13 @@ impl ClusterSteps {
             return;
         }
         let Some(planned) = self.plan() else { return };
-        let Move { slot, source, target, source_id, target_id, .. } = &planned;
+        self.world.set_open_slot(true);
+        self.hand_over_keys(&planned).await;
+        self.world.set_open_slot(false);
+    }
+
+    async fn hand_over_keys(&self, planned: &Move) {
+        let Move { slot, source, target, source_id, target_id, .. } = planned;
         {
             let mut state = self.cluster.state();
             state.moved_by_keys = state.moved_by_keys.union(&(*slot).into());

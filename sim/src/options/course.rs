@@ -67,6 +67,7 @@ impl TimelineOptions {
         if let Some(fault) = self.lasting {
             self.fit_lasting(fault);
         }
+        self.draw_search();
         self
     }
 

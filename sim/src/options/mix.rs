@@ -40,7 +40,7 @@ impl TimelineOptions {
         if self.scenario == Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) {
             self.added.push(Feature::FailingEngine);
         }
-        if self.scenario != Scenario::Mixed {
+        if !self.scenario.is_mixed() {
             return;
         }
         for (feature, courses) in ADDED {

@@ -114,6 +114,13 @@ pub const FAMILIES: &[Family] = &[
             "PLUGIN.PATCH $key histogram {0|8} {0|16|2000} {-1|0|1} {|8 x};FUNCTION DELETE {limiter|histogram|none|none}",
         ],
     },
+    Family {
+        name: "indexes",
+        templates: &[
+            "FT.CONFIG {GET *|GET TIMEOUT|SET TIMEOUT $ms|SET ON_TIMEOUT RETURN|SET MAXEXPANSIONS 1|SET DEFAULT_DIALECT 2}",
+            "{DEBUG AUDIT|DEBUG AUDIT|FT._LIST|INFO search}",
+        ],
+    },
     Family { name: "migrate", templates: &["MIGRATE $node $key {0|1} $ms {|COPY|REPLACE} AUTH2 default secret"] },
 ];
 

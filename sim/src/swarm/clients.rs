@@ -15,10 +15,12 @@ use super::marks::{self, MarkReader};
 use super::plan::SwarmPlan;
 use super::repertoire::Repertoire;
 use super::witness::Witness;
-use super::{directives, rows};
-use crate::client::SimClient;
+use super::{directives, ending, rows};
+use crate::client::{SimClient, text};
+use crate::disk::INJECTED;
 use crate::random::SeededRandom;
 use crate::request::{self, Request};
+use crate::world::Finding;
 
 /// How many keys the units of a cache use.
 const CACHE_KEYS: u64 = 60;
@@ -192,6 +194,10 @@ impl SwarmClient {
         for request in &requests {
             let reply = self.reply().await?;
             world.trace.note(&self.name, format_args!("{}: {reply:?}", request[0].escape_ascii()));
+            // An audit also fails if it cannot read a key.
+            if ending::fails_audit(&reply) && !text(&reply).contains(INJECTED) {
+                world.find(Finding::Broken, format!("node {} answers DEBUG AUDIT with {reply:?}", self.node));
+            }
             if let Some(statement) = self.reader.read(request, &reply, epoch) {
                 self.witness().record(statement);
             }

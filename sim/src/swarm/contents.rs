@@ -32,6 +32,8 @@ pub struct Contents {
     places: BTreeMap<Place, Held>,
     /// The records of streams' producers. Each node removes expired ones by itself, so they are compared only at a time.
     records: BTreeMap<Place, Held>,
+    /// The definitions of indexes, as the commands that make them.
+    catalog: Vec<String>,
     /// The numbered writes that it holds.
     pub marks: BTreeSet<u64>,
     /// A numbered write that it holds twice. Each is sent only once.
@@ -44,7 +46,9 @@ impl Contents {
         let all = node.store.shards.all();
         let mut held = node.store.shards.try_hold(all)?;
         let status = Some(node.status()).filter(|status| !status.is_loading)?;
-        let mut contents = Self::default();
+        let definitions = node.store.indexes.roster().catalog.commands();
+        let catalog = definitions.iter().map(|words| words.join(&b' ').escape_ascii().to_string()).collect();
+        let mut contents = Self { catalog, ..Self::default() };
         for shard in all.iter() {
             for (number, database) in held.get(shard).used_databases() {
                 if database.has_engine() {
@@ -138,8 +142,9 @@ impl Contents {
         self.places.keys().map(|place| place.key.clone()).collect()
     }
 
-    /// Keeps only the keys for which `keeps` holds.
+    /// Keeps only the keys for which `keeps` holds, and no definition of an index.
     pub fn retain(&mut self, keeps: impl Fn(&[u8]) -> bool) {
+        self.catalog.clear();
         self.places.retain(|place, _| keeps(&place.key));
         self.records.retain(|place, _| keeps(&place.key));
     }
@@ -147,6 +152,9 @@ impl Contents {
     /// Describes the first place where the two differ. With `now_ms`, what has expired by then counts as absent, and producers'
     /// records are compared too.
     pub fn difference(&self, other: &Self, now_ms: Option<i64>) -> Option<String> {
+        if self.catalog != other.catalog {
+            return Some(format!("the indexes are {:?} and {:?}", self.catalog, other.catalog));
+        }
         first_difference(&self.places, &other.places, now_ms).or_else(|| self.record_difference(other, now_ms?))
     }
 

@@ -120,6 +120,7 @@ const INTRUSIVE: &[&str] = &[
     "hz",
     "bf-*",
     "cf-*",
+    "search-*",
 ];
 
 /// The numbers tried for any other numeric directive, as far as its bounds allow.

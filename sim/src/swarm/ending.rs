@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
+use simurgh_system::Node;
 
 use super::contents::Contents;
 use super::fleet::{Fleet, MemberState, files_of, read_patiently};
@@ -65,7 +66,8 @@ async fn settle(fleet: &Fleet) -> Option<()> {
         });
         let is_stopping = statuses.iter().any(|status| status.is_stopping)
             || fleet.state().members.iter().any(MemberState::may_be_stopping);
-        if statuses.len() == world.nodes.len() && is_level && !is_stopping && world.crashes().len() == lives {
+        let is_still = !is_stopping && !servers.iter().any(|server| has_passing_index(server));
+        if statuses.len() == world.nodes.len() && is_level && is_still && world.crashes().len() == lives {
             return Some(());
         }
     }
@@ -73,11 +75,36 @@ async fn settle(fleet: &Fleet) -> Option<()> {
     None
 }
 
+/// Whether an index is being built, or is about to be dropped with its keys.
+fn has_passing_index(server: &Node) -> bool {
+    let is_primary = !server.store.replication.is_replica();
+    let roster = server.store.indexes.roster();
+    roster.members.iter().any(|it| !it.life.is_walked() || is_primary && it.definition.temporary_seconds().is_some())
+}
+
+/// Lets the node check its shards, and compare its indexes with fresh builds.
+async fn audit(fleet: &Fleet, node: usize) -> Option<()> {
+    match Fleet::try_ask(node, "DEBUG AUDIT").await {
+        Some(reply) if fails_audit(&reply) => {
+            fleet.world.find(Finding::Broken, format!("node {node} answers DEBUG AUDIT with {reply:?}"));
+            None
+        }
+        Some(Value::Simple(_)) => Some(()),
+        _ => fleet.insist(node, "DEBUG AUDIT").await.map(drop),
+    }
+}
+
+/// Whether the reply is that of a failed `DEBUG AUDIT`.
+pub fn fails_audit(reply: &Value) -> bool {
+    matches!(reply, Value::Error(_)) && text(reply).contains("fails its audit")
+}
+
 async fn compare_nodes(fleet: &Fleet) -> Option<()> {
     let (world, primary) = (&fleet.world, fleet.world.primary().index);
     let expected = read(fleet, primary).await?;
     let expected_libraries = libraries(fleet, primary).await?;
     for node in 0..fleet.members.len() {
+        audit(fleet, node).await?;
         let contents = read(fleet, node).await?;
         let promises = world.promises().binding(node, Survives::Nothing);
         fleet.judge_marks("in the end", &contents, &promises);
@@ -110,6 +137,7 @@ async fn reload(fleet: &Fleet, node: usize) -> Option<()> {
     }
     let before = read(fleet, node).await?;
     fleet.insist(node, "DEBUG RELOAD").await?;
+    audit(fleet, node).await?;
     require_same(fleet, &before, &read(fleet, node).await?, &format!("node {node} and its reload"))
 }
 

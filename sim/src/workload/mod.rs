@@ -19,6 +19,7 @@
 //! | [`pubsub`] | numbered messages, and keyspace events | heard in order, once, none invented, none missed between others |
 //! | [`witness`] | subscribers and readers that learn of other clients' writes | no crash undoes what they have learned |
 //! | [`detours`] | keys that expire, are renamed or come from another database | WATCH and blocked clients notice it |
+//! | [`search`] | queries of hashes and JSON documents that transactions change | each answer equals a scan at one moment |
 //! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
@@ -41,6 +42,7 @@ pub mod queue;
 pub mod register;
 pub mod rewriter;
 pub mod scripts;
+pub mod search;
 pub mod slow;
 pub mod swap;
 pub mod tracking;
@@ -80,6 +82,8 @@ pub struct Histories {
     pub written: tracking::LastWrites,
     /// Of [`witness`].
     pub latest: witness::Latest,
+    /// Of [`search`].
+    pub searches: search::SearchRecorder,
 }
 
 /// A client's whole life.
@@ -290,6 +294,21 @@ pub const ALL: &[Workload] = &[
         draw: |_| 0,
         is_for_toy: false,
         run: |world, _, index| Box::pin(detours::run(world, index)),
+    },
+    Workload {
+        name: "shelver",
+        group: "search",
+        // `options/search.rs` draws these two for all courses.
+        draw: |_| 0,
+        is_for_toy: false,
+        run: |world, histories, index| Box::pin(search::shelve(world, histories.searches.clone(), index)),
+    },
+    Workload {
+        name: "searcher",
+        group: "search",
+        draw: |_| 0,
+        is_for_toy: false,
+        run: |world, histories, index| Box::pin(search::search(world, histories.searches.clone(), index)),
     },
 ];
 

@@ -55,6 +55,8 @@ struct WorldState {
     is_healed: bool,
     is_resting: bool,
     losses_ns: Vec<u64>,
+    /// Until when a slot was, or will be, open for a move key by key.
+    open_slot_until_ns: Option<u64>,
 }
 
 /// The timeline's shared state; clones share it.
@@ -156,6 +158,16 @@ impl SimWorld {
     /// The times of these events.
     pub fn losses_ns(&self) -> Vec<u64> {
         self.shared().losses_ns.clone()
+    }
+
+    /// Notes that a move of a slot key by key begins or ends.
+    pub fn set_open_slot(&self, is_open: bool) {
+        self.shared().open_slot_until_ns = Some(if is_open { u64::MAX } else { time::monotonic_ns() });
+    }
+
+    /// Whether such a move was under way at some moment since that time.
+    pub fn has_open_slot_since(&self, ns: u64) -> bool {
+        self.shared().open_slot_until_ns.is_some_and(|until_ns| until_ns >= ns)
     }
 
     /// Stops or resumes the writers of a group, so that its nodes can reach one offset.

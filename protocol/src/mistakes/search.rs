@@ -1,0 +1,31 @@
+//! Mistakes that the simulator plants in search.
+
+plantable_mistakes! {
+    /// A mistake in the feed of indexes, in a query, or in its parts in a cluster.
+    SearchMistake {
+        /// A query takes the newest version, although changes are still queued.
+        QueueNotAwaited => "queue-not-awaited",
+        /// A version is made in the middle of a commit.
+        CommitSplit => "commit-split",
+        /// A hit is answered with its content from after the query's version.
+        NewerContent => "newer-content",
+        /// An index does not learn when its keys expire.
+        ExpiryIgnored => "expiry-ignored",
+        /// An answer does not wait for the log.
+        AnswerUnheld => "answer-unheld",
+        /// An answer does not wait until its node is confirmed as the primary.
+        AnswerUnconfirmed => "answer-unconfirmed",
+        /// An index answers before its build has passed all keys.
+        HalfBuiltAnswers => "half-built-answers",
+        /// An index outlives a full sync.
+        OldIndexKept => "old-index-kept",
+        /// A commit that makes no record does not reach the indexes.
+        NoFeedWithoutLog => "no-feed-without-log",
+        /// A group also answers with its keys in slots that it does not serve.
+        HiddenKeysCount => "hidden-keys-count",
+        /// The target of a slot that moves key by key is asked before its source.
+        TargetBeforeSource => "target-before-source",
+        /// A group that does not answer is left out.
+        SilentGroupSkipped => "silent-group-skipped",
+    }
+}
