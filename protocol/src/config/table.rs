@@ -61,6 +61,8 @@ pub(super) const IO_BACKENDS: &[&str] = &["auto", "epoll", "uring"];
 pub(super) const SUPERVISORS: &[&str] = &["upstart", "systemd", "auto", "no"];
 /// Names of the values of `enable-debug-command` and its kin.
 pub(super) const PERMISSIONS: &[&str] = &["no", "yes", "local"];
+const SCORERS: &[&str] =
+    &["bm25std", "bm25std.norm", "bm25std.tanh", "bm25", "tfidf", "tfidf.docnorm", "dismax", "docscore", "hamming"];
 const SHUTDOWN: &[&str] = &["default", "save", "nosave", "now", "force", "safe", "failover"];
 const FACILITIES: &[&str] = &["user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"];
 
@@ -395,7 +397,7 @@ rows! {
     /// Whether snapshots and payloads of RESTORE of versions that are not known are refused (`strict`) or read as far as their values are
     /// of known kinds (`relaxed`).
     RdbVersionCheck => choice("rdb-version-check", "strict", &["strict", "relaxed"]);
-    /// Whether keys of types that this server lacks, such as JSON, are left out of files and of a primary's stream. With `no` they stop
+    /// Whether keys of types that this server lacks are left out of files and of a primary's stream. With `no` they stop
     /// the start or the replication.
     SkipMissingTypes => switch("skip-missing-types", "no");
     /// Refuse writes after a snapshot failed.
@@ -680,6 +682,26 @@ rows! {
 
     // Redis's module `bf`.
 
+    /// The milliseconds that a query without `TIMEOUT` may take, also while it waits for a build. 0 is no limit. Redis has 500.
+    SearchTimeout => integer("search-timeout", "30000", LONG);
+    /// At that limit, `fail` answers an error, and `return` the hits so far. Redis has `return`.
+    SearchOnTimeout => choice("search-on-timeout", "fail", &["return", "fail"]);
+    /// The dialect of a query without `DIALECT`.
+    SearchDefaultDialect => integer("search-default-dialect", "1", Bounds::new(1, 4));
+    /// The scorer of a query without `SCORER`.
+    SearchDefaultScorer => choice("search-default-scorer", "bm25std", SCORERS);
+    /// The greatest offset and count in the `LIMIT` of FT.SEARCH.
+    SearchMaxSearchResults => integer("search-max-search-results", "1000000", Bounds::new(0, 1 << 31));
+    /// The same for FT.AGGREGATE.
+    SearchMaxAggregateResults => integer("search-max-aggregate-results", "2147483648", Bounds::new(0, 1 << 31));
+    /// The most terms that a prefix, a wildcard or a fuzzy term may stand for. More are an error. Redis has 200, and drops the rest.
+    SearchMaxPrefixExpansions => integer("search-max-prefix-expansions", "100000", Bounds::new(1, u32::MAX as i64));
+    /// A shorter prefix matches nothing.
+    SearchMinPrefix => integer("search-min-prefix", "2", Bounds::new(1, u32::MAX as i64));
+    /// The milliseconds for which a cursor may be idle.
+    SearchCursorMaxIdle => integer("search-cursor-max-idle", "300000", Bounds::new(1, i64::MAX));
+    /// The memory that one query or cursor may take. It is never more than a quarter of `maxmemory`.
+    SearchQueryMemoryMax => memory("search-query-memory-max", "1gb", Bounds::unsigned(1 << 20, i64::MAX));
     /// The rate of false positives of a Bloom filter that its first item creates: above 0 and below 1.
     BfErrorRate => special("bf-error-rate", "0.01", ConfigKind::Text(TextRule::Rate));
     /// The capacity of such a Bloom filter.
@@ -696,6 +718,23 @@ rows! {
     CfExpansionFactor => integer("cf-expansion-factor", "1", Bounds::new(0, 32_768));
     /// With so many layers, a cuckoo filter takes no more items.
     CfMaxExpansions => integer("cf-max-expansions", "32", Bounds::new(1, 65_536));
+
+    // Redis's module `timeseries`.
+
+    /// The retention of a new time series, in milliseconds. With 0 it keeps all samples.
+    TsRetentionPolicy => integer("ts-retention-policy", "0", Bounds::new(0, i64::MAX));
+    /// What a new time series does with a second sample at the same time.
+    TsDuplicatePolicy => choice("ts-duplicate-policy", "block", &["block", "first", "last", "min", "max", "sum"]);
+    /// The most bytes in a chunk of a new time series: a multiple of 8 from 48 to 1048576.
+    TsChunkSizeBytes => special("ts-chunk-size-bytes", "4096", ConfigKind::Text(TextRule::ChunkBytes));
+    /// How a new time series holds its samples.
+    TsEncoding => choice("ts-encoding", "compressed", &["compressed", "uncompressed"]);
+    /// The first argument of IGNORE for a new time series.
+    TsIgnoreMaxTimeDiff => integer("ts-ignore-max-time-diff", "0", Bounds::new(0, i64::MAX));
+    /// The second argument of IGNORE for a new time series.
+    TsIgnoreMaxValDiff => special("ts-ignore-max-val-diff", "0", ConfigKind::Text(TextRule::Distance));
+    /// Redis's rules for every new time series. They are not supported, so this must be empty. Use TS.CREATERULE.
+    TsCompactionPolicy => special("ts-compaction-policy", "", ConfigKind::Text(TextRule::Empty));
 
     // TLS.
 

@@ -4,9 +4,13 @@
 //! it back under the other key. That copies a string's bytes, but only a collection's pointer.
 
 use crate::context::Context;
+use crate::family::Adapter;
+use crate::series::with_series;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_series::Series;
+use simurgh_series::links::Links;
 use simurgh_values::entry::Entry;
 use simurgh_values::primitives::key_hash::Key;
 
@@ -36,6 +40,21 @@ pub fn del(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 /// `UNLINK key [key ...]`: as DEL, since large values are freed in the background in any case.
 pub fn unlink(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     del(cx, args)
+}
+
+/// `FT.DEL index key [DD]`. A document is its key, so this is DEL.
+pub fn delete_document(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    if args.len() > 4 || (args.len() == 4 && !args.is(3, "DD")) {
+        return Err(CommandError::Syntax);
+    }
+    let key = cx.key(args.at(2));
+    let is_removed = cx.remove(&key);
+    if is_removed {
+        cx.log_instead(&[b"DEL", key.bytes]);
+        cx.notify(Class::GENERIC, "del", &key);
+    }
+    cx.reply.count(is_removed.into());
+    Ok(())
 }
 
 /// `EXISTS key [key ...]`: how many are there.
@@ -84,10 +103,15 @@ fn rename_to(cx: &mut Context<'_>, args: &Args<'_>, replace: bool) -> Result<boo
     if from.bytes == to.bytes || !replace && cx.touch(&to) {
         return Ok(false);
     }
+    let has_links = cx.peek(&from).and_then(|entry| with_series(entry, Series::has_links)) == Some(true);
+    let links = has_links.then(|| Links::of(&mut Adapter::new(cx, args), from.bytes)).transpose()?;
     let entry = cx.take(&from).ok_or(CommandError::NoSuchKey)?;
     cx.changed(&from);
     let new_type = entry.view().type_name();
     let old_type = cx.put(&to, entry.under(to.bytes));
+    if let Some(links) = links {
+        links.follow_rename(&mut Adapter::new(cx, args), from.bytes, to.bytes)?;
+    }
     cx.notify(Class::GENERIC, "rename_from", &from);
     cx.notify(Class::GENERIC, "rename_to", &to);
     cx.notify_overwritten(&to, old_type, new_type);

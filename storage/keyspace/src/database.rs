@@ -6,6 +6,7 @@
 
 use crate::cold::{ColdKeys, Tier};
 use crate::expiry_index::{ExpiryIndex, ExpiryItem, ITEM_BYTES};
+use crate::feed::Feed;
 use crate::key_sizes::{Bin, KeySizes, bin_of};
 use crate::prefix_sizes::PrefixSizes;
 use crate::snapshot::DatabaseCut;
@@ -73,6 +74,10 @@ pub struct Database {
     pub(crate) cut: Option<Box<DatabaseCut>>,
     /// `None` without a storage engine.
     pub cold: Option<Box<ColdKeys>>,
+    /// `None` unless this is database 0 of a node with indexes.
+    pub(crate) feed: Option<Box<Feed>>,
+    /// `None` while no time series has labels.
+    pub(crate) labels: Option<Box<simurgh_series::LabelIndex>>,
 }
 
 impl std::fmt::Debug for Database {
@@ -257,6 +262,11 @@ impl Database {
     pub fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
         if let Some(cold) = &mut self.cold {
             cold.note_insertion(key, entry.view());
+            // A cold series may be overwritten without a read.
+            self.unindex_labels(key.bytes);
+        }
+        if let Some(feed) = &mut self.feed {
+            feed.note_insertion(key, self.cold.is_some());
         }
         entry.set_snapshot_mark(self.mark_for(key.hash));
         if !self.tables.is_dense() {
@@ -271,6 +281,7 @@ impl Database {
         self.recount(None, bin_of(entry.view()));
         if let Some(collection) = entry.view().collection() {
             self.index_collection(&collection, key.hash);
+            self.index_labels(&collection, key.bytes);
         }
         let table = self.tables.get_mut(slot);
         let before = table.bytes();

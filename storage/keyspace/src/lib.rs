@@ -14,11 +14,13 @@ pub mod effects;
 pub mod eviction;
 pub mod expiry;
 mod expiry_index;
+pub mod feed;
 #[cfg(any(test, feature = "fixture"))]
 pub mod fixture;
 pub mod hidden;
 mod key_map;
 pub mod key_sizes;
+mod labels;
 pub mod notify;
 pub mod occupied;
 mod prefix_sizes;

@@ -83,9 +83,14 @@ impl<'a> Occupied<'a> {
         unsafe { self.place.view() }
     }
 
-    /// The entry is about to be another: a snapshot or a checkpoint that has not seen it takes what it is now.
+    /// The entry is about to be another: a query, a snapshot or a checkpoint that has not seen it takes what it is now.
     #[inline]
     fn hand_over(&mut self) {
+        if let Some(feed) = &mut self.database.feed {
+            std::hint::cold_path();
+            // SAFETY: the place is current, and the feed refers to no table.
+            feed.note_change(self.hash, unsafe { self.place.view() });
+        }
         if let Some(cold) = &mut self.database.cold {
             std::hint::cold_path();
             // SAFETY: the place is current, and the lists of cold keys refer to no table.
@@ -178,10 +183,16 @@ impl<'a> Occupied<'a> {
         request: &RequestBuffer,
     ) -> Option<Collection> {
         let is_collection = self.view().encoding() == Encoding::Collection;
-        let collection = if is_collection { self.take_collection() } else { None };
+        let collection = if is_collection { self.take_replaced_collection() } else { None };
         self.replace(value, encoding, expires_at, request);
         self.set_access(access);
         collection
+    }
+
+    fn take_replaced_collection(&mut self) -> Option<Collection> {
+        // SAFETY: the place is current, and the index of labels refers to no table.
+        self.database.unindex_labels(unsafe { self.place.view() }.key());
+        self.take_collection()
     }
 
     /// Grows a value that is bytes to `length` (zeros behind) and gives its bytes to `with`.
@@ -270,6 +281,7 @@ impl<'a> Occupied<'a> {
         }
         if let Some(collection) = entry.view().collection() {
             database.unindex_collection(&collection, hash);
+            database.unindex_labels(entry.view().key());
         }
         entry
     }

@@ -17,6 +17,8 @@ pub(crate) enum KeyKind {
     SortedSet,
     Stream,
     VectorSet,
+    Json,
+    Series,
     Sketch(SketchKind),
 }
 

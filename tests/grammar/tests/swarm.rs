@@ -28,6 +28,8 @@ const GROUPS: &[&str] = &[
     "topk",
     "tdigest",
     "vectorset",
+    "json",
+    "timeseries",
 ];
 
 /// Rows of those groups that the simulator sends by itself, with the reason.

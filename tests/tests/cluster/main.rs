@@ -2,10 +2,13 @@
 
 mod backup;
 mod import;
+mod json;
 mod local;
 mod mishaps;
 mod rebalance;
 mod redirects;
+mod search;
+mod series;
 mod serving;
 mod stale;
 mod status_and_restart;

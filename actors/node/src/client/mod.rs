@@ -26,9 +26,11 @@ use std::sync::atomic::Ordering::Relaxed;
 
 pub mod blocking;
 pub mod caching;
+pub mod deferred;
 pub mod durability;
 pub mod identity;
 pub mod incoming;
+pub mod label_query;
 pub mod output;
 pub mod reply_mode;
 pub mod rules;

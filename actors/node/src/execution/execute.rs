@@ -8,6 +8,7 @@ use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
 use crate::execution::long_command::execute_in_fiber;
+use crate::execution::partners::widens_transaction;
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
@@ -85,6 +86,7 @@ impl Client {
                 {
                     return false;
                 }
+                Ok(Command::EXEC) if widens_transaction(self, &args, shards) => return false,
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
@@ -106,7 +108,7 @@ impl Client {
             self.script.attempt = ScriptAttempt::Repeated(lack);
             return false;
         }
-        !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
+        !self.runs_again() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
     }
 
     /// Admits a request whose slot is moving, or has no primary for now. Returns `None` if the client waits first.
@@ -134,10 +136,11 @@ impl Client {
         Some(admission)
     }
 
-    /// Whether the command has done nothing yet, and runs again once the shards have been visited.
+    /// Whether the command has done nothing yet, and runs again after a wait or with more shards.
     #[inline]
-    fn awaits_census(&self) -> bool {
-        matches!(self.pending.wait, Some(Wait::Census(_)))
+    fn runs_again(&self) -> bool {
+        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred | Wait::LabelQuery))
+            || self.effects.lacking.is_some()
     }
 
     /// Whether MULTI queues the command.
@@ -189,7 +192,11 @@ impl Client {
                 self.node.note_local_key(simurgh_store::stream::peers::LocalKey { database, name }, shards);
             }
         });
-        if self.script.attempt.is_abandoned() || self.awaits_census() {
+        if self.script.attempt.is_abandoned() || self.runs_again() {
+            assert!(self.effects.lacking.is_none() || self.batch.exec_length.is_none(), "EXEC holds all that it needs");
+            if self.effects.lacking.is_some() {
+                self.reply.truncate(mark);
+            }
             self.batch.commands -= 1;
         } else {
             let succeeded =
@@ -206,7 +213,7 @@ impl Client {
         self.batch.commands += 1;
         // Only such a command can weaken the promise.
         self.keep_promise();
-        let started = self.batch.ticks;
+        let started = self.pending.deferred.as_ref().map_or(self.batch.ticks, |deferred| deferred.began_ticks);
         let loaded =
             if self.node.store.layout.tier.is_some() { Residence::load(self, command, args, shards) } else { Ok(()) };
         let result = loaded.and_then(|()| (self.dispatch)(self, command, args, shards));

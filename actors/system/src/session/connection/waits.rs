@@ -9,7 +9,9 @@ use simurgh_cluster::group::order_patience_ms;
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::BlockingCall;
+use simurgh_node::client::deferred::DeferredRead;
 use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
+use simurgh_node::client::label_query::LongLabelQuery;
 use simurgh_node::client::wait::{Close, OrderReply, Wait};
 use simurgh_node::execution::residence::Residence;
 use simurgh_node::execution::route_wait::RouteWait;
@@ -71,6 +73,13 @@ impl Connection {
                 if let Some(client) = &mut self.client {
                     client.pending.census = Some(Box::new(census));
                 }
+            }
+            Wait::Deferred => {
+                DeferredRead::perform(self.client.as_mut().expect("a client waits at its connection")).await
+            }
+            Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
+            Wait::LabelQuery => {
+                Box::pin(LongLabelQuery::perform(self.client.as_mut().expect("a client waits at its connection"))).await
             }
             Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),

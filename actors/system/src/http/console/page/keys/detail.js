@@ -6,8 +6,10 @@ import { counted, duration, size } from "../ui/format.js";
 import { Panel } from "../ui/loading.js";
 import { badge, data, empty, note } from "../ui/widgets.js";
 import { collectionValue } from "./collection.js";
+import { documentValue } from "./document.js";
 import { KEY_COMMANDS, KeyEditor } from "./editor.js";
 import { ConsumerGroups } from "./groups.js";
+import { seriesValue } from "./series.js";
 import { stringValue } from "./string.js";
 import { summaryValue } from "./summary.js";
 import { COLLECTIONS } from "./types.js";
@@ -40,6 +42,8 @@ const isCollection = (type) => Object.hasOwn(COLLECTIONS, type);
 function viewOf(type) {
   if (type === "string") return stringValue;
   if (type === "stream") return streamValue;
+  if (type === "ReJSON-RL") return documentValue;
+  if (type === "TSDB-TYPE") return seriesValue;
   return isCollection(type) ? collectionValue : summaryValue;
 }
 
