@@ -10,8 +10,8 @@ use crate::slices::Pace;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_node::Node;
-use simurgh_protocol::CommandError;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{CommandError, planted, sometimes};
 use simurgh_search::{Activity, Budget, Content, Hits, Index, Part, Request, Scope, SearchError, Statistics};
 use simurgh_storage::cold::LoadError;
 use simurgh_storage::feed::{INDEXED_DATABASE, Keeper};
@@ -81,6 +81,7 @@ pub(crate) fn persevere<Stake, R>(
 ) -> (Result<R, Failure>, u64) {
     let (mut keeper, mut position) = (None, 0);
     for _ in 0..ATTEMPTS_MAX {
+        sometimes!(QueryBeganAgain if keeper.is_some());
         let staked = stake();
         let Some(mut attempt) = Attempt::begin(node, pace, keeper.take()) else { return (Err(timed_out()), position) };
         position = attempt.position;
@@ -140,6 +141,7 @@ impl<'a> Attempt<'a> {
         read: impl FnOnce(&Self, &Opened) -> Result<R, Setback>,
     ) -> Result<R, Setback> {
         let opened = self.open(request.definition().expect("a request that reads an index names one").name());
+        planted!(HalfBuiltAnswers, let opened = Opened { is_built: true, ..opened });
         if !opened.is_built && !request.is_info() {
             return Err(Setback::Unbuilt(opened.member));
         }
@@ -228,10 +230,14 @@ impl Copier {
 
     fn copy_one(&self, shard: &mut Shard, key: &Key<'_>) -> Result<Option<Content>, Setback> {
         let feed = shard.feed().filter(|_| !self.member.life.has_ended()).ok_or(Setback::Outdated)?;
+        planted!(NewerContent, return Ok(read_hit(shard, key, &self.fields)?));
         if feed.may_have_changed(key.hash, self.ticket) {
             match self.keeper.as_ref().map_or(Kept::Lost, |keeper| keeper.get(key.bytes)) {
                 Kept::Unchanged => {}
-                Kept::Old(content) => return Ok(Some(content)),
+                Kept::Old(content) => {
+                    sometimes!(OldCopyUsed);
+                    return Ok(Some(content));
+                }
                 Kept::Lost => return Err(Setback::Changed(self.member.clone())),
             }
         }

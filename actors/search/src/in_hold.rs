@@ -2,7 +2,7 @@
 
 use crate::access::Failure;
 use crate::build;
-use simurgh_protocol::{CommandError, HashSlot, SlotSet};
+use simurgh_protocol::{CommandError, HashSlot, SlotSet, sometimes};
 use simurgh_search::Index;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_storage::{Class, Discarded, Effects, Shard, Shards};
@@ -23,6 +23,7 @@ pub(crate) fn index_of(store: &Store, member: &Member, shards: &mut dyn Shards) 
         if (0..store.layout.shards).map(keys_of).sum::<usize>() > BUILT_AT_ONCE_MAX {
             return Err(NOT_BUILT.into());
         }
+        sometimes!(BuiltInHold);
         build::run_in_hold(store, member, shards)?;
     }
     let version = store.indexes.version_in_hold(&store.memory);

@@ -5,6 +5,7 @@ use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, abort_on_panic};
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_protocol::rarely;
 use simurgh_store::indexes::Indexes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -43,6 +44,7 @@ impl Actor for Indexer {
         node: &mut Arc<Node>,
     ) -> Result<(), ActorProcessingErr> {
         let (indexes, memory) = (&node.store.indexes, &node.store.memory);
+        rarely!(IndexerLagged if indexes.has_work(), time::sleep(50 * LOOK).await);
         while indexes.step(memory) {
             core::rest_after(STEP).await;
             while indexes.is_wanted() {

@@ -19,7 +19,7 @@ plantable_mistakes! {
         HalfBuiltAnswers => "half-built-answers",
         /// An index outlives a full sync.
         OldIndexKept => "old-index-kept",
-        /// A commit that makes no record does not reach the indexes.
+        /// A commit without a position in the log does not reach the indexes.
         NoFeedWithoutLog => "no-feed-without-log",
         /// A group also answers with its keys in slots that it does not serve.
         HiddenKeysCount => "hidden-keys-count",

@@ -19,6 +19,7 @@ pub(crate) enum KeyKind {
     VectorSet,
     Json,
     Series,
+    Suggestions,
     Sketch(SketchKind),
 }
 

@@ -26,7 +26,7 @@ pub(super) fn orders_by_address(script: &[u8], words: &RequestWords) -> bool {
     let name = words[0].to_ascii_uppercase();
     let has_set_of_statuses = name == b"COMMAND"
         && (words.len() < 2 || ["INFO", "GETKEYSANDFLAGS", "DOCS"].iter().any(|name| is(&words[1], name)));
-    let has_map_of_statuses = name.ends_with(b".INFO") || name == b"VINFO";
+    let has_map_of_statuses = name.ends_with(b".INFO") || name == b"VINFO" || name.starts_with(b"FT.");
     script == WHOLE_RESP3.as_bytes() && (has_set_of_statuses || has_map_of_statuses)
 }
 

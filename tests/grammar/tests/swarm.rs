@@ -30,6 +30,8 @@ const GROUPS: &[&str] = &[
     "vectorset",
     "json",
     "timeseries",
+    "search",
+    "suggestion",
 ];
 
 /// Rows of those groups that the simulator sends by itself, with the reason.
@@ -40,6 +42,12 @@ const EXCUSED: &[(&str, &str)] = &[
     ("script|debug", "changes the connection's mode"),
     ("script|kill", "needs a slow script of another client"),
     ("function|kill", "needs a slow function of another client"),
+    ("ft.config|get", "is about directives"),
+    ("ft.config|set", "is about directives"),
+    ("ft._setcatalog", "comes from another node"),
+    ("ft._catalog", "comes from another node"),
+    ("ft._part", "comes from another node"),
+    ("ft._dropdocs", "comes from another node"),
 ];
 
 /// Rows of other groups that the swarm makes too.

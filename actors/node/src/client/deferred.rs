@@ -6,7 +6,7 @@
 use super::Client;
 use super::wait::Wait;
 use simurgh_kernel::lock::Lock;
-use simurgh_protocol::CommandError;
+use simurgh_protocol::{CommandError, planted};
 use simurgh_store::stream::log::Promise;
 use std::pin::Pin;
 
@@ -61,7 +61,9 @@ impl DeferredRead {
     /// Holds the reply that begins now as that of a read which has seen this position of the log.
     pub fn hold_reply(client: &mut Client, position: u64) {
         let (Some(promise), start) = (client.promise(), client.reply.len()) else { return };
+        planted!(AnswerUnheld, let position = 0);
         client.hold_from(start, position, promise);
+        planted!(AnswerUnconfirmed, return);
         if promise == Promise::Quorum {
             client.hold_until_confirmed(start);
         }

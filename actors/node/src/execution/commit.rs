@@ -18,7 +18,7 @@ use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
 use simurgh_kernel::time;
 use simurgh_protocol::command::Origin;
-use simurgh_protocol::{ShardSet, planted};
+use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_storage::{Effects, Shard, Shards};
 use simurgh_store::configuration::Live;
 use simurgh_store::shards::{HeldShards, ShardHold};
@@ -275,6 +275,7 @@ fn commit_to_indexes(client: &mut Client, held: &mut ShardHold<'_>) {
     let Pending { wait: first, after_flush, blocked, .. } = &mut client.pending;
     let place = if *first == Some(Wait::Flush) { after_flush } else { first };
     if blocked.is_none() {
+        sometimes!(WriterAwaitedIndexes);
         place.get_or_insert(Wait::Indexes(wait));
     }
 }

@@ -10,7 +10,7 @@ use simurgh_cluster::group::{ClusterMap, GroupId, GroupView};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::{CommandError, SlotSet};
+use simurgh_protocol::{CommandError, SlotSet, planted, sometimes};
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -76,6 +76,15 @@ async fn ask_side<Body>(ask: Ask<'_, Body>, group: GroupId, slots: &SlotSet, sid
 impl Errand {
     async fn run<Body>(&self, node: &Node, ask: Ask<'_, Body>) -> Brought<Body> {
         let side = if self.target.is_some() { Side::Source } else { Side::Owner };
+        planted!(
+            TargetBeforeSource,
+            if let Some(target) = self.target.filter(|it| *it != self.group)
+                && let Brought::Answers(_, early) = ask_side(ask, target, &self.slots, Side::Target).await
+                && let Brought::Answers(served, bodies) = ask_side(ask, self.group, &self.slots, side).await
+            {
+                return Brought::Answers(served, bodies.into_iter().chain(early).collect());
+            }
+        );
         let first = ask_side(ask, self.group, &self.slots, side).await;
         let (Some(target), Brought::Answers(served, _)) = (self.target.filter(|it| *it != self.group), &first) else {
             return first;
@@ -86,6 +95,7 @@ impl Errand {
                 if !self.is_before_import(node, &served.without(&arrived), target) {
                     return Brought::Answers(SlotSet::default(), Vec::new());
                 }
+                sometimes!(BothSidesAsked);
                 bodies.extend(more);
                 Brought::Answers(served, bodies)
             }
@@ -126,6 +136,7 @@ pub(crate) async fn gather<Body: Send>(
     skips_silent: bool,
     ask: Ask<'_, Body>,
 ) -> Result<Option<Vec<Body>>, Failure> {
+    planted!(SilentGroupSkipped, let skips_silent = true);
     let (mut bodies, mut patience) = (Vec::new(), Patience::default());
     loop {
         let routes = node.slots.routes().ok_or(CommandError::ClusterDown)?;
@@ -150,6 +161,7 @@ pub(crate) async fn gather<Body: Send>(
         if wanted.is_empty() {
             return Ok(Some(bodies));
         }
+        sometimes!(SlotsAskedAgain);
         patience.pause(node, || format!("No group answers for the slots {wanted}: {reason}")).await?;
     }
 }

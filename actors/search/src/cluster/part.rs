@@ -11,7 +11,7 @@ use crate::words::OwnedWords;
 use serde::{Deserialize, Serialize};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_search::{Merge, Part, Scope, Settings, Statistics};
 use simurgh_storage::Shards;
 use std::sync::Arc;
@@ -68,6 +68,7 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
             Side::Source | Side::Target => Merge::ByKey,
         };
         let scope = Scope { now_ms: attempt.now_ms, slots: Some(&claim.slots), merge };
+        planted!(HiddenKeysCount, let scope = Scope { slots: None, ..scope });
         let body = attempt.with_index(&request, |attempt, opened| {
             pace.with_budget(&request, |budget| match &question.task.0 {
                 Round::Counting => Ok(Body::Counts(request.statistics(&opened.index, &scope, budget)?)),

@@ -6,6 +6,7 @@ use super::document::Document;
 use super::queue::{Event, QueuedEvent};
 use super::roster::{Member, Roster};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::planted;
 use simurgh_search::{Index, Settings};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -60,6 +61,7 @@ pub(super) struct Applied {
 impl Applied {
     /// Whether a version made now would have whole commits only.
     pub fn is_whole(&self) -> bool {
+        planted!(CommitSplit, return true);
         self.current.is_none() && !self.is_open
     }
 

@@ -2,7 +2,7 @@
 
 use simurgh_extension::Extension;
 use simurgh_json::Json;
-use simurgh_protocol::HashSlot;
+use simurgh_protocol::{HashSlot, planted};
 use simurgh_search::{Content, Definition, HashFields};
 use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::values::hash::{Hash, HashRow};
@@ -119,5 +119,6 @@ pub fn read_document(database: &mut Database, key: &Key<'_>, wanted: &WantedFiel
     }
     let entry = database.get(key);
     let (expires_at, content) = entry.map_or((None, None), |entry| (end_of(entry), content_of(entry, wanted)));
+    planted!(ExpiryIgnored, let expires_at = None);
     Ok(Document { key: key.bytes.into(), expires_at, content })
 }

@@ -8,7 +8,7 @@ use super::queue::{Event, Queue};
 use super::roster::{Member, Renewal};
 use super::{Indexes, VersionOffer};
 use simurgh_kernel::sync::oneshot;
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_search::Catalog;
 use simurgh_storage::feed::{Coverage, INDEXED_DATABASE, Keeper, Upheaval};
 use simurgh_storage::{Key, Shard, Shards};
@@ -76,6 +76,7 @@ impl Indexes {
             return None;
         }
         let (count, position) = (changes.documents.len(), last_position(shards));
+        planted!(NoFeedWithoutLog if position == 0, changes.documents.clear());
         let mut queue = self.queue.lock();
         for key in &changes.unreadable {
             let catalog = queue.roster.catalog.clone();
@@ -124,6 +125,7 @@ impl Indexes {
 
     /// Takes the catalog of loaded data, and lets all indexes be built anew. All shards are held, or no client sees them yet.
     pub fn install(&self, catalog: Catalog) {
+        planted!(OldIndexKept if !self.roster().members.is_empty(), return);
         let mut queue = self.queue.lock();
         if !(catalog.is_empty() && queue.roster.catalog.is_empty()) {
             self.replace_roster(&mut queue, catalog, Renewal::All, true);
@@ -132,6 +134,7 @@ impl Indexes {
 
     /// All keys were replaced, so all indexes are built anew. All shards are held. The build begins their feeds again.
     pub(crate) fn rebuild(&self, shards: &mut dyn Shards) {
+        planted!(OldIndexKept, return self.cover(shards));
         self.install(self.roster().catalog.clone());
         held_shards(shards).iter().for_each(|index| shards.shard(index).set_coverage(None));
     }

@@ -43,6 +43,7 @@ use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify, oneshot};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{planted, sometimes};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
@@ -124,6 +125,7 @@ impl Indexes {
 
     /// A version with `ticket` or a later one. The caller applies a short queue itself.
     pub fn version(&self, ticket: u64, memory: &Gauge) -> VersionOffer {
+        planted!(QueueNotAwaited, let ticket = 0);
         if let Some(version) = self.published.lock().as_ref().filter(|version| version.ticket >= ticket) {
             return VersionOffer::Now(version.clone());
         }
@@ -134,6 +136,7 @@ impl Indexes {
                 return VersionOffer::Now(self.publish(&applied));
             }
         }
+        sometimes!(QueryAwaitedVersion);
         let (sender, version) = oneshot::channel();
         self.queue.lock().readers.push((ticket, sender));
         self.work.notify_one();

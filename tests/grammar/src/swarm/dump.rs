@@ -32,6 +32,10 @@ const VECTOR_SET: &[u8] = b"\
 /// The type byte, the id of `ReJSON-RL`, and the tag of its one string. A zero ends the value.
 const JSON_FRONT: &[u8] = b"\x07\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05";
 
+/// The type byte, the id of `trietype0`, and one suggestion: `he` with the score 1 and no payload.
+const SUGGESTIONS: &[u8] =
+    b"\x07\x81\xb6\xb8\x9e\xb7\x2a\x5e\xd0\x01\x02\x01\x05\x03he\0\x04\0\0\0\0\0\0\xf0\x3f\x05\x01\0\0";
+
 /// A stream without entries whose last id is 5-0, with the group `g` at 0-0.
 const STREAM: &[u8] = &[TYPE_STREAM, 0, 0, 5, 0, 1, 1, b'g', 0, 0, 0, 0];
 
@@ -49,6 +53,7 @@ pub(super) fn value(kind: KeyKind, field_expiry_ms: Option<i64>) -> Vec<u8> {
         (KeyKind::Hash, Some(expiry_ms)) => expiring_hash(expiry_ms),
         (KeyKind::VectorSet, _) => VECTOR_SET.to_vec(),
         (KeyKind::Json, _) => [with_strings(JSON_FRONT, &[br#"{"n":1,"a":[2]}"#]), vec![0]].concat(),
+        (KeyKind::Suggestions, _) => SUGGESTIONS.to_vec(),
         (KeyKind::Series, _) => series(),
         (KeyKind::Sketch(kind), _) => sketch(kind).to_vec(),
     })

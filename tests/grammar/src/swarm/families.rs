@@ -71,4 +71,7 @@ pub(super) const FAMILIES: &[Family] = &[
     family(Kind(VectorSet), 100, 40, |rules| rules.vector_set().0),
     family(Kind(Json), 100, 40, |rules| rules.json().0),
     family(Kind(KeyKind::Series), 100, 40, |rules| rules.series().0),
+    family(Kind(Hash), 80, 50, CommandGenerator::swarm_search),
+    family(Kind(Json), 70, 50, CommandGenerator::swarm_search),
+    family(Kind(KeyKind::Suggestions), 100, 40, CommandGenerator::swarm_suggestion),
 ];

@@ -7,6 +7,7 @@ mod dump;
 mod families;
 mod rules;
 mod scripts;
+mod search;
 
 use crate::random::TestRandom;
 use crate::scope::{KeyKind, SketchKind, SwarmScope};
@@ -15,8 +16,21 @@ use families::{FAMILIES, Family, Subject};
 
 /// Commands that no seed leaves out of their family, because the others would find nothing to work on.
 const ESSENTIAL: &[&str] = &[
-    "SET", "ARINSERT", "PFADD", "HSET", "RPUSH", "SADD", "ZADD", "GEOADD", "XADD", "XGROUP", "VADD", "JSON.SET",
-    "TS.ADD", "PEXPIRE",
+    "SET",
+    "ARINSERT",
+    "PFADD",
+    "HSET",
+    "RPUSH",
+    "SADD",
+    "ZADD",
+    "GEOADD",
+    "XADD",
+    "XGROUP",
+    "VADD",
+    "JSON.SET",
+    "TS.ADD",
+    "PEXPIRE",
+    "FT.CREATE",
 ];
 
 /// The same for the sketches that only one command creates.
@@ -178,6 +192,7 @@ impl SwarmGenerator {
 fn draw_kinds(random: &mut TestRandom) -> Vec<KeyKind> {
     use KeyKind::{Array, Hash, HyperLogLog, Json, List, Series, Set, SortedSet, Stream, String, VectorSet};
     let mut unused = vec![String, Array, HyperLogLog, Hash, List, Set, SortedSet, Stream, VectorSet, Json, Series];
+    unused.extend(random.one_in(2).then_some(KeyKind::Suggestions));
     let distinct = one_of(&[1, 1, 2, 2, 3, 3, 4, 5, 7], random);
     // Two of the five, so that the sketches do not crowd out the other kinds.
     unused.extend([(); 2].map(|()| KeyKind::Sketch(one_of(&SketchKind::ALL, random))));

@@ -30,6 +30,7 @@ impl CommandGenerator {
             KeyKind::VectorSet => self.vector_addition(&key),
             KeyKind::Json => self.json_document(&key),
             KeyKind::Series => self.series_addition(&key),
+            KeyKind::Suggestions => self.suggestion_addition(&key),
             KeyKind::Sketch(kind) => self.new_sketch(kind, &key),
         }
     }

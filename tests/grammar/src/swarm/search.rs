@@ -100,7 +100,8 @@ impl CommandGenerator {
             0..3 => self.index_creation(),
             3..5 => self.definition_change(),
             5..10 => self.searchable_document(),
-            10..18 => self.query(),
+            10..17 => self.query(),
+            17 => words(&[&self.from(&["FT.GET", "FT.MGET", "FT.DEL"]), self.index_name().as_bytes(), &self.key()]),
             _ => self.index_report(),
         }
     }
@@ -121,7 +122,7 @@ impl CommandGenerator {
     fn index_creation(&mut self) -> RequestWords {
         let command = self.random.pick(&["FT.CREATE", "FT.CREATE", "FT.CREATE", "FT._CREATEIFNX"]);
         let (name, kind) = (self.index_name(), if self.is_about_json() { "JSON" } else { "HASH" });
-        let prefix = format!("{}{}", self.scope().prefix, self.random.pick(&["", "", "", "1"]));
+        let prefix = [self.scope().prefix, self.random.pick(&["", "", "", "1"])].concat();
         let options = self.random.pick(INDEX_OPTIONS);
         let mut line = format!("{command} {name} ON {kind} PREFIX 1 {prefix} {options} SCHEMA");
         for (number, pair) in FIELDS.chunks(2).enumerate() {
@@ -213,6 +214,7 @@ impl CommandGenerator {
             "FT.SYNDUMP #",
             "FT.DICTDUMP words",
             "FT._LIST",
+            "FT.ALIASLIST #",
             "FT.CURSOR READ # 1",
             "FT.CURSOR DEL # 1",
         ];
