@@ -68,14 +68,14 @@ pub const PASSING: [Index; 2] =
 pub const MEMOS: &str = "FT.CREATE memos PREFIX 1 memo: SCHEMA weight NUMERIC";
 
 impl Index {
-    /// The member `vector` is indexed as `flat`, and its copy `twin` as `graph`.
+    /// The member `vector` is indexed as `flat`, and its copy `twin` as `graph`. After a text field, `weight` would be an option.
     pub fn creation(self) -> Request {
         let (kind, path) = if self.format == Format::Hash { ("HASH", "") } else { ("JSON", "$.") };
         let (name, vector) = (self.name, "TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2");
         request::parse(&format!(
-            "FT.CREATE {name} ON {kind} PREFIX 1 {PREFIX} SCHEMA {path}shelf AS shelf TAG {path}colour AS colour TAG \
-             {path}text AS text TEXT {path}weight AS weight NUMERIC SORTABLE {path}vector AS flat VECTOR FLAT 6 {vector} \
-             {path}twin AS graph VECTOR HNSW 8 {vector} EF_RUNTIME 64"
+            "FT.CREATE {name} ON {kind} PREFIX 1 {PREFIX} SCHEMA {path}weight AS weight NUMERIC SORTABLE \
+             {path}shelf AS shelf TAG {path}colour AS colour TAG {path}text AS text TEXT \
+             {path}vector AS flat VECTOR FLAT 6 {vector} {path}twin AS graph VECTOR HNSW 8 {vector} EF_RUNTIME 64"
         ))
     }
 }

@@ -85,7 +85,12 @@ impl Shelver {
     async fn create_indexes(&mut self) -> Option<()> {
         let creations: Vec<Request> = LASTING.map(Index::creation).into_iter().chain([request::parse(MEMOS)]).collect();
         let exists = |reply: &Value| text(reply) == "OK" || text(reply).contains("already exists");
-        self.session.exchange(&creations).await?.iter().all(exists).then_some(())
+        let replies = self.session.exchange(&creations).await?;
+        // In cluster mode it changes the map, which fails in many ways.
+        if !self.session.world.options.has_cluster_mode() && !replies.iter().all(|it| exists(it) || is_refusal(it)) {
+            self.session.find(format!("FT.CREATE is answered with {replies:?}"));
+        }
+        replies.iter().all(exists).then_some(())
     }
 
     /// Each of these begins a build, or ends one.
