@@ -259,7 +259,7 @@ impl TimelineOptions {
     /// they think, and SAVE while it writes.
     pub fn grace_ns(&self) -> u64 {
         let has = |name| self.clients.get(name).is_some_and(|count| *count > 0);
-        let thinks_ms = if has("teller") || has("append") { 220 } else { 0 };
+        let thinks_ms = if has("teller") || has("append") || has("shelver") { 220 } else { 0 };
         let saves_ns = if has("rewriter") { self.disk_ns() } else { 0 };
         (80 + thinks_ms) * 1_000_000 + saves_ns
     }

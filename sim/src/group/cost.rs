@@ -18,12 +18,15 @@ const SYNC_MS: u64 = 10 * TRIP_MS;
 /// The fastest counts, because a request may queue behind the sync of a heartbeat.
 const TRIES: usize = 8;
 
-/// A write takes one round trip between nodes and one sync, and a read only the round trip. The client's own round trip is added.
+/// A write takes one round trip between nodes and one sync, and a read or query only the round trip. The client's own round trip is added.
 pub async fn judge(group: &SimGroup) {
     let trip_ns = TRIP_MS * 1_000_000;
     wires::set_faults(Faults { latency_ns: trip_ns..trip_ns + 1, short_one_in: 0, ..Faults::default() });
     set_sync_time(group, Duration::from_millis(SYNC_MS));
-    for (request, expected) in [("SET cost 1", (4, 1)), ("GET cost", (4, 0))] {
+    // In cluster mode a query has further trips.
+    let has_query = group.world.options.has_search() && !group.world.options.has_cluster_mode();
+    let query = has_query.then_some(("FT.SEARCH hashes *", (4, 0)));
+    for (request, expected) in [("SET cost 1", (4, 1)), ("GET cost", (4, 0))].into_iter().chain(query) {
         let Some(ms) = least_latency_ms(group, request).await else { continue };
         let (trips, syncs) = (ms % SYNC_MS / TRIP_MS, ms / SYNC_MS);
         tally::reach("the trips and syncs of a request were counted");

@@ -33,6 +33,7 @@ mod secret;
 mod steps;
 
 use simurgh_kernel::{core, rehearsal};
+use simurgh_protocol::mistakes::SearchMistake;
 
 use crate::director::{Steps, direct};
 use crate::options::{LastingFault, Scenario};
@@ -101,7 +102,9 @@ impl Steps for GroupSteps {
         if procedures::follow(group).await {
             ending::judge(group).await;
         }
-        if world.findings().is_empty() && world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN) {
+        // A deposed primary seldom gets to answer a query, but the missing round trip always shows.
+        let is_aimed = world.options.scenario == Scenario::Search(Some(SearchMistake::AnswerUnconfirmed));
+        if world.findings().is_empty() && (is_aimed || world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN)) {
             cost::judge(group).await;
         }
         if world.findings().is_empty() && world.options.lasting.is_some() {

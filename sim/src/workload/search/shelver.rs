@@ -3,11 +3,11 @@
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::SearchRecorder;
 use super::changes::{Draft, Mortality, new_weight};
 use super::layout::{Index, LASTING, MEMOS, PASSING, ShelfKeys};
 use super::queries::Question;
 use super::session::{Session, Start, is_refusal};
+use super::{SearchRecorder, searcher};
 use crate::client::text;
 use crate::features::Feature;
 use crate::judge::search::{Format, Seen, Shelf};
@@ -15,10 +15,12 @@ use crate::options::{Course, TimelineOptions};
 use crate::request::{self, Request};
 use crate::world::SimWorld;
 
-/// Runs commands, each behind the number of its words, if the head has the value of the first argument.
+/// Runs commands, each behind the number of its words, if the head has the value of the first argument. After a query it lets
+/// other clients have their turn, who must not see what that query has seen.
 const SCRIPT: &str = "#!lua\nif (redis.call('GET', KEYS[1]) or '0') ~= ARGV[1] then return false end \
     local at, replies = 2, {} while at <= #ARGV do local last = at + ARGV[at] \
-    replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, last)) at = last + 1 end return replies";
+    replies[#replies + 1] = redis.pcall(unpack(ARGV, at + 1, last)) \
+    if ARGV[at + 1]:sub(1, 3) == 'FT.' then for turn = 1, 9999 do end end at = last + 1 end return replies";
 
 /// A transaction that is ready to be sent.
 struct Transaction {
@@ -93,16 +95,20 @@ impl Shelver {
         replies.iter().all(exists).then_some(())
     }
 
-    /// Each of these begins a build, or ends one.
+    /// Each of these begins a build. A small build takes no time, so only a query in the same pipeline is sure to meet it.
     async fn change_definition(&mut self) -> Option<()> {
         let index = *self.session.random.pick(&PASSING);
         let (name, path) = (index.name, if index.format == Format::Json { "$." } else { "" });
-        let requests = match self.session.random.below(4) {
+        let mut requests = match self.session.random.below(4) {
             0 => vec![request::parse(&format!("FT.ALTER {name} SCHEMA ADD {path}more AS more TAG"))],
             1 => vec![index.creation()],
             _ => vec![request::parse(&format!("FT.DROPINDEX {name}")), index.creation()],
         };
-        self.session.exchange(&requests).await.map(drop)
+        let (question, start) = (Question::draw(index, false, &mut self.session.random), self.session.start());
+        requests.push(question.request.clone());
+        let reply = self.session.exchange(&requests).await?.pop()?;
+        searcher::record(&self.session, &start, &self.session.seen_in(&question, &start, &reply)?);
+        Some(())
     }
 
     fn draw(&mut self, parent: usize) -> Option<Transaction> {
