@@ -8,7 +8,7 @@ use crate::{CommandGenerator, RequestWords, words};
 /// The fields of a schema: the name in a hash, the path in a JSON document, and the rest of the declaration.
 const FIELDS: &[(&str, &str, &str)] = &[
     ("f", "$.s", "AS t TEXT"),
-    ("f", "$..s", "AS t TEXT SORTABLE WITHSUFFIXTRIE PHONETIC dm:en"),
+    ("f", "$..s", "AS t TEXT WITHSUFFIXTRIE PHONETIC dm:en SORTABLE"),
     ("g", "$.n", "AS n NUMERIC SORTABLE"),
     ("g", "$.a[*]", "AS n NUMERIC INDEXMISSING"),
     ("h", "$.o.s", "AS c TAG"),
