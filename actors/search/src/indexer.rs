@@ -5,6 +5,7 @@ use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, abort_on_panic};
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_protocol::rarely;
 use simurgh_store::indexes::Indexes;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -44,6 +45,7 @@ impl Actor for Indexer {
         node: &mut Arc<Node>,
     ) -> Result<(), ActorProcessingErr> {
         let (indexes, memory) = (&node.store.indexes, &node.store.memory);
+        rarely!(IndexerLagged if indexes.has_work(), time::sleep(50 * LOOK).await);
         let follow_limit =
             || indexes.backlog.set_memory_max(node.configuration.current().config.max_memory_bytes as usize);
         follow_limit();

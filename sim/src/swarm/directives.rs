@@ -68,6 +68,9 @@ const VALUES: &[(&str, &[&str])] = &[
     ("bf-error-rate", &["0.1", "0.001"]),
     ("ts-retention-policy", &["0", "120"]),
     ("ts-duplicate-policy", &["last", "sum"]),
+    ("ts-chunk-size-bytes", &["48", "128"]),
+    ("ts-ignore-max-val-diff", &["0", "2.5"]),
+    ("ts-compaction-policy", &[""]),
     ("plugin-fuel", &["100000", "4000000"]),
     ("script-max-memory", &["16mb", "1gb"]),
     ("simurgh-advertised-version", &["7.2.4"]),
@@ -122,6 +125,7 @@ const INTRUSIVE: &[&str] = &[
     "hz",
     "bf-*",
     "cf-*",
+    "search-*",
 ];
 
 /// The numbers tried for any other numeric directive, as far as its bounds allow.

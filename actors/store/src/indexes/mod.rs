@@ -45,6 +45,7 @@ use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify, Semaphore, oneshot};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{planted, sometimes};
 use size::Size;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
@@ -134,6 +135,7 @@ impl Indexes {
 
     /// A version with `ticket` or a later one. The caller applies a short queue itself.
     pub fn version(&self, ticket: u64, memory: &Gauge) -> VersionOffer {
+        planted!(QueueNotAwaited, let ticket = 0);
         if let Some(version) = self.published.lock().as_ref().filter(|version| version.ticket >= ticket) {
             return VersionOffer::Now(version.clone());
         }
@@ -145,6 +147,7 @@ impl Indexes {
                 return VersionOffer::Now(self.publish(&applied));
             }
         }
+        sometimes!(QueryAwaitedVersion);
         let (sender, version) = oneshot::channel();
         self.queue.lock().readers.push((ticket, sender));
         self.work.notify_one();
