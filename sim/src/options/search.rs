@@ -1,10 +1,11 @@
 //! The timelines that run the workload of search.
 
 use super::{Course, Scenario, TimelineOptions};
+use crate::focus;
 use crate::random::SeededRandom;
 
 /// The share of the timelines that have search, in the scenarios that are not about it.
-const ONE_IN: u64 = 4;
+const ONE_IN: u64 = 8;
 
 impl Course {
     /// For [`Scenario::Search`]. The swarm has its own queries, and the operator no exact workloads.
@@ -32,6 +33,8 @@ impl TimelineOptions {
         let one_in = match self.scenario {
             _ if matches!(self.course, Course::Swarm | Course::Operator) => 0,
             Scenario::Search(_) => 1,
+            // A regression seed gets only what its story names.
+            _ if focus::regressions().any(|(seed, _)| seed == self.seed) => 0,
             scenario if scenario == Scenario::Mixed || Scenario::PRESETS.contains(&scenario) => ONE_IN,
             _ => 0,
         };
