@@ -48,6 +48,7 @@ const EXCUSED: &[(&str, &str)] = &[
     ("ft._catalog", "comes from another node"),
     ("ft._part", "comes from another node"),
     ("ft._dropdocs", "comes from another node"),
+    ("ts._part", "comes from another node"),
 ];
 
 /// Rows of other groups that the swarm makes too.
