@@ -8,6 +8,7 @@
 
 use crate::access::{Access, Failure};
 use crate::attempt::{BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere, read_hit};
+use crate::cluster::choice::Choice;
 use crate::slices::{self, Pace};
 use crate::words::OwnedWords;
 use crate::{cluster, in_hold, settings};
@@ -161,10 +162,10 @@ pub fn query(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return reply(client, found, client.node.store.log.end());
     }
     let (epoch, reads_replica) = (client.node.store.replication.epoch(), cluster::claim::reads_replica(client));
-    let is_cluster = client.live().config.cluster.is_some();
+    let (is_cluster, choice) = (client.live().config.cluster.is_some(), Choice::of(client));
     DeferredRead::start(client, async move {
         let (found, position) = if is_cluster {
-            Box::pin(cluster::coordinator::run(query, reads_replica)).await
+            Box::pin(cluster::coordinator::run(query, reads_replica, choice)).await
         } else {
             slices::run(&query.node.clone(), query.client.clone(), move |pace| query.run(pace)).await
         };

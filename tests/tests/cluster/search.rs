@@ -1,7 +1,7 @@
 //! A cluster answers a query as one node would, also while slots move. The key `b` is in slot 3300, which node 1 has.
 
 use crate::local::{LocalCluster, Stopped};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, start, wait_for_reply};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, is_silent, read, send, start, wait_for_reply, wait_until};
 use std::time::{Duration, Instant};
 
 const CREATE: &str = "FT.CREATE i SCHEMA text TEXT n NUMERIC";
@@ -90,9 +90,9 @@ fn the_commands_between_nodes_need_a_user_with_all_keys() {
     cluster.ask(1, "ACL SETUSER narrow on nopass +@all ~public:*");
     let mut client = cluster.client(1);
     ask_ok(&mut client, "AUTH narrow any");
-    // All slots, as their owner has them. For series, the number of the database follows.
+    // All slots, as their owner has them. For series, database 0 and no choice of durability follow.
     let share = &b"\x01\x02\x00\xfb\x00\x40\x00"[..];
-    let of_series = [share, b"\x00"].concat();
+    let of_series = [share, b"\x00\x00"].concat();
     let requests: [&[&[u8]]; 3] = [
         &[b"FT._DROPDOCS", share, b"i"],
         &[b"FT._PART", share, b"ft.search", b"i", b"*"],
@@ -124,4 +124,28 @@ fn a_paused_primary_answers_for_the_indexes_that_have_not_changed() {
     cluster.ask(1, "FT.DICTADD words one");
     assert_eq!(cluster.ask(1, "FT.SEARCH i * NOCONTENT"), "1 a");
     cluster.ask(2, "CLIENT UNPAUSE");
+}
+
+#[test]
+fn a_client_that_has_chosen_quorum_waits_for_the_writes_of_other_groups() {
+    let cluster = LocalCluster::start_with(6, 2, "group-durability async\ngroup-timeout-ms 20000");
+    let mut router = cluster.router();
+    cluster.ask(1, CREATE);
+    router.ask("HSET a n 1");
+    let nodes_with = |role: &str, keys: &str| -> Vec<u16> {
+        (1..=6)
+            .filter(|node| cluster.ask(*node, "ROLE").starts_with(role) && cluster.ask(*node, "DBSIZE") == keys)
+            .collect()
+    };
+    wait_until("both replicas have the key", || nodes_with("slave", "1").len() == 2);
+    let mut client = cluster.client(nodes_with("master", "0")[0]);
+    let stopped: Vec<_> = nodes_with("slave", "1").into_iter().map(|node| Stopped::new(&cluster, node)).collect();
+
+    router.ask("HSET {a}1 n 2");
+    assert_eq!(ask(&mut client, "FT.SEARCH i * LIMIT 0 0"), "2");
+    ask_ok(&mut client, "CLIENT DURABILITY quorum");
+    send(&mut client, "FT.SEARCH i * LIMIT 0 0");
+    assert!(is_silent(&mut client));
+    drop(stopped);
+    assert_eq!(read(&mut client), "2");
 }

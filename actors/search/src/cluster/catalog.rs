@@ -1,5 +1,6 @@
 //! The catalog of a cluster. A change goes into the map, and each primary then writes the map's catalog into its own stream.
 
+use super::choice::Choice;
 use super::claim::slots_of;
 use super::deletion::delete_everywhere;
 use super::gathering::{ask_primary, join, primary_of};
@@ -56,9 +57,9 @@ pub(crate) fn change(client: &mut Client, access: Access, words: OwnedWords) -> 
     if client.rules.is_nested {
         return Err(NESTED);
     }
-    let node = client.node.clone();
+    let (node, choice) = (client.node.clone(), Choice::of(client));
     DeferredRead::start(client, async move {
-        let outcome = agree(&node, Some(&access), &words.to_vec()).await;
+        let outcome = agree(&node, Some(&access), choice, &words.to_vec()).await;
         Box::new(move |client: &mut Client| {
             outcome.map(|change| change.reply(&mut client.reply)).map_err(|failure| failure.report(client))
         }) as Conclusion
@@ -75,11 +76,11 @@ pub(crate) fn sees_all_uses(node: &Node, definition: &Definition) -> bool {
 }
 
 pub(crate) async fn drop_temporary(node: &Arc<Node>, name: &[u8]) -> Result<(), Failure> {
-    agree(node, None, &[b"FT.DROPINDEX", name, b"DD"]).await.map(drop)
+    agree(node, None, Choice::default(), &[b"FT.DROPINDEX", name, b"DD"]).await.map(drop)
 }
 
 /// Applies a command to the map's catalog, and waits until the primaries have the result.
-async fn agree(node: &Arc<Node>, access: Option<&Access>, words: &[&[u8]]) -> Result<Change, Failure> {
+async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words: &[&[u8]]) -> Result<Change, Failure> {
     let refused = |refusal: String| CommandError::Owned(format!("ERR {refusal}"));
     let mut is_current = false;
     for _ in 0..ATTEMPTS_MAX {
@@ -97,7 +98,7 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, words: &[&[u8]]) -> Re
         access.map_or(Ok(()), |access| access.check_change(&change))?;
         if let Some(definition) = change.index.as_ref().filter(|_| change.deletes_documents) {
             await_catalog(node, &seen.bytes).await;
-            delete_everywhere(node, definition).await?;
+            delete_everywhere(node, definition, choice).await?;
         }
         let bytes = encode_catalog(&change.catalog);
         if change.logged.is_none() {

@@ -1,5 +1,6 @@
 //! Answers a query for a whole cluster, on whichever node a client has asked.
 
+use super::choice::Choice;
 use super::claim::slots_of;
 use super::gathering::{Asked, Patience, ask_primary, gather};
 use super::part::{Body, Round, Terms, ask_here};
@@ -27,6 +28,7 @@ const MIXED_UP: CommandError = CommandError::Text("ERR another node has answered
 struct Coordinator {
     query: Arc<Query>,
     reads_replica: bool,
+    choice: Choice,
     /// The position that this node's own parts wait for.
     position: AtomicU64,
 }
@@ -39,8 +41,8 @@ struct Reading<'a> {
 }
 
 /// Returns the answer, and the position of this node's log that it waits for.
-pub(crate) async fn run(query: Arc<Query>, reads_replica: bool) -> (Found, u64) {
-    let coordinator = Coordinator { query, reads_replica, position: AtomicU64::new(0) };
+pub(crate) async fn run(query: Arc<Query>, reads_replica: bool, choice: Choice) -> (Found, u64) {
+    let coordinator = Coordinator { query, reads_replica, choice, position: AtomicU64::new(0) };
     let found = coordinator.answer().await;
     (found, coordinator.position.into_inner())
 }
@@ -104,7 +106,12 @@ impl Coordinator {
     ) -> Result<wire::Response<Body>, String> {
         let (query, node) = (&self.query, &self.query.node);
         let terms = Terms { reads_replica: self.reads_replica, may_be_alone: share.slots.0 == reading.slots };
-        let question = Question { share, catalog: reading.catalog, task: (round.clone(), query.settings.clone()) };
+        let question = Question {
+            share,
+            catalog: reading.catalog,
+            choice: self.choice,
+            task: (round.clone(), query.settings.clone()),
+        };
         if self.answers_for(group) {
             let (response, position) = ask_here(query.clone(), question, terms).await;
             self.position.fetch_max(position, Relaxed);

@@ -1,5 +1,6 @@
 //! FT.DROPINDEX DD in a cluster: each group deletes the documents in the slots that it serves.
 
+use super::choice::Choice;
 use super::claim::{Claim, slots_of};
 use super::gathering::{Asked, ask_primary, gather};
 use super::wire::{self, Response, Share, Slots};
@@ -14,7 +15,7 @@ use simurgh_storage::Shards;
 use simurgh_storage::feed::INDEXED_DATABASE;
 
 /// Deletes the documents of an index in all groups. It begins only if all of them answer.
-pub(super) async fn delete_everywhere(node: &Node, definition: &Definition) -> Result<(), Failure> {
+pub(super) async fn delete_everywhere(node: &Node, definition: &Definition, choice: Choice) -> Result<(), Failure> {
     let (name, slots) = (definition.name(), slots_of(definition));
     let probe = |group, share: Share| -> Asked<'_, ()> {
         Box::pin(async move {
@@ -25,7 +26,8 @@ pub(super) async fn delete_everywhere(node: &Node, definition: &Definition) -> R
     gather(node, slots.clone(), false, &probe).await?;
     let ask = |group, share: Share| -> Asked<'_, ()> {
         Box::pin(async move {
-            let reply = ask_primary(node, None, group, ("FT._DROPDOCS", &[&wire::encode(&share), name])).await?;
+            let reply =
+                ask_primary(node, None, group, ("FT._DROPDOCS", &[&wire::encode(&(share, choice)), name])).await?;
             Ok(wire::decode(&reply)?)
         })
     };
@@ -40,7 +42,9 @@ pub(super) async fn delete_everywhere(node: &Node, definition: &Definition) -> R
 /// `FT._DROPDOCS share index`: one group's part of that. All shards are held, so its slots stand still.
 pub fn drop_documents(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     Access::check_peer(client, args, INDEXED_DATABASE, true)?;
-    let share: Share = wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    let (share, choice): (Share, Choice) =
+        wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    choice.adopt(client);
     let slots = Claim::stake(&client.node, &share, false).slots;
     catch_up_indexes(client, shards);
     let response: Response<()> =

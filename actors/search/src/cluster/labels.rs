@@ -1,5 +1,6 @@
 //! TS.MRANGE and the other queries by labels in a cluster of several groups. Each slot's series are read at one moment.
 
+use super::choice::Choice;
 use super::claim::Claim;
 use super::gathering::{Asked, ask_primary, gather};
 use super::wire::{self, Response, Share, Slots};
@@ -15,8 +16,8 @@ use simurgh_protocol::{Args, CommandError, SlotSet};
 use simurgh_storage::Shards;
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection};
 
-/// The slots, and the number of the database.
-type Question = (Share, usize);
+/// The slots, the number of the database, and the client's choice.
+type Question = (Share, usize, Choice);
 
 /// Whether a client's query needs other groups.
 #[must_use]
@@ -24,13 +25,18 @@ pub fn is_spread(client: &Client) -> bool {
     !client.rules.is_nested && client.node.slots.routes().is_some_and(|routes| !routes.assignment.map.is_unsharded())
 }
 
-async fn gather_parts(node: &Node, core: usize, database: usize, words: &OwnedWords) -> Result<Vec<Part>, Failure> {
+async fn gather_parts(
+    node: &Node,
+    core: usize,
+    (database, choice): (usize, Choice),
+    words: &OwnedWords,
+) -> Result<Vec<Part>, Failure> {
     if node.slots.routes().is_none_or(|routes| routes.assignment.is_cluster_down) {
         return Err(CommandError::ClusterDown.into());
     }
     let ask = |group, share: Share| -> Asked<'_, Part> {
         Box::pin(async move {
-            let question = wire::encode(&(share, database));
+            let question = wire::encode(&(share, database, choice));
             let words = [vec![&question[..]], words.to_vec()].concat();
             Ok(wire::decode(&ask_primary(node, Some(core), group, ("TS._PART", &words)).await?)?)
         })
@@ -42,8 +48,9 @@ async fn gather_parts(node: &Node, core: usize, database: usize, words: &OwnedWo
 pub fn coordinate(client: &mut Client, args: &Args<'_>, query: LabelQuery) -> Result<(), CommandError> {
     let words = OwnedWords::new(Access::of(client, args).words(args));
     let (node, core, database) = (client.node.clone(), client.shared.core(), client.session.database);
+    let choice = Choice::of(client);
     DeferredRead::start(client, async move {
-        let parts = gather_parts(&node, core, database, &words).await;
+        let parts = gather_parts(&node, core, (database, choice), &words).await;
         Box::new(move |client: &mut Client| {
             let parts = parts.map_err(|failure| failure.report(client))?;
             if !parts.iter().flat_map(Part::keys).all(may_read(client, &words.args())) {
@@ -71,13 +78,14 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;
     }
-    let (share, database): Question =
+    let (share, database, choice): Question =
         wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
     let (query, store) = (parse(&args.skip(2))?, client.node.store.clone());
     if database >= store.layout.databases {
         return Err(CommandError::DatabaseOutOfRange);
     }
     Access::check_peer(client, args, database, false)?;
+    choice.adopt(client);
     let (slots, epoch) = (Claim::stake(&client.node, &share, false).slots, store.replication.epoch());
     let position = (0..store.layout.shards).map(|index| shards.shard(index).log_position).max().unwrap_or(0);
     let selection = client.with_context(shards, None, |cx| {

@@ -8,9 +8,11 @@
 //! | `labels` | the queries of time series by their labels |
 //! | `gathering` | asks the groups until each slot is answered once |
 //! | `claim` | the slots that a node answers for |
+//! | `choice` | a client's CLIENT DURABILITY at the other groups |
 //! | `wire` | what the nodes send each other |
 
 pub(crate) mod catalog;
+pub(crate) mod choice;
 pub(crate) mod claim;
 pub(crate) mod coordinator;
 pub(crate) mod deletion;

@@ -97,6 +97,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     Access::check_peer(client, args, INDEXED_DATABASE, false)?;
     let question: Question<Task> =
         wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    question.choice.adopt(client);
     let (node, shared, theirs) = (client.node.clone(), client.shared.clone(), &question.task.1);
     let query_bytes_max = settings::in_force(client.live()).query_bytes_max;
     let settings = Settings { query_bytes_max, ..theirs.clone() };

@@ -2,6 +2,7 @@
 //!
 //! Nothing of this is stored. Nodes with different values of [`VERSION`] refuse each other's queries.
 
+use super::choice::Choice;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simurgh_protocol::SlotSet;
@@ -54,6 +55,7 @@ pub(crate) struct Question<Task> {
     pub share: Share,
     /// The fingerprint of what the request reads of the coordinator's catalog.
     pub catalog: u64,
+    pub choice: Choice,
     pub task: Task,
 }
 
