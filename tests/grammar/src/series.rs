@@ -19,7 +19,7 @@ impl CommandGenerator {
         let all = match self.random.below(40) {
             0 if self.swarm.is_none() => words(&[b"TS.CREATE", &destination]),
             0 | 1 => [words(&[b"TS.CREATE", &any]), self.series_options()].concat(),
-            2 => [words(&[b"TS.ALTER", &any]), self.series_options()].concat(),
+            2 => [words(&[b"TS.ALTER", &any]), self.series_changes()].concat(),
             3..14 => self.series_addition(&key),
             14..17 => [words(&[b"TS.MADD", &key]), self.sample(), vec![unlinked], self.sample()].concat(),
             17 | 18 => {
@@ -50,6 +50,15 @@ impl CommandGenerator {
     fn sample(&mut self) -> RequestWords {
         let is_missing = self.swarm.is_some() && self.random.one_in(10);
         vec![self.series_time(), if is_missing { b"NaN".to_vec() } else { self.from(VALUES) }]
+    }
+
+    /// Redis loses samples if a late one arrives in a chunk that is larger than the series' chunks are by then.
+    fn series_changes(&mut self) -> RequestWords {
+        let mut options = self.series_options();
+        if self.swarm.is_none() {
+            options[1] = b"4096".to_vec();
+        }
+        options
     }
 
     fn series_options(&mut self) -> RequestWords {
