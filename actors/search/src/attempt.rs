@@ -85,7 +85,7 @@ pub(crate) fn persevere<Stake, R>(
 ) -> (Result<R, Failure>, u64) {
     let (mut quota, mut keeps_for, mut position) = (Quota::new(bytes_max), None::<Member>, 0);
     for _ in 0..ATTEMPTS_MAX {
-        sometimes!(QueryBeganAgain if keeper.is_some());
+        sometimes!(QueryBeganAgain if keeps_for.is_some());
         let staked = stake();
         let keeper = keeps_for.clone().map(|member| Arc::new(OldDocuments::new(member, quota.bytes())));
         let Some(mut attempt) = Attempt::begin(node, pace, keeper, quota.bytes()) else {
