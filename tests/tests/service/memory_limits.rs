@@ -248,7 +248,8 @@ fn latency_histograms_are_shared_by_threads_and_are_not_used_memory() {
         requests.iter().for_each(|request| _ = ask(client, request.as_str()));
     }
     let histograms = info_number(&mut clients[0], "mem_latency_histograms");
-    assert!((2 << 20..4 << 20).contains(&histograms), "{histograms} bytes for {} commands", requests.len());
+    let for_each_command = histograms / requests.len() as u64;
+    assert!((24 << 10..36 << 10).contains(&for_each_command), "{histograms} bytes for {} commands", requests.len());
     assert_eq!(ask(&mut clients[0], &["CONFIG", "SET", "maxmemory", &(used + histograms).to_string()]), "OK");
     assert_eq!(ask(&mut clients[0], "SET key value"), "OK");
 }
