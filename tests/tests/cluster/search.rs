@@ -128,7 +128,7 @@ fn a_paused_primary_answers_for_the_indexes_that_have_not_changed() {
 
 #[test]
 fn a_client_that_has_chosen_quorum_waits_for_the_writes_of_other_groups() {
-    let cluster = LocalCluster::start_with(6, 2, "group-durability async\ngroup-timeout-ms 20000");
+    let cluster = LocalCluster::start_with(6, 2, "group-durability async\ngroup-timeout-ms 8000");
     let mut router = cluster.router();
     cluster.ask(1, CREATE);
     router.ask("HSET a n 1");
