@@ -177,6 +177,8 @@ fn a_temporary_index_ends_with_its_documents_and_an_idle_cursor_ends_too() {
 fn a_path_that_takes_too_much_work_is_a_failure_of_indexing() {
     let (_server, mut client) = with_index();
     ask_ok(&mut client, "FT.CREATE deep ON JSON SCHEMA $..*..*..*..*..z AS z TAG");
+    // A build that is still running would try the document once more.
+    ask_ok(&mut client, "FT.SEARCH deep *");
     let document = format!(r#"{}{{"z":"a"}}{}"#, r#"{"a":"#.repeat(100), "}".repeat(100));
     ask_ok(&mut client, &["JSON.SET", "j", "$", &document]);
     let info = ask(&mut client, "FT.INFO deep");
