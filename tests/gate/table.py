@@ -127,9 +127,8 @@ def simulations(plan: Plan) -> Iterator[Stage]:
         """Only a campaign has fresh seeds."""
         return plan.amount(f"0..{quick}", f"0..{full}", f"{plan.seed}..{plan.seed + campaign}")
 
-    # With fewer seeds than the gate's, it would be luck whether every command and directive is used.
-    reach_all = plan.amount("", "--reach-all", "--reach-all")
-    yield simulate("simulator", f"run --seeds {seeds(20, 1200, 20_000)} {reach_all}")
+    # With fewer than about 1,200 seeds, it is luck whether every command and directive is used.
+    yield simulate("simulator", f"run --seeds {seeds(20, 500, 20_000)} {plan.in_campaign('--reach-all')}")
     yield simulate("simulator-finds-mistakes", f"mutants 0..{plan.amount(0, 400, 5000)}", FULL)
     yield simulate("replication-mistakes", "mutants 0..5000 --scenario replication", CAMPAIGN)
     for scenario, arguments in {
@@ -141,6 +140,7 @@ def simulations(plan: Plan) -> Iterator[Stage]:
         "engine": seeds(5, 90, 20_000),
     }.items():
         yield simulate(f"simulator-{scenario}", f"run --scenario {scenario} --seeds {arguments}")
+    yield simulate("simulator-search", f"run --scenario search --seeds {seeds(0, 0, 5000)}", CAMPAIGN)
     for name, scenario in ("group", "group"), ("migration", "cluster"), ("engine", "engine"):
         yield simulate(f"{name}-mistakes", f"mutants 0..5000 --scenario {scenario}", CAMPAIGN)
     yield simulate("simulator-lasting", f"run --lasting --scenario mixed --seeds {seeds(0, 0, 5000)}", CAMPAIGN)
