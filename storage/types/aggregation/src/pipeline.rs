@@ -87,9 +87,9 @@ pub struct Run {
 impl Run {
     /// Takes one row: a value for each of [`Pipeline::inputs`]. It leaves them missing, so one buffer serves all rows.
     pub fn push(&mut self, inputs: &mut [Value], work: Work<'_>) -> Result<()> {
-        self.row.fill(Value::Missing);
+        self.row.iter_mut().for_each(|value| *value = Value::Missing);
         for (value, &column) in inputs.iter_mut().zip(&self.input_columns) {
-            self.row[column] = mem::take(value);
+            mem::swap(&mut self.row[column], value);
         }
         if self.rows.is_empty() {
             self.rows.total += 1;

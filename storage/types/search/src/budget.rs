@@ -15,6 +15,8 @@ pub struct Budget<'a> {
     /// Once it has cut a search short, the hits found so far are loaded and sent whatever the answers are. The questions
     /// go on, because the caller lets other work run at each.
     is_overdrawn: bool,
+    /// A question was answered with no.
+    is_late: bool,
 }
 
 /// Why a search stops. It is small, so that the inner loops return small results.
@@ -37,7 +39,15 @@ impl<'a> Budget<'a> {
     /// When `may_go_on` returns false, the phase that runs fails with [`SearchError::Interrupted`].
     pub fn new(may_go_on: &'a mut dyn FnMut() -> bool) -> Self {
         let steps_left = STEPS_BETWEEN_QUESTIONS;
-        Self { may_go_on, clock: None, must_end: None, steps_left, allows_partial: false, is_overdrawn: false }
+        Self {
+            may_go_on,
+            clock: None,
+            must_end: None,
+            steps_left,
+            allows_partial: false,
+            is_overdrawn: false,
+            is_late: false,
+        }
     }
 
     /// Gives it nanoseconds since the request began, for the times that FT.PROFILE and FT.HYBRID report. Without a clock they are 0.
@@ -72,11 +82,20 @@ impl<'a> Budget<'a> {
     fn ask(&mut self, steps: usize) -> Result<(), Stop> {
         let questions = (steps / STEPS_BETWEEN_QUESTIONS).max(1);
         let is_excused = || self.is_overdrawn && !self.must_end.is_some_and(|must_end| must_end());
-        if !(0..questions).all(|_| (self.may_go_on)() || is_excused()) {
-            return Err(Stop::Interrupted);
+        for _ in 0..questions {
+            let may_go_on = (self.may_go_on)();
+            self.is_late |= !may_go_on;
+            if !may_go_on && !is_excused() {
+                return Err(Stop::Interrupted);
+            }
         }
         self.steps_left = STEPS_BETWEEN_QUESTIONS;
         Ok(())
+    }
+
+    /// Whether the time is up, and work goes on only to finish a partial answer.
+    pub(crate) fn is_late(&self) -> bool {
+        self.is_late
     }
 
     /// A search can be cut short even if an earlier one of its request was.

@@ -21,6 +21,11 @@ fn hash_of(tuple: &[Value], seed: u64) -> u64 {
     hasher.finish()
 }
 
+#[inline]
+fn are_equal(left: &Value, right: &Value) -> bool {
+    if let (Value::Text(left), Value::Text(right)) = (left, right) { left == right } else { left.order(right).is_eq() }
+}
+
 /// Tuples of one length, numbered in the order of their first arrival.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Distinct {
@@ -38,7 +43,7 @@ impl Distinct {
         let hash = hash_of(tuple, seed);
         let is_equal = |&(other_hash, number): &(u64, usize)| {
             let other = &self.values[number * tuple.len()..];
-            other_hash == hash && tuple.iter().zip(other).all(|(value, other)| value.order(other).is_eq())
+            other_hash == hash && tuple.iter().zip(other).all(|(value, other)| are_equal(value, other))
         };
         if let Some(&(_, number)) = self.numbers.find(hash, is_equal) {
             return Ok(number);

@@ -41,20 +41,30 @@ impl Grouping {
     /// A row with arrays in its key joins the group of each combination of their elements.
     pub(crate) fn add(&mut self, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
         let reducing: usize = self.reducers.iter().map(|reducer| reducer.work(row)).sum();
+        // The usual key of one value needs no copy.
+        if let [column] = self.columns[..]
+            && let key @ (Value::Text(_) | Value::Number(_)) = &row[column]
+        {
+            budget.spend(1 + reducing + key.bytes() / BYTES_PER_UNIT)?;
+            let group = self.keys.insert(std::slice::from_ref(key), self.dice.seed(), budget)?;
+            return self.add_to_group(group, row, budget);
+        }
         loop {
             for ((part, &column), &choice) in self.key.iter_mut().zip(&self.columns).zip(&self.choices) {
                 *part = key_part(&row[column], choice);
             }
             budget.spend(1 + reducing + bytes_of(&self.key) / BYTES_PER_UNIT)?;
-            self.add_to_group(row, budget)?;
+            let group = self.keys.insert(&self.key, self.dice.seed(), budget)?;
+            self.add_to_group(group, row, budget)?;
             if !self.next_combination(row) {
                 return Ok(());
             }
         }
     }
 
-    fn add_to_group(&mut self, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
-        let first_state = self.keys.insert(&self.key, self.dice.seed(), budget)? * self.reducers.len();
+    #[inline]
+    fn add_to_group(&mut self, group: usize, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
+        let first_state = group * self.reducers.len();
         if first_state == self.states.len() {
             budget.keep(self.reducers.iter().map(Reducer::state_bytes).sum())?;
             self.states.extend(self.reducers.iter().map(Reducer::start));

@@ -133,6 +133,15 @@ impl Value {
         match self {
             Self::Missing | Self::Null | Self::Number(_) => 0,
             Self::Text(text) => text.heap_bytes(),
+            Self::Array(_) | Self::Map(_) | Self::Matches(_) => self.nested_bytes(),
+        }
+    }
+
+    /// Apart from [`Self::heap_bytes`], which could not be inlined if it called itself.
+    #[inline(never)]
+    fn nested_bytes(&self) -> usize {
+        match self {
+            Self::Missing | Self::Null | Self::Number(_) | Self::Text(_) => 0,
             Self::Array(elements) => SHARED_HEADER + bytes_of(elements),
             Self::Map(members) => SHARED_HEADER + bytes_of_members(members),
             Self::Matches(matches) => SHARED_HEADER + matches.first.bytes() + matches.shown.bytes(),

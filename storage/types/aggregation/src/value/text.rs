@@ -17,7 +17,11 @@ pub struct Text(Form);
 
 #[derive(Clone)]
 enum Form {
-    Inline { length: u8, bytes: [u8; INLINE_MAX] },
+    /// The bytes behind `length` are zero.
+    Inline {
+        length: u8,
+        bytes: [u8; INLINE_MAX],
+    },
     Shared(Arc<[u8]>),
 }
 
@@ -76,8 +80,15 @@ impl Borrow<[u8]> for Text {
 }
 
 impl PartialEq for Text {
+    #[inline]
     fn eq(&self, other: &Self) -> bool {
-        **self == **other
+        match (&self.0, &other.0) {
+            // Whole arrays are compared without a call.
+            (Form::Inline { length, bytes }, Form::Inline { length: other_length, bytes: others }) => {
+                length == other_length && bytes == others
+            }
+            (Form::Inline { .. } | Form::Shared(_), _) => **self == **other,
+        }
     }
 }
 

@@ -66,6 +66,17 @@ impl Bytes {
         }
     }
 
+    /// The first eight bytes, with zeros for those that it lacks. They decide most comparisons without a call.
+    #[inline]
+    fn beginning(&self) -> u64 {
+        let (length, room) = match self {
+            Self::Inline { length, bytes } => (u32::from(*length), &bytes[..]),
+            Self::Shared { length, bytes } => (*length, &bytes[..]),
+        };
+        let bits = u64::from_be_bytes(*room.first_chunk().expect("the room is at least that of an inline string"));
+        bits & !u64::MAX.unbounded_shr(length.min(8) * u8::BITS)
+    }
+
     /// What it has allocated.
     pub fn heap_bytes(&self) -> usize {
         match self {
@@ -119,9 +130,9 @@ impl PartialOrd for Bytes {
 }
 
 impl Ord for Bytes {
-    #[inline]
+    #[inline(always)]
     fn cmp(&self, other: &Self) -> Ordering {
-        (**self).cmp(other)
+        self.beginning().cmp(&other.beginning()).then_with(|| (**self).cmp(other))
     }
 }
 
@@ -171,7 +182,6 @@ impl PartialOrd for Key {
 impl Ord for Key {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        let (left, right): (&[u8], &[u8]) = (self, other);
-        left.len().cmp(&right.len()).then_with(|| left.cmp(right))
+        self.len().cmp(&other.len()).then_with(|| self.0.cmp(&other.0))
     }
 }

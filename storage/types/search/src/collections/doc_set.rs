@@ -5,7 +5,7 @@ use super::{Doc, END};
 /// Beyond this, sorting costs more than a bitmap.
 const LISTED_MAX: usize = 2048;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum DocSet {
     Sorted(Vec<Doc>),
     Bits(Vec<u64>),

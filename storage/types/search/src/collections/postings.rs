@@ -96,6 +96,21 @@ impl Postings {
         self.last = doc;
     }
 
+    /// Gives a document that it has another payload.
+    pub fn replace(&mut self, doc: Doc, payload: &[u8], scratch: &mut Vec<u8>) {
+        let (fence, chunk) = self.chunk_for(doc);
+        let (previous, start, old) = Reader::new(chunk).find(doc);
+        assert_eq!(old.doc, doc, "a document's record names only terms that have it");
+        if old.payload == payload {
+            return;
+        }
+        scratch.clear();
+        write_posting(scratch, doc - previous, payload);
+        if self.splice(fence, start..chunk.len() - old.rest.len(), scratch) > CHUNK_MAX {
+            self.split(fence, scratch);
+        }
+    }
+
     /// Removes a document that it has.
     pub fn remove(&mut self, doc: Doc, scratch: &mut Vec<u8>) {
         self.count -= 1;
@@ -251,7 +266,7 @@ impl<'a> Cursor<'a> {
     }
 
     /// Goes to the first document from `target` on, unless it is further already.
-    #[inline]
+    #[inline(always)]
     pub fn seek(&mut self, target: Doc) -> Doc {
         if target > self.fence {
             self.enter(target);
@@ -268,6 +283,7 @@ impl<'a> Cursor<'a> {
         self.reader.doc
     }
 
+    #[inline(never)]
     fn enter(&mut self, doc: Doc) {
         let (fence, chunk) = self.postings.chunk_for(doc);
         (self.fence, self.reader) = (fence, Reader::new(chunk));
@@ -288,7 +304,10 @@ mod tests {
             let (mut postings, mut model, mut clones) = (Postings::default(), BTreeMap::new(), Vec::new());
             for (first, count, step, length) in runs {
                 for doc in (first..first + count).step_by(step) {
-                    if model.remove(&doc).is_some() {
+                    if let Some(payload) = model.get_mut(&doc).filter(|_| (doc + count) % 3 == 0) {
+                        *payload = vec![doc as u8; length];
+                        postings.replace(doc, payload, &mut Vec::new());
+                    } else if model.remove(&doc).is_some() {
                         postings.remove(doc, &mut Vec::new());
                     } else {
                         postings.insert(doc, model.entry(doc).or_insert(vec![doc as u8; length]), &mut Vec::new());

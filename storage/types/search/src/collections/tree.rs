@@ -2,6 +2,7 @@
 
 use simurgh_extension::size_class;
 use std::borrow::Borrow;
+use std::ops::ControlFlow;
 use triomphe::Arc;
 
 /// Small, because the first change after a clone copies one node of each level.
@@ -132,6 +133,11 @@ impl<K: Ord + Clone, V: Clone> Tree<K, V> {
         self.iter().map(|(key, _)| key)
     }
 
+    /// Visits the keys from the least or from the greatest on.
+    pub fn visit_keys<B>(&self, is_descending: bool, visit: &mut impl FnMut(&K) -> ControlFlow<B>) -> ControlFlow<B> {
+        self.root.iter().try_for_each(|root| root.visit_keys(is_descending, visit))
+    }
+
     /// The entries whose keys are not less than `key`.
     pub fn iter_from<Q: Ord + ?Sized>(&self, key: &Q) -> Entries<'_, K, V>
     where
@@ -218,6 +224,16 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
             return (position < self.keys.len()).then_some((self, position));
         }
         self.children[self.child_for(key)..].iter().find_map(|child| child.first_from(key))
+    }
+
+    fn visit_keys<B>(&self, is_descending: bool, visit: &mut impl FnMut(&K) -> ControlFlow<B>) -> ControlFlow<B> {
+        let width = self.keys.len();
+        (0..width).map(|step| if is_descending { width - 1 - step } else { step }).try_for_each(|position| {
+            match self.children.get(position) {
+                Some(child) => child.visit_keys(is_descending, visit),
+                None => visit(&self.keys[position]),
+            }
+        })
     }
 
     /// Every change of a node's width goes through here, which keeps the count of bytes.

@@ -60,24 +60,32 @@ impl Dictionary {
         self.terms.get(self.numbers.get(word)?)
     }
 
-    pub fn number_of(&self, word: &[u8]) -> Option<u32> {
-        self.numbers.get(word).copied()
-    }
-
     /// By number.
     pub fn terms(&self) -> impl Iterator<Item = (u32, &Term)> {
         self.terms.iter().map(|(number, term)| (*number, term))
     }
 
-    /// Adds a posting, and returns the term's number.
-    pub fn add(&mut self, word: &[u8], doc: Doc, payload: &[u8], scratch: &mut Vec<u8>) -> u32 {
-        let number = self.number_of(word).unwrap_or_else(|| self.add_term(Bytes::new(word)));
-        self.change(number, |postings| postings.insert(doc, payload, scratch));
-        self.postings += 1;
+    /// Adds or replaces a posting, and returns the term's number. `old` are the ascending numbers of the document's terms so far.
+    pub fn put(&mut self, word: &[u8], (doc, old): (Doc, &[u32]), payload: &[u8], scratch: &mut Vec<u8>) -> u32 {
+        let word = Bytes::new(word);
+        let number = self.numbers.get(&word).copied().unwrap_or_else(|| self.add_term(word));
+        if old.binary_search(&number).is_err() {
+            self.change(number, |postings| postings.insert(doc, payload, scratch));
+            self.postings += 1;
+        } else if !payload.is_empty() {
+            self.change(number, |postings| postings.replace(doc, payload, scratch));
+        }
         number
     }
 
-    pub fn remove(&mut self, number: u32, doc: Doc, scratch: &mut Vec<u8>) {
+    /// Removes a document from its `old` terms, except those that it keeps. Both lists ascend.
+    pub fn remove_all(&mut self, (doc, old): (Doc, &[u32]), kept: &[u32], scratch: &mut Vec<u8>) {
+        for number in old.iter().filter(|number| kept.binary_search(number).is_err()) {
+            self.remove(*number, doc, scratch);
+        }
+    }
+
+    fn remove(&mut self, number: u32, doc: Doc, scratch: &mut Vec<u8>) {
         self.postings -= 1;
         if self.change(number, |postings| postings.remove(doc, scratch)) == 0 {
             self.remove_term(number);

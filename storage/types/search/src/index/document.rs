@@ -72,24 +72,22 @@ impl Section {
 }
 
 impl Document {
-    #[inline]
-    fn numbered_sections(&self) -> impl Iterator<Item = (u64, &[u8])> {
-        let mut rest = &self.record[..];
-        std::iter::from_fn(move || {
-            rest.first()?;
-            let (number, length) = (varint::read(&mut rest), varint::read(&mut rest));
-            Some((number, rest.split_off(..length as usize)?))
-        })
-    }
-
     pub fn sections(&self) -> impl Iterator<Item = (Section, &[u8])> {
-        self.numbered_sections().map(|(number, bytes)| (Section::numbered(number), bytes))
+        numbered_sections(&self.record).map(|(number, bytes)| (Section::numbered(number), bytes))
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn section(&self, section: Section) -> Option<&[u8]> {
-        let wanted = section.number();
-        self.numbered_sections().find(|(number, _)| *number == wanted).map(|(_, bytes)| bytes)
+        let (wanted, mut rest) = (section.number(), &self.record[..]);
+        // Most sections have one byte for their number and one for their length.
+        while let [number @ ..0x80, length @ ..0x80, tail @ ..] = rest {
+            let (bytes, next) = tail.split_at_checked(usize::from(*length))?;
+            if u64::from(*number) == wanted {
+                return Some(bytes);
+            }
+            rest = next;
+        }
+        numbered_sections(rest).find(|(number, _)| *number == wanted).map(|(_, bytes)| bytes)
     }
 
     /// The codes of a field's numbers or points.
@@ -114,6 +112,14 @@ impl Document {
     pub(super) fn heap_bytes(&self) -> usize {
         self.key.0.heap_bytes() + self.record.heap_bytes()
     }
+}
+
+fn numbered_sections(mut rest: &[u8]) -> impl Iterator<Item = (u64, &[u8])> {
+    std::iter::from_fn(move || {
+        rest.first()?;
+        let (number, length) = (varint::read(&mut rest), varint::read(&mut rest));
+        Some((number, rest.split_off(..length as usize)?))
+    })
 }
 
 pub(super) fn codes_in(section: &[u8]) -> impl Iterator<Item = u64> {

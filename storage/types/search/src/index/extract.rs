@@ -3,6 +3,7 @@
 use super::document::code_of;
 use crate::arguments::float;
 use crate::content::Content;
+use crate::error::SearchError;
 use crate::error::shown;
 use crate::geo::Point;
 use crate::schema::{Definition, Field, FieldKind, VectorField};
@@ -19,8 +20,15 @@ const VALUE_BYTES: usize = 8;
 
 /// Why a document is not indexed.
 pub(super) struct Failure {
-    pub field: usize,
+    /// `None` for the FILTER, the language, the score and the payload.
+    pub field: Option<usize>,
     pub reason: String,
+}
+
+impl From<SearchError> for Failure {
+    fn from(error: SearchError) -> Self {
+        Self { field: None, reason: error.to_string() }
+    }
 }
 
 /// What a key has for one field.
@@ -57,7 +65,7 @@ impl<'a> Inputs<'a> {
     pub fn read(definition: &'a Definition, content: &'a Content) -> Result<Self, Failure> {
         let (mut fields, mut bytes) = (Vec::with_capacity(definition.fields.len()), 0);
         for (position, field) in definition.fields.iter().enumerate() {
-            let failure = |reason| Failure { field: position, reason };
+            let failure = |reason| Failure { field: Some(position), reason };
             let input = Input::read(field, content).map_err(failure)?;
             bytes += input.bytes();
             if bytes > DOCUMENT_BYTES_MAX {
@@ -67,7 +75,8 @@ impl<'a> Inputs<'a> {
         }
         let [language, score, payload] =
             [&definition.language_field, &definition.score_field, &definition.payload_field]
-                .map(|source| source.as_ref()?.first_text(content));
+                .map(|source| source.as_ref().map_or(Ok(None), |source| source.first_text(content)));
+        let (language, score, payload) = (language?, score?, payload?);
         let language = language.and_then(|name| Language::named(&name)).unwrap_or(definition.language);
         let score = score.and_then(|text| float(&text)).map_or(definition.score, |score| score as f32);
         Ok(Self { fields, language, score, payload })
@@ -92,7 +101,9 @@ impl<'a> Inputs<'a> {
     pub fn parse(&self, definition: &Definition) -> Result<Vec<Parsed>, Failure> {
         let fields = self.fields.iter().zip(&definition.fields).enumerate();
         fields
-            .map(|(position, (input, field))| input.parse(field).map_err(|reason| Failure { field: position, reason }))
+            .map(|(position, (input, field))| {
+                input.parse(field).map_err(|reason| Failure { field: Some(position), reason })
+            })
             .collect()
     }
 }

@@ -121,16 +121,9 @@ impl Values {
 fn replace_tags(dictionary: &mut Dictionary, doc: Doc, old: &[u8], tags: &[Vec<u8>]) -> Vec<u32> {
     let old: Vec<u32> = varint::read_ascending(old).collect();
     let mut scratch = Vec::new();
-    let mut numbers = Vec::with_capacity(tags.len());
-    for tag in tags {
-        let known = if old.is_empty() { None } else { dictionary.number_of(tag) };
-        let kept = known.filter(|number| old.binary_search(number).is_ok());
-        numbers.push(kept.unwrap_or_else(|| dictionary.add(tag, doc, &[], &mut scratch)));
-    }
+    let mut numbers: Vec<u32> = tags.iter().map(|tag| dictionary.put(tag, (doc, &old), &[], &mut scratch)).collect();
     numbers.sort_unstable();
-    for number in old.into_iter().filter(|number| numbers.binary_search(number).is_err()) {
-        dictionary.remove(number, doc, &mut scratch);
-    }
+    dictionary.remove_all((doc, &old), &numbers, &mut scratch);
     numbers
 }
 

@@ -57,6 +57,8 @@ pub struct Index {
     fields: Arc<Vec<FieldData>>,
     /// The sum of the documents' lengths.
     length: u64,
+    /// The greatest score of its own that a document has had.
+    pub(crate) score_max: f32,
     /// What the documents' keys and records have allocated.
     document_bytes: usize,
     failures: Failures,
@@ -76,6 +78,7 @@ impl Index {
             text: Dictionary::new(definition.text_fields().any(|(field, _)| field.has_suffixes)),
             fields: Arc::new(definition.fields.iter().map(|field| FieldData::new(field)).collect()),
             length: 0,
+            score_max: 0.0,
             document_bytes: 0,
             failures: Failures::default(),
             definition: definition.clone(),

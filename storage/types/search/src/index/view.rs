@@ -42,7 +42,7 @@ pub enum Merge {
 
 pub(crate) struct View<'a> {
     pub index: &'a Index,
-    hidden: DocSet,
+    pub hidden: DocSet,
     /// The count and the summed lengths of the documents that exist.
     pub documents: usize,
     pub length: u64,

@@ -21,7 +21,8 @@ impl Index {
     /// which counts as a failure. A hash needs only [`Definition::hash_fields`].
     pub fn put(&mut self, key: &[u8], slot: u16, expires_at: Option<i64>, content: &Content) {
         let definition = self.definition.clone();
-        if !definition.admits(key, content) {
+        let admission = definition.admits(key, content);
+        if admission == Ok(false) {
             self.remove(key);
             return;
         }
@@ -37,12 +38,13 @@ impl Index {
             score: 0.0,
             slot,
         };
-        if let Err(Failure { field, reason }) =
-            Inputs::read(&definition, content).and_then(|inputs| self.store(document, &inputs))
-        {
+        let inputs = admission.map_err(Failure::from).and_then(|_| Inputs::read(&definition, content));
+        if let Err(Failure { field, reason }) = inputs.and_then(|inputs| self.store(document, &inputs)) {
             self.remove(&key);
             self.failures.note(&key, &reason);
-            Arc::make_mut(&mut self.fields)[field].failures.note(&key, &reason);
+            if let Some(field) = field {
+                Arc::make_mut(&mut self.fields)[field].failures.note(&key, &reason);
+            }
         }
     }
 
@@ -53,7 +55,7 @@ impl Index {
         self.keys.remove(&old.key);
         self.numbering.release(doc);
         self.unlist(doc, &old);
-        self.remove_text(doc, &old);
+        self.text.remove_all((doc, &text_terms(&old).collect::<Vec<_>>()), &[], &mut Vec::new());
         for (position, field) in Arc::make_mut(&mut self.fields).iter_mut().enumerate() {
             field.values.replace(doc, old.section(Section::Values(position)).unwrap_or_default(), Parsed::Nothing, 0);
             field.missing.remove(&doc);
@@ -146,15 +148,16 @@ impl Index {
             (new.length, new.frequency_max) = (old.length, old.frequency_max);
             return kept.to_vec();
         }
-        self.remove_text(doc, old);
-        let mut numbers = self.add_text(doc, inputs, new);
+        let old_terms: Vec<u32> = text_terms(old).collect();
+        let mut numbers = self.put_text((doc, &old_terms), inputs, new);
         numbers.sort_unstable();
+        self.text.remove_all((doc, &old_terms), &numbers, &mut Vec::new());
         varint::write_ascending(&mut section, numbers.into_iter());
         if section.len() == FINGERPRINT_BYTES { Vec::new() } else { section }
     }
 
-    /// Returns the numbers of the terms.
-    fn add_text(&mut self, doc: Doc, inputs: &Inputs<'_>, document: &mut Document) -> Vec<u32> {
+    /// Takes a document with its terms so far, and returns the numbers of its new ones.
+    fn put_text(&mut self, doc: (Doc, &[u32]), inputs: &Inputs<'_>, document: &mut Document) -> Vec<u32> {
         let mut analysis = Analysis::new(&self.definition, inputs.language, self.stem_length_min);
         for (field, input) in self.definition.fields.iter().zip(&inputs.fields).filter(|(field, _)| field.is_indexed) {
             analysis.add_field(field, &input.texts);
@@ -165,14 +168,9 @@ impl Index {
             let frequency = occurrences::write(&mut payload, found, self.definition.options);
             document.length = document.length.saturating_add(if is_word { frequency } else { 0 });
             document.frequency_max = document.frequency_max.max(frequency);
-            numbers.push(self.text.add(term, doc, &payload, &mut scratch));
+            numbers.push(self.text.put(term, doc, &payload, &mut scratch));
         });
         numbers
-    }
-
-    fn remove_text(&mut self, doc: Doc, old: &Document) {
-        let mut scratch = Vec::new();
-        text_terms(old).for_each(|number| self.text.remove(number, doc, &mut scratch));
     }
 
     fn list(&mut self, doc: Doc, document: Document) {
@@ -181,6 +179,7 @@ impl Index {
             self.by_expiry.insert((document.first_expiry(), doc), ());
         }
         self.length += u64::from(document.length);
+        self.score_max = self.score_max.max(document.score);
         self.document_bytes += document.heap_bytes();
         self.documents.insert(doc, document);
     }

@@ -5,14 +5,17 @@
 
 mod build;
 mod condition;
+mod matches;
 mod profile;
 mod proximity;
 mod score;
 mod selection;
+mod standard;
 mod statistics;
 mod terms;
 
-pub(crate) use selection::{Found, Selection};
+pub(crate) use matches::Matches;
+pub(crate) use selection::{Found, Outcome, Selection, Sink};
 pub use statistics::Statistics;
 
 use crate::budget::{Allowance, Budget, Stop};
@@ -83,10 +86,14 @@ impl<'a> Matcher<'a> {
     }
 
     /// The first match from `doc` on, or `END`. Requests never go back.
+    #[inline]
     fn seek(&mut self, doc: Doc, cx: &mut Context<'a, '_, '_>) -> Step<Doc> {
         if (doc > self.floor || !self.is_on_floor) && self.floor != END {
             cx.budget.spend(1)?;
-            self.floor = self.kind.seek(doc.max(self.floor), cx)?;
+            let doc = doc.max(self.floor);
+            // The most frequent kind is spared a call.
+            self.floor =
+                if let Kind::Term(term) = &mut self.kind { term.seek(doc, cx) } else { self.kind.seek(doc, cx) }?;
             self.is_on_floor = self.floor != END;
             self.matches += u64::from(self.is_on_floor);
         }

@@ -25,6 +25,18 @@ pub(super) fn rarity(scorer: Scorer, count: u64, documents: u64) -> f64 {
     }
 }
 
+/// What a document's length adds to its norm in BM25STD.
+#[inline]
+pub(super) fn relative_length(length: u32, average: f64) -> f64 {
+    if average > 0.0 { B * f64::from(length) / average } else { B }
+}
+
+/// What one term adds in BM25STD.
+#[inline]
+pub(super) fn standard(frequency: f64, rarity: f64, weight: f64, relative_length: f64) -> f64 {
+    weight * rarity * frequency * f64::from(K1 + 1.0) / (frequency + f64::from(K1) * (1.0 - B + relative_length))
+}
+
 fn is_standard(scorer: Scorer) -> bool {
     matches!(scorer, Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25StdTanh)
 }
@@ -180,9 +192,7 @@ impl<'a> Scoring<'_> {
             return 0.0;
         }
         let (length, average) = (self.document.length, self.average_length);
-        let relative_length = if average > 0.0 { B * f64::from(length) / average } else { B };
-        let score = weight * rarity * frequency * f64::from(K1 + 1.0)
-            / (frequency + f64::from(K1) * (1.0 - B + relative_length));
+        let score = standard(frequency, rarity, weight, relative_length(length, average));
         self.say(|| {
             let word = if let Leaf::Term(term) = leaf { shown_term(&term.term.word) } else { "*".into() };
             let weight = if weight == 1.0 { String::new() } else { format!("Weight {weight:.2} * ") };

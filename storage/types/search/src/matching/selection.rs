@@ -2,7 +2,8 @@
 
 use super::build::Builder;
 use super::score::Scoring;
-use super::{Context, Kind, Matcher, Statistics, Step, profile};
+use super::standard::Standard;
+use super::{Context, Kind, Matcher, Matches, Statistics, Step, profile};
 use crate::budget::{Allowance, Budget, Stop};
 use crate::collections::{Doc, DocSet, DocSetBuilder, END, Finger};
 use crate::error::Result;
@@ -55,6 +56,13 @@ pub(crate) struct Found<'a> {
     pub terms: Option<Value>,
 }
 
+impl<'a> Found<'a> {
+    #[inline]
+    pub fn plain(doc: Doc, document: &'a Document) -> Self {
+        Self { doc, document, score: 0.0, distance: 0.0, explanation: None, terms: None }
+    }
+}
+
 #[derive(Default)]
 pub(crate) struct Outcome {
     pub is_cut_short: bool,
@@ -62,7 +70,15 @@ pub(crate) struct Outcome {
     pub profile: Tape,
 }
 
-type Visit<'v, 'a> = &'v mut dyn FnMut(Found<'a>) -> Step<()>;
+/// Takes the matches of a search.
+pub(crate) trait Sink<'a> {
+    /// A match with a lower score is of no use, except that it counts.
+    fn least_score(&self) -> f64;
+
+    fn count(&mut self);
+
+    fn take(&mut self, found: Found<'a>) -> Step<()>;
+}
 
 impl Selection {
     pub fn new(query: Query, settings: &Settings) -> Self {
@@ -122,17 +138,48 @@ impl Selection {
         Ok(builder.counted)
     }
 
+    /// Whether a match is no more than its document, so that [`Self::matches`] will do.
+    pub fn is_plain(&self) -> bool {
+        self.scorer.is_none() && !self.lists_terms && self.query.nearest.is_none()
+    }
+
+    fn needs_only_standard_score(&self) -> bool {
+        matches!(self.scorer, Some(Scorer::Bm25Std | Scorer::Bm25StdNorm)) && !self.explains && !self.lists_terms
+    }
+
+    pub fn matches(&self, view: &View<'_>, budget: &mut Budget<'_>) -> Result<(Matches, Outcome)> {
+        budget.begin_search();
+        let (mut outcome, mut docs, mut is_everything) = (Outcome::default(), DocSetBuilder::new(), false);
+        let mut cx = self.context(view, budget);
+        let mut builder = self.builder(&mut cx, None);
+        let root = builder.build(&self.query.root);
+        outcome.has_cut_expansions = builder.has_cut_expansions;
+        let search = root.and_then(|mut root| {
+            is_everything = matches!(root.kind, Kind::Everything);
+            if is_everything {
+                root.matches = view.index.len() as u64;
+            } else {
+                collect_into(&mut docs, &mut root, &mut cx)?;
+            }
+            self.profile.into_iter().for_each(|is_limited| root.profile(&mut outcome.profile, is_limited));
+            Ok(())
+        });
+        outcome.is_cut_short = budget.forgive(search)?;
+        let all = is_everything.then(|| Matches::all_but(view.hidden.clone(), view.index));
+        Ok((all.unwrap_or_else(|| Matches::only(docs.finish())), outcome))
+    }
+
     /// With KNN it visits the nearest documents, and those that tie with the last of them.
     pub fn run<'a>(
         &'a self,
         view: &'a View<'a>,
         given: Option<&Statistics>,
         budget: &mut Budget<'_>,
-        visit: Visit<'_, 'a>,
+        sink: &mut impl Sink<'a>,
     ) -> Result<Outcome> {
         let mut outcome = Outcome::default();
         budget.begin_search();
-        let search = self.search(&mut self.context(view, budget), given, &mut outcome, visit);
+        let search = self.search(&mut self.context(view, budget), given, &mut outcome, sink);
         outcome.is_cut_short = budget.forgive(search)?;
         Ok(outcome)
     }
@@ -142,7 +189,7 @@ impl Selection {
         cx: &mut Context<'a, '_, '_>,
         given: Option<&Statistics>,
         outcome: &mut Outcome,
-        visit: Visit<'_, 'a>,
+        sink: &mut impl Sink<'a>,
     ) -> Result<()> {
         let mut builder = self.builder(cx, given);
         let mut root = builder.build(&self.query.root)?;
@@ -157,10 +204,21 @@ impl Selection {
             let mut again = self.builder(cx, given).build(&self.query.root)?;
             for Hit { document: doc, distance } in hits {
                 again.test(doc, cx)?;
-                visit(Found { distance, ..self.describe(doc, &mut again, average_length, cx)? })?;
+                sink.count();
+                sink.take(Found { distance, ..self.describe(doc, &mut again, average_length, cx)? })?;
             }
+        } else if self.needs_only_standard_score() {
+            let standard = Standard { average_length, own_score_max: cx.view.index.score_max.into() };
+            each_match(&mut root, cx, |doc, root, cx| {
+                sink.count();
+                let scored = standard.score((doc, root), sink.least_score(), cx)?;
+                scored.map_or(Ok(()), |(document, score)| sink.take(Found { score, ..Found::plain(doc, document) }))
+            })?;
         } else {
-            each_match(&mut root, cx, |doc, root, cx| visit(self.describe(doc, root, average_length, cx)?))?;
+            each_match(&mut root, cx, |doc, root, cx| {
+                sink.count();
+                sink.take(self.describe(doc, root, average_length, cx)?)
+            })?;
         }
         if let Some(is_limited) = self.profile {
             root.profile(&mut outcome.profile, is_limited);
@@ -177,7 +235,7 @@ impl Selection {
         cx: &mut Context<'a, '_, '_>,
     ) -> Step<Found<'a>> {
         let document = cx.document(doc);
-        let mut found = Found { doc, document, score: 0.0, distance: 0.0, explanation: None, terms: None };
+        let mut found = Found::plain(doc, document);
         if let Some(scorer) = self.scorer {
             let (tanh_factor, payload, explanation) =
                 (self.tanh_factor, &self.payload[..], self.explains.then(Tape::default));
@@ -241,11 +299,14 @@ fn find_nearest<'a>(nearest: &Nearest, filter: &mut Matcher<'a>, cx: &mut Contex
 
 fn collect<'a>(filter: &mut Matcher<'a>, cx: &mut Context<'a, '_, '_>) -> Step<DocSet> {
     let mut docs = DocSetBuilder::new();
+    collect_into(&mut docs, filter, cx).map(|()| docs.finish())
+}
+
+fn collect_into<'a>(docs: &mut DocSetBuilder, filter: &mut Matcher<'a>, cx: &mut Context<'a, '_, '_>) -> Step<()> {
     each_match(filter, cx, |doc, _, _| {
         docs.add(doc);
         Ok(())
-    })?;
-    Ok(docs.finish())
+    })
 }
 
 /// A walk with a filter gets longer as the share of passing documents falls.

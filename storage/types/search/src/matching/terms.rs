@@ -54,6 +54,7 @@ impl<'a> TermCursor<'a> {
         }
     }
 
+    #[inline]
     pub fn frequency(&self) -> u32 {
         occurrences::frequency(self.cursor.payload())
     }

@@ -135,6 +135,12 @@ impl Columns {
         self.columns.iter().any(|column| matches!(column, Column::Field(_) | Column::Other(_) | Column::All))
     }
 
+    /// The NUMERIC field that the only column takes from the index.
+    pub fn numeric_field(&self) -> Option<usize> {
+        let [Column::Recorded(field)] = self.columns[..] else { return None };
+        self.definition.fields[field].is_numeric().then_some(field)
+    }
+
     /// The fields of a hash that it reads, sorted. `None` stands for all.
     pub fn hash_fields(&self) -> Option<Vec<Vec<u8>>> {
         let mut names: Vec<_> =
@@ -145,6 +151,7 @@ impl Columns {
     }
 
     /// Appends a value for each column.
+    #[inline]
     pub fn read(
         &self,
         row: RowSource<'_>,
@@ -154,9 +161,14 @@ impl Columns {
     ) -> Result<()> {
         let lookup_steps = if let Some(Content::Hash(fields)) = row.content { fields.iter().count() / 4 } else { 0 };
         for column in &self.columns {
-            let value = self.value(column, row, budget, memory)?;
-            budget.spend(1 + lookup_steps + value.bytes() / BYTES_PER_STEP)?;
-            memory.take(value.bytes())?;
+            let value = if row.content.is_some() {
+                self.value(column, row, budget, memory)?
+            } else {
+                self.recorded(column, row)
+            };
+            let bytes = value.bytes();
+            budget.spend(1 + lookup_steps + bytes / BYTES_PER_STEP)?;
+            memory.take(bytes)?;
             out.push(value);
         }
         Ok(())
@@ -168,7 +180,7 @@ impl Columns {
         self.columns.first().map_or(Value::Missing, |column| self.recorded(column, row))
     }
 
-    #[inline]
+    #[inline(always)]
     fn recorded(&self, column: &Column, row: RowSource<'_>) -> Value {
         let has_lapsed = |field| {
             row.index.has_expiries()

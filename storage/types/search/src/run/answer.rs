@@ -13,7 +13,6 @@ use simurgh_aggregation::{Format, Rows, Value};
 use simurgh_protocol::Reply;
 use simurgh_protocol::number::format_f64_17;
 use simurgh_protocol::resp::Protocol;
-use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// The result of [`Request::finish`].
@@ -242,7 +241,7 @@ fn write_fields(search: &Search, values: &[Value], reply: &mut Reply) {
 }
 
 fn write_documents(keys: &[Vec<u8>], list: &List, is_many: bool, reply: &mut Reply) {
-    let by_key: BTreeMap<&[u8], &Value> = list.rows.iter().map(|row| (&row.hit.key[..], &row.values[0])).collect();
+    let by_key = list.documents_by_key();
     if is_many {
         reply.array(keys.len());
     }

@@ -1,17 +1,17 @@
 //! The phases that read an index.
 
-use super::hits::{Hits, Queue};
+use super::collector::{Choice, Collector, Queue};
+use super::hits::Hits;
 use super::lexicon;
-use super::part::{Body, Hit, List, Notes, Part, Warnings};
-use super::ranking::{Best, Order, Rank};
-use crate::budget::{Allowance, Budget, Stop};
+use super::part::{Body, Hit, Part, Warnings};
+use super::ranking::Order;
+use crate::budget::{Allowance, Budget};
 use crate::collections::DocSet;
 use crate::error::{Result, SearchError, refuse};
-use crate::index::{Figures, Index, Merge, Scope, Section, View};
-use crate::matching::{Found, Selection, Statistics};
-use crate::request::{Aggregate, Columns, Hybrid, Plan, Request, RowSource, Search};
+use crate::index::{Figures, Index, Merge, Scope, View};
+use crate::matching::{Selection, Statistics};
+use crate::request::{Aggregate, Columns, Plan, Request, Search};
 use crate::tape::{Piece, Tape};
-use simurgh_aggregation::Value;
 
 const ALL: usize = usize::MAX;
 const LOOKUP_STEPS: usize = 16;
@@ -53,7 +53,7 @@ impl Request {
         let body = finder.run(&self.plan, budget)?;
         let profile = self.is_profiled.then(|| finder.profile(budget.elapsed_ms() - started_ms));
         let part = Part { body, is_by_key: scope.merge == Merge::ByKey, warnings: finder.warnings, profile };
-        Ok(Hits::new(self.clone(), index.clone(), scope, part, finder.queues))
+        Hits::new(self.clone(), index.clone(), scope, (part, finder.queues), budget)
     }
 
     fn view<'a>(&self, index: &'a Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<View<'a>> {
@@ -75,24 +75,6 @@ struct Finder<'a> {
     queues: Vec<Queue>,
     warnings: Warnings,
     profiles: Vec<Tape>,
-}
-
-/// Which hits of a search are kept.
-#[derive(Clone, Copy)]
-struct Choice<'a> {
-    order: Order,
-    count: usize,
-    /// Where the index has the key of the order.
-    sort_key: Option<&'a Columns>,
-    /// For the range of FT.HYBRID, whose hits need their distances.
-    hybrid: Option<&'a Hybrid>,
-    wants_payloads: bool,
-}
-
-impl Choice<'_> {
-    fn new(order: Order, count: usize) -> Self {
-        Self { order, count, sort_key: None, hybrid: None, wants_payloads: false }
-    }
 }
 
 impl<'a> Finder<'a> {
@@ -139,64 +121,22 @@ impl<'a> Finder<'a> {
 
     fn collect(&mut self, selection: &'a Selection, choice: Choice<'a>, budget: &mut Budget<'_>) -> Result<()> {
         let count = if self.scope.merge == Merge::ByKey { ALL } else { choice.count };
-        let (mut best, mut list) = (Best::new(choice.order, count, self.memory), List::default());
-        let outcome = selection.run(self.view, self.statistics, budget, &mut |found| {
-            list.total += 1;
-            list.best_score = list.best_score.max(found.score);
-            self.offer(found, choice, &mut best)
-        })?;
+        let collector = Collector::new(self.view, self.scope.now_ms, Choice { count, ..choice }, self.memory);
+        let (queue, outcome) = collector.run(selection, self.statistics, budget)?;
         self.warnings.is_cut_short[self.queues.len()] = outcome.is_cut_short;
         self.warnings.has_cut_expansions |= outcome.has_cut_expansions;
         self.profiles.push(outcome.profile);
-        let hits = budget.shielded(|budget| best.into_sorted(budget))?;
-        if selection.query.nearest.is_some() {
-            list.total = hits.len() as u64;
-            list.best_score = hits.iter().map(|hit| hit.score).fold(0.0, f64::max);
-        }
-        self.queues.push(Queue { hits: hits.into(), list });
+        self.queues.push(queue);
         Ok(())
-    }
-
-    #[inline]
-    fn offer(&self, found: Found<'_>, choice: Choice<'_>, best: &mut Best) -> Result<(), Stop> {
-        let Found { doc, document, score, mut distance, explanation, terms } = found;
-        let index = self.view.index;
-        let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.scope.now_ms };
-        let sort_key = choice.sort_key.map_or(Value::Missing, |key| key.read_recorded(row));
-        if let Some(Hybrid { target: (field, vector), .. }) = choice.hybrid {
-            distance =
-                index.values(*field).vectors().and_then(|vectors| vectors.distance_to(doc, vector)).unwrap_or(distance);
-        }
-        if !best.wants(Rank { key: &document.key, score, distance, sort_key: &sort_key }) {
-            return Ok(());
-        }
-        let payload = if choice.wants_payloads { document.section(Section::Payload).map(Value::text) } else { None };
-        let notes = (explanation.is_some() || terms.is_some() || payload.is_some()).then(|| {
-            Box::new(Notes {
-                explanation: explanation.unwrap_or_default(),
-                terms: terms.unwrap_or_default(),
-                payload: payload.unwrap_or_default(),
-            })
-        });
-        best.add(Hit { key: document.key.clone(), doc, score, distance, sort_key, notes })
     }
 
     fn get(&mut self, keys: &[Vec<u8>], budget: &mut Budget<'_>) -> Result<()> {
         budget.spend(keys.len() * LOOKUP_STEPS)?;
         let index = self.view.index;
         let docs: DocSet = keys.iter().filter_map(|key| index.number_of(key)).collect();
-        let hit = |doc| {
-            Some(Hit {
-                key: index.documents.get(&doc)?.key.clone(),
-                doc,
-                score: 0.0,
-                distance: 0.0,
-                sort_key: Value::Missing,
-                notes: None,
-            })
-        };
+        let hit = |doc| Some(Hit::plain(doc, index.documents.get(&doc)?));
         let hits = docs.iter().filter(|doc| self.view.shows(*doc)).filter_map(hit).collect();
-        self.queues.push(Queue { hits, list: List::default() });
+        self.queues.push(Queue { hits, ..Queue::default() });
         Ok(())
     }
 
@@ -215,9 +155,7 @@ impl<'a> Finder<'a> {
         }
         tape.pair("Result processors profile", Piece::Array(2));
         let found = self.queues.iter().map(|queue| queue.list.total).sum();
-        for (name, count) in
-            [("Index", found), ("Sorter", self.queues.iter().map(|queue| queue.hits.len() as u64).sum())]
-        {
+        for (name, count) in [("Index", found), ("Sorter", self.queues.iter().map(|queue| queue.len() as u64).sum())] {
             tape.0.push(Piece::Map(2));
             tape.pair("Type", Piece::Status(name.into()));
             tape.pair("Counter", Piece::Integer(count));

@@ -34,7 +34,16 @@ impl Request {
             Plan::Hybrid(hybrid) => {
                 fusion::fuse(self, hybrid, merge_lists(parts, hybrid.flow.columns.len(), budget)?, budget)
             }
-            Plan::Get(_, columns, _) => merge_lists(parts, columns.len(), budget).map(|[list]| Contents::List(list)),
+            Plan::Get(keys, columns, _) => {
+                let [list] = merge_lists(parts, columns.len(), budget)?;
+                // The reply has a document as often as the request names it.
+                let (documents, mut memory) = (list.documents_by_key(), Allowance(self.bytes_max));
+                keys.iter().filter_map(|key| documents.get(&key[..])).try_for_each(|document| {
+                    let bytes = document.bytes();
+                    budget.spend(1 + bytes / 64).and_then(|()| memory.take(bytes))
+                })?;
+                Ok(Contents::List(list))
+            }
             Plan::TagValues(_) => lexicon::merge_tags(parts, budget).map(Contents::Tags),
             Plan::Spelling(spelling) => lexicon::merge_spelling(spelling, parts, budget).map(Contents::Corrections),
             Plan::Info => {
@@ -112,6 +121,11 @@ fn merge_lists<const N: usize>(parts: Vec<Part>, width: usize, budget: &mut Budg
 }
 
 impl List {
+    /// For FT.GET and FT.MGET, whose only column has all fields.
+    pub(super) fn documents_by_key(&self) -> BTreeMap<&[u8], &Value> {
+        self.rows.iter().map(|row| (&row.hit.key[..], &row.values[0])).collect()
+    }
+
     /// Cuts the rows of KNN to the nearest of all parts, then sorts.
     pub(super) fn arrange(&mut self, selection: &Selection, order: Order, budget: &mut Budget<'_>) -> Result<()> {
         if let Some(nearest) = &selection.query.nearest {

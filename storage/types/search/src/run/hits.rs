@@ -1,23 +1,18 @@
 //! The hits of one index, while their values are loaded.
 
+use super::collector::Queue;
 use super::finish::{Feeder, score_divisor};
-use super::part::{Body, Hit, List, Part, Row};
+use super::key_walk;
+use super::part::{Body, Hit, Part, Row};
 use super::ranking::{Best, Order};
 use crate::budget::{Allowance, Budget};
-use crate::collections::Finger;
+use crate::collections::{Doc, Finger};
 use crate::content::Content;
 use crate::error::{Result, SearchError};
 use crate::index::{Document, Index, Merge, Scope};
 use crate::request::{Columns, Plan, Request, RowSource, Search};
 use simurgh_aggregation::Value;
-use std::collections::VecDeque;
 use std::sync::Arc;
-
-/// Hits that wait for their values, and the list that they become rows of.
-pub(super) struct Queue {
-    pub hits: VecDeque<Hit>,
-    pub list: List,
-}
 
 /// What is reused from one hit to the next.
 struct Reader<'a> {
@@ -50,7 +45,13 @@ pub struct Hits {
 }
 
 impl Hits {
-    pub(super) fn new(request: Request, index: Index, scope: &Scope<'_>, part: Part, queues: Vec<Queue>) -> Self {
+    pub(super) fn new(
+        request: Request,
+        index: Index,
+        scope: &Scope<'_>,
+        (part, queues): (Part, Vec<Queue>),
+        budget: &mut Budget<'_>,
+    ) -> Result<Self> {
         let held: usize = queues.iter().map(|queue| queue.hits.len() * size_of::<Hit>()).sum();
         let memory = Allowance(request.bytes_max.saturating_sub(held));
         let (now_ms, merge) = (scope.now_ms, scope.merge);
@@ -66,12 +67,34 @@ impl Hits {
             is_paged: false,
             memory,
         };
+        budget.shielded(|budget| hits.refill(budget))?;
         if let Plan::Search(search) = &*request.plan {
             hits.begin_search(search);
         } else if let (Plan::Aggregate(aggregate), Merge::Alone) = (&*request.plan, merge) {
             hits.feeder = Some(Feeder::new(&aggregate.flow, request.seed, memory));
         }
-        hits
+        Ok(hits)
+    }
+
+    /// The next matches of the walk. There are none once the time is up, if a partial answer will do.
+    fn walk_on<'a>(&mut self, index: &'a Index, budget: &mut Budget<'_>) -> Result<Vec<(Doc, &'a Document)>> {
+        let Some(Queue { walk, .. }) = self.queues.first_mut() else { return Ok(Vec::new()) };
+        let is_cut_short = &mut self.part.warnings.is_cut_short[0];
+        walk.take_if(|walk| walk.left() == 0);
+        // A search that was cut short has left so few matches that all of them are used.
+        if budget.is_late() && !*is_cut_short && walk.take().is_some() {
+            *is_cut_short = true;
+        }
+        Ok(walk.as_mut().map(|walk| walk.next_batch(index, budget)).transpose()?.unwrap_or_default())
+    }
+
+    fn refill(&mut self, budget: &mut Budget<'_>) -> Result<()> {
+        if self.queues.first().is_some_and(|queue| queue.walk.is_some() && queue.hits.len() < key_walk::BATCH) {
+            let index = self.index.clone();
+            let batch = self.walk_on(&index, budget)?;
+            self.queues[0].hits.extend(batch.into_iter().map(|(doc, document)| Hit::plain(doc, document)));
+        }
+        Ok(())
     }
 
     fn begin_search(&mut self, search: &Search) {
@@ -94,7 +117,7 @@ impl Hits {
     }
 
     fn cut_to_page(&mut self, search: &Search) {
-        let Queue { hits, list } = &mut self.queues[0];
+        let Queue { hits, list, .. } = &mut self.queues[0];
         hits.truncate(search.page_end());
         if self.merge == Merge::Alone {
             list.skipped = hits.drain(..search.offset.min(hits.len())).len() as u64;
@@ -140,7 +163,8 @@ impl Hits {
         budget.shielded(|budget| {
             let mut reader = Reader::new(&index);
             for content in contents {
-                let Some((queue, hit)) = self.next_hit() else { break };
+                let is_wanted = !self.feeder.as_ref().is_some_and(Feeder::is_satisfied);
+                let Some((queue, hit)) = self.next_hit().filter(|_| is_wanted) else { break };
                 match content {
                     Some(content) => self.take(&plan, queue, hit, Some(content), &mut reader, budget)?,
                     None => self.queues[queue].list.total = self.queues[queue].list.total.saturating_sub(1),
@@ -158,7 +182,9 @@ impl Hits {
     fn advance(&mut self, plan: &Plan, budget: &mut Budget<'_>) -> Result<()> {
         if self.feeder.as_ref().is_some_and(Feeder::is_satisfied) {
             self.queues[0].hits.clear();
+            self.queues[0].walk = None;
         }
+        self.refill(budget)?;
         if let Plan::Search(search) = plan
             && let Some(sorter) = self.sorter.take_if(|_| self.queues[0].hits.is_empty())
         {
@@ -200,6 +226,28 @@ impl Hits {
         Ok(())
     }
 
+    /// Passes the rest of the walk straight into the pipeline, without making hits of it.
+    fn feed_walk(&mut self, columns: &Columns, index: &Index, budget: &mut Budget<'_>) -> Result<()> {
+        let mut values = Vec::new();
+        while let Some(mut feeder) = self.feeder.take_if(|feeder| !feeder.is_satisfied()) {
+            let batch = self.walk_on(index, budget)?;
+            for &(doc, document) in &batch {
+                let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.now_ms };
+                values.clear();
+                columns.read(row, &mut values, budget, self.memory)?;
+                feeder.push(&mut values, &[], budget)?;
+                if feeder.is_satisfied() {
+                    break;
+                }
+            }
+            self.feeder = Some(feeder);
+            if batch.is_empty() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// Does what needs no contents.
     pub fn into_part(mut self, budget: &mut Budget<'_>) -> Result<Part, SearchError> {
         let plan = self.request.plan.clone();
@@ -208,7 +256,14 @@ impl Hits {
             let mut reader = Reader::new(&index);
             while let Some((queue, hit)) = self.next_hit() {
                 self.take(&plan, queue, hit, None, &mut reader, budget)?;
-                self.advance(&plan, budget)?;
+                if let Plan::Aggregate(aggregate) = &*plan
+                    && self.queues[0].hits.is_empty()
+                {
+                    self.feed_walk(&aggregate.flow.columns, &index, budget)?;
+                }
+                if self.queues[queue].hits.is_empty() || self.feeder.as_ref().is_some_and(Feeder::is_satisfied) {
+                    self.advance(&plan, budget)?;
+                }
             }
             if let Some(feeder) = self.feeder {
                 self.part.body = Body::Aggregated(feeder.finish(budget)?);

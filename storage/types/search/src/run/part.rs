@@ -3,7 +3,7 @@
 //! These types travel between nodes, and the order of their fields and variants is part of that format. None of them nests itself.
 
 use crate::collections::{Bytes, Doc, Key};
-use crate::index::{Activity, Figures};
+use crate::index::{Activity, Document, Figures};
 use crate::tape::Tape;
 use serde::{Deserialize, Serialize};
 use simurgh_aggregation::{Rows, Value};
@@ -78,6 +78,11 @@ pub(super) struct Notes {
 }
 
 impl Hit {
+    /// One that has no score, distance or sort key.
+    pub fn plain(doc: Doc, document: &Document) -> Self {
+        Self { key: document.key.clone(), doc, score: 0.0, distance: 0.0, sort_key: Value::Missing, notes: None }
+    }
+
     pub fn bytes(&self) -> usize {
         let notes = self
             .notes

@@ -79,6 +79,16 @@ impl Best {
         self.count > 0 && (!self.has_bar || self.order.compare(rank, self.hits[self.count - 1].rank()).is_lt())
     }
 
+    /// A hit with a lower score is not wanted.
+    #[inline]
+    pub fn least_score(&self) -> f64 {
+        if self.has_bar && matches!(self.order, Order::Score) {
+            self.hits[self.count - 1].score
+        } else {
+            f64::NEG_INFINITY
+        }
+    }
+
     pub fn add(&mut self, hit: Hit) -> Result<(), Stop> {
         self.memory.take(hit.bytes())?;
         self.hits.push(hit);

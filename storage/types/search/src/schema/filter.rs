@@ -35,9 +35,9 @@ impl Filter {
     }
 
     /// A key for which the expression fails, as for lack of a field, is left out.
-    pub fn admits(&self, key: &[u8], content: &Content) -> bool {
-        let values: Vec<_> = self.operands.iter().map(|operand| operand.value(key, content)).collect();
-        self.expression.evaluate(&|position| values[position].clone()).is_ok_and(|value| value.is_true())
+    pub fn admits(&self, key: &[u8], content: &Content) -> Result<bool> {
+        let values = self.operands.iter().map(|operand| operand.value(key, content)).collect::<Result<Vec<_>>>()?;
+        Ok(self.expression.evaluate(&|position| values[position].clone()).is_ok_and(|value| value.is_true()))
     }
 }
 
@@ -51,14 +51,14 @@ impl Operand {
         Ok(Self::Field { source, is_numeric: field.is_some_and(|field| field.is_numeric()) })
     }
 
-    fn value(&self, key: &[u8], content: &Content) -> Value {
-        let Self::Field { source, is_numeric } = self else { return Value::text(key) };
+    fn value(&self, key: &[u8], content: &Content) -> Result<Value> {
+        let Self::Field { source, is_numeric } = self else { return Ok(Value::text(key)) };
         let value = match content {
-            Content::Json(document) => source.matches(document).first().map(|value| of_json(*value)),
+            Content::Json(document) => source.select(document)?.first().map(|value| of_json(*value)),
             Content::Hash(fields) => fields.get(&source.text).map(|field| {
                 float(field.value).filter(|_| *is_numeric).map_or_else(|| Value::text(field.value), Value::Number)
             }),
         };
-        value.unwrap_or_default()
+        Ok(value.unwrap_or_default())
     }
 }

@@ -270,11 +270,14 @@ impl Definition {
         self.field(name).and_then(|(_, field)| field.text()).map_or(0, TextField::mask)
     }
 
-    /// Whether the index is for this value of this key.
-    pub(crate) fn admits(&self, key: &[u8], content: &Content) -> bool {
+    /// Whether the index is for this value of this key. Fails if a path of the FILTER takes too much work.
+    pub(crate) fn admits(&self, key: &[u8], content: &Content) -> Result<bool> {
         let is_of_kind =
             matches!((self.kind, content), (KeyKind::Hash, Content::Hash(_)) | (KeyKind::Json, Content::Json(_)));
-        is_of_kind && self.covers(key) && self.filter.as_ref().is_none_or(|filter| filter.admits(key, content))
+        if !is_of_kind || !self.covers(key) {
+            return Ok(false);
+        }
+        self.filter.as_ref().map_or(Ok(true), |filter| filter.admits(key, content))
     }
 }
 

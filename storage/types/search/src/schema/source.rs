@@ -34,19 +34,14 @@ impl Source {
         found.map_err(|_| refusal!("The path '{}' takes too much work on this document", shown(&self.text)))
     }
 
-    /// For a FILTER or a document's score, where a path that takes too much work has no matches.
-    pub fn matches<'a>(&'a self, document: &'a Json) -> Vec<Value<'a>> {
-        self.select(document).unwrap_or_default()
-    }
-
     /// A hash's field, or the text of a path's first match.
-    pub fn first_text(&self, content: &Content) -> Option<Vec<u8>> {
-        match content {
+    pub fn first_text(&self, content: &Content) -> Result<Option<Vec<u8>>> {
+        Ok(match content {
             Content::Hash(fields) => fields.get(&self.text).map(|HashField { value, .. }| value.to_vec()),
             Content::Json(document) => {
-                let value = *self.matches(document).first()?;
-                Some(value.string().map_or_else(|| value.to_text(), <[u8]>::to_vec))
+                let first = self.select(document)?.first().copied();
+                first.map(|value| value.string().map_or_else(|| value.to_text(), <[u8]>::to_vec))
             }
-        }
+        })
     }
 }

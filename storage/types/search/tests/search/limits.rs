@@ -83,6 +83,56 @@ fn memory_is_limited() {
 }
 
 #[test]
+fn many_matches_are_grouped_and_sorted_without_being_kept() {
+    let mut node = LARGE.clone();
+    node.settings.query_bytes_max = 60_000;
+    for (request, reply) in [
+        ("FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @n AS sum", "[:1, [sum, 17997000]]"),
+        ("FT.AGGREGATE i -w0 GROUPBY 0 REDUCE COUNT_DISTINCTISH 1 @t AS texts", "[:1, [texts, 299]]"),
+        ("FT.AGGREGATE i common LOAD 1 __key LIMIT 5999 9", "[:6000, [__key, k5999]]"),
+        ("FT.SEARCH i common NOCONTENT SORTBY t DESC LIMIT 19 2", "[:6000, k5799, k98]"),
+    ] {
+        assert_eq!(node.ask(request), reply, "{request}");
+    }
+}
+
+#[test]
+fn the_first_page_by_a_number_costs_only_that_page() {
+    let reply = ask_briefly("FT.SEARCH i * NOCONTENT SORTBY n DESC LIMIT 0 1", false).unwrap();
+    assert!(reply.contains(":6000,") && reply.contains("k5999"), "{reply}");
+
+    let numbers = (0..9).map(|key| format!("\nJSON.SET k{key} $ [{},{}]", key % 3, 9 - key));
+    let mut node = Node::after(&format!("FT.CREATE i ON JSON SCHEMA $[*] AS n NUMERIC{}", numbers.collect::<String>()));
+    assert_eq!(node.ask("FT.SEARCH i * NOCONTENT SORTBY n DESC LIMIT 0 4"), "[:9, k2, k5, k8, k1]");
+}
+
+#[test]
+fn an_aggregation_whose_time_is_up_answers_with_the_rows_so_far() {
+    let reply = ask_briefly("FT.AGGREGATE i * GROUPBY 0 REDUCE COUNT 0 AS rows", true).unwrap();
+    assert!(
+        reply.contains("Timeout limit was reached") && reply.contains("rows") && !reply.contains("6000"),
+        "{reply}"
+    );
+}
+
+#[test]
+fn the_work_on_a_partial_answer_has_a_limit_too() {
+    let (mut may_go_on, must_end) = (|| false, || true);
+    let budget = &mut Budget::new(&mut may_go_on).allowing_partial(true).with_last_limit(&must_end);
+    let request = words("FT.AGGREGATE i common LOAD 1 @t SORTBY 1 @t MAX 6000");
+    let outcome = LARGE.query(&request, Spread::Whole, budget, &mut Cursors::new(), &mut Reply::default());
+    assert_eq!(outcome, Err(SearchError::Interrupted));
+}
+
+#[test]
+fn a_document_counts_as_often_as_it_is_asked_for() {
+    let mut node = Node::after(&format!("FT.CREATE i SCHEMA t TAG\nHSET k t a other {}", "x".repeat(1000)));
+    node.settings.query_bytes_max = 10_000;
+    assert!(node.ask("FT.MGET i k k").starts_with("[[t, a"));
+    assert_eq!(node.ask(&format!("FT.MGET i{}", " k".repeat(10))), "-The query needs more memory than it may take");
+}
+
+#[test]
 fn depth_and_size_are_limited() {
     let mut node = Node::after("FT.CREATE i SCHEMA t TEXT\nHSET a t x");
     let nested = |depth| {

@@ -151,6 +151,10 @@ fn requests(query: &Query) -> Vec<String> {
         format!("FT.SEARCH i \"({text})=>[KNN 4 @v $b]\" SORTBY t LIMIT 2 5 RETURN 1 t {vector}"),
         format!("FT.AGGREGATE i \"{text}\" ADDSCORES GROUPBY 1 @g REDUCE SUM 1 @__score REDUCE TOLIST 1 @u DIALECT 2"),
         format!("FT.AGGREGATE i \"{text}\" LOAD 1 __key LIMIT 1 2 DIALECT 2"),
+        format!("FT.AGGREGATE i \"{text}\" LOAD 1 __key GROUPBY 1 @n REDUCE TOLIST 1 @__key DIALECT 2"),
+        format!("FT.SEARCH i \"{text}\" WITHSCORES NOCONTENT LIMIT 0 2 DIALECT 2"),
+        format!("FT.SEARCH i \"{text}\" NOCONTENT SORTBY n LIMIT 1 2 DIALECT 2"),
+        format!("FT.SEARCH i \"{text}\" NOCONTENT SORTBY n DESC LIMIT 0 2 DIALECT 2"),
         format!(
             "FT.HYBRID i SEARCH \"{text}\" VSIM @v $b KNN 2 K 4 COMBINE LINEAR 2 WINDOW 5 LOAD 2 @t @__score {vector}"
         ),
@@ -173,6 +177,20 @@ proptest! {
                 let request = format!("FT.SEARCH i \"{}\" NOCONTENT VERBATIM SCORER DOCSCORE LIMIT 0 99 DIALECT 2", query.text());
                 prop_assert_eq!(node.ask(&request), expected(node, query), "{}", request);
             }
+        }
+    }
+
+    /// A request for the matched terms is scored by the code that can also explain.
+    #[test]
+    fn both_ways_to_score_agree(changes in prop::collection::vec(change(), 60), queries in prop::collection::vec(query(), 8)) {
+        let mut node = node_after(&changes);
+        for text in queries.iter().map(Query::text) {
+            let [quick, general] = ["", "APPLY matched_terms() AS terms"].map(|step| {
+                let query = format!("({text})=>{{$weight:0.3}}");
+                node.ask(&format!("FT.AGGREGATE i \"{query}\" ADDSCORES LOAD 1 __key {step} GROUPBY 2 @__key @__score DIALECT 2"))
+            });
+            prop_assert!(quick.starts_with('['), "{}: {}", text, quick);
+            prop_assert_eq!(quick, general, "{}", text);
         }
     }
 

@@ -1,0 +1,59 @@
+//! Reads many matches in the order of their keys, a batch at a time. It takes a bit for each document, where a sort takes a whole hit.
+
+use crate::budget::{Budget, Stop};
+use crate::collections::{Doc, Finger, Key};
+use crate::index::{Document, Index};
+use crate::matching::Matches;
+
+/// Passing so many keys costs about as much as sorting one hit.
+const KEYS_PER_MATCH_MAX: usize = 32;
+pub(super) const BATCH: usize = 256;
+
+pub(super) struct KeyWalk {
+    matches: Matches,
+    /// How many more it gives.
+    left: usize,
+    /// The key of the last that it has given.
+    last: Option<Key>,
+}
+
+impl KeyWalk {
+    /// Whether the matches are too many to sort.
+    pub fn suits(matches: &Matches, index: &Index) -> bool {
+        matches.len() >= index.len() / KEYS_PER_MATCH_MAX
+    }
+
+    /// A walk over the first `count` matches.
+    pub fn new(matches: Matches, count: usize) -> Self {
+        Self { left: count.min(matches.len()), matches, last: None }
+    }
+
+    pub fn left(&self) -> usize {
+        self.left
+    }
+
+    pub fn next_batch<'a>(
+        &mut self,
+        index: &'a Index,
+        budget: &mut Budget<'_>,
+    ) -> Result<Vec<(Doc, &'a Document)>, Stop> {
+        let (count, mut documents) = (self.left.min(BATCH), Finger::new(&index.documents));
+        let mut keys = self.last.as_ref().map_or_else(|| index.keys.iter(), |last| index.keys.iter_from(last));
+        if self.last.is_some() {
+            keys.next();
+        }
+        let mut batch = Vec::with_capacity(count);
+        while batch.len() < count {
+            budget.spend(1)?;
+            let (_, &doc) = keys.next().expect("each match has a key");
+            if self.matches.contains(doc) {
+                batch.push(documents.first_from(doc).expect("a key has its document"));
+            }
+        }
+        // These loads do not depend on one another, so the processor waits for memory once and not for each record.
+        std::hint::black_box(batch.iter().filter_map(|(_, document)| document.record.first()).fold(0, |a, b| a ^ b));
+        self.left -= count;
+        self.last = batch.last().map(|(_, document)| document.key.clone());
+        Ok(batch)
+    }
+}
