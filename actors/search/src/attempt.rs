@@ -109,8 +109,11 @@ pub(crate) fn persevere<Stake, R>(
                 false
             }
         };
-        if needs_more && let Err(failure) = quota.grow(node, pace) {
-            return (Err(failure), position);
+        if needs_more {
+            let Some(grown) = pace.wait(quota.grown(node.store.indexes.pool.clone())) else {
+                return (Err(timed_out()), position);
+            };
+            quota = grown;
         }
     }
     (Err(UNSTEADY.into()), position)

@@ -3,12 +3,9 @@
 //! A query begins with a small part of its limit. If that is not enough, it waits for a larger part of the node's pool and starts again.
 //! So many large queries take turns, and small ones never wait for them.
 
-use crate::access::Failure;
-use crate::attempt::timed_out;
-use crate::slices::Pace;
-use simurgh_kernel::sync::OwnedSemaphorePermit;
-use simurgh_node::Node;
+use simurgh_kernel::sync::{OwnedSemaphorePermit, Semaphore};
 use simurgh_store::indexes::POOL_PARTS;
+use std::sync::Arc;
 
 /// Each further attempt gets this many times as much.
 const GROWTH: u32 = 8;
@@ -37,11 +34,11 @@ impl Quota {
         self.parts < POOL_PARTS
     }
 
-    /// Gives its parts back first, or two queries could wait for each other.
-    pub fn grow(&mut self, node: &Node, pace: &Pace) -> Result<(), Failure> {
-        (self.permit, self.parts) = (None, (self.parts * GROWTH).min(POOL_PARTS));
-        let waiting = node.store.indexes.pool.clone().acquire_many_owned(self.parts);
-        self.permit = Some(pace.wait(waiting).ok_or_else(timed_out)?.expect("the pool is never closed"));
-        Ok(())
+    /// Waits for a larger part of `pool`. It gives its parts back first, or two queries could wait for each other.
+    pub async fn grown(self, pool: Arc<Semaphore>) -> Self {
+        drop(self.permit);
+        let parts = (self.parts * GROWTH).min(POOL_PARTS);
+        let permit = pool.acquire_many_owned(parts).await.expect("a pool is never closed");
+        Self { bytes_max: self.bytes_max, parts, permit: Some(permit) }
     }
 }

@@ -149,3 +149,19 @@ fn a_client_that_has_chosen_quorum_waits_for_the_writes_of_other_groups() {
     drop(stopped);
     assert_eq!(read(&mut client), "2");
 }
+
+#[test]
+fn a_coordinator_gathers_no_more_rows_than_one_query_may_hold() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let mut router = cluster.router();
+    cluster.ask(1, CREATE);
+    for number in 0..200 {
+        router.ask(&format!("HSET d:{number} n {number} other {}", "x".repeat(5000)));
+    }
+    let (mut client, counting) = (cluster.client(1), "FT.AGGREGATE i * LOAD 1 other GROUPBY 0 REDUCE COUNT 0 AS rows");
+    ask_ok(&mut client, "CONFIG SET search-query-memory-max 2mb");
+    assert_has(&ask(&mut client, counting), "rows 200");
+    ask_ok(&mut client, "CONFIG SET search-query-memory-max 300kb");
+    assert_has(&ask(&mut client, counting), "more memory than it may take");
+    assert_eq!(ask(&mut client, "FT.SEARCH i * LIMIT 0 0"), "200");
+}

@@ -8,11 +8,12 @@ use super::wire::{self, Question, Share};
 use crate::access::Failure;
 use crate::attempt::timed_out;
 use crate::query::{Found, Query};
+use crate::quota::Quota;
 use crate::slices;
 use simurgh_cluster::group::GroupId;
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, SlotSet};
-use simurgh_search::{Part, Request, Statistics};
+use simurgh_search::{Part, Request, Settings, Statistics};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -23,6 +24,10 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The timers take no longer limit.
 const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
 
+/// A part may have this many times its even share of the coordinator's memory.
+const SKEW_MAX: usize = 2;
+
+const OTHER_DEFINITIONS: &str = "The groups have different definitions of indexes for now";
 const MIXED_UP: CommandError = CommandError::Text("ERR another node has answered another question");
 
 struct Coordinator {
@@ -38,6 +43,8 @@ struct Reading<'a> {
     request: &'a Request,
     catalog: u64,
     slots: SlotSet,
+    /// The memory that each part is offered.
+    part_bytes_max: usize,
 }
 
 /// Returns the answer, and the position of this node's log that it waits for.
@@ -50,24 +57,31 @@ pub(crate) async fn run(query: Arc<Query>, reads_replica: bool, choice: Choice) 
 impl Coordinator {
     async fn answer(&self) -> Found {
         let (node, mut patience) = (&self.query.node, Patience::default());
-        let began_ns = time::monotonic_ns();
+        let (began_ns, mut quota) = (time::monotonic_ns(), Quota::new(self.query.settings.query_bytes_max));
         loop {
             let roster = node.store.indexes.roster();
             let request = self.query.parse(&roster.catalog, self.query.settings.query_bytes_max)?;
             let limit =
                 request.timeout_ms().map_or(Duration::MAX, |ms| Duration::from_millis(ms).saturating_add(GRACE));
-            let left = limit.min(FOR_EVER).checked_sub(Duration::from_nanos(time::monotonic_ns() - began_ns));
-            let parts = self.parts(&request, self.query.fingerprint(&roster));
-            let gathering = time::timeout(left.ok_or_else(timed_out)?, parts);
-            if let Some(parts) = gathering.await.map_err(|_| timed_out())?? {
-                return self.finish(request, parts).await;
+            let left = || {
+                let elapsed = Duration::from_nanos(time::monotonic_ns() - began_ns);
+                limit.min(FOR_EVER).checked_sub(elapsed).ok_or_else(timed_out)
+            };
+            let parts = self.parts(&request, self.query.fingerprint(&roster), quota.bytes());
+            match time::timeout(left()?, parts).await.map_err(|_| timed_out())? {
+                Ok(Some(parts)) => return self.finish(request, parts).await,
+                Ok(None) => patience.pause(node, || OTHER_DEFINITIONS.to_owned()).await?,
+                Err(Failure::OutOfMemory) if quota.can_grow() => {
+                    let growing = quota.grown(node.store.indexes.coordinators_pool.clone());
+                    quota = time::timeout(left()?, growing).await.map_err(|_| timed_out())?;
+                }
+                Err(failure) => return Err(failure),
             }
-            patience.pause(node, || "The groups have different definitions of indexes for now".to_owned()).await?;
         }
     }
 
     /// Returns `None` if a group has another catalog.
-    async fn parts(&self, request: &Request, catalog: u64) -> Result<Option<Vec<Part>>, Failure> {
+    async fn parts(&self, request: &Request, catalog: u64, bytes_max: usize) -> Result<Option<Vec<Part>>, Failure> {
         let Some(definition) = request.definition().filter(|_| request.reads_index()) else {
             return Ok(Some(Vec::new()));
         };
@@ -78,7 +92,9 @@ impl Coordinator {
         let slots = slots_of(definition).intersection(&routes.assignment.map.assigned_slots());
         let is_spread =
             !routes.assignment.map.groups.values().any(|it| it.open.is_empty() && slots.without(&it.slots).is_empty());
-        let reading = Reading { request, catalog, slots };
+        let groups = routes.assignment.map.groups.values().filter(|it| !it.slots.intersection(&slots).is_empty());
+        let part_bytes_max = bytes_max.min((bytes_max / groups.count().max(1)).saturating_mul(SKEW_MAX));
+        let reading = Reading { request, catalog, slots, part_bytes_max };
         let mut counts = None;
         if request.needs_statistics() && is_spread {
             let Some(bodies) = self.ask_all(&reading, &Round::Counting).await? else { return Ok(None) };
@@ -110,7 +126,7 @@ impl Coordinator {
             share,
             catalog: reading.catalog,
             choice: self.choice,
-            task: (round.clone(), query.settings.clone()),
+            task: (round.clone(), Settings { query_bytes_max: reading.part_bytes_max, ..query.settings.clone() }),
         };
         if self.answers_for(group) {
             let (response, position) = ask_here(query.clone(), question, terms).await;

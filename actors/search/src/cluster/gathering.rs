@@ -39,7 +39,7 @@ struct Errand {
 enum Brought<Body> {
     Answers(SlotSet, Vec<Body>),
     OtherCatalog,
-    Failed(String),
+    Failed(Failure),
     /// The group has not answered, for this reason.
     Nothing(String),
 }
@@ -68,7 +68,8 @@ async fn ask_side<Body>(ask: Ask<'_, Body>, group: GroupId, slots: &SlotSet, sid
         }
         Ok(Response::Served(Slots(served), body)) => Brought::Answers(served, body.into_iter().collect()),
         Ok(Response::OtherCatalog) => Brought::OtherCatalog,
-        Ok(Response::Failed(error)) => Brought::Failed(error),
+        Ok(Response::Failed(error)) => Brought::Failed(CommandError::Owned(error).into()),
+        Ok(Response::TooLarge) => Brought::Failed(Failure::OutOfMemory),
         Err(reason) => Brought::Nothing(reason),
     }
 }
@@ -153,7 +154,7 @@ pub(crate) async fn gather<Body: Send>(
                     bodies.extend(more);
                 }
                 Brought::OtherCatalog => return Ok(None),
-                Brought::Failed(error) => return Err(CommandError::Owned(error).into()),
+                Brought::Failed(failure) => return Err(failure),
                 Brought::Nothing(_) if skips_silent => wanted = wanted.without(&errand.slots),
                 Brought::Nothing(why) => reason = why,
             }

@@ -27,6 +27,7 @@ pub(crate) enum Round {
 }
 
 /// A round, with the coordinator's settings. Otherwise the groups might read the query in different ways.
+/// Their limit of memory is what the coordinator offers this part.
 pub(crate) type Task = (Round, Settings);
 
 #[derive(Serialize, Deserialize)]
@@ -59,7 +60,8 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
         if query.fingerprint(&attempt.version().roster) != question.catalog {
             return Ok(Response::OtherCatalog);
         }
-        let request = query.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
+        let offered_bytes = question.task.1.query_bytes_max;
+        let request = query.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max.min(offered_bytes))?;
         if !request.reads_index() {
             return Err(CommandError::Text("ERR this request has no parts").into());
         }
@@ -77,8 +79,11 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
                     attempt.part(&request, opened, (&scope, counts.as_ref()), budget).map(Body::Hits)
                 }
             })
-        })?;
-        Ok(Response::Served(Slots(claim.slots), Some(body)))
+        });
+        match body {
+            Err(Setback::Failed(Failure::OutOfMemory)) if offered_bytes <= attempt.bytes_max => Ok(Response::TooLarge),
+            body => Ok(Response::Served(Slots(claim.slots), Some(body?))),
+        }
     });
     let failed = |failure| match failure {
         Failure::Error(error) => Response::Failed(error.to_string()),

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use simurgh_protocol::SlotSet;
 
 /// Must grow whenever one of these types changes, or one of the search crate's that they contain.
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 /// The most bytes of a message, and of what it unpacks to.
 pub(crate) const BYTES_MAX: usize = 1 << 30;
 
@@ -68,6 +68,8 @@ pub(crate) enum Response<Body> {
     OtherCatalog,
     /// The request fails, with this error for the client.
     Failed(String),
+    /// The answer needs more memory than the coordinator has offered.
+    TooLarge,
 }
 
 pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {

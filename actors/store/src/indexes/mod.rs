@@ -83,6 +83,8 @@ pub struct Indexes {
     pub turns: Box<[Mutex<()>]>,
     /// The memory that large queries share, in [`POOL_PARTS`] parts.
     pub pool: Arc<Semaphore>,
+    /// The same for the rows that coordinators gather. With one pool, the coordinators of two nodes could wait for each other's parts.
+    pub coordinators_pool: Arc<Semaphore>,
 }
 
 /// What a query gets when it asks for a version.
@@ -109,6 +111,7 @@ impl Indexes {
             cursors: Lock::default(),
             turns: (0..cores).map(|_| Mutex::new(())).collect(),
             pool: Arc::new(Semaphore::new(POOL_PARTS as usize)),
+            coordinators_pool: Arc::new(Semaphore::new(POOL_PARTS as usize)),
         }
     }
 
