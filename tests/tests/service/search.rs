@@ -1,7 +1,9 @@
 //! What a query promises on one node: one committed moment, in transactions too, for those who may see it, and beside other clients.
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, read, send, send_pipeline, start, wait_for_reply};
+use simurgh_tests::kit::{
+    ask, ask_ok, assert_has, connect, info_number, read, send, send_pipeline, start, wait_for_reply, wait_until,
+};
 use simurgh_tests::server::Server;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
@@ -176,12 +178,30 @@ fn a_temporary_index_ends_with_its_documents_and_an_idle_cursor_ends_too() {
 #[test]
 fn a_path_that_takes_too_much_work_is_a_failure_of_indexing() {
     let (_server, mut client) = with_index();
-    ask_ok(&mut client, "FT.CREATE deep ON JSON SCHEMA $..*..*..*..*..z AS z TAG");
-    // A build that is still running would try the document once more.
-    ask_ok(&mut client, "FT.SEARCH deep *");
+    let indexes =
+        [("field", "SCHEMA $..*..*..*..*..z AS z TAG"), ("score", "SCORE_FIELD $..*..*..*..*..z SCHEMA $.b TAG")];
+    for (name, definition) in indexes {
+        ask_ok(&mut client, &format!("FT.CREATE {name} ON JSON {definition}"));
+        // A build that is still running would try the document once more.
+        ask_ok(&mut client, &format!("FT.SEARCH {name} *"));
+    }
     let document = format!(r#"{}{{"z":"a"}}{}"#, r#"{"a":"#.repeat(100), "}".repeat(100));
     ask_ok(&mut client, &["JSON.SET", "j", "$", &document]);
-    let info = ask(&mut client, "FT.INFO deep");
-    assert_has(&info, "hash_indexing_failures 1");
-    assert_has(&info, "takes too much work");
+    for (name, _) in indexes {
+        let info = ask(&mut client, &format!("FT.INFO {name}"));
+        assert_has(&info, "hash_indexing_failures 1");
+        assert_has(&info, "takes too much work");
+    }
+}
+
+#[test]
+fn a_long_query_ends_when_its_client_has_gone() {
+    let (server, mut client) = with_index();
+    fill(&mut client, 50_000);
+    let slow = format!("APPLY {}@n AS x ", "sqrt(@n)+".repeat(50)).repeat(1000);
+    let mut impatient = connect(&server);
+    send(&mut impatient, format!("FT.AGGREGATE i * TIMEOUT 0 {slow}GROUPBY 0").as_str());
+    wait_until("the query runs", || ask(&mut client, "CLIENT LIST").to_lowercase().contains("cmd=ft.aggregate"));
+    drop(impatient);
+    wait_until("the client is gone", || info_number(&mut client, "connected_clients") == 1);
 }

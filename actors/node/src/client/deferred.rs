@@ -13,8 +13,11 @@ use std::pin::Pin;
 /// The rest of a command: it replies or fails.
 pub type Conclusion = Box<dyn FnOnce(&mut Client) -> Result<(), CommandError> + Send>;
 
+/// What comes before it.
+pub type Work = Pin<Box<dyn Future<Output = Conclusion> + Send>>;
+
 enum Stage {
-    Due(Pin<Box<dyn Future<Output = Conclusion> + Send>>),
+    Due(Work),
     Done(Conclusion),
     Concluded,
 }
@@ -45,10 +48,13 @@ impl DeferredRead {
         Some(std::mem::replace(&mut *client.pending.deferred.as_ref()?.stage.lock(), Stage::Concluded))
     }
 
-    /// Performs [`Wait::Deferred`].
-    pub async fn perform(client: &mut Client) {
-        let Some(Stage::Due(work)) = Self::take_stage(client) else { return };
-        let conclusion = work.await;
+    /// What the connection awaits for [`Wait::Deferred`].
+    pub fn take_work(client: &Client) -> Option<Work> {
+        if let Stage::Due(work) = Self::take_stage(client)? { Some(work) } else { None }
+    }
+
+    /// Keeps the result of that work for the handler's second run.
+    pub fn end_work(client: &Client, conclusion: Conclusion) {
         client.pending.deferred.iter().zip([conclusion]).for_each(|(it, done)| *it.stage.lock() = Stage::Done(done));
     }
 

@@ -26,6 +26,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+/// A read that lasts longer ends with its client's input. A shorter one is answered, as a client like `nc` expects.
+const UNWATCHED_READ: Duration = Duration::from_secs(1);
+
 impl Connection {
     pub(super) async fn perform(&mut self, wait: Wait) {
         match wait {
@@ -74,9 +77,7 @@ impl Connection {
                     client.pending.census = Some(Box::new(census));
                 }
             }
-            Wait::Deferred => {
-                DeferredRead::perform(self.client.as_mut().expect("a client waits at its connection")).await
-            }
+            Wait::Deferred => self.wait_for_read().await,
             Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
             Wait::LabelQuery => {
                 Box::pin(LongLabelQuery::perform(self.client.as_mut().expect("a client waits at its connection"))).await
@@ -111,6 +112,28 @@ impl Connection {
                 self.node.store.shutdown.finished().await;
             }
         }
+    }
+
+    /// Clients that give up and ask again would otherwise leave ever more queries behind.
+    async fn wait_for_read(&mut self) {
+        let Some(mut work) = self.client.as_deref().and_then(DeferredRead::take_work) else { return };
+        let mut conclusion = time::timeout(UNWATCHED_READ, &mut work).await.ok();
+        if conclusion.is_none() {
+            let watching = poll_fn(|cx| match work.as_mut().poll(cx) {
+                Poll::Ready(conclusion) => Poll::Ready(Some(conclusion)),
+                Poll::Pending => self.poll_end_of_input(cx).map(|()| None),
+            });
+            conclusion = watching.await;
+        }
+        let conclusion = match conclusion {
+            Some(conclusion) => conclusion,
+            None => {
+                // The work is not dropped, because some of it, such as deleting an index's keys, should not end half-way.
+                self.shared.kill();
+                work.await
+            }
+        };
+        DeferredRead::end_work(self.client.as_ref().expect("a client waits at its connection"), conclusion);
     }
 
     async fn wait_for_group(&mut self) {
