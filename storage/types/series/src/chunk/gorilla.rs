@@ -10,27 +10,35 @@ use crate::sample::Sample;
 /// The bits of a change of the step, by the number of one-bits before it.
 const STEP_WIDTHS: [u32; 7] = [0, 5, 8, 11, 15, 32, 64];
 const WINDOW_BITS: u32 = 5 + 6;
-const LEADING_MAX: u32 = 31;
+const LEADING_MAX: u8 = 31;
+/// A new window also covers the last one if that adds at most so many bits. Otherwise values whose differences lie a bit to the
+/// left and a bit to the right would pay for a window again and again. Redis does not write such windows, but reads them.
+const WIDENING_BITS_MAX: u32 = 4;
 
 /// The bits of a field, and their number.
 pub(super) type Field = (u64, u32);
 
-/// What writer and reader know after a sample.
+/// What writer and reader know after a sample. Each chunk has two, so its numbers are narrow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Coder {
     /// Where the next sample begins, in bits.
-    pub position: usize,
+    pub position: u32,
     pub time: u64,
     /// The distance from the time before.
     pub step: u64,
     pub value_bits: u64,
     /// The zeros on either side of the last window.
-    pub leading: u32,
-    pub trailing: u32,
+    pub leading: u8,
+    pub trailing: u8,
 }
 
 fn with_sign(bits: u64, width: u32) -> u64 {
     ((bits << (64 - width)).cast_signed() >> (64 - width)).cast_unsigned()
+}
+
+/// The bits between so many zeros on either side.
+fn width_between(leading: u8, trailing: u8) -> u32 {
+    u32::from(64 - leading - trailing)
 }
 
 impl Coder {
@@ -45,7 +53,7 @@ impl Coder {
     }
 
     fn window(&self) -> u32 {
-        64 - self.leading - self.trailing
+        width_between(self.leading, self.trailing)
     }
 
     /// Returns the fields of the next sample. The caller moves `position`.
@@ -70,13 +78,17 @@ impl Coder {
         if difference == 0 {
             return [(0, 1), (0, 0)];
         }
-        let (leading, trailing) = (difference.leading_zeros().min(LEADING_MAX), difference.trailing_zeros());
-        let width = 64 - leading - trailing;
+        let (leading, trailing) =
+            (LEADING_MAX.min(difference.leading_zeros() as u8), difference.trailing_zeros() as u8);
+        let width = width_between(leading, trailing);
         if leading >= self.leading && trailing >= self.trailing && self.window() <= WINDOW_BITS + width {
             return [(0b01, 2), (difference >> self.trailing, self.window())];
         }
-        (self.leading, self.trailing) = (leading, trailing);
-        [(u64::from(0b11 | leading << 2 | (width - 1) << 7), 2 + WINDOW_BITS), (difference >> trailing, width)]
+        let both = (leading.min(self.leading), trailing.min(self.trailing));
+        let covers_both = width_between(both.0, both.1) <= width + WIDENING_BITS_MAX;
+        (self.leading, self.trailing) = if covers_both { both } else { (leading, trailing) };
+        let prefix = 0b11 | u32::from(self.leading) << 2 | (self.window() - 1) << 7;
+        [(prefix.into(), 2 + WINDOW_BITS), (difference >> self.trailing, self.window())]
     }
 
     /// Moves on to the next sample. Any bits are safe to read.
@@ -89,16 +101,16 @@ impl Coder {
     #[inline]
     fn take(&mut self, words: &[u64], width: u32) -> u64 {
         let bits = lowest(peek(words, self.position), width);
-        self.position += width as usize;
+        self.position += width;
         bits
     }
 
     #[inline]
     fn decode_time(&mut self, words: &[u64]) {
-        let ones = peek(words, self.position).trailing_ones().min(6) as usize;
+        let ones = peek(words, self.position).trailing_ones().min(6);
         self.position += (ones + 1).min(6);
         if ones > 0 {
-            let width = STEP_WIDTHS[ones];
+            let width = STEP_WIDTHS[ones as usize];
             self.step = self.step.wrapping_add(with_sign(self.take(words, width), width));
         }
         self.time = self.time.wrapping_add(self.step);
@@ -113,9 +125,9 @@ impl Coder {
         }
         self.position += 2;
         if prefix & 2 != 0 {
-            self.position += WINDOW_BITS as usize;
-            let (leading, width) = (prefix >> 2 & 31, (prefix >> 7 & 63) + 1);
-            let Some(trailing) = 64_u32.checked_sub(leading + width) else {
+            self.position += WINDOW_BITS;
+            let (leading, width) = ((prefix >> 2 & 31) as u8, (prefix >> 7 & 63) as u8 + 1);
+            let Some(trailing) = 64_u8.checked_sub(leading + width) else {
                 // No sample has this time, so the loader refuses the chunk.
                 self.time = u64::MAX;
                 return;

@@ -1,4 +1,4 @@
-//! A chunk: at least one sample, in the order of their times, in the bytes that Redis has for them.
+//! A chunk: at least one sample, in the order of their times, in bytes that Redis can read.
 
 mod bits;
 mod gorilla;
@@ -11,7 +11,9 @@ use simurgh_extension::size_class;
 /// A change in the middle decodes a whole chunk, so a large `CHUNK_SIZE` must not make that arbitrarily slow.
 pub(crate) const SAMPLES_MAX: usize = 1 << 15;
 /// An uncompressed sample is two words.
-pub(crate) const PLAIN_BITS: usize = 128;
+pub(crate) const PLAIN_BITS: u32 = 128;
+/// The bits of a loaded chunk must be countable in 32 bits, with room for one more sample.
+const LOADED_BYTES_MAX: usize = 1 << 28;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Chunk {
@@ -30,18 +32,21 @@ impl Chunk {
             Encoding::Compressed => Vec::new(),
             Encoding::Uncompressed => vec![first.time, first.value.to_bits()],
         };
-        let end = Coder { position: words.len() * 64, ..Coder::after_first(first) };
+        let end = Coder { position: words.len() as u32 * 64, ..Coder::after_first(first) };
         Self { words, encoding, count: 1, first, end, before_end: end }
     }
 
     /// Checks stored bytes. Returns `None` unless they have `count` samples in order. `first` must be the first of them.
     pub fn load(bytes: &[u8], encoding: Encoding, first: Sample, count: usize) -> Option<Self> {
+        if bytes.len() > LOADED_BYTES_MAX {
+            return None;
+        }
         let words = bytes.chunks(8).map(|part| part.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)));
         let mut chunk = Self { words: words.collect(), count, ..Self::new(first, encoding) };
         for _ in 1..count {
             chunk.before_end = chunk.end;
             advance(&mut chunk.end, &chunk.words, encoding);
-            if chunk.end.time <= chunk.before_end.time || chunk.end.position > bytes.len() * 8 {
+            if chunk.end.time <= chunk.before_end.time || chunk.end.position as usize > bytes.len() * 8 {
                 return None;
             }
         }
@@ -86,14 +91,14 @@ impl Chunk {
                 [(end.time, 64), (end.value_bits, 64), (0, 0), (0, 0)]
             }
         };
-        let word_count = (end.position + fields.iter().map(|(_, width)| *width as usize).sum::<usize>()).div_ceil(64);
+        let word_count = (end.position + fields.iter().map(|(_, width)| width).sum::<u32>()).div_ceil(64) as usize;
         if word_count * 8 > bytes_max || self.count >= SAMPLES_MAX {
             return false;
         }
         self.grow(word_count, bytes_max / 8);
         for (bits, width) in fields {
             bits::write(&mut self.words, end.position, bits, width);
-            end.position += width as usize;
+            end.position += width;
         }
         self.before_end = std::mem::replace(&mut self.end, end);
         self.count += 1;

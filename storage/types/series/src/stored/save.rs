@@ -106,7 +106,7 @@ fn write_chunk(out: &mut PieceWriter<'_>, chunk: Option<&Chunk>, encoding: Encod
         write_numbers(out, &[first.time, count, size]);
     } else {
         let end = chunk.map_or(Coder::after_first(first), |chunk| *chunk.end());
-        write_numbers(out, &[size, count, end.position as u64, first.value.to_bits(), first.time]);
+        write_numbers(out, &[size, count, end.position.into(), first.value.to_bits(), first.time]);
         write_numbers(out, &[end.time, end.step, end.value_bits, end.leading.into(), end.trailing.into()]);
     }
     out.string(&data);

@@ -87,6 +87,18 @@ fn a_frozen_series_keeps_its_samples() {
 }
 
 #[test]
+fn decimal_values_take_less_memory_than_in_redis() {
+    const SAMPLES: usize = 10_000;
+    let mut keyspace = Keyspace::with("TS.CREATE k");
+    for number in 0..SAMPLES {
+        keyspace.ask(&format!("TS.ADD k {} {}", number * 1000, 20.0 + (number % 37) as f64 / 10.0));
+    }
+    // Redis reports 75,176 bytes for these samples.
+    let bytes = keyspace.value("k").bytes();
+    assert!(bytes < 7 * SAMPLES, "{bytes}");
+}
+
+#[test]
 fn a_digest_does_not_depend_on_the_borders_of_chunks() {
     let digests = ["48", "4096"].map(|size| {
         let mut keyspace = filled(&format!("RETENTION 300 CHUNK_SIZE {size}"));
