@@ -301,6 +301,12 @@ pub trait Shards: Send {
         ShardSet::below(SHARDS_MAX)
     }
 
+    /// The log position of the latest change that a read of the held shards may have seen.
+    #[inline]
+    fn last_position(&mut self) -> u64 {
+        (self.held() - ShardSet::GATE).iter().map(|index| self.shard(index).log_position).max().unwrap_or(0)
+    }
+
     /// Takes shard `next` if that needs no queueing, and then gives up shard `done`, if any.
     fn step_to(&mut self, _next: usize, _done: Option<usize>) -> ShardStep {
         ShardStep::Busy

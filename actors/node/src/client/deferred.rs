@@ -56,6 +56,7 @@ impl DeferredRead {
     /// Keeps the result of that work for the handler's second run.
     pub fn end_work(client: &Client, conclusion: Conclusion) {
         client.pending.deferred.iter().zip([conclusion]).for_each(|(it, done)| *it.stage.lock() = Stage::Done(done));
+        client.incoming.narrow_next();
     }
 
     /// The handler's second run. Returns `None` in its first.
@@ -73,5 +74,15 @@ impl DeferredRead {
         if promise == Promise::Quorum {
             client.hold_until_confirmed(start);
         }
+    }
+
+    /// The same for a read that began in `epoch`. It fails in a later one: the group may have given up writes that it has seen.
+    pub fn hold_reply_of_epoch(client: &mut Client, epoch: u64, position: u64) -> Result<(), CommandError> {
+        let store = &client.node.store;
+        if store.commitment.is_in_group() && store.replication.epoch() != epoch {
+            return Err(CommandError::Text("TRYAGAIN This node has changed its role while the query ran"));
+        }
+        Self::hold_reply(client, position);
+        Ok(())
     }
 }

@@ -140,9 +140,9 @@ impl Incoming {
         }
     }
 
-    /// The next request has done its work, and needs a hold only for its reply.
+    /// The next request has done its work, and needs a hold only for its reply. One shard is enough for that.
     pub fn narrow_next(&mut self) {
-        if let Some(prepared) = self.requests.get_mut(self.next) {
+        if let Some(prepared) = self.requests.get_mut(self.next).filter(|it| it.placement.shards().count() > 1) {
             prepared.placement = Placement::Shards(ShardSet::one(0));
         }
     }

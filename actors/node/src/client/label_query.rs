@@ -1,11 +1,11 @@
 //! Runs the commands that find time series by their labels.
 //!
-//! All shards are held only to select the series, which copies no sample. A long query is then computed by a worker, and its
-//! request runs once more to give the reply. That second hold makes the reply wait for the disk and the group as any other.
+//! All shards are held only to select the series, which copies no sample. A long query is then computed by a worker, as a
+//! [`DeferredRead`].
 
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
-use crate::client::wait::Wait;
+use crate::client::deferred::{Conclusion, DeferredRead};
 use simurgh_kernel::blocking;
 use simurgh_protocol::command::{Command, Lookup, lookup};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -15,42 +15,34 @@ use simurgh_storage::series::{LabelQuery, Selection};
 const SHARDED: CommandError =
     CommandError::Text("CROSSSLOT This query needs other groups, so it cannot run in a transaction or script");
 
-/// A query that a worker computes.
-#[derive(Debug)]
-pub struct LongLabelQuery {
-    /// The latest change that the selection may have seen.
-    seen_position: u64,
-    stage: Stage,
-}
-
-#[derive(Debug)]
-enum Stage {
-    Selected(Box<LabelQuery>, Selection),
-    Answered(Result<Reply, CommandError>),
-}
-
-/// Answers a request, or lets its client wait for a worker.
+/// Answers a request, or lets its client wait for a worker. The caller [concludes](DeferredRead::conclude) such a wait.
 pub fn run_label_query(
     client: &mut Client,
     args: &Args<'_>,
     shards: &mut dyn Shards,
     query: LabelQuery,
 ) -> Result<(), CommandError> {
-    if let Some(LongLabelQuery { seen_position, stage: Stage::Answered(reply) }) =
-        client.pending.label_query.take().map(|long| *long)
-    {
-        client.wait_for_position(seen_position);
-        return reply.map(|reply| client.reply.append(&reply));
-    }
     let selection = select(client, args, shards, &query)?;
     if !selection.is_long() || !BlockingCall::can_defer(client) {
         return answer(&query, selection, &mut client.reply);
     }
-    let positions = (0..client.node.store.layout.shards).map(|index| shards.shard(index).log_position);
-    let stage = Stage::Selected(Box::new(query), selection);
-    client.pending.label_query = Some(Box::new(LongLabelQuery { seen_position: positions.max().unwrap_or(0), stage }));
-    client.pending.wait = Some(Wait::LabelQuery);
+    defer(client, query, selection, shards.last_position());
     Ok(())
+}
+
+/// `position` is that of the latest change that the selection may have seen.
+fn defer(client: &mut Client, query: LabelQuery, selection: Selection, position: u64) {
+    let (is_cold, mut reply) = (selection.is_cold(), client.reply.for_part());
+    let work = move || answer(&query, selection, &mut reply).map(|()| reply);
+    let epoch = client.node.store.replication.epoch();
+    client.node.stats.long_commands.add(1);
+    DeferredRead::start(client, async move {
+        let answered = if is_cold { blocking::read(work).await } else { blocking::compute(work).await };
+        Box::new(move |client: &mut Client| {
+            DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
+            answered.map(|reply| client.reply.append(&reply))
+        }) as Conclusion
+    });
 }
 
 fn select(
@@ -82,21 +74,4 @@ fn command_of(args: &Args<'_>) -> Option<Command> {
 fn answer(query: &LabelQuery, selection: Selection, reply: &mut Reply) -> Result<(), CommandError> {
     query.merge(vec![selection.compute(query)?], reply);
     Ok(())
-}
-
-impl LongLabelQuery {
-    /// Performs [`Wait::LabelQuery`].
-    pub async fn perform(client: &mut Client) {
-        let Some(Self { seen_position, stage: Stage::Selected(query, selection) }) =
-            client.pending.label_query.take().map(|long| *long)
-        else {
-            return;
-        };
-        let (is_cold, mut reply) = (selection.is_cold(), client.reply.for_part());
-        let work = move || answer(&query, selection, &mut reply).map(|()| reply);
-        client.node.stats.long_commands.add(1);
-        let answered = if is_cold { blocking::read(work).await } else { blocking::compute(work).await };
-        client.pending.label_query = Some(Box::new(Self { seen_position, stage: Stage::Answered(answered) }));
-        client.incoming.narrow_next();
-    }
 }

@@ -8,7 +8,8 @@ use crate::client::wait::KeyWait;
 use crate::observers::pubsub::Publisher;
 use crate::registry::push::Push;
 use simurgh_protocol::resp::Protocol;
-use simurgh_store::shards::ShardHold;
+use simurgh_storage::Shards;
+use simurgh_store::shards::{HeldShards, ShardHold};
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::FsyncMode;
 use std::sync::Arc;
@@ -131,8 +132,8 @@ impl Client {
     #[cold]
     fn settle_embargo(&mut self, held: Option<&mut ShardHold<'_>>) {
         let Some(embargo) = self.output.pushes.embargo.take() else { return };
-        let read = held.and_then(|held| held.set().iter().map(|index| held.get(index).log_position).max());
-        embargo.settle(self.session.durability.last_change.max(read.unwrap_or(0)));
+        let read = held.map_or(0, |held| HeldShards(held).last_position());
+        embargo.settle(self.session.durability.last_change.max(read));
     }
 
     /// Records that the current command pushed to its own client. That push must directly follow its reply.

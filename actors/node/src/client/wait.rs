@@ -3,7 +3,6 @@
 use crate::client::blocking::BlockingCall;
 use crate::client::deferred::DeferredRead;
 use crate::client::durability::{Acknowledged, AofWait};
-use crate::client::label_query::LongLabelQuery;
 use crate::client::state::RouteState;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, MapChange};
@@ -73,8 +72,6 @@ pub enum Wait {
     Deferred,
     /// A write has left the indexes too far behind. Its reply is written already.
     Indexes(IndexWait),
-    /// TS.MRANGE and the like: a worker that computes the reply. The request runs afterwards.
-    LabelQuery,
     /// GROUP, and changes of users in a group: the group's answer.
     Order,
     /// DEBUG PANIC-CONNECTION: panics in the connection's task.
@@ -106,8 +103,6 @@ pub struct Pending {
     pub census: Option<Box<Census>>,
     /// The work of [`Wait::Deferred`] and then its result, until its request ends.
     pub deferred: Option<Box<DeferredRead>>,
-    /// The work of [`Wait::LabelQuery`] and then its result, until its request ends.
-    pub label_query: Option<Box<LongLabelQuery>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// The client has written while a replica was too far behind.

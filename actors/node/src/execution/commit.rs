@@ -225,7 +225,12 @@ impl Client {
         }
         let mut needed = 0;
         if change.is_some() || (promise.is_some() && !is_keyless) {
-            needed = change.unwrap_or_else(|| last_change(held)).max(self.hold.waits_for);
+            let seen = change.unwrap_or_else(|| HeldShards(held).last_position());
+            planted!(FirstShardOnly if change.is_none(), let seen = {
+                held.set().iter().next().map_or(0, |first| held.get(first).log_position)
+            });
+            planted!(UnheldRead if change.is_none(), let seen = 0);
+            needed = seen.max(self.hold.waits_for);
             if let Some(walking) = &mut self.pending.walking {
                 walking.seen_position = walking.seen_position.max(needed);
             }
@@ -289,12 +294,4 @@ fn commit_to_indexes(client: &mut Client, held: &mut ShardHold<'_>) {
         sometimes!(WriterAwaitedIndexes);
         place.get_or_insert(Wait::Indexes(wait));
     }
-}
-
-/// The position of the latest change that a read of these shards may have seen.
-fn last_change(held: &mut ShardHold<'_>) -> u64 {
-    let positions = held.set().iter().map(|index| held.get(index).log_position);
-    planted!(FirstShardOnly, return positions.take(1).sum());
-    planted!(UnheldRead, return 0);
-    positions.max().unwrap_or(0)
 }

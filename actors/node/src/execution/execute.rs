@@ -143,8 +143,7 @@ impl Client {
     /// Whether the command has done nothing yet, and runs again after a wait or with more shards.
     #[inline]
     fn runs_again(&self) -> bool {
-        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred | Wait::LabelQuery))
-            || self.effects.lacking.is_some()
+        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred)) || self.effects.lacking.is_some()
     }
 
     /// Whether MULTI queues the command.

@@ -53,7 +53,6 @@ impl Client {
         }
         self.pending.census = None;
         self.pending.deferred = None;
-        self.pending.label_query = None;
         self.batch.room = Room::Unknown;
         self.batch.venue = if self.batch.venue == Venue::Away { Venue::Done } else { Venue::Here };
         self.keep_time(self.batch.ticks);

@@ -5,7 +5,6 @@ use super::claim::Claim;
 use super::gathering::{Asked, ask_primary, gather};
 use super::wire::{self, Response, Share, Slots};
 use crate::access::{Access, Failure};
-use crate::query::hold_reply;
 use crate::words::OwnedWords;
 use simurgh_kernel::blocking;
 use simurgh_node::Node;
@@ -87,7 +86,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     Access::check_peer(client, args, database, false)?;
     choice.adopt(client);
     let (slots, epoch) = (Claim::stake(&client.node, &share, false).slots, store.replication.epoch());
-    let position = (0..store.layout.shards).map(|index| shards.shard(index).log_position).max().unwrap_or(0);
+    let position = shards.last_position();
     let selection = client.with_context(shards, None, |cx| {
         cx.database = database;
         Selection::take(cx, &query, Some(&slots), &|_| true)
@@ -102,7 +101,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     DeferredRead::start(client, async move {
         let bytes = if is_long { blocking::run(compute).await } else { compute() };
         Box::new(move |client: &mut Client| {
-            hold_reply(client, epoch, position)?;
+            DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
             client.reply.bulk(&bytes);
             Ok(())
         }) as Conclusion

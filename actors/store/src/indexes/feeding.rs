@@ -29,10 +29,6 @@ fn held_shards(shards: &dyn Shards) -> ShardSet {
     shards.held() - ShardSet::GATE
 }
 
-fn last_position(shards: &mut dyn Shards) -> u64 {
-    held_shards(shards).iter().map(|index| shards.shard(index).log_position).max().unwrap_or(0)
-}
-
 impl Indexes {
     /// Takes what a hold has changed, behind its commit. Returns what its client should wait for.
     #[inline(never)]
@@ -75,7 +71,7 @@ impl Indexes {
         if changes.places.is_empty() && !(is_whole && self.is_open.load(Relaxed)) {
             return None;
         }
-        let (count, position) = (changes.documents.len(), last_position(shards));
+        let (count, position) = (changes.documents.len(), shards.last_position());
         planted!(NoFeedWithoutLog if position == 0, changes.documents.clear());
         let mut queue = self.queue.lock();
         for key in &changes.unreadable {

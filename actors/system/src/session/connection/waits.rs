@@ -11,7 +11,6 @@ use simurgh_node::client::Client;
 use simurgh_node::client::blocking::BlockingCall;
 use simurgh_node::client::deferred::DeferredRead;
 use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
-use simurgh_node::client::label_query::LongLabelQuery;
 use simurgh_node::client::wait::{Close, OrderReply, Wait};
 use simurgh_node::execution::residence::Residence;
 use simurgh_node::execution::route_wait::RouteWait;
@@ -79,9 +78,6 @@ impl Connection {
             }
             Wait::Deferred => self.wait_for_read().await,
             Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
-            Wait::LabelQuery => {
-                Box::pin(LongLabelQuery::perform(self.client.as_mut().expect("a client waits at its connection"))).await
-            }
             Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
