@@ -6,6 +6,7 @@ use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::mistakes::{NodeMistake as Node, ReplicationMistake, SearchMistake};
 
 use crate::disk::DiskFaults;
+use crate::features::Feature;
 use crate::options::{Busy, Course, Crash, DurabilityMode, LastingFault, Scenario, TimelineOptions, ToyMistake as Toy};
 use crate::trouble::{Trouble, TroubleKind};
 
@@ -118,7 +119,7 @@ fn shows_in_node(mistake: Node) -> &'static str {
     }
 }
 
-/// Each of these timelines gets the workload of search anyway.
+/// Each of these timelines gets the workload of search anyway, or that of time series.
 fn shows_in_search(mistake: SearchMistake) -> &'static str {
     use SearchMistake as Search;
     match mistake {
@@ -128,6 +129,9 @@ fn shows_in_search(mistake: SearchMistake) -> &'static str {
         Search::AnswerUnconfirmed => "group",
         Search::OldIndexKept | Search::NoFeedWithoutLog => "replication",
         Search::HiddenKeysCount | Search::TargetBeforeSource | Search::SilentGroupSkipped => "cluster",
+        Search::JournalFiresRule => "meter knobs cold-keys",
+        Search::MigrationDropsRule => "cluster",
+        Search::OpenBucketLost => "meter rewriter always kills",
     }
 }
 
@@ -209,6 +213,7 @@ fn add(options: &mut TimelineOptions, part: &str) {
             (options.scenario, options.course) = (Scenario::Search(None), Course::draw_for_search(options.seed))
         }
         "knobs" => options.has_knobs = true,
+        "cold-keys" => options.added.push(Feature::Engine),
         "always" => options.mode = DurabilityMode::Always,
         "kills" => options.crashes.extend([Crash::Kill; 4]),
         "power" => options.crashes.extend([Crash::Power; 4]),

@@ -114,6 +114,15 @@ pub const ENGINE_POINTS: [&str; 4] = [
     "a read of an engine failed",
 ];
 
+/// The points of the scenario `search`.
+const SERIES_POINTS: [&str; 5] = [
+    "the rules of a series were judged at its primary",
+    "the rules of a series were judged at any node",
+    "the rules of a series were judged in a query by labels",
+    "the rules of a series were judged in the end",
+    "a lost series was replaced",
+];
+
 /// The points that only added features reach.
 const MIXED_POINTS: [&str; 2] = ["a group has changed its secret", "a procedure met faults"];
 
@@ -210,7 +219,7 @@ pub fn fired_times(class: &'static str, times: u64) {
 /// A point was reached.
 pub fn reach(point: &'static str) {
     debug_assert!(
-        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS, &MISHAP_POINTS]
+        [&POINTS[..], &GROUP_POINTS, &CLUSTER_POINTS, &ENGINE_POINTS, &MIXED_POINTS, &MISHAP_POINTS, &SERIES_POINTS]
             .iter()
             .any(|list| list.contains(&point)),
         "{point} is a point"
@@ -274,6 +283,7 @@ pub fn marks_of(scenario: Scenario) -> Vec<&'static str> {
         Scenario::Cluster(None) => CLUSTER_POINTS.into(),
         Scenario::Mishaps => MISHAP_POINTS.into(),
         Scenario::Engine(None) => ENGINE_POINTS.into(),
+        Scenario::Search(None) => SERIES_POINTS.into(),
         _ => Vec::new(),
     }
 }

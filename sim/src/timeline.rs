@@ -18,7 +18,9 @@ use crate::lives::ServerMachine;
 use crate::options::{Course, Scenario, TimelineOptions};
 use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
-use crate::workload::{self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, search, swap};
+use crate::workload::{
+    self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, search, series, swap,
+};
 use crate::world::{Finding, SimWorld};
 use crate::{cluster, group, operator, recording, replication, swarm, tally, trouble};
 
@@ -120,8 +122,10 @@ impl ClientMachine {
         }
         let mut last_look = self.machine.spawn(last_look(world.clone(), self.histories.appends.clone()));
         self.end = last_look.output().await.flatten();
+        let gauges = series::look(world.clone(), self.histories.series.clone());
         let (world, searches) = (world.clone(), self.histories.searches.clone());
         self.machine.spawn(async move { search::look(&world, &searches).await }).output().await;
+        self.machine.spawn(gauges).output().await;
     }
 }
 

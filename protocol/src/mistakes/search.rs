@@ -1,7 +1,7 @@
-//! Mistakes that the simulator plants in search.
+//! Mistakes that the simulator plants in search and in the rules of time series.
 
 plantable_mistakes! {
-    /// A mistake in the feed of indexes, in a query, or in its parts in a cluster.
+    /// A mistake in the feed of indexes, in a query, in its parts in a cluster, or in keeping the rule of a time series.
     SearchMistake {
         /// A query takes the newest version, although changes are still queued.
         QueueNotAwaited => "queue-not-awaited",
@@ -27,5 +27,11 @@ plantable_mistakes! {
         TargetBeforeSource => "target-before-source",
         /// A group that does not answer is left out.
         SilentGroupSkipped => "silent-group-skipped",
+        /// The journal of a large series takes a command that fires a rule, and replays it without the destination.
+        JournalFiresRule => "journal-fires-rule",
+        /// A migration sends a series as DUMP shows it, without its rules.
+        MigrationDropsRule => "migration-drops-rule",
+        /// A series is loaded without the open buckets of its rules.
+        OpenBucketLost => "open-bucket-lost",
     }
 }

@@ -13,3 +13,4 @@ pub mod picture;
 pub mod queue;
 pub mod random;
 pub mod search;
+pub mod series;

@@ -53,14 +53,14 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
         if random.chance(2) && !are_syncs_counted {
             node.store.want_checkpoint();
         }
-        if let Err(what) = drop_and_judge(&node, &mut random) {
+        if let Err(what) = drop_and_judge(&node, random.chance(2) && !world.options.has_series_mistake()) {
             world.find(Finding::Broken, what);
         }
     }
 }
 
-fn drop_and_judge(node: &Node, random: &mut SeededRandom) -> Result<(), String> {
-    let (all, judges) = (node.store.shards.all(), random.chance(2));
+fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
+    let all = node.store.shards.all();
     // The hold outlives the judge, because its end runs the requests that wait for it.
     let Some(mut held) = node.store.shards.try_hold(all) else { return Ok(()) };
     without_faults(|| {

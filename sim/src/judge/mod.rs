@@ -2,4 +2,4 @@
 
 pub mod counting;
 
-pub use simurgh_judges::{append, consumer_group, cycle, journal, linear, model, queue, search};
+pub use simurgh_judges::{append, consumer_group, cycle, journal, linear, model, queue, search, series};

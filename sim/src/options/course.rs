@@ -68,6 +68,7 @@ impl TimelineOptions {
             self.fit_lasting(fault);
         }
         self.draw_search();
+        self.draw_series();
         self
     }
 

@@ -1,4 +1,6 @@
-//! The timelines that run the workload of search.
+//! The timelines that run the workloads of search and of time series.
+
+use simurgh_protocol::mistakes::SearchMistake::{JournalFiresRule, MigrationDropsRule, OpenBucketLost};
 
 use super::{Course, Scenario, TimelineOptions};
 use crate::focus;
@@ -29,9 +31,22 @@ impl TimelineOptions {
         self.clients.get("shelver").is_some_and(|count| *count > 0)
     }
 
+    /// Whether the timeline is there to test the judge of time series. Judges that compare copies must not come before it.
+    pub fn has_series_mistake(&self) -> bool {
+        matches!(self.scenario, Scenario::Search(Some(JournalFiresRule | MigrationDropsRule | OpenBucketLost)))
+    }
+
+    pub(super) fn draw_series(&mut self) {
+        let fits_course = !matches!(self.course, Course::Swarm | Course::Operator);
+        if fits_course && (self.scenario == Scenario::Search(None) || self.has_series_mistake()) {
+            // In cluster mode each of the slots that move has a gauge.
+            self.clients.extend([("meter", if self.has_cluster_mode() { 3 } else { 1 }), ("inspector", 1)]);
+        }
+    }
+
     pub(super) fn draw_search(&mut self) {
         let one_in = match self.scenario {
-            _ if matches!(self.course, Course::Swarm | Course::Operator) => 0,
+            _ if matches!(self.course, Course::Swarm | Course::Operator) || self.has_series_mistake() => 0,
             Scenario::Search(_) => 1,
             // A regression seed gets only what its story names.
             _ if focus::regressions().any(|(seed, _)| seed == self.seed) => 0,

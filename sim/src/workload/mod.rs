@@ -20,6 +20,7 @@
 //! | [`witness`] | subscribers and readers that learn of other clients' writes | no crash undoes what they have learned |
 //! | [`detours`] | keys that expire, are renamed or come from another database | WATCH and blocked clients notice it |
 //! | [`search`] | queries of hashes and JSON documents that transactions change | each answer equals a scan at one moment |
+//! | [`series`] | samples of time series with rules | each destination equals the aggregation of its source; no sample is lost |
 //! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
@@ -43,6 +44,8 @@ pub mod register;
 pub mod rewriter;
 pub mod scripts;
 pub mod search;
+pub mod series;
+mod session;
 pub mod slow;
 pub mod swap;
 pub mod tracking;
@@ -84,6 +87,8 @@ pub struct Histories {
     pub latest: witness::Latest,
     /// Of [`search`].
     pub searches: search::SearchRecorder,
+    /// Of [`series`].
+    pub series: series::SeriesRecorder,
 }
 
 /// A client's whole life.
@@ -309,6 +314,21 @@ pub const ALL: &[Workload] = &[
         draw: |_| 0,
         is_for_toy: false,
         run: |world, histories, index| Box::pin(search::search(world, histories.searches.clone(), index)),
+    },
+    Workload {
+        name: "meter",
+        group: "series",
+        // `options/search.rs` draws these two as well.
+        draw: |_| 0,
+        is_for_toy: false,
+        run: |world, histories, index| Box::pin(series::measure(world, histories.series.clone(), index)),
+    },
+    Workload {
+        name: "inspector",
+        group: "series",
+        draw: |_| 0,
+        is_for_toy: false,
+        run: |world, histories, index| Box::pin(series::inspect(world, histories.series.clone(), index)),
     },
 ];
 

@@ -7,7 +7,7 @@
 //! | `layout` | the keys and the indexes |
 //! | `changes` | draws changes of a shelf, as commands and as their result |
 //! | `queries`, `answers` | draw queries as commands; read their replies |
-//! | `session` | the connection of a client, and the errors that it accepts |
+//! | `session` | what a reply shows of a shelf, and when |
 //! | `shelver`, `searcher` | the clients |
 //! | `ending` | in the end every index answers, and every node passes its audit |
 
@@ -24,6 +24,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use crate::judge::search::ShelfHistory;
 pub use ending::look;
+pub use layout::TAGS;
 pub use searcher::run as search;
 pub use shelver::run as shelve;
 

@@ -1,52 +1,18 @@
-//! The connection of one client, its pace, and the errors that it accepts.
+//! What the clients of search read out of their replies.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::queries::Question;
 use super::{SearchRecorder, answers};
-use crate::client::{REFUSED_EXEC, SimClient, number, text};
+use crate::client::{number, text};
 use crate::features::Feature;
 use crate::judge::search::{Clocks, Search, Seen};
-use crate::random::SeededRandom;
-use crate::request::{self, Request};
-use crate::workload::think;
-use crate::world::{Finding, Moment, SimWorld};
-
-/// Outside a group, a reply that takes this long is a finding.
-const PATIENCE: Duration = Duration::from_secs(100);
-/// The node of a group may be frozen or cut off, so its clients give up.
-const GROUP_PATIENCE: Duration = Duration::from_millis(2500);
-/// The longest pause of a group's clients while the other workloads rest. Elections and migrations happen then.
-const RESTING_MS_MAX: u64 = 200;
-
-/// How the errors begin with which a node may refuse any request.
-const REFUSALS: [&str; 13] = [
-    "ASK",
-    "BUSY",
-    "CLUSTERDOWN",
-    "LOADING",
-    "MASTERDOWN",
-    "MISCONF",
-    "MOVED",
-    "NOREPLICAS",
-    "OOM",
-    "READONLY",
-    "REDIRECT",
-    "TRYAGAIN",
-    "Timeout limit",
-];
-
-/// Whether the reply says that the request has not run, for a reason that faults explain.
-pub fn is_refusal(reply: &Value) -> bool {
-    let Value::Error(_) = reply else { return false };
-    let error = text(reply);
-    let cause = error.strip_prefix(REFUSED_EXEC).unwrap_or(&error);
-    cause.starts_with("EXECABORT") || REFUSALS.iter().any(|code| cause.starts_with(code))
-}
+use crate::request;
+use crate::workload::session::{self, is_refusal};
+use crate::world::Moment;
 
 /// Whether the reply says that the index does not exist.
 pub fn lacks_index(reply: &Value) -> bool {
@@ -61,68 +27,9 @@ pub struct Start {
 }
 
 /// One client.
-pub struct Session {
-    pub world: SimWorld,
-    pub recorder: SearchRecorder,
-    pub name: String,
-    pub random: SeededRandom,
-    pub client: SimClient,
-}
+pub type Session = session::Session<SearchRecorder>;
 
 impl Session {
-    /// A client of the primary. Only database 0 has indexes.
-    pub fn new(world: &SimWorld, recorder: &SearchRecorder, name: String) -> Self {
-        let random = SeededRandom::of(world.options.seed, &name);
-        Self { world: world.clone(), recorder: recorder.clone(), name, random, client: world.client_in(0) }
-    }
-
-    /// Waits for the next turn. Returns false once the client must end.
-    pub async fn pause(&mut self) -> bool {
-        think(&mut self.random).await;
-        if self.world.options.has_groups() && self.world.is_resting() {
-            time::sleep(Duration::from_millis(self.random.below(RESTING_MS_MAX))).await;
-        }
-        if !self.world.options.has_groups() {
-            self.world.rest().await;
-        }
-        let is_over = self.world.options.has_groups() && self.world.is_healed();
-        !(is_over || self.world.is_stopping())
-    }
-
-    /// Tries once to connect, if that is necessary.
-    pub async fn connect(&mut self) -> Option<()> {
-        if !self.client.is_connected() && self.client.try_pipeline(&[], self.patience()).await.is_none() {
-            time::sleep(Duration::from_millis(20)).await;
-        }
-        self.client.is_connected().then_some(())
-    }
-
-    fn patience(&self) -> Duration {
-        if self.world.options.has_groups() { GROUP_PATIENCE } else { PATIENCE }
-    }
-
-    /// Sends a pipeline on the open connection, and returns its replies.
-    pub async fn exchange(&mut self, requests: &[Request]) -> Option<Vec<Value>> {
-        self.client.is_connected().then_some(())?;
-        let (trace, began_ns) = (self.world.trace.clone(), time::monotonic_ns());
-        trace.note_lazily(&self.name, || requests.iter().map(|it| request::text(it)).collect::<Vec<_>>().join("; "));
-        let replies = self.client.try_pipeline(requests, self.patience()).await;
-        trace.note(&self.name, format_args!("{replies:?}"));
-        if !self.world.options.has_groups() && Duration::from_nanos(time::monotonic_ns() - began_ns) >= PATIENCE {
-            self.world.find(Finding::Stuck, format!("{} waited in vain", self.name));
-        }
-        replies
-    }
-
-    /// The same for one line.
-    pub async fn ask(&mut self, line: &str) -> Option<Value> {
-        self.exchange(&[request::parse(line)]).await?.pop()
-    }
-
-    pub fn find(&self, what: String) {
-        self.world.find(Finding::Broken, format!("{}: {what}", self.name));
-    }
-
     pub fn start(&self) -> Start {
         Start { ns: time::monotonic_ns(), clocks: self.world.nodes.iter().map(|node| node.clock()).collect() }
     }

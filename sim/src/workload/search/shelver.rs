@@ -6,13 +6,14 @@ use simurgh_protocol::resp::decode::Value;
 use super::changes::{Draft, Mortality, new_weight};
 use super::layout::{Index, LASTING, MEMOS, PASSING, ShelfKeys};
 use super::queries::Question;
-use super::session::{Session, Start, is_refusal};
+use super::session::{Session, Start};
 use super::{SearchRecorder, searcher};
 use crate::client::text;
 use crate::features::Feature;
 use crate::judge::search::{Format, Seen, Shelf};
 use crate::options::{Course, TimelineOptions};
 use crate::request::{self, Request};
+use crate::workload::session::is_refusal;
 use crate::world::SimWorld;
 
 /// Runs commands, each behind the number of its words, if the head has the value of the first argument. After a query it lets

@@ -4,7 +4,7 @@ use super::with_series;
 use crate::family::Adapter;
 use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
-use simurgh_protocol::{CommandError, HashSlot, ShardSet};
+use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
 use simurgh_series::{Series, SeriesContext, Settings};
 use simurgh_values::primitives::key_hash::Key;
 
@@ -30,7 +30,9 @@ impl SeriesContext for Adapter<'_, '_> {
             self.cx.effects.lacking = Some(Box::new(lacking));
             return Err(NOT_HELD);
         }
-        if let Some(own) = self.first_key().filter(|_| !keys.is_empty()) {
+        let dependent = self.first_key().filter(|_| !keys.is_empty());
+        planted!(JournalFiresRule, let dependent = None);
+        if let Some(own) = dependent {
             self.cx.database_of(&own).cold.iter_mut().for_each(|cold| cold.forgo_journal());
         }
         // A head brings a whole series, and leaves a large value of another type on the disk.

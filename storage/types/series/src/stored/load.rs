@@ -10,6 +10,7 @@ use crate::samples::Samples;
 use crate::series::Series;
 use crate::settings::{DuplicatePolicy, Encoding, Settings};
 use simurgh_extension::{Extension, LoadError, PieceReader, ValueInput};
+use simurgh_protocol::planted;
 use triomphe::Arc;
 
 type Name = Box<[u8]>;
@@ -68,6 +69,7 @@ fn read_rule(input: &mut PieceReader<'_>) -> Result<Rule, LoadError> {
         (Grid { duration, alignment }, Aggregator::numbered(aggregator).ok_or(LoadError::Invalid)?);
     let bucket = grid.bucket(start.min(TIME_MAX));
     let accumulator = Accumulator { aggregator, state: read_state(input, aggregator, bucket)? };
+    planted!(OpenBucketLost, let start = NO_BUCKET);
     Ok(Rule { destination, aggregator, grid, open: (start != NO_BUCKET).then_some(OpenBucket { bucket, accumulator }) })
 }
 
