@@ -23,7 +23,6 @@ use simurgh_storage::Shards;
 use simurgh_store::indexes::{CURSORS_PER_INDEX, OpenCursor, Roster};
 use std::sync::Arc;
 
-const ROLE_CHANGED: CommandError = CommandError::Text("TRYAGAIN This node has changed its role while the query ran");
 const TOO_MANY_CURSORS: CommandError = CommandError::Text("INDEX_CURSOR_LIMIT of 128 has been reached for an index");
 const CURSORS_TOO_LARGE: CommandError =
     CommandError::Text("OOM The open cursors would take more memory than a query may. Read or delete some of them");
@@ -170,21 +169,10 @@ pub fn query(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
             slices::run(&query.node.clone(), query.client.clone(), move |pace| query.run(pace)).await
         };
         Box::new(move |client: &mut Client| {
-            hold_reply(client, epoch, position)?;
+            DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
             reply(client, found, position)
         }) as Conclusion
     });
-    Ok(())
-}
-
-/// Makes the next reply wait until what it may show is safe. `epoch` is that of the node's role when the query began.
-pub(crate) fn hold_reply(client: &mut Client, epoch: u64, position: u64) -> Result<(), CommandError> {
-    let store = &client.node.store;
-    // The version may have had writes that the group has given up since.
-    if store.commitment.is_in_group() && store.replication.epoch() != epoch {
-        return Err(ROLE_CHANGED);
-    }
-    DeferredRead::hold_reply(client, position);
     Ok(())
 }
 

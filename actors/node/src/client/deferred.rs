@@ -54,7 +54,7 @@ impl DeferredRead {
     }
 
     /// Keeps the result of that work for the handler's second run.
-    pub fn end_work(client: &Client, conclusion: Conclusion) {
+    pub fn end_work(client: &mut Client, conclusion: Conclusion) {
         client.pending.deferred.iter().zip([conclusion]).for_each(|(it, done)| *it.stage.lock() = Stage::Done(done));
         client.incoming.narrow_next();
     }

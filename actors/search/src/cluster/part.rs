@@ -4,7 +4,7 @@ use super::claim::Claim;
 use super::wire::{self, Question, Response, Side, Slots};
 use crate::access::{Access, Failure};
 use crate::attempt::{Setback, persevere};
-use crate::query::{Query, hold_reply};
+use crate::query::Query;
 use crate::settings;
 use crate::slices::{self, Pace};
 use crate::words::OwnedWords;
@@ -123,7 +123,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         };
         let (bytes, position) = slices::run(&node, shared, run).await;
         Box::new(move |client: &mut Client| {
-            hold_reply(client, epoch, position)?;
+            DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
             client.reply.bulk(&bytes);
             Ok(())
         }) as Conclusion

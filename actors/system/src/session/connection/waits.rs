@@ -129,7 +129,7 @@ impl Connection {
                 work.await
             }
         };
-        DeferredRead::end_work(self.client.as_ref().expect("a client waits at its connection"), conclusion);
+        DeferredRead::end_work(self.client.as_mut().expect("a client waits at its connection"), conclusion);
     }
 
     async fn wait_for_group(&mut self) {
