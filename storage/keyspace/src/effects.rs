@@ -9,6 +9,7 @@ use crate::blocking::{BlockRequest, ReadyKey};
 use crate::cold::LoadError;
 use crate::feed::Upheaval;
 use crate::notify::{Class, KeyspaceEvent};
+use crate::view_read::ViewRead;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::config::LazyFree;
 use simurgh_protocol::resp::encode_command;
@@ -100,6 +101,10 @@ pub struct Effects {
     pub block: Option<BlockRequest>,
     /// A command has blocked or attached a string to its reply. The caller handles both and clears this.
     pub has_unusual_reply: bool,
+    /// The running command may leave a `view` in place of its reply.
+    pub wants_view: bool,
+    /// What it has left. The caller takes this.
+    pub view: Option<Box<dyn ViewRead>>,
     /// The read buffer of the latest large request.
     pub request: RequestBuffer,
     /// A command of a file or of a primary could not load a key. The caller must not go on.

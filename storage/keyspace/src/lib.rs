@@ -28,5 +28,6 @@ pub mod shard;
 mod slot_keys;
 pub mod snapshot;
 mod tables;
+pub mod view_read;
 pub mod wait_queues;
 pub mod watch;

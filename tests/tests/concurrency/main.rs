@@ -12,4 +12,5 @@ mod pipelines;
 mod scripts;
 mod tracking;
 mod turns;
+mod vectors;
 mod waiting;

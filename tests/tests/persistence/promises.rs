@@ -45,6 +45,20 @@ fn a_choice_of_always_is_not_reported_while_the_file_is_off() {
 }
 
 #[test]
+fn a_search_of_a_view_shows_no_element_before_it_is_on_the_disk() {
+    let mut fixture = DiskFixture::with(&["--appendonly", "yes", "--appendfsync", "always", "--threads", "2"]);
+    // So many arguments are worth a view.
+    let vector = format!("VALUES 300{}", " 1".repeat(300));
+    fixture.disk("write 28");
+    let _writer = fixture.send(&[&format!("VADD set {vector} fresh")]);
+    fixture.await_info("aof_last_write_status:err");
+    let mut reader = fixture.send(&[&format!("VSIM set {vector}")]);
+    assert!(is_silent(&mut reader));
+    fixture.disk("");
+    assert_eq!(read(&mut reader), "fresh");
+}
+
+#[test]
 fn a_library_is_not_shown_before_it_is_on_the_disk() {
     let mut fixture = DiskFixture::start("always");
     fixture.disk("write 28");

@@ -24,7 +24,7 @@ pub struct Pushes {
     aside: Vec<u8>,
     /// The current request has pushed to the client's own inbox.
     are_expected: bool,
-    /// Pushes from the inbox. They stay here only while the reply of a served command is on its way.
+    /// Pushes from the inbox. They stay here only while the reply of a served command or of a view is on its way.
     taken: Vec<Push>,
     /// Of the messages that this client has published in the hold under way.
     embargo: Option<Arc<Embargo>>,
@@ -86,7 +86,7 @@ impl Client {
             taken.append(&mut later);
         }
         // An invalidation must not overtake the reply that it outdates.
-        if self.pending.blocked.as_ref().is_some_and(KeyWait::has_tracked_reply_due) {
+        if self.pending.view.is_some() || self.pending.blocked.as_ref().is_some_and(KeyWait::has_tracked_reply_due) {
             self.output.pushes.taken = taken;
             return;
         }

@@ -7,6 +7,7 @@ use crate::client::state::RouteState;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, MapChange};
 use simurgh_kernel::sync::oneshot;
+use simurgh_storage::ViewRead;
 use simurgh_storage::blocking::{Waiter, WaiterState};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::walk::Walk;
@@ -72,6 +73,8 @@ pub enum Wait {
     Deferred,
     /// A write has left the indexes too far behind. Its reply is written already.
     Indexes(IndexWait),
+    /// VSIM: the search of its view, which also ends the request.
+    View,
     /// GROUP, and changes of users in a group: the group's answer.
     Order,
     /// DEBUG PANIC-CONNECTION: panics in the connection's task.
@@ -103,12 +106,24 @@ pub struct Pending {
     pub census: Option<Box<Census>>,
     /// The work of [`Wait::Deferred`] and then its result, until its request ends.
     pub deferred: Option<Box<DeferredRead>>,
+    /// The work of [`Wait::View`].
+    pub view: Option<Box<PendingView>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// The client has written while a replica was too far behind.
     pub throttled: Option<WriterWait>,
     /// KEYS or SCAN has further steps to take.
     pub walking: Option<Box<Walking>>,
+}
+
+/// The view that the next request has taken.
+#[derive(Debug)]
+pub struct PendingView {
+    pub(crate) read: Box<dyn ViewRead>,
+    /// The estimate of its work.
+    pub(crate) steps: usize,
+    /// What an earlier write of the same hold has to wait for.
+    pub(crate) next_wait: Option<Wait>,
 }
 
 /// The answer that [`Wait::Order`] waits for.

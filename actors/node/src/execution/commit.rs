@@ -234,7 +234,8 @@ impl Client {
             if let Some(walking) = &mut self.pending.walking {
                 walking.seen_position = walking.seen_position.max(needed);
             }
-            if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start) {
+            // The reply of a view is written later, behind the same position.
+            if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start || self.pending.view.is_some()) {
                 self.hold_from(reply_start, needed, promise);
                 // The acknowledgements of a write confirm the primary too.
                 if promise == Promise::Quorum && change.is_none() {
@@ -288,8 +289,12 @@ pub(super) fn await_indexes_before_exec(client: &mut Client, command: Command) {
 fn commit_to_indexes(client: &mut Client, held: &mut ShardHold<'_>) {
     let backlog = client.node.store.indexes.commit(&mut HeldShards(held));
     let Some(wait) = client.hold.index_wait.take().or(backlog).filter(|_| !client.rules.is_relayed) else { return };
-    let Pending { wait: first, after_flush, blocked, .. } = &mut client.pending;
-    let place = if *first == Some(Wait::Flush) { after_flush } else { first };
+    let Pending { wait: first, after_flush, blocked, view, .. } = &mut client.pending;
+    let place = match view {
+        Some(view) => &mut view.next_wait,
+        None if *first == Some(Wait::Flush) => after_flush,
+        None => first,
+    };
     if blocked.is_none() {
         sometimes!(WriterAwaitedIndexes);
         place.get_or_insert(Wait::Indexes(wait));

@@ -14,6 +14,7 @@ use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
 use crate::execution::routing::Router;
+use crate::execution::view::{self, may_take_view};
 use crate::node::Node;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup};
@@ -58,8 +59,8 @@ impl<'a> HandlerCall<'a> {
 
 impl Client {
     /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, a script may
-    /// have to run again, EXEC may wait for a switchover, INFO for its census, and any request for an election or for its cold keys. Otherwise
-    /// the caller ends the request.
+    /// have to run again, EXEC may wait for a switchover, INFO for its census, VSIM for its search, and any request for an election or
+    /// for its cold keys. Otherwise the caller ends the request.
     #[inline(never)]
     pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
         let args = incoming.args(next);
@@ -93,6 +94,10 @@ impl Client {
                 Ok(Command::EXEC) if widens_transaction(self, &args, shards) => return false,
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
+                Ok(Command::Data(command)) if may_take_view(self, command) => {
+                    let (raw, first_hash) = (incoming.raw(next), next.placement.first_hash());
+                    return view::begin(self, &HandlerCall { command, args: &args, raw, first_hash }, shards);
+                }
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
                 Err(refusal) => {
                     self.pending.fetched = None;

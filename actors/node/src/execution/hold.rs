@@ -136,6 +136,7 @@ pub(super) fn assert_committed(effects: &Effects) {
     debug_assert!(!effects.is_in_transaction(), "the records' transaction is still open");
     debug_assert!(!effects.has_news(), "events or invalidations are left over");
     debug_assert!(effects.block.is_none() && !effects.has_unusual_reply, "a command's outcome is left over");
+    debug_assert!(effects.view.is_none(), "a view is left over");
     planted!(ReadyKeysLeft, return);
     debug_assert!(effects.ready.is_empty(), "ready keys are left over");
 }

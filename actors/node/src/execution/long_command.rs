@@ -10,6 +10,7 @@
 use super::execute::HandlerCall;
 use super::residence::database_after;
 use super::script::turns::note_wait;
+use super::view::may_take_view;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
@@ -53,6 +54,7 @@ fn is_long_request(client: &mut Client, incoming: &Incoming, next: &Prepared, he
     if let Lookup::Found(Command::Data(command)) = next.found {
         let args = incoming.args(next);
         return client.session.transaction.is_none()
+            && !may_take_view(client, command)
             && client.with_context(shards, next.placement.first_hash(), |cx| effort::is_long(command, cx, &args));
     }
     let Some(transaction) = client.session.transaction.take() else { return false };

@@ -53,5 +53,6 @@ mod run;
 mod slide;
 pub(crate) mod slot_import;
 mod slot_load;
+pub mod view;
 pub(crate) mod walk;
 mod wide_hold;

@@ -74,7 +74,7 @@ impl<'a, S: Source<'a>> Run<S> {
 
     /// Executes requests while they are plain. Returns the outcome of the last request if it was unusual.
     ///
-    /// With `MAKES_WAY`, clients of other shards could run meanwhile, so the run ends before a long command.
+    /// With `MAKES_WAY`, clients of other shards could run meanwhile, so the run ends before a long command or one that wants a view.
     #[inline(always)]
     pub fn execute<const MAKES_WAY: bool>(
         &mut self,
@@ -91,7 +91,7 @@ impl<'a, S: Source<'a>> Run<S> {
                 let reply_start = cx.reply.len();
                 let (args, raw) = self.source.parts(next);
                 cx.first_hash = S::first_hash(next);
-                if MAKES_WAY && args.len() >= words_least && effort::is_long(command, cx, &args) {
+                if MAKES_WAY && args.len() >= words_least && effort::runs_apart(command, cx, &args) {
                     return None;
                 }
                 rehearsal::take_time(|| effort::steps(command, cx, &args));

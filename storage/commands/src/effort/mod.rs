@@ -27,6 +27,8 @@ use size::{DECODED_BYTES_PER_STEP, LONG_STEPS, ValueSize};
 const ARGUMENT_STEPS: usize = 4;
 /// Merging the registers of one HyperLogLog.
 const REGISTER_STEPS: usize = 512;
+/// A view costs about a microsecond, so it pays from this share of a long request on.
+const VIEWS_PER_LONG_REQUEST: usize = 32;
 
 static WORDS_LEAST: [u16; DataCommand::ALL.len()] = {
     let mut table = [0; DataCommand::ALL.len()];
@@ -59,6 +61,26 @@ pub fn words_least(command: DataCommand) -> usize {
 #[inline(never)]
 pub fn is_long(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> bool {
     steps(command, cx, args) >= long_steps()
+}
+
+/// Whether the handler can leave a [`simurgh_keyspace::view_read::ViewRead`] in place of its reply.
+#[must_use]
+#[inline]
+pub fn offers_view(command: DataCommand) -> bool {
+    command == DataCommand::Vsim
+}
+
+/// The steps from which on a view is worth its cost.
+#[must_use]
+#[inline]
+pub fn view_steps() -> usize {
+    long_steps() / VIEWS_PER_LONG_REQUEST
+}
+
+/// Whether this request is long, or worth a view. The shards of its keys must be held.
+#[inline(never)]
+pub fn runs_apart(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> bool {
+    steps(command, cx, args) >= if offers_view(command) { view_steps() } else { long_steps() }
 }
 
 /// The steps that this request would take. The shards of its keys must be held.

@@ -52,7 +52,7 @@ impl VectorSet {
     }
 
     fn removal_steps(&self, name: &[u8]) -> Option<usize> {
-        let links = self.graph.links().of(self.node_of(name)?, 0).len();
+        let links = self.contents.graph.links().of(self.node_of(name)?, 0).len();
         Some(links * links.min(64) / 2 * self.distance_steps() + 2 * self.relink_steps())
     }
 
@@ -81,7 +81,7 @@ impl VectorSet {
     }
 
     fn vector_steps(&self) -> usize {
-        self.codes.dimension * DOUBLE_STEPS
+        self.contents.codes.dimension * DOUBLE_STEPS
     }
 
     fn links_steps(&self) -> usize {
@@ -93,16 +93,16 @@ impl VectorSet {
     }
 
     fn distance_steps(&self) -> usize {
-        1 + self.codes.quantization.code_bytes(self.codes.dimension) / BYTES_PER_STEP
+        1 + self.contents.codes.quantization.code_bytes(self.contents.codes.dimension) / BYTES_PER_STEP
     }
 
     fn projection_steps(&self) -> usize {
-        self.projection.as_ref().map_or(0, |projection| projection.rows.bytes() / BYTES_PER_STEP)
+        self.contents.projection.as_ref().map_or(0, |projection| projection.rows.bytes() / BYTES_PER_STEP)
     }
 
     /// The most links of a node in the bottom layer.
     fn degree(&self) -> usize {
-        self.graph.links().capacity(0).min(self.len())
+        self.contents.graph.links().capacity(0).min(self.len())
     }
 
     /// About half of the links of a node lead to nodes that the search has not met before.

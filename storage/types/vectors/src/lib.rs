@@ -12,6 +12,7 @@ pub mod filter;
 pub mod graph;
 
 mod codes;
+mod contents;
 mod projection;
 mod query;
 mod radix;

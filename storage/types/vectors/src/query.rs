@@ -2,6 +2,7 @@
 
 use crate::VectorSet;
 use crate::codes::CodeTarget;
+use crate::contents::Contents;
 use crate::filter::{Filter, FilterRun, TooMuchWork};
 use crate::graph::{Link, Nearest, NodeId, Search, Target};
 
@@ -64,11 +65,17 @@ pub struct Similar<'a> {
 impl VectorSet {
     /// The most similar elements, the best first. Equal scores are ordered by name. `vector` has the stored dimension.
     pub fn similar(&self, vector: &[f32], query: &Query<'_>) -> Result<Vec<Similar<'_>>, TooMuchWork> {
+        self.contents.similar(vector, query)
+    }
+}
+
+impl Contents {
+    pub fn similar(&self, vector: &[f32], query: &Query<'_>) -> Result<Vec<Similar<'_>>, TooMuchWork> {
         let code = self.codes.encode(vector);
         let target = CodeTarget { codes: &self.codes, code: code.code() };
         let mut run = query.filter.as_ref().map(FilterRun::new);
         let mut accepts = |node| run.as_mut().is_none_or(|run| run.accepts(self.element(node).attributes()));
-        let mut links = if query.scans(self.len()) {
+        let mut links = if query.scans(self.elements.len() as usize) {
             self.scan(&target, query.count, &mut accepts)
         } else if query.filter.is_some() {
             self.graph.search_filtered(&target, query.search(), &mut accepts)
@@ -94,7 +101,7 @@ impl VectorSet {
         nearest.into_sorted()
     }
 
-    pub(crate) fn describe(&self, link: Link) -> Similar<'_> {
+    pub fn describe(&self, link: Link) -> Similar<'_> {
         let element = self.element(link.node);
         Similar { name: element.name(), score: 1.0 - f64::from(link.distance) / 2.0, attributes: element.attributes() }
     }

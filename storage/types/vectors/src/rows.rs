@@ -9,17 +9,29 @@ const HEADER: usize = size_of::<usize>();
 const PAGE_BYTES: usize = 14 * 1024;
 /// With fewer rows, much of a page would stay empty.
 const PAGE_ROWS_MIN: usize = 8;
+/// A change of a clone touches the reference counts of all groups, and of the pages in one of them.
+const GROUP_PAGES: usize = 128;
+
+type Page<T> = Arc<[T]>;
 
 /// The memory of a shared slice.
 pub fn shared_bytes<T>(items: &[T]) -> usize {
     size_class(HEADER + size_of_val(items))
 }
 
-/// A clone copies one pointer for each page.
+/// Copies a slice first if it is shared.
+fn unshared<T: Clone>(items: &mut Arc<[T]>) -> &mut [T] {
+    if !items.is_unique() {
+        *items = items.iter().cloned().collect();
+    }
+    Arc::get_mut(items).expect("nobody else has this slice")
+}
+
+/// A clone copies one pointer for each group of pages.
 #[derive(Clone, Debug)]
 pub struct Rows<T> {
     /// A first page that is the only one may be short. All others have room for `page_rows` rows.
-    pages: Vec<Arc<[T]>>,
+    groups: Vec<Arc<[Page<T>]>>,
     width: usize,
     page_rows: u32,
     len: u32,
@@ -30,7 +42,7 @@ impl<T: Clone + Default> Rows<T> {
     pub fn new(width: usize) -> Self {
         let row_bytes = width * size_of::<T>();
         let page_bytes = size_class(HEADER + PAGE_ROWS_MIN * row_bytes).max(PAGE_BYTES);
-        Self { pages: Vec::new(), width, page_rows: ((page_bytes - HEADER) / row_bytes) as u32, len: 0 }
+        Self { groups: Vec::new(), width, page_rows: ((page_bytes - HEADER) / row_bytes) as u32, len: 0 }
     }
 
     pub fn len(&self) -> u32 {
@@ -38,25 +50,23 @@ impl<T: Clone + Default> Rows<T> {
     }
 
     pub fn bytes(&self) -> usize {
-        let Some(first) = self.pages.first() else { return 0 };
-        size_class(size_of_val(&*self.pages)) + self.pages.len() * shared_bytes(first)
+        let (Some(first), Some(last)) = (self.groups.first(), self.groups.last()) else { return 0 };
+        let groups = (self.groups.len() - 1) * shared_bytes(first) + shared_bytes(last);
+        size_class(size_of_val(&*self.groups)) + groups + self.page_count() * shared_bytes(&first[0])
     }
 
     #[inline]
     pub fn row(&self, index: u32) -> &[T] {
         debug_assert!(index < self.len);
-        let start = (index % self.page_rows) as usize * self.width;
-        &self.pages[(index / self.page_rows) as usize][start..start + self.width]
+        let (page, start) = self.locate(index);
+        &self.groups[page / GROUP_PAGES][page % GROUP_PAGES][start..start + self.width]
     }
 
     /// A shared page is copied first.
     pub fn row_mut(&mut self, index: u32) -> &mut [T] {
-        let page = &mut self.pages[(index / self.page_rows) as usize];
-        if !page.is_unique() {
-            *page = page.iter().cloned().collect();
-        }
-        let start = (index % self.page_rows) as usize * self.width;
-        &mut Arc::get_mut(page).expect("nobody else has this page")[start..start + self.width]
+        let (page, start) = self.locate(index);
+        let group = unshared(&mut self.groups[page / GROUP_PAGES]);
+        &mut unshared(&mut group[page % GROUP_PAGES])[start..start + self.width]
     }
 
     /// The only item of a row of width 1.
@@ -85,20 +95,47 @@ impl<T: Clone + Default> Rows<T> {
 
     /// Makes a copy that shares no page. `copy` makes each item.
     pub fn duplicate(&self, copy: impl Fn(&T) -> T) -> Self {
-        Self { pages: self.pages.iter().map(|page| page.iter().map(&copy).collect()).collect(), ..*self }
+        let page = |page: &Page<T>| page.iter().map(&copy).collect();
+        Self { groups: self.groups.iter().map(|group| group.iter().map(page).collect()).collect(), ..*self }
+    }
+
+    /// The page of a row, and its first item there.
+    #[inline]
+    fn locate(&self, index: u32) -> (usize, usize) {
+        ((index / self.page_rows) as usize, (index % self.page_rows) as usize * self.width)
+    }
+
+    fn page_count(&self) -> usize {
+        self.len.div_ceil(self.page_rows) as usize
     }
 
     /// The room depends only on the length, so a table has the same size after a save and a load.
     fn set_len(&mut self, len: u32) {
+        let old_page_count = self.page_count();
         self.len = len;
         let items = len.next_power_of_two().min(self.page_rows) as usize * self.width;
         let page_of = |old: &[T]| (0..items).map(|at| old.get(at).cloned().unwrap_or_default()).collect();
-        self.pages.resize_with(len.div_ceil(self.page_rows) as usize, || page_of(&[]));
-        if let Some(first) = self.pages.first_mut().filter(|first| first.len() != items) {
-            *first = page_of(first);
+        if self.page_count() > old_page_count {
+            self.push_page(page_of(&[]));
+        } else if self.page_count() < old_page_count {
+            self.pop_page();
         }
-        if self.pages.capacity() > 4 * self.pages.len() {
-            self.pages.shrink_to_fit();
+        if let Some(group) = self.groups.first_mut().filter(|group| group[0].len() != items) {
+            unshared(group)[0] = page_of(&group[0]);
+        }
+    }
+
+    fn push_page(&mut self, page: Page<T>) {
+        let open = self.groups.pop_if(|last| last.len() < GROUP_PAGES);
+        self.groups.push(open.as_deref().unwrap_or_default().iter().cloned().chain([page]).collect());
+    }
+
+    fn pop_page(&mut self) {
+        if let Some(last) = self.groups.pop().filter(|last| last.len() > 1) {
+            self.groups.push(last[..last.len() - 1].iter().cloned().collect());
+        }
+        if self.groups.capacity() > 4 * self.groups.len() {
+            self.groups.shrink_to_fit();
         }
     }
 }
@@ -126,5 +163,18 @@ mod tests {
             assert_eq!(contents(&rows), model);
         }
         assert_eq!(contents(&clone), before);
+    }
+
+    #[test]
+    fn a_change_beside_a_clone_copies_one_page_and_its_group() {
+        let (mut rows, count) = (Rows::<u32>::new(1), 2 * GROUP_PAGES as u32 + 10);
+        rows.page_rows = 1;
+        (0..count).for_each(|number| rows.push(&[number]));
+        let clone = rows.clone();
+        *rows.item_mut(GROUP_PAGES as u32) = 0;
+        assert_eq!(rows.groups.iter().map(Arc::is_unique).collect::<Vec<_>>(), [false, true, false]);
+        assert_eq!(rows.groups[1].iter().filter(|page| page.is_unique()).count(), 1);
+        (0..count).for_each(|_| rows.swap_remove(0));
+        assert!(rows.bytes() == 0 && (0..count).all(|index| *clone.item(index) == index));
     }
 }

@@ -1,12 +1,14 @@
 //! A vector set: its elements, their order by name, and the changes that keep both in step with the graph.
 
 use crate::codes::{CodeTarget, Codes, OwnedCode, Quantization};
+use crate::contents::{Contents, Element};
 use crate::graph::{Graph, NodeId};
 use crate::projection::Projection;
-use crate::rows::{Rows, shared_bytes};
+use crate::rows::shared_bytes;
 use simurgh_extension::size_class;
 use std::collections::BTreeMap;
 use std::ops::{Bound, RangeInclusive};
+use std::sync;
 use triomphe::Arc;
 
 /// The values that `M` may have.
@@ -30,30 +32,10 @@ pub struct Shape {
     pub m: usize,
 }
 
-/// The name and the attributes of a node. Only an unused row has no name.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Element {
-    name: Option<Arc<[u8]>>,
-    attributes: Option<Arc<[u8]>>,
-}
-
-impl Element {
-    pub fn name(&self) -> &[u8] {
-        self.name.as_deref().unwrap_or_default()
-    }
-
-    pub fn attributes(&self) -> Option<&[u8]> {
-        self.attributes.as_deref()
-    }
-}
-
 /// Named vectors, each with optional attributes.
 #[derive(Debug)]
 pub struct VectorSet {
-    pub(crate) codes: Codes,
-    pub(crate) graph: Graph,
-    pub(crate) projection: Option<Projection>,
-    pub(crate) elements: Rows<Element>,
+    pub(crate) contents: sync::Arc<Contents>,
     by_name: BTreeMap<Arc<[u8]>, NodeId>,
     /// The elements that have attributes.
     pub(crate) attributed: usize,
@@ -70,18 +52,23 @@ impl VectorSet {
     }
 
     pub(crate) fn of_parts(codes: Codes, graph: Graph, projection: Option<Projection>) -> Self {
-        let (elements, by_name) = (Rows::new(1), BTreeMap::new());
-        Self { codes, graph, projection, elements, by_name, attributed: 0, attribute_bytes: 0, name_bytes: 0 }
+        let contents = sync::Arc::new(Contents::new(codes, graph, projection));
+        Self { contents, by_name: BTreeMap::new(), attributed: 0, attribute_bytes: 0, name_bytes: 0 }
+    }
+
+    /// A view keeps the version that it has.
+    pub(crate) fn contents_mut(&mut self) -> &mut Contents {
+        sync::Arc::make_mut(&mut self.contents)
     }
 
     /// What it was made with.
     #[must_use]
     pub fn shape(&self) -> Shape {
         Shape {
-            dimension: self.codes.dimension,
-            projected_from: self.projection.as_ref().map(|projection| projection.inputs),
-            quantization: self.codes.quantization,
-            m: self.graph.links().m(),
+            dimension: self.contents.codes.dimension,
+            projected_from: self.contents.projection.as_ref().map(|projection| projection.inputs),
+            quantization: self.contents.codes.quantization,
+            m: self.contents.graph.links().m(),
         }
     }
 
@@ -101,16 +88,16 @@ impl VectorSet {
     ///
     /// `vector` has the stored dimension. Its links are chosen among `width` near elements.
     pub fn add(&mut self, name: &[u8], vector: &[f32], width: usize) -> bool {
-        let code = self.codes.encode(vector);
+        let code = self.contents.codes.encode(vector);
         let Some(node) = self.node_of(name) else {
             self.link(name, &code, width);
             return true;
         };
-        if self.codes.get(node).has_direction_of(code.code()) {
-            self.codes.set(node, code.code());
+        if self.contents.codes.get(node).has_direction_of(code.code()) {
+            self.contents_mut().codes.set(node, code.code());
             return false;
         }
-        let attributes = self.element(node).attributes.clone();
+        let attributes = self.contents.element(node).attributes.clone();
         self.remove(name);
         let node = self.link(name, &code, width);
         self.put_attributes(node, attributes);
@@ -118,18 +105,18 @@ impl VectorSet {
     }
 
     fn link(&mut self, name: &[u8], code: &OwnedCode, width: usize) -> NodeId {
-        self.codes.push(code.code());
         self.push_name(name);
-        let target = CodeTarget { codes: &self.codes, code: code.code() };
-        self.graph.insert(&self.codes, &target, self.graph.level_for(name), width)
+        let Contents { codes, graph, .. } = self.contents_mut();
+        codes.push(code.code());
+        graph.insert(codes, &CodeTarget { codes, code: code.code() }, graph.level_for(name), width)
     }
 
     /// Names the next node. The name must be new.
     pub(crate) fn push_name(&mut self, name: &[u8]) -> NodeId {
-        let (name, node) = (Arc::<[u8]>::from(name), self.elements.len());
+        let (name, node) = (Arc::<[u8]>::from(name), self.contents.elements.len());
         self.name_bytes += shared_bytes(&name);
         self.by_name.insert(name.clone(), node);
-        self.elements.push(&[Element { name: Some(name), attributes: None }]);
+        self.contents_mut().elements.push(&[Element { name: Some(name), attributes: None }]);
         node
     }
 
@@ -138,11 +125,12 @@ impl VectorSet {
         let Some(node) = self.by_name.remove(name) else { return false };
         self.name_bytes -= shared_bytes(name);
         self.put_attributes(node, None);
-        self.graph.remove(&self.codes, node);
-        self.codes.swap_remove(node);
-        self.elements.swap_remove(node);
-        if node < self.elements.len() {
-            *self.by_name.get_mut(self.elements.item(node).name()).expect("every node has its name") = node;
+        let Contents { codes, graph, elements, .. } = self.contents_mut();
+        graph.remove(codes, node);
+        codes.swap_remove(node);
+        elements.swap_remove(node);
+        if node < self.contents.elements.len() {
+            *self.by_name.get_mut(self.contents.element(node).name()).expect("every node has its name") = node;
         }
         true
     }
@@ -163,7 +151,7 @@ impl VectorSet {
             self.attributed += 1;
             self.attribute_bytes += shared_bytes(new);
         }
-        if let Some(old) = std::mem::replace(&mut self.elements.item_mut(node).attributes, attributes) {
+        if let Some(old) = std::mem::replace(&mut self.contents_mut().elements.item_mut(node).attributes, attributes) {
             self.attributed -= 1;
             self.attribute_bytes -= shared_bytes(&old);
         }
@@ -173,10 +161,6 @@ impl VectorSet {
         self.by_name.get(name).copied()
     }
 
-    pub(crate) fn element(&self, node: NodeId) -> &Element {
-        self.elements.item(node)
-    }
-
     /// The names from `start` on, in the order of their bytes.
     pub(crate) fn names_from(&self, start: Bound<&[u8]>) -> impl Iterator<Item = &[u8]> {
         self.by_name.range::<[u8], _>((start, Bound::Unbounded)).map(|(name, _)| &**name)
@@ -184,17 +168,15 @@ impl VectorSet {
 
     pub(crate) fn memory(&self) -> usize {
         let names = self.name_bytes + self.len().div_ceil(NAME_NODE_ENTRIES) * NAME_NODE_BYTES;
-        let projection = self.projection.as_ref().map_or(0, |projection| projection.rows.bytes());
-        let elements = self.elements.bytes() + names + self.attribute_bytes;
-        size_class(size_of::<Self>()) + self.codes.bytes() + self.graph.bytes() + projection + elements
+        size_class(size_of::<Self>()) + self.contents.bytes() + names + self.attribute_bytes
     }
 
     /// Makes a copy that shares no memory, and so counts towards `maxmemory` by itself.
     pub(crate) fn deep_copy(&self) -> Self {
-        let projection = self.projection.as_ref().map(Projection::duplicate);
-        let mut copy = Self::of_parts(self.codes.duplicate(), self.graph.duplicate(), projection);
-        for node in 0..self.elements.len() {
-            let element = self.element(node);
+        let projection = self.contents.projection.as_ref().map(Projection::duplicate);
+        let mut copy = Self::of_parts(self.contents.codes.duplicate(), self.contents.graph.duplicate(), projection);
+        for node in 0..self.contents.elements.len() {
+            let element = self.contents.element(node);
             copy.push_name(element.name());
             copy.set_attributes_of(node, element.attributes().unwrap_or_default());
         }

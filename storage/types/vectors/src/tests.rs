@@ -1,9 +1,12 @@
 //! Saving, loading and copying sets, and what the tests of this crate share.
 
+use crate::commands::SimilarView;
 use crate::graph::tests::check;
 use crate::{Quantization, Query, Shape, TYPES, VectorSet};
 use proptest::prelude::*;
 use simurgh_extension::{Extension, Frozen, LoadError, ValueInput, ValueOutput};
+use simurgh_protocol::resp::Range;
+use simurgh_protocol::{Args, Reply};
 use std::any::Any;
 use std::borrow::Cow;
 use xxhash_rust::xxh3::xxh3_64;
@@ -130,6 +133,28 @@ fn a_frozen_set_ignores_later_changes() {
         churn(&mut set, 5, 100);
         assert!(write(frozen) == before);
     }
+}
+
+#[test]
+fn a_view_ignores_later_changes_and_returns_its_set_only_if_that_is_gone() {
+    let ranges = [(0, 4), (4, 1), (5, 3), (8, 1), (9, 10)].map(|(start, length)| Range { start, length });
+    let args = Args::new(b"VSIMkELEaWITHSCORES", &ranges);
+    let answer = |view: &SimilarView| {
+        let mut reply = Reply::default();
+        view.answer(&args, &mut reply).unwrap();
+        reply.bytes().to_vec()
+    };
+    let mut set = VectorSet::new(shape(7, Quantization::Bytes, 4));
+    set.add(b"a", &[1.0; 7], 16);
+    churn(&mut set, 4, 100);
+    let old = SimilarView::of(&set, &args).unwrap();
+    let before = answer(&old);
+    churn(&mut set, 5, 100);
+    let [new, last] = [(); 2].map(|()| SimilarView::of(&set, &args).unwrap());
+    assert!(answer(&old) == before && answer(&new) != before);
+    assert!(old.release().is_none());
+    drop(set);
+    assert!(new.release().is_none() && last.release().is_some());
 }
 
 #[test]

@@ -14,6 +14,7 @@ use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
 use simurgh_node::client::wait::{Close, OrderReply, Wait};
 use simurgh_node::execution::residence::Residence;
 use simurgh_node::execution::route_wait::RouteWait;
+use simurgh_node::execution::view;
 use simurgh_node::registry::inbox::WaitEnd;
 use simurgh_protocol::CommandError;
 use simurgh_replication::switch_over;
@@ -78,6 +79,7 @@ impl Connection {
             }
             Wait::Deferred => self.wait_for_read().await,
             Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
+            Wait::View => view::perform(self.client.as_mut().expect("a client waits at its connection")).await,
             Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,

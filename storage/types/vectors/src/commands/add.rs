@@ -85,7 +85,7 @@ impl<'a> AddRequest<'a> {
     /// Returns whether the element is new. A primary may have taken a vector that a client here may not send.
     fn add_to(&self, set: &mut VectorSet, vector: &[f32], is_from_client: bool) -> Outcome<bool> {
         self.check_shape(set.shape())?;
-        let projected = set.projection.as_ref().map(|projection| projection.apply(vector));
+        let projected = set.contents.projection.as_ref().map(|projection| projection.apply(vector));
         let vector = projected.as_deref().unwrap_or(vector);
         if is_from_client {
             check_finite(vector)?;

@@ -30,14 +30,18 @@ pub fn vemb(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
 }
 
 fn reply_vector(set: &VectorSet, node: NodeId, reply: &mut Reply) {
-    reply.array(set.codes.dimension);
-    set.codes.decode(set.codes.get(node)).into_iter().for_each(|component| reply.double(component.into()));
+    reply.array(set.contents.codes.dimension);
+    set.contents
+        .codes
+        .decode(set.contents.codes.get(node))
+        .into_iter()
+        .for_each(|component| reply.double(component.into()));
 }
 
 fn reply_raw(set: &VectorSet, node: NodeId, reply: &mut Reply) {
-    let (code, has_range) = (set.codes.get(node), set.codes.quantization == Quantization::Bytes);
+    let (code, has_range) = (set.contents.codes.get(node), set.contents.codes.quantization == Quantization::Bytes);
     reply.array(3 + usize::from(has_range));
-    reply.simple(set.codes.quantization.name());
+    reply.simple(set.contents.codes.quantization.name());
     reply.bulk(code.components());
     reply.double(code.norm().into());
     if has_range {
@@ -47,7 +51,7 @@ fn reply_raw(set: &VectorSet, node: NodeId, reply: &mut Reply) {
 
 /// `VGETATTR key element`: its attributes, or null.
 pub fn vgetattr(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
-    about_element(cx, args, &|set, node, reply| match set.element(node).attributes() {
+    about_element(cx, args, &|set, node, reply| match set.contents.element(node).attributes() {
         Some(attributes) => reply.bulk(attributes),
         None => reply.null(),
     })
@@ -80,15 +84,15 @@ pub fn vlinks(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
         return Err(CommandError::WrongArity("VLINKS"));
     }
     about_element(cx, args, &|set, node, reply| {
-        let level = set.graph.links().level(node);
+        let level = set.contents.graph.links().level(node);
         reply.array(level + 1);
-        for links in (0..=level).rev().map(|layer| set.graph.links().of(node, layer)) {
+        for links in (0..=level).rev().map(|layer| set.contents.graph.links().of(node, layer)) {
             if with_scores {
                 reply.map(links.len());
             } else {
                 reply.array(links.len());
             }
-            for neighbour in links.iter().map(|link| set.describe(*link)) {
+            for neighbour in links.iter().map(|link| set.contents.describe(*link)) {
                 reply.bulk(neighbour.name);
                 if with_scores {
                     reply.double(neighbour.score);

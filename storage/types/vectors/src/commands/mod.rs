@@ -10,7 +10,7 @@ pub(crate) mod vector;
 pub use add::{vadd, vrem};
 pub use element::{vemb, vgetattr, vismember, vlinks, vsetattr};
 pub use names::{vrandmember, vrange};
-pub use similar::vsim;
+pub use similar::{SimilarView, vsim};
 pub use summary::{vcard, vdim, vinfo};
 
 use simurgh_protocol::CommandError;

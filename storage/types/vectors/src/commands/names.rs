@@ -79,7 +79,7 @@ pub fn vrandmember(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
         match (set, count) {
             (None, None) => reply.null(),
             (None, Some(_)) => reply.array(0),
-            (Some(set), None) => reply.bulk(set.element(draws.below(set.elements.len())).name()),
+            (Some(set), None) => reply.bulk(set.contents.element(draws.below(set.contents.elements.len())).name()),
             (Some(set), Some(count @ 0..)) => reply_different(set, count.unsigned_abs(), &mut draws, reply),
             (Some(set), Some(count)) => reply_repeated(set, count.unsigned_abs(), &mut draws, reply)?,
         }
@@ -96,20 +96,20 @@ fn reply_repeated(set: &VectorSet, count: u64, draws: &mut Draws, reply: &mut Re
         if reply.is_stopped() {
             break;
         }
-        reply.bulk(set.element(draws.below(set.elements.len())).name());
+        reply.bulk(set.contents.element(draws.below(set.contents.elements.len())).name());
     }
     Ok(())
 }
 
 /// The start of a shuffle (Fisher and Yates) that remembers only the places it has changed.
 fn reply_different(set: &VectorSet, count: u64, draws: &mut Draws, reply: &mut Reply) {
-    let size = set.elements.len();
+    let size = set.contents.elements.len();
     let count = count.min(size.into()) as u32;
     let mut moved = BTreeMap::new();
     reply.array(count as usize);
     for place in 0..count {
         let (chosen, displaced) = (place + draws.below(size - place), moved.remove(&place).unwrap_or(place));
         let node = if chosen == place { displaced } else { moved.insert(chosen, displaced).unwrap_or(chosen) };
-        reply.bulk(set.element(node).name());
+        reply.bulk(set.contents.element(node).name());
     }
 }

@@ -1,13 +1,16 @@
-//! VSIM: the options of a search, and its reply.
+//! VSIM: the options of a search, its reply, and the view on which it runs with no shard held.
 
 use super::vector::{VectorArgument, check_finite, wrong_dimension, wrong_input};
 use super::{Outcome, integer_in, width};
+use crate::contents::Contents;
 use crate::filter::Filter;
+use crate::graph::NodeId;
 use crate::{Query, Similar, VectorSet};
 use simurgh_extension::FamilyContext;
 use simurgh_protocol::number::parse_f64;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
+use std::sync::Arc;
 
 /// The options of a VSIM.
 #[derive(Default)]
@@ -81,33 +84,79 @@ impl<'a> SimilarOptions<'a> {
     }
 }
 
-/// The vector to search for, in the stored dimension. A set with a projection takes vectors from before and from after it.
-fn sought_vector(set: &VectorSet, args: &Args<'_>) -> Outcome<Vec<f32>> {
-    if args.is(2, "ELE") {
-        let node = set.node_of(args.at(3)).ok_or(CommandError::Text("ERR element not found in set"))?;
-        return Ok(set.codes.decode(set.codes.get(node)));
-    }
+/// The node that `ELE` names. It is `None` if the request has a vector.
+fn sought_node(set: &VectorSet, args: &Args<'_>) -> Outcome<Option<NodeId>> {
+    let node = || set.node_of(args.at(3)).ok_or(CommandError::Text("ERR element not found in set"));
+    args.is(2, "ELE").then(node).transpose()
+}
+
+/// The request's vector, in the stored dimension. A set with a projection takes vectors from before and from after it.
+fn given_vector(contents: &Contents, args: &Args<'_>) -> Outcome<Vec<f32>> {
     let given = VectorArgument::at(args, 2)?.read(args)?;
-    let vector = match &set.projection {
+    let vector = match &contents.projection {
         Some(projection) if given.len() == projection.inputs => projection.apply(&given),
-        _ if given.len() == set.codes.dimension => given,
+        _ if given.len() == contents.codes.dimension => given,
         Some(projection) => return Err(wrong_input(given.len(), projection.inputs)),
-        None => return Err(wrong_dimension(given.len(), set.codes.dimension)),
+        None => return Err(wrong_dimension(given.len(), contents.codes.dimension)),
     };
     check_finite(&vector).map(|()| vector)
 }
 
+fn search(contents: &Contents, sought: Option<NodeId>, args: &Args<'_>, reply: &mut Reply) -> Outcome {
+    let vector = match sought {
+        Some(node) => contents.codes.decode(contents.codes.get(node)),
+        None => given_vector(contents, args)?,
+    };
+    let options = SimilarOptions::parse(args)?;
+    let too_much = |_| CommandError::Text("ERR the FILTER expression takes too much work for these attributes");
+    options.reply(reply, &contents.similar(&vector, &options.query).map_err(too_much)?);
+    Ok(())
+}
+
+/// Calls `read` with the request's set. A missing key is answered here.
+fn with_set<R>(
+    cx: &mut dyn FamilyContext,
+    args: &Args<'_>,
+    read: impl FnOnce(&VectorSet, &mut Reply) -> Outcome<R>,
+) -> Outcome<Option<R>> {
+    cx.look(args.at(1), |set: Option<&VectorSet>, reply| {
+        if set.is_none() {
+            reply.array(0);
+        }
+        set.map(|set| read(set, reply)).transpose()
+    })
+}
+
 /// `VSIM key (ELE element | FP32 blob | VALUES count value ...) [option ...]`: the most similar elements.
 pub fn vsim(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
-    cx.look(args.at(1), |set: Option<&VectorSet>, reply| {
-        let Some(set) = set else {
-            reply.array(0);
-            return Ok(());
-        };
-        let vector = sought_vector(set, args)?;
-        let options = SimilarOptions::parse(args)?;
-        let too_much = |_| CommandError::Text("ERR the FILTER expression takes too much work for these attributes");
-        options.reply(reply, &set.similar(&vector, &options.query).map_err(too_much)?);
-        Ok(())
-    })
+    with_set(cx, args, |set, reply| search(&set.contents, sought_node(set, args)?, args, reply)).map(|_| ())
+}
+
+/// All that one VSIM needs of its set, as it was at one moment. Taking it copies one pointer.
+#[derive(Debug)]
+pub struct SimilarView {
+    contents: Arc<Contents>,
+    sought: Option<NodeId>,
+}
+
+impl SimilarView {
+    /// The part of [`vsim`] that needs the keyspace. Returns `None` if the request is answered already.
+    pub fn take(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome<Option<Self>> {
+        with_set(cx, args, |set, _| Self::of(set, args))
+    }
+
+    pub(crate) fn of(set: &VectorSet, args: &Args<'_>) -> Outcome<Self> {
+        Ok(Self { sought: sought_node(set, args)?, contents: set.contents.clone() })
+    }
+
+    /// The rest of the same request.
+    pub fn answer(&self, args: &Args<'_>, reply: &mut Reply) -> Outcome {
+        search(&self.contents, self.sought, args, reply)
+    }
+
+    /// Ends the view. If nothing else is left of its set, that is returned, because freeing it may take long.
+    #[must_use]
+    pub fn release(self) -> Option<Box<dyn Send>> {
+        Some(Box::new(Arc::into_inner(self.contents).filter(Contents::is_only_version)?))
+    }
 }

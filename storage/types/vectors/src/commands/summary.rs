@@ -16,7 +16,7 @@ pub fn vcard(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
 /// `VDIM key`: the components of a stored vector.
 pub fn vdim(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
     cx.look(args.at(1), |set: Option<&VectorSet>, reply| {
-        reply.count(set.ok_or(CommandError::Text("ERR key does not exist"))?.codes.dimension);
+        reply.count(set.ok_or(CommandError::Text("ERR key does not exist"))?.shape().dimension);
         Ok(())
     })
 }
@@ -39,7 +39,7 @@ fn reply_info(set: &VectorSet, reply: &mut Reply) {
         ("vector-dim", shape.dimension),
         ("projection-input-dim", shape.projected_from.unwrap_or(0)),
         ("size", set.len()),
-        ("max-level", set.graph.top_level()),
+        ("max-level", set.contents.graph.top_level()),
         ("attributes-count", set.attributed),
         // Sets have no numbers, and the ids of nodes have no gaps.
         ("vset-uid", 0),

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 /// Checks every list, and returns into how many pieces the bottom layer falls.
 pub fn check(set: &VectorSet) -> usize {
-    let links = set.graph.links();
-    assert_eq!(set.graph.audit(&set.codes), Ok(()));
+    let links = set.contents.graph.links();
+    assert_eq!(set.contents.graph.audit(&set.contents.codes), Ok(()));
     let (mut unseen, mut pieces) = ((0..links.len()).collect::<BTreeSet<_>>(), 0);
     while let Some(first) = unseen.pop_first() {
         let mut stack = vec![first];

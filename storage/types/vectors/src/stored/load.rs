@@ -82,13 +82,16 @@ impl Loader {
         if self.has_attributes {
             self.set.set_attributes_of(node, &input.string()?);
         }
-        let (quantization, dimension) = (self.set.codes.quantization, self.set.codes.dimension);
+        let (quantization, dimension) = (self.set.contents.codes.quantization, self.set.contents.codes.dimension);
         let components = input.string()?.into_owned();
         require(components.len() == quantization.code_bytes(dimension))?;
         let scale = self.read_numbers(input, node)?;
         // Redis leaves an arbitrary range in the other kinds of vector.
         let range = if quantization == Quantization::Bytes { f32::from_bits((scale >> 32) as u32) } else { 0.0 };
-        self.set.codes.push(OwnedCode::from_parts(range, f32::from_bits(scale as u32), &components).code());
+        self.set
+            .contents_mut()
+            .codes
+            .push(OwnedCode::from_parts(range, f32::from_bits(scale as u32), &components).code());
         Ok(())
     }
 
@@ -129,9 +132,9 @@ impl Loader {
         for list in &self.lists {
             let nodes = neighbours.by_ref().take(list.length.into()).map(|id| node_with(&self.ids, *id));
             let nodes: Vec<NodeId> = nodes.collect::<Option<_>>().ok_or(LoadError::Invalid)?;
-            require(self.graph.set_links(&self.set.codes, list.node, list.layer.into(), &nodes).is_ok())?;
+            require(self.graph.set_links(&self.set.contents.codes, list.node, list.layer.into(), &nodes).is_ok())?;
         }
-        self.set.graph = self.graph.finish().map_err(|_| LoadError::Invalid)?;
+        self.set.contents_mut().graph = self.graph.finish().map_err(|_| LoadError::Invalid)?;
         Ok(self.set)
     }
 }

@@ -57,8 +57,8 @@ impl Extension for VectorSet {
         let shape = self.shape();
         let numbers = [shape.dimension, shape.projected_from.unwrap_or(0), shape.quantization as usize, shape.m];
         let mut digest = hash_of(&[numbers.map(|number| (number as u64).to_le_bytes()).as_flattened()]);
-        for node in 0..self.elements.len() {
-            let (element, code) = (self.element(node), self.codes.get(node));
+        for node in 0..self.contents.elements.len() {
+            let (element, code) = (self.contents.element(node), self.contents.codes.get(node));
             let scale = [code.range(), code.norm()].map(f32::to_le_bytes);
             let attributes = element.attributes().unwrap_or_default();
             digest ^= hash_of(&[element.name(), attributes, code.components(), scale.as_flattened()]);

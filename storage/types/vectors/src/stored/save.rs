@@ -3,10 +3,10 @@
 use super::{HAS_ATTRIBUTES, HAS_PROJECTION, NODE_VERSION, NODE_VERSION_SHIFT};
 use crate::VectorSet;
 use crate::codes::Codes;
+use crate::contents::Element;
 use crate::graph::{Links, NodeId};
 use crate::projection::Projection;
 use crate::rows::Rows;
-use crate::set::Element;
 use simurgh_extension::{Frozen, PieceWriter, ValueOutput};
 
 const STEP_BYTES: usize = 64 << 10;
@@ -32,10 +32,10 @@ pub(super) struct FrozenSet {
 impl FrozenSet {
     pub fn of(set: &VectorSet) -> Self {
         Self {
-            codes: set.codes.clone(),
-            links: set.graph.links().clone(),
-            elements: set.elements.clone(),
-            projection: set.projection.clone(),
+            codes: set.contents.codes.clone(),
+            links: set.contents.graph.links().clone(),
+            elements: set.contents.elements.clone(),
+            projection: set.contents.projection.clone(),
             has_attributes: set.attributed > 0,
             next: Next::Head,
         }

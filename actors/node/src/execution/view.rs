@@ -1,0 +1,141 @@
+//! Runs a read on a view of its value, so that one key's searches use all cores and keep no shard.
+//!
+//! ```text
+//! shard held:  admit ─> take the view ─> track the key ─> commit, which holds back the replies from here on
+//! no shard:    search, on the client's core or on a worker ─> reply ─> count ─> end the request ─> pushes
+//! ```
+//!
+//! The read takes effect when it takes the view. Its client does nothing else until the reply, and its pushes wait.
+
+use super::accounting::Sizes;
+use super::execute::{HandlerCall, Outcome};
+use crate::client::Client;
+use crate::client::blocking::BlockingCall;
+use crate::client::incoming::{Incoming, LentIncoming, Prepared};
+use crate::client::wait::{PendingView, Wait};
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::{blocking, rehearsal, time};
+use simurgh_protocol::Reply;
+use simurgh_protocol::command::{Command, DataCommand, Lookup};
+use simurgh_storage::{Shards, ViewRead, effort};
+
+/// Whether a request may leave its shard for a view. With one shard there is no other core, and a monitor's own line would
+/// stand before its reply.
+#[inline]
+pub(super) fn may_take_view(client: &Client, command: DataCommand) -> bool {
+    effort::offers_view(command)
+        && client.node.store.layout.shards > 1
+        && BlockingCall::can_defer(client)
+        && !client.session.is_monitor
+}
+
+/// Runs an admitted request as far as it needs its shard. Returns whether it is answered.
+#[inline(never)]
+pub(super) fn begin(client: &mut Client, call: &HandlerCall<'_>, shards: &mut dyn Shards) -> bool {
+    let (command, args, reply_start) = (Command::Data(call.command), call.args, client.reply.len());
+    let steps = client.with_context(shards, call.first_hash, |cx| effort::steps(call.command, cx, args));
+    if steps < effort::view_steps() {
+        client.execute(command, args, call.raw, call.first_hash, shards);
+        return true;
+    }
+    client.batch.commands += 1;
+    client.effects.wants_view = true;
+    let succeeded =
+        client.with_context(shards, call.first_hash, |cx| simurgh_storage::execute(call.command, cx, args, call.raw));
+    client.effects.wants_view = false;
+    if let Some(read) = client.effects.view.take() {
+        wait_for_search(client, PendingView { read, steps, next_wait: None });
+        if client.session.caching.tracks_reads {
+            client.remember_keys(command, args);
+        }
+        return false;
+    }
+    let is_metered = client.session.identity.is_metered;
+    let succeeded = if is_metered { client.meter(command, args, reply_start, succeeded) } else { succeeded };
+    client.conclude(command, args, call.raw, Outcome { reply_start, succeeded }, shards);
+    true
+}
+
+fn wait_for_search(client: &mut Client, view: PendingView) {
+    client.pending.view = Some(Box::new(view));
+    client.pending.wait = Some(Wait::View);
+    // The commit tells the hold's last reply by the length of the buffer, which lacks this one.
+    (client.hold.keyless, client.hold.chosen_until) = (None, None);
+}
+
+/// Performs [`Wait::View`].
+pub async fn perform(client: &mut Client) {
+    let Some(view) = client.pending.view.take() else { return };
+    let (command, reply_start) = (next_request(&client.incoming).0, client.reply.len());
+    let outer_end = client.session.identity.is_metered.then(|| client.narrow_reply(command));
+    let (incoming, reply) = (std::mem::take(&mut client.incoming), std::mem::take(&mut client.reply));
+    let mut search = Search { read: view.read, incoming, reply, succeeded: false, nanos: 0 };
+    if view.steps < effort::long_steps() {
+        rehearsal::take_time(|| view.steps);
+        search = search.run();
+    } else {
+        client.node.stats.long_commands.add(1);
+        search = blocking::compute(move || search.run()).await;
+    }
+    outer_end.into_iter().for_each(|end| search.reply.give_up_at(end));
+    search.end(client, reply_start);
+    client.pending.wait = view.next_wait;
+}
+
+fn next_request(incoming: &Incoming) -> (Command, &Prepared) {
+    match incoming.peek().map(|next| (next.found, next)) {
+        Some((Lookup::Found(command), next)) => (command, next),
+        _ => unreachable!("the request of a view stays until its reply"),
+    }
+}
+
+/// A view with its client's buffers, which go with it to a worker.
+struct Search {
+    read: Box<dyn ViewRead>,
+    incoming: LentIncoming,
+    reply: Reply,
+    succeeded: bool,
+    nanos: u64,
+}
+
+impl Search {
+    fn run(mut self) -> Self {
+        let _guard = AbortOnUnwind::new();
+        let (began, reply_start) = (time::ticks(), self.reply.len());
+        let outcome = self.read.answer(&self.incoming.args(next_request(&self.incoming).1), &mut self.reply);
+        if let Err(error) = &outcome {
+            self.reply.truncate(reply_start);
+            error.reply(&mut self.reply);
+        }
+        Self { succeeded: outcome.is_ok(), nanos: time::ticks_to_ns(began, time::ticks()), ..self }
+    }
+
+    /// Gives the buffers back, and ends the request.
+    fn end(mut self, client: &mut Client, reply_start: usize) {
+        client.reply = std::mem::take(&mut self.reply);
+        self.count(client, reply_start);
+        client.batch.ticks = time::ticks();
+        client.end_request(Lookup::Found(next_request(&self.incoming).0), None);
+        self.incoming.advance();
+        client.incoming = self.incoming;
+        client.take_pushes();
+        client.end_batch();
+        if let Some(garbage) = self.read.release() {
+            client.node.store.free_later(garbage);
+        }
+    }
+
+    fn count(&self, client: &mut Client, reply_start: usize) {
+        let (command, next) = next_request(&self.incoming);
+        let (args, raw) = (self.incoming.args(next), self.incoming.raw(next));
+        let is_metered = client.session.identity.is_metered;
+        let succeeded =
+            if is_metered { client.meter(command, &args, reply_start, self.succeeded) } else { self.succeeded };
+        if !succeeded {
+            client.node.stats.count_error(&client.reply.bytes()[reply_start.min(client.reply.len())..]);
+        }
+        let request = raw.map_or_else(|| client.request_bytes(&args), |raw| raw.len() as u64);
+        let sizes = Sizes { request, reply: client.reply.len().saturating_sub(reply_start) as u64 };
+        client.called(command, &args, sizes, self.nanos, succeeded);
+    }
+}
