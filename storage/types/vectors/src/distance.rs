@@ -15,14 +15,17 @@ const PREFETCHED_BYTES_MAX: usize = 8 * CACHE_LINE;
 /// Defines `$name`, which runs `$plain` with AVX2 if the processor has it. arm64 always has NEON.
 macro_rules! with_best_instructions {
     ($(#[$doc:meta])* $name:ident = $plain:ident -> $result:ty) => {
+        with_best_instructions!($(#[$doc])* $name = $plain(&[u8], &[u8]) -> $result);
+    };
+    ($(#[$doc:meta])* $name:ident = $plain:ident($a:ty, $b:ty) -> $result:ty) => {
         $(#[$doc])*
         #[must_use]
         #[inline]
-        pub fn $name(a: &[u8], b: &[u8]) -> $result {
+        pub fn $name(a: $a, b: $b) -> $result {
             #[cfg(target_arch = "x86_64")]
             {
                 #[target_feature(enable = "avx2,popcnt")]
-                fn wide(a: &[u8], b: &[u8]) -> $result {
+                fn wide(a: $a, b: $b) -> $result {
                     $plain(a, b)
                 }
                 if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("popcnt") {
@@ -76,7 +79,13 @@ fn sum_in_lanes<const N: usize>(a: &mut &[[u8; 4]], b: &mut &[[u8; 4]]) -> f32 {
             lanes[lane] += f32::from_le_bytes(a[lane]) * f32::from_le_bytes(b[lane]);
         }
     }
-    // Otherwise the compiler shapes the loop above after the sums below, and it takes three times as long.
+    total_of_lanes(lanes)
+}
+
+/// The end of [`dot_floats`].
+#[inline(always)]
+pub(crate) fn total_of_lanes<const N: usize>(lanes: [f32; N]) -> f32 {
+    // Otherwise the compiler shapes the caller's loop after the sums below, and it takes three times as long.
     let lanes = std::hint::black_box(lanes);
     let mut narrow = [0.0; NARROW_LANES];
     for part in lanes.as_chunks::<NARROW_LANES>().0 {
@@ -102,8 +111,14 @@ fn plain_differing_bits(a: &[u8], b: &[u8]) -> u32 {
 /// Begins to load the start of `items` into the cache.
 #[inline]
 pub fn prefetch<T>(items: &[T]) {
+    prefetch_up_to(items, PREFETCHED_BYTES_MAX);
+}
+
+/// The same for up to `bytes_max` bytes.
+#[inline]
+pub(crate) fn prefetch_up_to<T>(items: &[T], bytes_max: usize) {
     let start = items.as_ptr().cast::<u8>();
-    for offset in (0..size_of_val(items).min(PREFETCHED_BYTES_MAX)).step_by(CACHE_LINE) {
+    for offset in (0..size_of_val(items).min(bytes_max)).step_by(CACHE_LINE) {
         prefetch_line(start.wrapping_add(offset));
     }
 }

@@ -1,9 +1,12 @@
 //! The index of a field: its parameters, and the changes of its documents.
 
 use super::format::{Format, ParameterError, Vector};
+use super::layout::Layout;
 use super::linking::Distances;
+use super::row_table::Row;
 use super::store::{Owner, Place, Store};
 use crate::graph::{Graph, require};
+use std::borrow::Cow;
 use std::sync::Weak;
 use xxhash_rust::xxh3::xxh3_128_with_seed;
 
@@ -58,6 +61,7 @@ pub enum Algorithm {
 #[derive(Clone, Debug)]
 pub struct FieldIndex {
     pub(super) format: Format,
+    pub(super) layout: Layout,
     pub(super) algorithm: Algorithm,
     pub(super) store: Store,
     /// It stays empty under FLAT.
@@ -73,7 +77,9 @@ impl FieldIndex {
             Algorithm::Flat => M_MIN,
             Algorithm::Hnsw(hnsw) => hnsw.check().map(|()| hnsw.m.max(M_MIN))?,
         };
-        Ok(Self { format, algorithm, store: Store::new(format.row_bytes()), graph: Graph::new(m), adoption: None })
+        let layout = Layout::new(format, algorithm != Algorithm::Flat);
+        let store = Store::new(layout.part_bytes());
+        Ok(Self { format, layout, algorithm, store, graph: Graph::new(m), adoption: None })
     }
 
     /// What reads its vectors and queries.
@@ -125,8 +131,8 @@ impl FieldIndex {
     /// A hash of a document's vectors in their order. It is the same on every machine, whatever is linked.
     #[must_use]
     pub fn digest(&self, document: u32) -> Option<u128> {
-        let rows = self.store.places(document).iter().map(|place| self.store.row(*place));
-        self.contains(document).then(|| rows.fold(0, |hash, row| xxh3_128_with_seed(row, hash as u64)))
+        let rows = self.store.places(document).iter().map(|place| self.vector_bytes(*place));
+        self.contains(document).then(|| rows.fold(0, |hash, row| xxh3_128_with_seed(&row, hash as u64)))
     }
 
     /// Sets the vectors of a document. One that it already has at the same position keeps its node, and the others are pending.
@@ -147,16 +153,16 @@ impl FieldIndex {
         }
         let mut added = Vec::new();
         for (vector, ordinal) in vectors.iter().zip(0..) {
-            let (row, level) = (self.format.row_of(vector), self.level_for(level_seed, ordinal));
+            let (row, level) = (self.layout.row_of(vector), self.level_for(level_seed, ordinal));
             let owner = Owner { document: new, ordinal, level, is_alone: vectors.len() == 1 };
-            match old_places.get(ordinal as usize).filter(|place| self.store.row(**place) == row) {
+            match old_places.get(ordinal as usize).filter(|place| self.store.row(**place) == row.row()) {
                 Some(place) => self.store.own(*place, Some(owner)),
                 None => added.push((row, owner)),
             }
         }
         self.free_unlinked(old_places);
         for (row, owner) in added {
-            self.store.add(row, owner, self.is_stray(row));
+            self.store.add(row.row(), owner, self.is_stray(row.row()));
         }
     }
 
@@ -194,7 +200,7 @@ impl FieldIndex {
             let is_among_strays = place >= self.store.first_stray();
             require(self.is_stray(self.store.row(place)) == is_among_strays, "a vector is in the wrong part")?;
         }
-        self.graph.audit(&Distances::new(self.format, &self.store))
+        self.graph.audit(&Distances::new(self.layout, &self.store))
     }
 
     /// The number of nodes, the removed ones included.
@@ -202,8 +208,12 @@ impl FieldIndex {
         self.graph.links().len()
     }
 
-    fn is_stray(&self, row: &[u8]) -> bool {
-        self.algorithm != Algorithm::Flat && !self.format.between(row, row).is_finite()
+    pub(super) fn vector_bytes(&self, place: Place) -> Cow<'_, [u8]> {
+        self.layout.vector_bytes(self.store.row(place))
+    }
+
+    fn is_stray(&self, row: Row<'_>) -> bool {
+        self.algorithm != Algorithm::Flat && !self.layout.between(row, row).is_finite()
     }
 
     fn level_for(&self, seed: u64, ordinal: u32) -> u8 {

@@ -1,7 +1,7 @@
 //! The slow part of changes, done in steps: linking pending vectors, and mending the graph after removals.
 
-use super::format::Format;
 use super::index::{Algorithm, FieldIndex, Hnsw};
+use super::layout::Layout;
 use super::store::{Place, Store};
 use crate::distance::prefetch;
 use crate::graph::{Graph, NodeId, Space, Target};
@@ -12,25 +12,30 @@ pub const RELINK_STEPS: usize = 16;
 
 /// The distances by which links are chosen. It counts the work that they take.
 pub struct Distances<'a> {
-    format: Format,
+    layout: Layout,
     store: &'a Store,
     count: Cell<usize>,
+    /// The last distance had no estimate, and so the next may have none.
+    needs_backs: Cell<bool>,
 }
 
 impl<'a> Distances<'a> {
-    pub fn new(format: Format, store: &'a Store) -> Self {
-        Self { format: format.for_links(), store, count: Cell::new(0) }
+    pub fn new(layout: Layout, store: &'a Store) -> Self {
+        Self { layout: layout.for_links(), store, count: Cell::new(0), needs_backs: Cell::new(false) }
     }
 
     /// Each distance comes with about two steps in heaps and lists.
     pub fn steps(&self) -> usize {
-        self.count.get() * (2 + self.format.distance_steps())
+        self.count.get() * (2 + self.layout.distance_steps())
     }
 
     #[inline]
-    fn measure(&self, row: &[u8], node: NodeId) -> f32 {
+    fn measure(&self, a: NodeId, a_front: &[u8], b: NodeId) -> f32 {
         self.count.set(self.count.get() + 1);
-        let distance = self.format.between(row, self.store.row(node)) as f32;
+        let exact = || self.layout.between(self.store.row(a), self.store.row(b));
+        let estimate = self.layout.estimate_between(a_front, self.store.front(b));
+        self.needs_backs.set(estimate.is_none());
+        let distance = estimate.unwrap_or_else(exact) as f32;
         // Rounding can take a cosine above 1.
         if distance.is_nan() { f32::INFINITY } else { distance.max(0.0) }
     }
@@ -38,7 +43,7 @@ impl<'a> Distances<'a> {
 
 impl Space for Distances<'_> {
     fn between(&self, a: NodeId, b: NodeId) -> f32 {
-        self.measure(self.store.row(a), b)
+        self.measure(a, self.store.front(a), b)
     }
 
     fn are_twins(&self, a: NodeId, b: NodeId) -> bool {
@@ -49,16 +54,24 @@ impl Space for Distances<'_> {
 /// A vector that is being linked.
 struct Newcomer<'a> {
     distances: &'a Distances<'a>,
-    row: &'a [u8],
+    node: NodeId,
+    front: &'a [u8],
 }
 
 impl Target for Newcomer<'_> {
     fn distance(&self, node: NodeId) -> f32 {
-        self.distances.measure(self.row, node)
+        self.distances.measure(self.node, self.front, node)
     }
 
     fn prefetch(&self, node: NodeId) {
-        prefetch(self.distances.store.row(node));
+        self.distances.layout.prefetch_front(self.distances.store.front(node));
+        if self.distances.needs_backs.get() {
+            prefetch(self.distances.store.back(node));
+        }
+    }
+
+    fn prefetched_ahead(&self) -> usize {
+        self.distances.layout.prefetched_ahead()
     }
 }
 
@@ -98,7 +111,7 @@ impl FieldIndex {
             self.store.free(place);
             return 0;
         }
-        let distances = Distances::new(self.format, &self.store);
+        let distances = Distances::new(self.layout, &self.store);
         self.graph.remove(&distances, place);
         let steps = distances.steps();
         self.store.copy(self.linked(), place);
@@ -109,8 +122,8 @@ impl FieldIndex {
     /// Links the first pending vector, which already has the place of the next node. Returns the steps.
     fn link_next(&mut self, hnsw: Hnsw) -> usize {
         let level = self.store.owner(self.linked()).expect("removed vectors are freed first").level;
-        let distances = Distances::new(self.format, &self.store);
-        let newcomer = Newcomer { distances: &distances, row: self.store.row(self.linked()) };
+        let distances = Distances::new(self.layout, &self.store);
+        let newcomer = Newcomer { distances: &distances, node: self.linked(), front: self.store.front(self.linked()) };
         let width = hnsw.ef_construction.max(self.graph.links().m());
         self.graph.insert(&distances, &newcomer, level.into(), width);
         distances.steps()

@@ -24,6 +24,7 @@
 //!   node still leads searches to others until that function mends its neighbours.
 //! * A vector without finite distances, such as one of zeros under COSINE, is a *stray*. It would mislead searches, so it is never
 //!   linked. Queries compare it exactly if it can be among their hits.
+//! * A graph of long `FLOAT32` vectors is built and walked by estimates that read half of each vector. Hits get their exact distances.
 //! * Work is counted in *steps* of about 30 ns.
 //! * A graph is saved by a [`HintWriter`], and comes back through an [`Adoption`].
 //!
@@ -36,8 +37,11 @@ mod format;
 mod halves;
 mod hint;
 mod index;
+mod layout;
 mod linking;
+mod row_table;
 mod search;
+mod split;
 mod store;
 mod sums;
 mod table;

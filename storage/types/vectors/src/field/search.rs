@@ -3,6 +3,8 @@
 use super::best::{Best, Hit, distance_of, rank_of};
 use super::format::{Metric, Vector};
 use super::index::{Algorithm, FieldIndex, Hnsw};
+use super::layout::{Estimate, Probe};
+use super::row_table::Row;
 use super::store::{Owner, Place};
 use crate::distance::prefetch;
 use crate::graph::{NodeId, Seen};
@@ -18,6 +20,10 @@ const SCANNED_NODES: usize = 128;
 const RADIUS_WIDTH_MIN: usize = 32;
 /// A node that is reached by a link is seldom in the cache, and passes through two heaps.
 const LINKED_NODE_STEPS: usize = 2;
+/// After a walk by estimates, this many documents and half as many again as are wanted get their exact distances.
+const RANKED_AGAIN_MIN: usize = 4;
+/// A scan of fronts requests this many ahead, because the processor loses their track at each page.
+const SCANNED_AHEAD: u32 = 3;
 /// Work is reported in portions of about this many steps.
 const REPORTED_STEPS: usize = 1024;
 
@@ -53,6 +59,7 @@ impl FieldIndex {
             let mut found = Found::new(width, u64::MAX);
             // A walk that ends with room left has run out of links, and may have missed documents.
             if search.walk(&mut found, None)? && found.best.is_full() {
+                let found = search.rank_exactly(found, k)?;
                 return search.finish(found, self.linked(), k);
             }
         }
@@ -73,7 +80,7 @@ impl FieldIndex {
         if radius.is_nan() {
             return Ok(Vec::new());
         }
-        let mut search = Search::new(self, query, filter, work);
+        let mut search = Search { radius: Some(radius), ..Search::new(self, query, filter, work) };
         let nothing_found = || Found::new(usize::MAX, rank_of(radius));
         let width = |hnsw: &Hnsw| hnsw.ef_runtime.max(RADIUS_WIDTH_MIN);
         if let Some(hnsw) = self.hnsw().filter(|hnsw| self.is_worth_a_walk(width(hnsw))) {
@@ -90,13 +97,12 @@ impl FieldIndex {
     /// The distance to the nearest vector of a document. Each of its vectors takes [`super::Format::distance_steps`].
     #[must_use]
     pub fn distance_to(&self, document: u32, query: &Vector) -> Option<f64> {
-        let query = self.format.row_of(query);
         self.store.places(document).iter().map(|place| self.rank(query, *place)).min().map(distance_of)
     }
 
     #[inline]
-    fn rank(&self, query: &[u8], place: Place) -> u64 {
-        rank_of(self.format.between(query, self.store.row(place)))
+    fn rank(&self, query: &Vector, place: Place) -> u64 {
+        rank_of(self.layout.distance(query, self.store.row(place)))
     }
 
     fn hnsw(&self) -> Option<Hnsw> {
@@ -146,17 +152,35 @@ impl Guide {
 
 struct Search<'a> {
     index: &'a FieldIndex,
-    query: &'a [u8],
+    query: &'a Vector,
     filter: Filter<'a>,
     work: Work<'a>,
+    /// Set if the rows have estimates.
+    probe: Option<Probe<'a>>,
+    /// In a search for a radius, every node that may lie within it gets its exact distance at once.
+    radius: Option<f64>,
+    /// The last node of the walk had no estimate, and so the next may have none.
+    needs_backs: bool,
     distance_steps: usize,
     unreported_steps: usize,
 }
 
 impl<'a> Search<'a> {
     fn new(index: &'a FieldIndex, query: &'a Vector, filter: Filter<'a>, work: Work<'a>) -> Self {
-        let (query, distance_steps) = (index.format.row_of(query), index.format.distance_steps());
-        Self { index, query, filter, work, distance_steps, unreported_steps: 0 }
+        // It also checks that the query has the index's format.
+        let probe = index.layout.probe(query);
+        let distance_steps = index.format.distance_steps();
+        Self {
+            index,
+            query,
+            filter,
+            work,
+            probe,
+            radius: None,
+            needs_backs: false,
+            distance_steps,
+            unreported_steps: 0,
+        }
     }
 
     #[inline]
@@ -173,6 +197,61 @@ impl<'a> Search<'a> {
     fn measure(&mut self, place: Place) -> Result<u64, Stopped> {
         self.spend(self.distance_steps)?;
         Ok(self.index.rank(self.query, place))
+    }
+
+    #[inline]
+    fn estimate(&self, front: &[u8]) -> Option<Estimate> {
+        self.index.layout.estimate(self.probe?, front)
+    }
+
+    /// The rank by which a walk chooses its way.
+    #[inline]
+    fn walked_rank(&mut self, node: NodeId, front: &[u8]) -> u64 {
+        rank_of(match self.probe {
+            Some(_) => self.walked_distance(node, front),
+            None => self.index.format.between(&self.query.0, front),
+        })
+    }
+
+    fn walked_distance(&mut self, node: NodeId, front: &[u8]) -> f64 {
+        let estimate = self.estimate(front);
+        self.needs_backs = estimate.is_none();
+        match estimate.filter(|estimate| self.radius.is_none_or(|radius| estimate.least > radius)) {
+            Some(estimate) => estimate.likely,
+            None => self.index.layout.distance(self.query, Row { front, back: self.index.store.back(node) }),
+        }
+    }
+
+    /// Begins to load what a walk reads of a node.
+    #[inline]
+    fn request(&self, node: NodeId, front: &[u8]) {
+        self.index.layout.prefetch_front(front);
+        if self.needs_backs {
+            prefetch(self.index.store.back(node));
+        }
+    }
+
+    #[inline]
+    fn request_front(&self, place: Place) {
+        self.index.layout.prefetch_front(self.index.store.front(place));
+    }
+
+    /// Keeps the best `count` documents of a walk, by their exact distances.
+    fn rank_exactly(&mut self, found: Found, count: usize) -> Result<Found, Stopped> {
+        if self.probe.is_none() {
+            return Ok(found);
+        }
+        let (index, mut best) = (self.index, Best::new(count, u64::MAX));
+        let hits = found.best.into_hits(count + count / 2 + RANKED_AGAIN_MIN);
+        let places = |hit: &Hit| index.store.places(hit.document);
+        hits.iter().for_each(|hit| prefetch(index.store.back(places(hit)[0])));
+        for hit in &hits {
+            let rank = places(hit).iter().try_fold(u64::MAX, |rank, place| Ok(rank.min(self.measure(*place)?)))?;
+            if best.admits(rank) {
+                best.add(rank, hit.document);
+            }
+        }
+        Ok(Found { best, ranked: found.ranked })
     }
 
     /// The owner of a vector, if it may be a hit.
@@ -209,12 +288,27 @@ impl<'a> Search<'a> {
         Ok(found.best.into_hits(count))
     }
 
+    /// Whether the front of a vector proves that it is no hit.
+    #[inline]
+    fn is_ruled_out(&self, found: &Found, place: Place) -> bool {
+        if self.probe.is_none() {
+            return false;
+        }
+        let store = &self.index.store;
+        self.request_front((place + SCANNED_AHEAD).min(store.len() - 1));
+        self.estimate(store.front(place)).is_some_and(|it| !found.best.admits(rank_of(it.least)))
+    }
+
     fn scan(&mut self, found: &mut Found, places: Range<Place>) -> Result<(), Stopped> {
         for place in places {
             let Some(owner) = self.candidate(place) else {
                 self.spend(1)?;
                 continue;
             };
+            if self.is_ruled_out(found, place) {
+                self.spend(self.distance_steps)?;
+                continue;
+            }
             let rank = self.measure(place)?;
             if found.best.admits(rank) {
                 self.add(found, owner, rank)?;
@@ -227,14 +321,15 @@ impl<'a> Search<'a> {
     fn descend(&mut self) -> Result<NodeId, Stopped> {
         let (graph, store) = (&self.index.graph, &self.index.store);
         let entry = graph.entry().expect("an empty graph is not worth a walk");
-        let mut nearest = (self.measure(entry)?, entry);
+        let mut nearest = (self.walked_rank(entry, store.front(entry)), entry);
         for layer in (1..=graph.top_level()).rev() {
             let mut left = None;
             while left.replace(nearest.1) != Some(nearest.1) {
                 let links = graph.links().of(nearest.1, layer);
-                links.iter().for_each(|link| prefetch(store.row(link.node)));
+                self.spend(links.len() * self.distance_steps)?;
+                links.iter().for_each(|link| self.request_front(link.node));
                 for link in links {
-                    nearest = nearest.min((self.measure(link.node)?, link.node));
+                    nearest = nearest.min((self.walked_rank(link.node, store.front(link.node)), link.node));
                 }
             }
         }
@@ -247,8 +342,11 @@ impl<'a> Search<'a> {
         let mut walk = Walk::new(self.index, self.descend()?);
         while walk.met <= self.index.linked() as usize / 2 {
             self.spend(walk.fresh.len() * (self.distance_steps + LINKED_NODE_STEPS))?;
-            for (node, row) in &walk.fresh {
-                let rank = rank_of(self.index.format.between(self.query, row));
+            for (at, (node, front)) in walk.fresh.iter().enumerate() {
+                if let Some((later, front)) = walk.fresh[at..].get(walk.ahead) {
+                    self.request(*later, front);
+                }
+                let rank = self.walked_rank(*node, front);
                 let is_guided = guide.as_mut().is_some_and(|guide| guide.meet(rank, *node));
                 if is_guided || found.best.is_improved_by(rank) {
                     walk.frontier.push(Reverse((rank, *node)));
@@ -261,7 +359,7 @@ impl<'a> Search<'a> {
             }
             let is_promising = |rank| found.best.admits(rank) || guide.as_ref().is_some_and(|guide| guide.admits(rank));
             match walk.frontier.pop() {
-                Some(Reverse((rank, node))) if is_promising(rank) => walk.expand(node),
+                Some(Reverse((rank, node))) if is_promising(rank) => walk.expand(node, self),
                 Some(_) | None => return Ok(true),
             }
         }
@@ -274,9 +372,11 @@ struct Walk<'a> {
     index: &'a FieldIndex,
     seen: Seen,
     met: usize,
+    /// How many rows are requested before the first is needed.
+    ahead: usize,
     /// The nodes whose links have yet to be followed, with their ranks.
     frontier: BinaryHeap<Reverse<(u64, NodeId)>>,
-    /// The nodes that the last step has seen for the first time, with their vectors.
+    /// The nodes that the last step has seen for the first time, with the fronts of their rows.
     fresh: Vec<(NodeId, &'a [u8])>,
 }
 
@@ -284,19 +384,22 @@ impl<'a> Walk<'a> {
     fn new(index: &'a FieldIndex, start: NodeId) -> Self {
         let mut seen = Seen::new(index.linked());
         seen.insert(start);
-        let fresh = vec![(start, index.store.row(start))];
-        Self { index, seen, met: 1, frontier: BinaryHeap::with_capacity(256), fresh }
+        let fresh = vec![(start, index.store.front(start))];
+        let ahead = index.layout.prefetched_ahead();
+        Self { index, seen, met: 1, ahead, frontier: BinaryHeap::with_capacity(256), fresh }
     }
 
-    /// Follows the links of a node. All vectors are requested from memory before the first is needed.
-    fn expand(&mut self, node: NodeId) {
+    /// Follows the links of a node.
+    fn expand(&mut self, node: NodeId, search: &Search<'_>) {
         let links = self.index.graph.links();
         self.fresh.clear();
         for link in links.of(node, 0) {
             if self.seen.insert(link.node) {
-                let row = self.index.store.row(link.node);
-                prefetch(row);
-                self.fresh.push((link.node, row));
+                let front = self.index.store.front(link.node);
+                if self.fresh.len() < self.ahead {
+                    search.request(link.node, front);
+                }
+                self.fresh.push((link.node, front));
             }
         }
         self.met += self.fresh.len();

@@ -3,6 +3,7 @@
 //! Places are numbered without gaps. The nodes of the graph come first, with their own numbers, then the pending vectors, then the
 //! strays.
 
+use super::row_table::{Row, RowTable};
 use super::table::Table;
 use crate::graph::require;
 use crate::radix::{NumberSet, Radix};
@@ -67,7 +68,7 @@ impl Places {
 
 #[derive(Clone, Debug)]
 pub struct Store {
-    rows: Table,
+    rows: RowTable,
     /// `None` for a removed vector.
     owners: Radix<Option<Owner>>,
     documents: Radix<Places>,
@@ -78,9 +79,10 @@ pub struct Store {
 }
 
 impl Store {
-    pub fn new(row_bytes: usize) -> Self {
+    /// Makes a store for rows with this many bytes in their front and in their back.
+    pub fn new(part_bytes: (usize, usize)) -> Self {
         Self {
-            rows: Table::new(row_bytes),
+            rows: RowTable::new(part_bytes),
             owners: Radix::default(),
             documents: Radix::default(),
             list_bytes: 0,
@@ -107,17 +109,27 @@ impl Store {
 
     /// The memory that the vectors of present documents need.
     pub fn bytes(&self) -> usize {
-        let freed = self.removed.len() as usize * (self.rows.row_bytes() + size_of::<Option<Owner>>());
-        self.allocated() - self.rows.spare_bytes() - freed
+        let freed = self.removed.len() as usize * (self.rows.sum(Table::row_bytes) + size_of::<Option<Owner>>());
+        self.allocated() - self.rows.sum(Table::spare_bytes) - freed
     }
 
     fn allocated(&self) -> usize {
-        self.rows.bytes() + self.owners.bytes() + self.documents.bytes() + self.list_bytes
+        self.rows.sum(Table::bytes) + self.owners.bytes() + self.documents.bytes() + self.list_bytes
     }
 
     #[inline]
-    pub fn row(&self, place: Place) -> &[u8] {
-        self.rows.row(place)
+    pub fn row(&self, place: Place) -> Row<'_> {
+        Row { front: self.front(place), back: self.back(place) }
+    }
+
+    #[inline]
+    pub fn front(&self, place: Place) -> &[u8] {
+        self.rows.front(place)
+    }
+
+    #[inline]
+    pub fn back(&self, place: Place) -> &[u8] {
+        self.rows.back(place)
     }
 
     #[inline]
@@ -156,7 +168,7 @@ impl Store {
     }
 
     /// Adds a pending vector or a stray.
-    pub fn add(&mut self, row: &[u8], owner: Owner, is_stray: bool) {
+    pub fn add(&mut self, row: Row<'_>, owner: Owner, is_stray: bool) {
         let place = self.len();
         self.rows.push(row);
         self.own(place, Some(owner));
@@ -168,9 +180,9 @@ impl Store {
 
     pub fn swap(&mut self, a: Place, b: Place) {
         if a != b {
-            let (row, owner) = (self.row(a).to_vec(), self.owner(a));
+            let (row, owner) = (self.row(a).copied(), self.owner(a));
             self.copy(b, a);
-            self.rows.set(b, &row);
+            self.rows.set(b, row.row());
             self.own(b, owner);
         }
     }
@@ -192,8 +204,8 @@ impl Store {
     /// Moves a vector over another one. Its old place must be overwritten or dropped next.
     pub fn copy(&mut self, from: Place, to: Place) {
         if from != to {
-            let row = self.row(from).to_vec();
-            self.rows.set(to, &row);
+            let row = self.row(from).copied();
+            self.rows.set(to, row.row());
             self.own(to, self.owner(from));
         }
     }
@@ -216,7 +228,8 @@ impl Store {
         }
         require(removed == self.removed.len(), "a removal is noted for no vector")?;
         require(documents == self.documents() && listed + removed == self.len(), "a document has a foreign vector")?;
-        let recount = self.rows.recount() + self.owners.recount(&|_| 0) + self.documents.recount(&Places::bytes);
+        let recount =
+            self.rows.sum(Table::recount) + self.owners.recount(&|_| 0) + self.documents.recount(&Places::bytes);
         require(recount == self.allocated(), "the bytes of the vectors are wrong")
     }
 }

@@ -47,10 +47,7 @@ fn sum<const W: usize, F: Float>(
                 add_terms(&mut lanes[group], widen(&a[group]), widen(&b[group]), term);
             }
         }
-        // Otherwise the compiler shapes the loop above after the sums below.
-        let [first, second, third, fourth] = std::hint::black_box(lanes);
-        add_terms(&mut total, first, second, F::add);
-        add_terms(&mut total, third, fourth, F::add);
+        total = merged(lanes);
     }
     for (a, b) in a_groups.iter().zip(b_groups) {
         add_terms(&mut total, widen(a), widen(b), term);
@@ -58,7 +55,28 @@ fn sum<const W: usize, F: Float>(
     if !a_tail.is_empty() {
         add_terms(&mut total, widen(&padded(a_tail)), widen(&padded(b_tail)), term);
     }
-    std::hint::black_box(total).into_iter().fold(F::default(), F::add)
+    total_of_group(total)
+}
+
+#[inline(always)]
+fn merged<F: Float>(lanes: [[F; GROUP]; GROUPS_PER_ROUND]) -> [F; GROUP] {
+    // Otherwise the compiler shapes the caller's loop after the sums below.
+    let [first, second, third, fourth] = std::hint::black_box(lanes);
+    let mut total = [F::default(); GROUP];
+    add_terms(&mut total, first, second, F::add);
+    add_terms(&mut total, third, fourth, F::add);
+    total
+}
+
+#[inline(always)]
+fn total_of_group<F: Float>(group: [F; GROUP]) -> F {
+    std::hint::black_box(group).into_iter().fold(F::default(), F::add)
+}
+
+/// The end of a sum that has only whole rounds.
+#[inline(always)]
+pub fn total_of_lanes(lanes: [f32; GROUP * GROUPS_PER_ROUND]) -> f32 {
+    total_of_group(merged(std::array::from_fn(|group| lanes.as_chunks().0[group])))
 }
 
 #[inline(always)]

@@ -10,7 +10,7 @@ use triomphe::Arc;
 /// The reference count before a page's rows.
 const HEADER: usize = size_of::<usize>();
 /// With fewer rows, much of a page would stay empty.
-const PAGE_ROWS_MIN: usize = 8;
+pub const PAGE_ROWS_MIN: usize = 8;
 /// A small index pays for a whole page, and a change copies a shared one.
 const PAGE_BYTES_MIN: usize = 4 * 1024;
 const PAGE_BYTES_MAX: usize = 64 * 1024;
@@ -24,8 +24,8 @@ pub struct Table {
 }
 
 impl Table {
-    pub fn new(width: usize) -> Self {
-        let page_bytes = size_class(HEADER + PAGE_ROWS_MIN * width).clamp(PAGE_BYTES_MIN, PAGE_BYTES_MAX);
+    pub fn new(width: usize, page_rows_min: usize) -> Self {
+        let page_bytes = size_class(HEADER + page_rows_min * width).clamp(PAGE_BYTES_MIN, PAGE_BYTES_MAX);
         Self { pages: Radix::default(), width, page_rows: ((page_bytes - HEADER) / width).max(1) as u32, len: 0 }
     }
 

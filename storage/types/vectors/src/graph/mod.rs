@@ -47,6 +47,10 @@ pub trait Target {
     fn distance(&self, node: NodeId) -> f32;
     /// Says that the distance to this node will soon be asked for.
     fn prefetch(&self, node: NodeId);
+    /// How many distances ahead that is said. Usually it is said at once for all links of a node.
+    fn prefetched_ahead(&self) -> usize {
+        usize::MAX
+    }
 }
 
 /// The links, and the way into them. A clone is cheap, and shares its memory until either changes.

@@ -59,6 +59,7 @@ pub struct Search {
 struct Walk<'a> {
     graph: &'a Graph,
     target: &'a dyn Target,
+    ahead: usize,
     layer: usize,
     seen: Seen,
     /// The nodes whose links have yet to be followed.
@@ -71,7 +72,8 @@ impl<'a> Walk<'a> {
     fn new(graph: &'a Graph, target: &'a dyn Target, layer: usize, start: Link) -> Self {
         let mut seen = Seen::new(graph.links.len());
         seen.insert(start.node);
-        Self { graph, target, layer, seen, frontier: BinaryHeap::with_capacity(256), fresh: vec![start] }
+        let (ahead, frontier) = (target.prefetched_ahead(), BinaryHeap::with_capacity(256));
+        Self { graph, target, ahead, layer, seen, frontier, fresh: vec![start] }
     }
 
     fn next(&mut self) -> Option<Link> {
@@ -83,20 +85,23 @@ impl<'a> Walk<'a> {
         frontier.push(Reverse(link.rank()));
     }
 
-    /// Follows the links of a node. All vectors are requested from memory before the first is needed.
+    /// Follows the links of a node. Each vector is requested from memory before it is needed.
     fn expand(&mut self, node: NodeId) {
         self.fresh.clear();
         for link in self.graph.links.of(node, self.layer) {
             if self.seen.insert(link.node) {
-                self.target.prefetch(link.node);
+                if self.fresh.len() < self.ahead {
+                    self.target.prefetch(link.node);
+                }
                 self.fresh.push(*link);
             }
         }
         if let Some(Reverse(next)) = self.frontier.peek() {
             prefetch(self.graph.links.of(Link::of_rank(*next).node, self.layer));
         }
-        for link in &mut self.fresh {
-            link.distance = self.target.distance(link.node);
+        for at in 0..self.fresh.len() {
+            self.fresh[at..].get(self.ahead).into_iter().for_each(|later| self.target.prefetch(later.node));
+            self.fresh[at].distance = self.target.distance(self.fresh[at].node);
         }
     }
 }

@@ -205,7 +205,7 @@ impl Adoption {
         let Some(place) = pending_place(index, &record, document_of) else { return 0 };
         index.store.swap(place, index.linked());
         let node = index.graph.push(record.level());
-        let distances = Distances::new(index.format, &index.store);
+        let distances = Distances::new(index.layout, &index.store);
         for layer in 0..=record.level() {
             for other in self.adopted_neighbours(&record, layer, index) {
                 index.graph.restore_link(&distances, node, other, layer);
@@ -232,7 +232,7 @@ impl Adoption {
             return 0;
         }
         let record = record_at(&self.hint, self.starts[position]);
-        let (distances, mut steps) = (Distances::new(index.format, &index.store), 0);
+        let (distances, mut steps) = (Distances::new(index.layout, &index.store), 0);
         for layer in 0..=record.level() {
             let orphans = self.adopted_neighbours(&record, layer, index);
             index.graph.mend_among(&distances, &orphans, layer);
@@ -274,5 +274,5 @@ fn pending_place(index: &FieldIndex, record: &Record<'_>, document_of: DocumentO
     let document = (record.ordinal != NO_ORDINAL).then(|| document_of(record.name))??;
     let place = *index.store.places(document).get(record.ordinal as usize)?;
     let is_pending = (index.linked()..index.store.first_stray()).contains(&place);
-    (is_pending && xxh3_64(index.store.row(place)) == record.checksum).then_some(place)
+    (is_pending && xxh3_64(&index.vector_bytes(place)) == record.checksum).then_some(place)
 }

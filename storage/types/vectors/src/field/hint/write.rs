@@ -56,7 +56,7 @@ impl HintWriter {
         out.extend((name.len() as u32).to_le_bytes());
         out.extend(name);
         out.extend(ordinal.to_le_bytes());
-        out.extend(xxh3_64(store.row(node)).to_le_bytes());
+        out.extend(xxh3_64(&self.index.vector_bytes(node)).to_le_bytes());
         out.push(links.level(node) as u8 + 1);
         for layer in 0..=links.level(node) {
             let list = links.of(node, layer);

@@ -1,6 +1,7 @@
 //! What the tests of a field share.
 
 mod distances;
+mod estimates;
 mod hints;
 mod queries;
 
