@@ -60,7 +60,6 @@ pub enum Algorithm {
 /// A clone takes constant time, and later changes leave it alone. Dropping the last copy of a large index frees many allocations.
 #[derive(Clone, Debug)]
 pub struct FieldIndex {
-    pub(super) format: Format,
     pub(super) layout: Layout,
     pub(super) algorithm: Algorithm,
     pub(super) store: Store,
@@ -79,13 +78,13 @@ impl FieldIndex {
         };
         let layout = Layout::new(format, algorithm != Algorithm::Flat);
         let store = Store::new(layout.part_bytes());
-        Ok(Self { format, layout, algorithm, store, graph: Graph::new(m), adoption: None })
+        Ok(Self { layout, algorithm, store, graph: Graph::new(m), adoption: None })
     }
 
     /// What reads its vectors and queries.
     #[must_use]
     pub fn format(&self) -> Format {
-        self.format
+        self.layout.format
     }
 
     /// What it was made with.

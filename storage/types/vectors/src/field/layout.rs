@@ -39,7 +39,7 @@ pub struct Estimate {
 
 #[derive(Clone, Copy, Debug)]
 pub struct Layout {
-    format: Format,
+    pub format: Format,
     is_split: bool,
 }
 

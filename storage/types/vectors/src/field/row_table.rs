@@ -31,12 +31,12 @@ impl OwnedRow {
 #[derive(Clone, Debug)]
 pub struct RowTable {
     fronts: Table,
-    backs: Option<Table>,
+    backs: Option<Box<Table>>,
 }
 
 impl RowTable {
     pub fn new((front_bytes, back_bytes): (usize, usize)) -> Self {
-        let backs = (back_bytes > 0).then(|| Table::new(back_bytes, PAGE_ROWS_MIN));
+        let backs = (back_bytes > 0).then(|| Box::new(Table::new(back_bytes, PAGE_ROWS_MIN)));
         // The allocator would put pages of one size class between each other.
         let front_rows = if backs.is_some() { 2 * PAGE_ROWS_MIN } else { PAGE_ROWS_MIN };
         Self { fronts: Table::new(front_bytes, front_rows), backs }
@@ -44,7 +44,7 @@ impl RowTable {
 
     /// Adds up a figure of both tables.
     pub fn sum(&self, figure: fn(&Table) -> usize) -> usize {
-        figure(&self.fronts) + self.backs.as_ref().map_or(0, figure)
+        figure(&self.fronts) + self.backs.as_deref().map_or(0, figure)
     }
 
     #[inline]
@@ -64,7 +64,7 @@ impl RowTable {
 
     pub fn pop(&mut self) {
         self.fronts.pop();
-        self.backs.iter_mut().for_each(Table::pop);
+        self.backs.iter_mut().for_each(|backs| backs.pop());
     }
 
     pub fn set(&mut self, index: u32, row: Row<'_>) {

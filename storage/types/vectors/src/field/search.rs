@@ -169,7 +169,7 @@ impl<'a> Search<'a> {
     fn new(index: &'a FieldIndex, query: &'a Vector, filter: Filter<'a>, work: Work<'a>) -> Self {
         // It also checks that the query has the index's format.
         let probe = index.layout.probe(query);
-        let distance_steps = index.format.distance_steps();
+        let distance_steps = index.format().distance_steps();
         Self {
             index,
             query,
@@ -209,7 +209,7 @@ impl<'a> Search<'a> {
     fn walked_rank(&mut self, node: NodeId, front: &[u8]) -> u64 {
         rank_of(match self.probe {
             Some(_) => self.walked_distance(node, front),
-            None => self.index.format.between(&self.query.0, front),
+            None => self.index.format().between(&self.query.0, front),
         })
     }
 
@@ -281,7 +281,7 @@ impl<'a> Search<'a> {
         let store = &self.index.store;
         self.scan(&mut found, start..store.first_stray())?;
         // Only a dot product can put a stray before a finite distance.
-        if self.index.format.metric() == Metric::InnerProduct || found.best.admits(rank_of(f64::INFINITY)) {
+        if self.index.format().metric() == Metric::InnerProduct || found.best.admits(rank_of(f64::INFINITY)) {
             self.scan(&mut found, store.first_stray()..store.len())?;
         }
         self.report()?;

@@ -176,7 +176,7 @@ impl Adoption {
         self.states.push(if is_unchanged { State::Unchanged } else { State::Missing });
         self.starts.push(byte);
         self.phase = Phase::Matching { byte: self.hint.len() - rest.len() };
-        Ok(index.format.distance_steps())
+        Ok(index.format().distance_steps())
     }
 
     fn judge(&mut self, position: usize) -> usize {

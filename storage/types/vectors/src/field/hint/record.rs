@@ -10,7 +10,7 @@ pub const NO_ORDINAL: u32 = u32::MAX;
 
 /// The part of the head that says for which indexes the links are good.
 pub fn kind_of(index: &FieldIndex) -> Vec<u8> {
-    let format = index.format;
+    let format = index.format();
     let sizes = [format.dimension(), index.graph.links().m()].map(|size| (size as u32).to_le_bytes());
     [&[format.element() as u8, format.metric() as u8], sizes.as_flattened()].concat()
 }

@@ -34,7 +34,7 @@ impl HintWriter {
         if self.next.is_none() {
             out.extend([MAGIC, &VERSION, &kind_of(&self.index), &count.to_le_bytes()].concat());
         }
-        let node_count = (budget / (NODE_STEPS + self.index.format.distance_steps())).max(1);
+        let node_count = (budget / (NODE_STEPS + self.index.format().distance_steps())).max(1);
         let first = self.next.unwrap_or(0);
         let end = first + node_count.min((count - first) as usize) as u32;
         (first..end).for_each(|node| self.write_node(node, name_of, out));
