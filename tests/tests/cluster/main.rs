@@ -13,3 +13,4 @@ mod series;
 mod serving;
 mod stale;
 mod status_and_restart;
+mod vectors;

@@ -139,7 +139,8 @@ pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
     let shared = &client.shared;
     measure(node, client);
     let max = client.live().config.client_query_buffer_bytes_max;
-    if (pending + queued) as u64 <= max {
+    // The source of a migration sends some types in one request, however large the value is.
+    if (pending + queued) as u64 <= max || client.session.import.is_some() {
         return true;
     }
     node.stats.client_query_buffer_limit_disconnections.add(1);
