@@ -34,12 +34,12 @@ fn search<'a>(element: &'a str, filter: &'a str) -> [&'a str; 8] {
 #[test]
 fn a_set_is_changed_and_deleted_during_a_long_search_which_sees_neither() {
     let server = start_threaded(&[]);
-    let [mut searcher, mut writer] = [(); 2].map(|()| connect_resp3(&server));
+    let [mut searcher, mut writer] = [(); 2].map(|()| connect(&server));
     fill(&mut writer);
     let names = ask(&mut writer, "VSIM v ELE e0 COUNT 1000");
     send_pipeline(
         &mut searcher,
-        &[&["VSIM", "v", "ELE", "e0", "COUNT", "1000", "FILTER", &filter(20_000)], &["VCARD", "v"]],
+        &[&["VSIM", "v", "ELE", "e0", "COUNT", "1000", "FILTER", &filter(8000)], &["VCARD", "v"]],
     );
     wait_for_info(&mut writer, "long_commands", "1");
     assert_eq!(["VREM v e1", "VSIM v ELE e0 COUNT 2", "DEL v"].map(|it| ask(&mut writer, it)), ["1", "e0 e2", "1"]);
@@ -103,7 +103,7 @@ fn a_search_needs_the_right_to_its_key() {
 #[test]
 fn a_change_behind_the_view_is_invalidated_behind_the_reply() {
     let server = start_threaded(&[]);
-    let [mut script, mut cache, mut writer] = [(); 3].map(|()| connect_resp3(&server));
+    let (mut script, mut cache, mut writer) = (connect(&server), connect_resp3(&server), connect(&server));
     let filter = filter(20);
     fill(&mut writer);
     ask_ok(&mut cache, "CLIENT TRACKING ON OPTIN");
