@@ -9,7 +9,7 @@
 //! | `side_port` | refusals on the ports for HTTP and Sentinel |
 //! | `node`, `status` | the state that all connections share; its summary for the simulator |
 //! | `observers` | Pub/Sub, keyspace events, client-side caching, monitors |
-//! | `access`, `listening` | access control; the bound sockets |
+//! | `access`, `listening`, `readers` | access control; the bound sockets; the turns of long reads |
 //! | `registry` | connected clients as other threads see and reach them |
 
 #![allow(missing_docs, reason = "items are public only for the layers above")]
@@ -21,6 +21,7 @@ pub mod listening;
 mod node;
 pub mod observers;
 pub mod peer_pool;
+pub mod readers;
 pub mod registry;
 pub mod side_port;
 pub mod status;

@@ -6,6 +6,7 @@ use crate::access::tls::NodeTls;
 use crate::listening::Listening;
 use crate::observers::Observers;
 use crate::peer_pool::PeerPool;
+use crate::readers::Readers;
 use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::Core;
@@ -46,6 +47,7 @@ pub struct Node {
     pub group: GroupHandle,
     pub slots: SlotTable,
     pub peers: PeerPool,
+    pub readers: Readers,
     pub tls: NodeTls,
     pub audit: Option<Arc<AuditTrail>>,
     acl_log: Lock<AclLog>,
@@ -83,6 +85,7 @@ impl Node {
             scripting: store.scripting.clone(),
             stats: store.stats.clone(),
             peers: PeerPool::new(process.cores),
+            readers: Readers::new(process.cores),
             process,
             cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),

@@ -10,6 +10,13 @@ use std::sync::Arc;
 /// Each further attempt gets this many times as much.
 const GROWTH: u32 = 8;
 const BYTES_LEAST: usize = 64 << 10;
+/// A part may have this many times its even share of its coordinator's memory.
+const SKEW_MAX: usize = 2;
+
+/// What a coordinator with a quota of `bytes` offers each of so many groups.
+pub(crate) fn offer(bytes: usize, groups: usize) -> usize {
+    bytes.min((bytes / groups.max(1)).saturating_mul(SKEW_MAX))
+}
 
 /// What one query may take for now.
 pub(crate) struct Quota {

@@ -113,18 +113,25 @@ impl Pace {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
         let client = self.client.clone();
-        let limited = async move {
-            let mut work = std::pin::pin!(work);
-            loop {
-                let left = Duration::from_nanos(deadline_ns.saturating_sub(time::monotonic_ns()));
-                match time::timeout(left.min(LOOK), &mut work).await {
-                    Ok(result) => return Some(result),
-                    Err(_) if left <= LOOK || client.close_asap.load(Relaxed) => return None,
-                    Err(_) => {}
-                }
-            }
-        };
+        let limited = async move { while_wanted(&client, deadline_ns, work).await };
         self.signals.as_ref().filter(|_| !self.is_abandoned()).and_then(|_| fiber::wait_for(limited)).flatten()
+    }
+}
+
+/// Awaits `work`. Returns `None` if the deadline comes or the client is gone first.
+pub(crate) async fn while_wanted<T>(
+    client: &ClientShared,
+    deadline_ns: u64,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let mut work = std::pin::pin!(work);
+    loop {
+        let left = Duration::from_nanos(deadline_ns.saturating_sub(time::monotonic_ns()));
+        match time::timeout(left.min(LOOK), &mut work).await {
+            Ok(result) => return Some(result),
+            Err(_) if left <= LOOK || client.close_asap.load(Relaxed) => return None,
+            Err(_) => {}
+        }
     }
 }
 

@@ -90,9 +90,9 @@ fn the_commands_between_nodes_need_a_user_with_all_keys() {
     cluster.ask(1, "ACL SETUSER narrow on nopass +@all ~public:*");
     let mut client = cluster.client(1);
     ask_ok(&mut client, "AUTH narrow any");
-    // All slots, as their owner has them. For series, database 0 and no choice of durability follow.
-    let share = &b"\x01\x02\x00\xfb\x00\x40\x00"[..];
-    let of_series = [share, b"\x00\x00"].concat();
+    // All slots, as their owner has them. For series, database 0, no choice of durability and no limit follow.
+    let share = &b"\x02\x02\x00\xfb\x00\x40\x00"[..];
+    let of_series = [share, b"\x00\x00\x00"].concat();
     let requests: [&[&[u8]]; 3] = [
         &[b"FT._DROPDOCS", share, b"i"],
         &[b"FT._PART", share, b"ft.search", b"i", b"*"],
@@ -156,12 +156,12 @@ fn a_coordinator_gathers_no_more_rows_than_one_query_may_hold() {
     let mut router = cluster.router();
     cluster.ask(1, CREATE);
     for number in 0..200 {
-        router.ask(&format!("HSET d:{number} n {number} other {}", "x".repeat(5000)));
+        router.ask(&format!("HSET d:{number} n {number} other {}", "x".repeat(20_000)));
     }
     let (mut client, counting) = (cluster.client(1), "FT.AGGREGATE i * LOAD 1 other GROUPBY 0 REDUCE COUNT 0 AS rows");
-    ask_ok(&mut client, "CONFIG SET search-query-memory-max 2mb");
+    ask_ok(&mut client, "CONFIG SET search-query-memory-max 8mb");
     assert_has(&ask(&mut client, counting), "rows 200");
-    ask_ok(&mut client, "CONFIG SET search-query-memory-max 300kb");
+    ask_ok(&mut client, "CONFIG SET search-query-memory-max 1mb");
     assert_has(&ask(&mut client, counting), "more memory than it may take");
     assert_eq!(ask(&mut client, "FT.SEARCH i * LIMIT 0 0"), "200");
 }

@@ -24,3 +24,18 @@ fn a_rule_moves_with_its_slot_and_keeps_its_open_bucket() {
     wait_until("the slot has moved", || ask(&mut cluster.client(target), "EXISTS b") == "1");
     assert_eq!([cluster.ask(target, "TS.ADD b 10 5"), cluster.ask(target, "TS.RANGE {b}sum - +")], ["10", "0 3"]);
 }
+
+#[test]
+fn a_query_with_more_samples_than_its_first_quota_is_asked_again() {
+    let cluster = LocalCluster::start(2, 2);
+    let mut router = cluster.router();
+    for key in ["a", "b"] {
+        router.ask(&format!("TS.CREATE {key} LABELS k v"));
+        let samples: String = (1..=30_000).map(|time| format!(" {key} {time} 1")).collect();
+        router.ask(&format!("TS.MADD{samples}"));
+    }
+    let mut client = cluster.client(1);
+    ask_ok(&mut client, "CONFIG SET search-query-memory-max 1mb");
+    let reply = ask_ok(&mut client, "TS.MRANGE - + FILTER k=v GROUPBY k REDUCE sum");
+    assert!(reply.ends_with("29999 2 30000 2"), "{}", &reply[reply.len().saturating_sub(100)..]);
+}

@@ -121,3 +121,20 @@ fn a_change_behind_the_view_is_invalidated_behind_the_reply() {
     ask_ok(&mut writer, "VREM v e2");
     assert_eq!(ask(&mut cache, "PING"), "PONG", "CLIENT CACHING has ended with the first search");
 }
+
+#[test]
+fn searches_that_wait_for_a_worker_delay_no_brief_one_and_end_with_their_clients() {
+    let server = start_threaded(&[]);
+    let mut client = connect(&server);
+    fill(&mut client);
+    let (lengthy, brief) = (filter(20_000), filter(200));
+    let mut crowd: Vec<_> = (0..300).map(|_| connect(&server)).collect();
+    crowd.iter_mut().for_each(|searcher| send_pipeline(searcher, &[&search("e0", &lengthy)]));
+    wait_for_info(&mut client, "long_commands", "300");
+    assert_eq!(ask(&mut client, &search("e0", &brief)), "e0 e1");
+    assert_eq!(info_number(&mut client, "long_commands"), 301);
+    drop(crowd);
+    wait_for_info(&mut client, "connected_clients", "1");
+    let info = ask(&mut client, "INFO commandstats");
+    assert!(!info_field(&info, "cmdstat_vsim").contains("failed_calls=0"), "every search has run: {info}");
+}

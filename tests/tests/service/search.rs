@@ -2,11 +2,13 @@
 
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
-    ask, ask_ok, assert_has, connect, info_number, read, send, send_pipeline, start, wait_for_reply, wait_until,
+    ask, ask_ok, assert_has, connect, info_number, is_silent, read, send, send_pipeline, start, wait_for_reply,
+    wait_until,
 };
 use simurgh_tests::server::Server;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 
 const CREATE: &str = "FT.CREATE i PREFIX 1 d: SCHEMA t TAG n NUMERIC";
 
@@ -195,13 +197,17 @@ fn a_path_that_takes_too_much_work_is_a_failure_of_indexing() {
 }
 
 #[test]
-fn a_long_query_ends_when_its_client_has_gone() {
+fn a_long_query_is_not_idle_and_ends_when_its_client_has_gone() {
     let (server, mut client) = with_index();
-    fill(&mut client, 50_000);
-    let slow = format!("APPLY {}@n AS x ", "sqrt(@n)+".repeat(50)).repeat(1000);
-    let mut impatient = connect(&server);
-    send(&mut impatient, format!("FT.AGGREGATE i * TIMEOUT 0 {slow}GROUPBY 0").as_str());
-    wait_until("the query runs", || ask(&mut client, "CLIENT LIST").to_lowercase().contains("cmd=ft.aggregate"));
+    fill(&mut client, 200_000);
+    ask_ok(&mut client, "CONFIG SET timeout 1");
+    let steps = format!("APPLY {}@n AS x ", "sqrt(@n)+".repeat(60)).repeat(250);
+    let (mut impatient, began) = (connect(&server), Instant::now());
+    send(&mut impatient, format!("FT.AGGREGATE i * TIMEOUT 0 {steps}GROUPBY 0").as_str());
+    while began.elapsed() < Duration::from_millis(2500) {
+        ask_ok(&mut client, "PING");
+        assert!(is_silent(&mut impatient));
+    }
     drop(impatient);
     wait_until("the client is gone", || info_number(&mut client, "connected_clients") == 1);
 }

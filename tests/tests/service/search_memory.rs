@@ -73,3 +73,21 @@ fn a_burst_of_indexed_writes_neither_fails_nor_empties_a_cache() {
     let kept: usize = ask(&mut client, "DBSIZE").parse().unwrap();
     assert!(kept > paced / 2, "{kept} keys after the burst, and {paced} before it");
 }
+
+#[test]
+fn many_queries_by_labels_take_turns_and_evict_no_key() {
+    let server = start(&["--threads", "2", "--maxmemory", "16mb", "--maxmemory-policy", "allkeys-lru"]);
+    let mut client = connect(&server);
+    let filling = "for i = 1, 10000 do redis.call('TS.ADD', KEYS[1], i, 1, 'LABELS', 'k', 'v') end return 1";
+    (0..40).for_each(|number| drop(ask_ok(&mut client, &["EVAL", filling, "1", &format!("s{number}")])));
+    let before = peak_megabytes(&mut client);
+    let mut readers = [(); 40].map(|()| connect(&server));
+    readers.iter_mut().for_each(|reader| send(reader, "TS.MRANGE - + FILTER k=v GROUPBY k REDUCE sum"));
+    for reader in &mut readers {
+        ask_ok(&mut client, "SET other 1");
+        assert!(read(reader).ends_with("10000 40"));
+    }
+    let growth = peak_megabytes(&mut client) - before;
+    assert!(growth < 200, "{growth} MB for 40 queries of 16 MB");
+    assert_eq!(ask(&mut client, "DBSIZE"), "41");
+}

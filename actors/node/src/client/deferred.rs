@@ -7,6 +7,7 @@ use super::Client;
 use super::wait::Wait;
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::{CommandError, planted};
+use simurgh_store::shards::transient::CopyGuard;
 use simurgh_store::stream::log::Promise;
 use std::pin::Pin;
 
@@ -28,6 +29,8 @@ pub struct DeferredRead {
     stage: Lock<Stage>,
     /// The cycle counter when the command began.
     pub(crate) began_ticks: u64,
+    /// Keeps a large result from evicting keys until it is a reply.
+    transient: Option<CopyGuard>,
 }
 
 impl std::fmt::Debug for DeferredRead {
@@ -40,7 +43,7 @@ impl DeferredRead {
     /// The handler's first run. The command must not be nested in a transaction or script.
     pub fn start(client: &mut Client, work: impl Future<Output = Conclusion> + Send + 'static) {
         let (stage, began_ticks) = (Lock::new(Stage::Due(Box::pin(work))), client.batch.ticks);
-        client.pending.deferred = Some(Box::new(Self { stage, began_ticks }));
+        client.pending.deferred = Some(Box::new(Self { stage, began_ticks, transient: None }));
         client.pending.wait = Some(Wait::Deferred);
     }
 
@@ -54,8 +57,10 @@ impl DeferredRead {
     }
 
     /// Keeps the result of that work for the handler's second run.
-    pub fn end_work(client: &mut Client, conclusion: Conclusion) {
-        client.pending.deferred.iter().zip([conclusion]).for_each(|(it, done)| *it.stage.lock() = Stage::Done(done));
+    pub fn end_work(client: &mut Client, conclusion: Conclusion, transient: Option<CopyGuard>) {
+        if let Some(read) = &mut client.pending.deferred {
+            (*read.stage.lock(), read.transient) = (Stage::Done(conclusion), transient);
+        }
         client.incoming.narrow_next();
     }
 

@@ -6,11 +6,14 @@
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::deferred::{Conclusion, DeferredRead};
+use crate::node::Node;
+use crate::readers::ReadWork;
+use crate::registry::shared::ClientShared;
 use simurgh_kernel::blocking;
 use simurgh_protocol::command::{Command, Lookup, lookup};
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::Shards;
-use simurgh_storage::series::{LabelQuery, Selection};
+use simurgh_storage::series::{LabelQuery, Part, Selection};
 
 const SHARDED: CommandError =
     CommandError::Text("CROSSSLOT This query needs other groups, so it cannot run in a transaction or script");
@@ -32,17 +35,31 @@ pub fn run_label_query(
 
 /// `position` is that of the latest change that the selection may have seen.
 fn defer(client: &mut Client, query: LabelQuery, selection: Selection, position: u64) {
-    let (is_cold, mut reply) = (selection.is_cold(), client.reply.for_part());
-    let work = move || answer(&query, selection, &mut reply).map(|()| reply);
-    let epoch = client.node.store.replication.epoch();
-    client.node.stats.long_commands.add(1);
+    let (node, shared, mut reply) = (client.node.clone(), client.shared.clone(), client.reply.for_part());
+    let epoch = node.store.replication.epoch();
     DeferredRead::start(client, async move {
-        let answered = if is_cold { blocking::read(work).await } else { blocking::compute(work).await };
+        let work = move |selection| answer(&query, selection, &mut reply).map(|()| reply);
+        let answered = on_worker(&node, &shared, selection, work).await;
         Box::new(move |client: &mut Client| {
             DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
             answered.map(|reply| client.reply.append(&reply))
         }) as Conclusion
     });
+}
+
+/// Computes a long selection when it has its turn.
+pub async fn on_worker<T: Send + 'static>(
+    node: &Node,
+    client: &ClientShared,
+    selection: Selection,
+    work: impl FnOnce(Selection) -> Result<T, CommandError> + Send + 'static,
+) -> Result<T, CommandError> {
+    node.stats.long_commands.add(1);
+    let (is_cold, steps) = (selection.is_cold(), selection.steps());
+    let _turn =
+        node.readers.turn(&node.store, client, if is_cold { ReadWork::Cold } else { ReadWork::Steps(steps) }).await?;
+    let work = move || work(selection);
+    if is_cold { blocking::read(work).await } else { blocking::compute(work).await }
 }
 
 fn select(
@@ -72,6 +89,6 @@ fn command_of(args: &Args<'_>) -> Option<Command> {
 }
 
 fn answer(query: &LabelQuery, selection: Selection, reply: &mut Reply) -> Result<(), CommandError> {
-    query.merge(vec![selection.compute(query)?], reply);
+    query.merge(vec![selection.compute(query, Part::default())?], reply);
     Ok(())
 }

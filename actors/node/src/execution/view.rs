@@ -13,10 +13,11 @@ use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::incoming::{Incoming, LentIncoming, Prepared};
 use crate::client::wait::{PendingView, Wait};
+use crate::readers::{ReadTurn, ReadWork};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{blocking, rehearsal, time};
-use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Command, DataCommand, Lookup};
+use simurgh_protocol::{CommandError, Reply};
 use simurgh_storage::{Shards, ViewRead, effort};
 
 /// Whether a request may leave its shard for a view. With one shard there is no other core, and a monitor's own line would
@@ -63,19 +64,28 @@ fn wait_for_search(client: &mut Client, view: PendingView) {
     (client.hold.keyless, client.hold.chosen_until) = (None, None);
 }
 
-/// Performs [`Wait::View`].
-pub async fn perform(client: &mut Client) {
+/// What a search that needs a worker waits for first.
+pub fn turn(client: &Client) -> Option<impl Future<Output = Result<ReadTurn, CommandError>> + use<>> {
+    let steps = client.pending.view.as_ref().map(|view| view.steps).filter(|steps| *steps >= effort::long_steps())?;
+    let (node, shared) = (client.node.clone(), client.shared.clone());
+    node.stats.long_commands.add(1);
+    Some(async move { node.readers.turn(&node.store, &shared, ReadWork::Steps(steps)).await })
+}
+
+/// Performs [`Wait::View`], with the outcome of [`turn`].
+pub async fn perform(client: &mut Client, turn: Option<Result<ReadTurn, CommandError>>) {
     let Some(view) = client.pending.view.take() else { return };
     let (command, reply_start) = (next_request(&client.incoming).0, client.reply.len());
     let outer_end = client.session.identity.is_metered.then(|| client.narrow_reply(command));
     let (incoming, reply) = (std::mem::take(&mut client.incoming), std::mem::take(&mut client.reply));
     let mut search = Search { read: view.read, incoming, reply, succeeded: false, nanos: 0 };
-    if view.steps < effort::long_steps() {
-        rehearsal::take_time(|| view.steps);
-        search = search.run();
-    } else {
-        client.node.stats.long_commands.add(1);
-        search = blocking::compute(move || search.run()).await;
+    match turn {
+        None => {
+            rehearsal::take_time(|| view.steps);
+            search = search.run();
+        }
+        Some(Ok(_turn)) => search = blocking::compute(move || search.run()).await,
+        Some(Err(error)) => error.reply(&mut search.reply),
     }
     outer_end.into_iter().for_each(|end| search.reply.give_up_at(end));
     search.end(client, reply_start);

@@ -64,6 +64,8 @@ pub struct ClientShared {
     pub output_peak: AtomicU64,
     /// A request is held back by CLIENT PAUSE.
     pub(super) is_paused: AtomicBool,
+    /// The server is at work on a request, on another thread or in a wait. So the client is not idle.
+    pub awaits_server: AtomicBool,
     /// This client's share of the total client memory.
     pub counted_memory: AtomicU64,
     /// The buffers' size at the last measurement, or an impossible size to force the next one.
@@ -144,6 +146,7 @@ impl ClientShared {
             output_capacity: AtomicU64::new(0),
             output_peak: AtomicU64::new(0),
             is_paused: AtomicBool::new(false),
+            awaits_server: AtomicBool::new(false),
             counted_memory: AtomicU64::new(0),
             measured_buffers: AtomicU64::new(u64::MAX),
             over_soft_since_ms: AtomicI64::new(0),

@@ -8,8 +8,8 @@ use super::wire::{self, Question, Share};
 use crate::access::Failure;
 use crate::attempt::timed_out;
 use crate::query::{Found, Query};
-use crate::quota::Quota;
-use crate::slices;
+use crate::quota::{Quota, offer};
+use crate::slices::{self, while_wanted};
 use simurgh_cluster::group::GroupId;
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, SlotSet};
@@ -17,15 +17,9 @@ use simurgh_search::{Part, Request, Settings, Statistics};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 /// Each group keeps a query's limit of time itself, and has the better error. So the coordinator waits a little longer.
-const GRACE: Duration = Duration::from_secs(1);
-/// The timers take no longer limit.
-const FOR_EVER: Duration = Duration::from_secs(365 * 24 * 3600);
-
-/// A part may have this many times its even share of the coordinator's memory.
-const SKEW_MAX: usize = 2;
+const GRACE_NS: u64 = 1_000_000_000;
 
 const OTHER_DEFINITIONS: &str = "The groups have different definitions of indexes for now";
 const MIXED_UP: CommandError = CommandError::Text("ERR another node has answered another question");
@@ -56,27 +50,30 @@ pub(crate) async fn run(query: Arc<Query>, reads_replica: bool, choice: Choice) 
 
 impl Coordinator {
     async fn answer(&self) -> Found {
-        let (node, mut patience) = (&self.query.node, Patience::default());
+        let (node, client, mut patience) = (&self.query.node, &self.query.client, Patience::default());
         let (began_ns, mut quota) = (time::monotonic_ns(), Quota::new(self.query.settings.query_bytes_max));
         loop {
             let roster = node.store.indexes.roster();
-            let request = self.query.parse(&roster.catalog, self.query.settings.query_bytes_max)?;
-            let limit =
-                request.timeout_ms().map_or(Duration::MAX, |ms| Duration::from_millis(ms).saturating_add(GRACE));
-            let left = || {
-                let elapsed = Duration::from_nanos(time::monotonic_ns() - began_ns);
-                limit.min(FOR_EVER).checked_sub(elapsed).ok_or_else(timed_out)
-            };
+            let request = self.query.parse(&roster.catalog, quota.bytes())?;
+            let limit_ns = request.timeout_ms().map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000));
+            let deadline_ns = began_ns.saturating_add(limit_ns).saturating_add(GRACE_NS);
             let parts = self.parts(&request, self.query.fingerprint(&roster), quota.bytes());
-            match time::timeout(left()?, parts).await.map_err(|_| timed_out())? {
-                Ok(Some(parts)) => return self.finish(request, parts).await,
-                Ok(None) => patience.pause(node, || OTHER_DEFINITIONS.to_owned()).await?,
-                Err(Failure::OutOfMemory) if quota.can_grow() => {
-                    let growing = quota.grown(node.store.indexes.coordinators_pool.clone());
-                    quota = time::timeout(left()?, growing).await.map_err(|_| timed_out())?;
+            let failure = match while_wanted(client, deadline_ns, parts).await.ok_or_else(timed_out)? {
+                Ok(Some(parts)) => match self.finish(request, parts).await {
+                    Ok(found) => return Ok(found),
+                    Err(failure) => failure,
+                },
+                Ok(None) => {
+                    patience.pause(node, || OTHER_DEFINITIONS.to_owned()).await?;
+                    continue;
                 }
-                Err(failure) => return Err(failure),
+                Err(failure) => failure,
+            };
+            if !matches!(failure, Failure::OutOfMemory) || !quota.can_grow() {
+                return Err(failure);
             }
+            let growing = quota.grown(node.store.indexes.coordinators_pool.clone());
+            quota = while_wanted(client, deadline_ns, growing).await.ok_or_else(timed_out)?;
         }
     }
 
@@ -93,7 +90,7 @@ impl Coordinator {
         let is_spread =
             !routes.assignment.map.groups.values().any(|it| it.open.is_empty() && slots.without(&it.slots).is_empty());
         let groups = routes.assignment.map.groups.values().filter(|it| !it.slots.intersection(&slots).is_empty());
-        let part_bytes_max = bytes_max.min((bytes_max / groups.count().max(1)).saturating_mul(SKEW_MAX));
+        let part_bytes_max = offer(bytes_max, groups.count());
         let reading = Reading { request, catalog, slots, part_bytes_max };
         let mut counts = None;
         if request.needs_statistics() && is_spread {

@@ -5,18 +5,25 @@ use super::claim::Claim;
 use super::gathering::{Asked, ask_primary, gather};
 use super::wire::{self, Response, Share, Slots};
 use crate::access::{Access, Failure};
+use crate::attempt::timed_out;
+use crate::quota::{Quota, offer};
+use crate::settings;
+use crate::slices::while_wanted;
 use crate::words::OwnedWords;
 use simurgh_kernel::blocking;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
-use simurgh_node::client::label_query::may_read;
-use simurgh_protocol::{Args, CommandError, SlotSet};
-use simurgh_storage::Shards;
-use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection};
+use simurgh_node::client::label_query::{may_read, on_worker};
+use simurgh_node::readers::ReadWork;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::{Args, CommandError, Reply, SlotSet};
+use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
+use simurgh_storage::{Shards, effort};
+use std::sync::Arc;
 
-/// The slots, the number of the database, and the client's choice.
-type Question = (Share, usize, Choice);
+/// The slots, the number of the database, the client's choice, and the memory that the part is offered.
+type Question = (Share, usize, Choice, Option<usize>);
 
 /// Whether a client's query needs other groups.
 #[must_use]
@@ -24,38 +31,79 @@ pub fn is_spread(client: &Client) -> bool {
     !client.rules.is_nested && client.node.slots.routes().is_some_and(|routes| !routes.assignment.map.is_unsharded())
 }
 
-async fn gather_parts(
-    node: &Node,
-    core: usize,
-    (database, choice): (usize, Choice),
-    words: &OwnedWords,
-) -> Result<Vec<Part>, Failure> {
-    if node.slots.routes().is_none_or(|routes| routes.assignment.is_cluster_down) {
-        return Err(CommandError::ClusterDown.into());
+/// A client's query on its way through the groups.
+struct Coordinator {
+    node: Arc<Node>,
+    client: Arc<ClientShared>,
+    words: OwnedWords,
+    database: usize,
+    choice: Choice,
+}
+
+impl Coordinator {
+    async fn gather(&self, bytes_max: Option<usize>) -> Result<Vec<Part>, Failure> {
+        let node = &self.node;
+        let routes = node.slots.routes().filter(|routes| !routes.assignment.is_cluster_down);
+        let groups = routes.ok_or(CommandError::ClusterDown)?.assignment.map.groups.len();
+        let ask = |group, share: Share| -> Asked<'_, Part> {
+            let offered_bytes = bytes_max.map(|bytes| offer(bytes, groups));
+            Box::pin(async move {
+                let question = wire::encode(&(share, self.database, self.choice, offered_bytes));
+                let words = [vec![&question[..]], self.words.to_vec()].concat();
+                Ok(wire::decode(&ask_primary(node, Some(self.client.core()), group, ("TS._PART", &words)).await?)?)
+            })
+        };
+        Ok(gather(node, SlotSet::all(), false, &ask).await?.ok_or(CommandError::ClusterDown)?)
     }
-    let ask = |group, share: Share| -> Asked<'_, Part> {
-        Box::pin(async move {
-            let question = wire::encode(&(share, database, choice));
-            let words = [vec![&question[..]], words.to_vec()].concat();
-            Ok(wire::decode(&ask_primary(node, Some(core), group, ("TS._PART", &words)).await?)?)
-        })
-    };
-    Ok(gather(node, SlotSet::all(), false, &ask).await?.ok_or(CommandError::ClusterDown)?)
+
+    /// Writes the answer, and returns its keys too. A query that has the whole pool is limited only by its count of values.
+    async fn answer(&self, query: LabelQuery, mut quota: Quota, mut reply: Reply) -> Result<Merged, Failure> {
+        let parts = loop {
+            match self.gather(quota.can_grow().then(|| quota.bytes())).await {
+                Err(Failure::OutOfMemory) if quota.can_grow() => {
+                    quota = quota.grown(self.node.store.indexes.coordinators_pool.clone()).await;
+                }
+                parts => break parts?,
+            }
+        };
+        let steps = parts.iter().map(Part::steps).sum();
+        let merge = move || {
+            let keys = parts.iter().flat_map(Part::keys).map(Box::from).collect();
+            query.merge(parts, &mut reply);
+            Merged { keys, reply }
+        };
+        if steps < effort::long_steps() {
+            return Ok(merge());
+        }
+        let _turn = self.node.readers.turn(&self.node.store, &self.client, ReadWork::Steps(steps)).await?;
+        Ok(blocking::compute(merge).await)
+    }
+}
+
+/// A reply, and the keys that the user must be allowed to read for it.
+struct Merged {
+    keys: Vec<Box<[u8]>>,
+    reply: Reply,
 }
 
 /// Answers a query for all groups.
 pub fn coordinate(client: &mut Client, args: &Args<'_>, query: LabelQuery) -> Result<(), CommandError> {
-    let words = OwnedWords::new(Access::of(client, args).words(args));
-    let (node, core, database) = (client.node.clone(), client.shared.core(), client.session.database);
-    let choice = Choice::of(client);
+    let coordinator = Coordinator {
+        node: client.node.clone(),
+        client: client.shared.clone(),
+        words: OwnedWords::new(Access::of(client, args).words(args)),
+        database: client.session.database,
+        choice: Choice::of(client),
+    };
+    let (quota, reply) = (Quota::new(settings::in_force(client.live()).query_bytes_max), client.reply.for_part());
     DeferredRead::start(client, async move {
-        let parts = gather_parts(&node, core, (database, choice), &words).await;
+        let merged = while_wanted(&coordinator.client, u64::MAX, coordinator.answer(query, quota, reply)).await;
         Box::new(move |client: &mut Client| {
-            let parts = parts.map_err(|failure| failure.report(client))?;
-            if !parts.iter().flat_map(Part::keys).all(may_read(client, &words.args())) {
+            let merged = merged.unwrap_or_else(|| Err(timed_out())).map_err(|failure| failure.report(client))?;
+            if !merged.keys.iter().map(|key| &key[..]).all(may_read(client, &coordinator.words.args())) {
                 return Err(NOT_READABLE);
             }
-            query.merge(parts, &mut client.reply);
+            client.reply.append(&merged.reply);
             Ok(())
         }) as Conclusion
     });
@@ -77,7 +125,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;
     }
-    let (share, database, choice): Question =
+    let (share, database, choice, offered_bytes): Question =
         wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
     let (query, store) = (parse(&args.skip(2))?, client.node.store.clone());
     if database >= store.layout.databases {
@@ -91,15 +139,20 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
         cx.database = database;
         Selection::take(cx, &query, Some(&slots), &|_| true)
     });
-    let is_long = selection.as_ref().is_ok_and(Selection::is_long);
-    let compute = move || {
-        wire::encode(&match selection.and_then(|selection| selection.compute(&query)) {
-            Ok(part) => Response::Served(Slots(slots), Some(part)),
-            Err(error) => Response::Failed(error.to_string()),
-        })
+    let (node, shared) = (client.node.clone(), client.shared.clone());
+    let compute = move |selection: Selection| {
+        let part = selection.compute(&query, offered_bytes.map_or_else(Part::default, Part::within))?;
+        Ok(wire::encode(&Response::Served(Slots(slots), Some(part))))
     };
     DeferredRead::start(client, async move {
-        let bytes = if is_long { blocking::run(compute).await } else { compute() };
+        let computed = match selection {
+            Ok(selection) if selection.is_long() => on_worker(&node, &shared, selection, compute).await,
+            selection => selection.and_then(compute),
+        };
+        let bytes = computed.unwrap_or_else(|error| {
+            let needs_more = error == TOO_MANY_VALUES && offered_bytes.is_some();
+            wire::encode(&if needs_more { Response::<Part>::TooLarge } else { Response::Failed(error.to_string()) })
+        });
         Box::new(move |client: &mut Client| {
             DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
             client.reply.bulk(&bytes);

@@ -231,8 +231,10 @@ fn close_idle(node: &Node) {
     }
     let now_ms = time::wall_ms();
     for client in node.clients.all() {
-        let is_idle =
-            !client.is_blocked.load(Relaxed) && now_ms - client.last_interaction_ms.load(Relaxed) > timeout_ms;
+        if client.awaits_server.load(Relaxed) {
+            client.last_interaction_ms.store(now_ms, Relaxed);
+        }
+        let is_idle = !client.waits() && now_ms - client.last_interaction_ms.load(Relaxed) > timeout_ms;
         // The source of a migration may wait long for its turn to make a snapshot.
         let is_between_nodes = client.is_link() || client.is_migration.load(Relaxed);
         if is_idle && !is_between_nodes && !client.is_monitor.load(Relaxed) && !client.subscriptions.any() {

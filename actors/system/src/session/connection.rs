@@ -5,6 +5,7 @@
 //! oldest reply waits for. A panic here closes this connection and no other.
 
 mod departure;
+mod long_reads;
 mod relocation;
 mod sample;
 mod socket;
@@ -300,6 +301,7 @@ impl Connection {
         match (message, &mut self.client) {
             (ConnectionMessage::Back(job), _) => {
                 let mut client = Client::from_job(job);
+                self.shared.awaits_server.store(false, Relaxed);
                 client.end_batch();
                 self.has_more = client.is_output_due();
                 self.client = Some(client);
@@ -423,7 +425,10 @@ impl Connection {
                 return Executed::UntilOthersAreDue;
             }
             match self.client.take().map(|client| run_batch(&self.node, client)) {
-                None | Some(Ran::Away) => return Executed::All,
+                None | Some(Ran::Away) => {
+                    self.shared.awaits_server.store(true, Relaxed);
+                    return Executed::All;
+                }
                 Some(Ran::Busy(client)) => {
                     self.client.insert(client).end_batch();
                     return Executed::UntilOthersAreDue;
@@ -435,7 +440,9 @@ impl Connection {
 
     async fn perform_wait(&mut self) {
         if let Some(wait) = self.client.as_mut().and_then(|client| client.pending.wait.take()) {
+            self.shared.awaits_server.store(true, Relaxed);
             self.perform(wait).await;
+            self.shared.awaits_server.store(false, Relaxed);
         }
     }
 

@@ -5,7 +5,7 @@ mod selection;
 
 pub use partners::may_have_partners;
 pub use selection::{NOT_READABLE, Selection};
-pub use simurgh_series::{LabelQuery, Part, Settings};
+pub use simurgh_series::{LabelQuery, Part, Settings, TOO_MANY_VALUES};
 
 use crate::context::Context;
 use crate::family::Adapter;

@@ -83,9 +83,14 @@ impl Selection {
         self.is_cold() || self.steps >= long_steps()
     }
 
-    /// Runs the query that has made the selection. Only one cold series is in memory at a time.
-    pub fn compute(self, query: &LabelQuery) -> Result<Part, CommandError> {
-        let mut part = Part::default();
+    /// The estimate of that work, without the cold series.
+    #[must_use]
+    pub fn steps(&self) -> usize {
+        self.steps
+    }
+
+    /// Runs the query that has made the selection, into an empty part. Only one cold series is in memory at a time.
+    pub fn compute(self, query: &LabelQuery, mut part: Part) -> Result<Part, CommandError> {
         self.resident.into_iter().try_for_each(|capture| part.add(query, &capture))?;
         for series in &self.cold {
             let key = series.key().clone();

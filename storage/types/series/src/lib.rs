@@ -27,7 +27,7 @@ mod settings;
 mod stored;
 
 pub use context::SeriesContext;
-pub use label_query::{Capture, LabelQuery, Part};
+pub use label_query::{Capture, LabelQuery, Part, TOO_MANY_VALUES};
 pub use labels::{Filter, LabelIndex, Labels};
 pub use sample::Sample;
 pub use series::Series;

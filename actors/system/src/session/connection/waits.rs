@@ -9,12 +9,10 @@ use simurgh_cluster::group::order_patience_ms;
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::BlockingCall;
-use simurgh_node::client::deferred::DeferredRead;
 use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
 use simurgh_node::client::wait::{Close, OrderReply, Wait};
 use simurgh_node::execution::residence::Residence;
 use simurgh_node::execution::route_wait::RouteWait;
-use simurgh_node::execution::view;
 use simurgh_node::registry::inbox::WaitEnd;
 use simurgh_protocol::CommandError;
 use simurgh_replication::switch_over;
@@ -25,9 +23,6 @@ use std::pin::{Pin, pin};
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
-
-/// A read that lasts longer ends with its client's input. A shorter one is answered, as a client like `nc` expects.
-const UNWATCHED_READ: Duration = Duration::from_secs(1);
 
 impl Connection {
     pub(super) async fn perform(&mut self, wait: Wait) {
@@ -79,7 +74,7 @@ impl Connection {
             }
             Wait::Deferred => self.wait_for_read().await,
             Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
-            Wait::View => view::perform(self.client.as_mut().expect("a client waits at its connection")).await,
+            Wait::View => self.wait_for_view().await,
             Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
@@ -110,28 +105,6 @@ impl Connection {
                 self.node.store.shutdown.finished().await;
             }
         }
-    }
-
-    /// Clients that give up and ask again would otherwise leave ever more queries behind.
-    async fn wait_for_read(&mut self) {
-        let Some(mut work) = self.client.as_deref().and_then(DeferredRead::take_work) else { return };
-        let mut conclusion = time::timeout(UNWATCHED_READ, &mut work).await.ok();
-        if conclusion.is_none() {
-            let watching = poll_fn(|cx| match work.as_mut().poll(cx) {
-                Poll::Ready(conclusion) => Poll::Ready(Some(conclusion)),
-                Poll::Pending => self.poll_end_of_input(cx).map(|()| None),
-            });
-            conclusion = watching.await;
-        }
-        let conclusion = match conclusion {
-            Some(conclusion) => conclusion,
-            None => {
-                // The work is not dropped, because some of it, such as deleting an index's keys, should not end half-way.
-                self.shared.kill();
-                work.await
-            }
-        };
-        DeferredRead::end_work(self.client.as_mut().expect("a client waits at its connection"), conclusion);
     }
 
     async fn wait_for_group(&mut self) {
@@ -231,8 +204,16 @@ impl Connection {
     }
 
     /// Sends and receives without executing. Ready when the peer will send nothing more.
-    fn poll_end_of_input(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    pub(super) fn poll_end_of_input(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if self.at_end || matches!(self.poll_write(cx), Poll::Ready(Err(()))) {
+            return Poll::Ready(());
+        }
+        self.poll_end_while_silent(cx)
+    }
+
+    /// The same without sending.
+    pub(super) fn poll_end_while_silent(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.at_end {
             return Poll::Ready(());
         }
         while self.client.as_ref().is_some_and(|client| client.incoming.pending_bytes() < BLOCKED_INPUT_MAX) {

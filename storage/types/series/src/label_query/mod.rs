@@ -9,7 +9,7 @@ mod merge;
 mod parse;
 mod part;
 
-pub use part::{Capture, Part};
+pub use part::{Capture, Part, TOO_MANY_VALUES};
 
 use crate::aggregation::Aggregator;
 use crate::labels::Filter;

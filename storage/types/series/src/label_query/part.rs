@@ -12,9 +12,12 @@ use std::sync::Arc;
 
 /// A part holds its rows until the merge, and a compressed sample grows up to 64 times when it becomes a row.
 const VALUES_MAX: usize = 10_000_000;
-const TOO_LARGE: CommandError = CommandError::Text(
+/// The error of a part that would have too many values.
+pub const TOO_MANY_VALUES: CommandError = CommandError::Text(
     "ERR TSDB: the series have more than 10000000 values in the range. Use COUNT, AGGREGATION or a narrower filter",
 );
+/// A value with its time: in a message, in a part, and in the merge or the reply.
+const VALUE_BYTES: usize = 48;
 /// The steps of about 30 ns that any match takes.
 const MATCH_STEPS: usize = 16;
 
@@ -61,6 +64,9 @@ pub struct Part {
     pub(super) matches: Vec<Match>,
     #[serde(skip)]
     value_count: usize,
+    /// A lower limit than the usual one.
+    #[serde(skip)]
+    values_max: Option<usize>,
     #[serde(skip)]
     empty: EmptyCount,
 }
@@ -76,6 +82,16 @@ pub(super) struct Match {
 }
 
 impl Part {
+    /// An empty part that fails with [`TOO_MANY_VALUES`] once it and its merge would take more than about `bytes_max`.
+    pub fn within(bytes_max: usize) -> Self {
+        Self { values_max: Some((bytes_max / VALUE_BYTES).min(VALUES_MAX)), ..Self::default() }
+    }
+
+    /// Estimates the work of merging it, in steps of about 30 ns.
+    pub fn steps(&self) -> usize {
+        self.matches.iter().map(|found| MATCH_STEPS + found.values.len()).sum()
+    }
+
     /// The keys of its series.
     pub fn keys(&self) -> impl Iterator<Item = &[u8]> {
         self.matches.iter().map(|found| &found.key[..])
@@ -85,11 +101,12 @@ impl Part {
     pub fn add(&mut self, query: &LabelQuery, capture: &Capture) -> Result<(), CommandError> {
         let mut found =
             Match { key: capture.key.to_vec(), labels: capture.labels.as_bytes().to_vec(), ..Match::default() };
+        let values_max = self.values_max.unwrap_or(VALUES_MAX);
         let mut add_row = |time: u64, values: &[f64]| {
             found.times.push(time);
             found.values.extend_from_slice(values);
             self.value_count += values.len();
-            self.value_count <= VALUES_MAX
+            self.value_count <= values_max
         };
         if let Subject::Range(range, _) = &query.subject {
             range.run(&capture.samples, &mut self.empty, &mut add_row)?;
@@ -97,6 +114,6 @@ impl Part {
             add_row(last.time, &[last.value]);
         }
         self.matches.push(found);
-        if self.value_count <= VALUES_MAX { Ok(()) } else { Err(TOO_LARGE) }
+        if self.value_count <= values_max { Ok(()) } else { Err(TOO_MANY_VALUES) }
     }
 }
