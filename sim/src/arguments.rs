@@ -114,9 +114,9 @@ fn check_lasting(task: &SimTask, scenario: Scenario, choice: LastingChoice) -> a
         (Scenario::Replication(_), LastingChoice::Only(fault)) if !fault.fits(Course::Replication) => {
             bail!("the lasting fault {fault} needs a group")
         }
-        (Scenario::Node | Scenario::Mixed | Scenario::Engine(_), _) => Ok(()),
+        (Scenario::Node | Scenario::Mixed | Scenario::Engine(_) | Scenario::Search(None), _) => Ok(()),
         (Scenario::Replication(_) | Scenario::Group(_) | Scenario::Cluster(_), _) => Ok(()),
-        _ => bail!("--lasting needs the scenario node, mixed, replication, group, cluster or engine"),
+        _ => bail!("--lasting needs the scenario node, mixed, replication, group, cluster, engine or search"),
     }
 }
 

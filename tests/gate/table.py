@@ -140,7 +140,8 @@ def simulations(plan: Plan) -> Iterator[Stage]:
         "engine": seeds(5, 90, 20_000),
     }.items():
         yield simulate(f"simulator-{scenario}", f"run --scenario {scenario} --seeds {arguments}")
-    yield simulate("simulator-search", f"run --scenario search --seeds {seeds(0, 0, 5000)}", CAMPAIGN)
+    yield simulate("simulator-search", f"run --scenario search --seeds {seeds(0, 0, 4000)}", CAMPAIGN)
+    yield simulate("simulator-search-lasting", f"run --lasting --scenario search --seeds {seeds(0, 0, 1000)}", CAMPAIGN)
     for name, scenario in ("group", "group"), ("migration", "cluster"), ("engine", "engine"):
         yield simulate(f"{name}-mistakes", f"mutants 0..5000 --scenario {scenario}", CAMPAIGN)
     yield simulate("simulator-lasting", f"run --lasting --scenario mixed --seeds {seeds(0, 0, 5000)}", CAMPAIGN)

@@ -36,7 +36,8 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     }
     while !node.store.shutdown.is_asked() && world.findings().is_empty() {
         {
-            let is_calm = if is_swarm { world.is_healed() } else { world.are_steps_over() };
+            let is_calm =
+                if is_swarm { world.is_healed() } else { world.are_steps_over() || world.are_engines_spared() };
             Feature::FailingEngine.note_if(!is_calm && batches_one_in > 0);
             let mut faults = faults.lock().unwrap_or_else(PoisonError::into_inner);
             (faults.reads_one_in, faults.batches_one_in) =

@@ -264,9 +264,14 @@ impl SimGroup {
 
     /// Waits until the group is whole. Returns false, with a finding, if it is not after a minute.
     pub async fn until_whole(&self) -> bool {
-        for _ in 0..1200 {
+        for round in 0..1200 {
             if self.is_whole() || !self.world.findings().is_empty() {
+                self.world.spare_engines(false);
                 return self.world.findings().is_empty();
+            }
+            // A full sync takes many batches. It may never end while an engine fails every fifth.
+            if round == 400 {
+                self.world.spare_engines(true);
             }
             time::sleep(Duration::from_millis(50)).await;
         }

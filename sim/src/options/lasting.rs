@@ -115,6 +115,7 @@ impl TimelineOptions {
                 Scenario::Replication(_) => Course::Replication,
                 Scenario::Cluster(_) => Course::Cluster,
                 Scenario::Mixed => Course::draw_evenly(self.seed),
+                Scenario::Search(_) => Course::draw_for_search(self.seed),
                 _ => Course::Group,
             };
         }

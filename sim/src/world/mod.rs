@@ -54,6 +54,7 @@ struct WorldState {
     are_steps_over: bool,
     is_healed: bool,
     is_resting: bool,
+    are_engines_spared: bool,
     losses_ns: Vec<u64>,
     /// Until when a slot was, or will be, open for a move key by key.
     open_slot_until_ns: Option<u64>,
@@ -173,6 +174,16 @@ impl SimWorld {
     /// Stops or resumes the writers of a group, so that its nodes can reach one offset.
     pub fn set_resting(&self, is_resting: bool) {
         self.shared().is_resting = is_resting;
+    }
+
+    /// Stops or resumes the failures of storage engines.
+    pub fn spare_engines(&self, are_spared: bool) {
+        self.shared().are_engines_spared = are_spared;
+    }
+
+    /// Whether storage engines must not fail.
+    pub fn are_engines_spared(&self) -> bool {
+        self.shared().are_engines_spared
     }
 
     /// Whether writers must rest.
