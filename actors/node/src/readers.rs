@@ -2,19 +2,12 @@
 //!
 //! No shard makes such reads wait for each other. Without turns, 500 clients would get 500 threads, and memory for 500 answers.
 
-use crate::registry::shared::ClientShared;
 use simurgh_kernel::sync::{OwnedSemaphorePermit, Semaphore};
-use simurgh_protocol::CommandError;
 use simurgh_storage::effort;
-use simurgh_store::persistence::Store;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// A read of up to about so many milliseconds never waits for a longer one.
 const BRIEF_MS_MAX: usize = 32;
-
-/// Nobody gets this reply.
-const CLIENT_GONE: CommandError = CommandError::Text("ERR The connection is closing");
 
 /// The right to run one read.
 pub type ReadTurn = OwnedSemaphorePermit;
@@ -33,25 +26,36 @@ pub struct Readers {
     brief: Arc<Semaphore>,
     lengthy: Arc<Semaphore>,
     cold: Arc<Semaphore>,
+    cores: usize,
 }
 
 impl Readers {
     pub(crate) fn new(cores: usize) -> Self {
         let [brief, lengthy, cold] = [(); 3].map(|()| Arc::new(Semaphore::new(cores)));
-        Self { brief, lengthy, cold }
+        Self { brief, lengthy, cold, cores }
     }
 
-    /// Waits for the turn of a read. Fails if its connection is closing by then, or the node is stopping.
-    pub async fn turn(&self, store: &Store, client: &ClientShared, work: ReadWork) -> Result<ReadTurn, CommandError> {
-        let queue = match work {
-            ReadWork::Steps(steps) if steps / BRIEF_MS_MAX < effort::long_steps() => &self.brief,
-            ReadWork::Steps(_) => &self.lengthy,
-            ReadWork::Cold => &self.cold,
-        };
-        let turn = queue.clone().acquire_owned().await.expect("a queue is never closed");
-        if store.shutdown.is_asked() {
-            client.kill();
+    fn queue(&self, work: ReadWork) -> Arc<Semaphore> {
+        match work {
+            ReadWork::Steps(steps) if steps / BRIEF_MS_MAX < effort::long_steps() => self.brief.clone(),
+            ReadWork::Steps(_) => self.lengthy.clone(),
+            ReadWork::Cold => self.cold.clone(),
         }
-        if client.close_asap.load(Relaxed) { Err(CLIENT_GONE) } else { Ok(turn) }
+    }
+
+    /// Waits for the turn of a read.
+    pub fn turn(&self, work: ReadWork) -> impl Future<Output = ReadTurn> + use<> {
+        let queue = self.queue(work);
+        async move { queue.acquire_owned().await.expect("a queue is never closed") }
+    }
+
+    /// The same if that needs no waiting.
+    pub fn try_turn(&self, work: ReadWork) -> Option<ReadTurn> {
+        self.queue(work).try_acquire_owned().ok()
+    }
+
+    /// Whether a read has a turn.
+    pub fn is_busy(&self) -> bool {
+        [&self.brief, &self.lengthy, &self.cold].iter().any(|queue| queue.available_permits() < self.cores)
     }
 }

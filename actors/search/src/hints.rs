@@ -85,7 +85,11 @@ async fn adopt(store: Arc<Store>, member: Member) {
         match adopt_field(&store, &member, &field).await {
             Ok(vectors) => tracing::info!("{vectors} vectors of the index {name} have kept their links, from {path}"),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => tracing::warn!("The index {name} links its vectors anew, and {path} is not used: {error}"),
+            Err(error) => {
+                tracing::warn!("The index {name} links its vectors anew, and {path} is not used: {error}");
+                // A small index saves no hint that would replace it.
+                let _ = store.disk.unlink(&path).await;
+            }
         }
     }
     indexes.change_state(&member, &store.memory, |state| state.awaits_hints = false);

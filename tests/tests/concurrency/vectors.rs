@@ -133,8 +133,12 @@ fn searches_that_wait_for_a_worker_delay_no_brief_one_and_end_with_their_clients
     wait_for_info(&mut client, "long_commands", "300");
     assert_eq!(ask(&mut client, &search("e0", &brief)), "e0 e1");
     assert_eq!(info_number(&mut client, "long_commands"), 301);
+    let mut writer = connect(&server);
+    send_pipeline(&mut writer, &[&["INCR", "n"], &search("e0", &lengthy)]);
+    assert_eq!(read(&mut writer), "1");
+    drop(writer);
     drop(crowd);
     wait_for_info(&mut client, "connected_clients", "1");
     let info = ask(&mut client, "INFO commandstats");
-    assert!(!info_field(&info, "cmdstat_vsim").contains("failed_calls=0"), "every search has run: {info}");
+    assert!(!info_field(&info, "cmdstat_vsim").starts_with("calls=302,"), "every search has run: {info}");
 }

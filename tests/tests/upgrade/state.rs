@@ -49,6 +49,23 @@ fn search_indexes_survive_a_rollback_and_an_upgrade() {
 }
 
 #[test]
+fn long_reads_that_run_or_wait_are_answered_after_an_upgrade() {
+    let server = start(&["--threads", "2"]);
+    let mut client = connect(&server);
+    ask_ok(&mut client, "FT.CREATE i SCHEMA n NUMERIC");
+    let filling = "for i = 1, 2000 do redis.call('HSET', i, 'n', i) \
+        redis.call('VADD', 'v', 'VALUES', 2, 1, i, i, 'EF', 4, 'SETATTR', '{\"n\":1}') end return 1";
+    ask_ok(&mut client, &["EVAL", filling, "0"]);
+    let (filter, steps) = (vec![".n"; 2000].join("+"), format!("APPLY {}@n AS x ", "sqrt(@n)+".repeat(60)).repeat(250));
+    let mut searchers = [(); 40].map(|()| connect(&server));
+    searchers.iter_mut().for_each(|searcher| send(searcher, &["VSIM", "v", "ELE", "1", "TRUTH", "FILTER", &filter]));
+    send(&mut client, format!("FT.AGGREGATE i * {steps}GROUPBY 0 REDUCE COUNT 0 AS rows").as_str());
+    upgrade(&server);
+    searchers.iter_mut().for_each(|searcher| assert!(read(searcher).starts_with("1 ")));
+    assert_has(&read(&mut client), "rows 2000");
+}
+
+#[test]
 fn settings_users_scripts_and_functions_move_in_both_directions() {
     let server = start(&[
         "--rename-command",

@@ -31,6 +31,8 @@ pub struct DeferredRead {
     pub(crate) began_ticks: u64,
     /// Keeps a large result from evicting keys until it is a reply.
     transient: Option<CopyGuard>,
+    /// The work changes something, so it must neither end half-way nor run twice.
+    is_change: bool,
 }
 
 impl std::fmt::Debug for DeferredRead {
@@ -42,8 +44,22 @@ impl std::fmt::Debug for DeferredRead {
 impl DeferredRead {
     /// The handler's first run. The command must not be nested in a transaction or script.
     pub fn start(client: &mut Client, work: impl Future<Output = Conclusion> + Send + 'static) {
-        let (stage, began_ticks) = (Lock::new(Stage::Due(Box::pin(work))), client.batch.ticks);
-        client.pending.deferred = Some(Box::new(Self { stage, began_ticks, transient: None }));
+        Self::begin(client, Box::pin(work), false);
+    }
+
+    /// The same for work that is no read, and is never [given up](Self::give_up).
+    pub fn start_change(client: &mut Client, work: impl Future<Output = Conclusion> + Send + 'static) {
+        Self::begin(client, Box::pin(work), true);
+    }
+
+    /// Forgets a read with its result, so that its request would begin anew. Returns false for a change.
+    pub fn give_up(client: &mut Client) -> bool {
+        client.pending.deferred.take_if(|read| !read.is_change).is_some()
+    }
+
+    fn begin(client: &mut Client, work: Work, is_change: bool) {
+        let (stage, began_ticks) = (Lock::new(Stage::Due(work)), client.batch.ticks);
+        client.pending.deferred = Some(Box::new(Self { stage, began_ticks, transient: None, is_change }));
         client.pending.wait = Some(Wait::Deferred);
     }
 

@@ -8,7 +8,6 @@ use crate::client::blocking::BlockingCall;
 use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::node::Node;
 use crate::readers::ReadWork;
-use crate::registry::shared::ClientShared;
 use simurgh_kernel::blocking;
 use simurgh_protocol::command::{Command, Lookup, lookup};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -35,11 +34,11 @@ pub fn run_label_query(
 
 /// `position` is that of the latest change that the selection may have seen.
 fn defer(client: &mut Client, query: LabelQuery, selection: Selection, position: u64) {
-    let (node, shared, mut reply) = (client.node.clone(), client.shared.clone(), client.reply.for_part());
+    let (node, mut reply) = (client.node.clone(), client.reply.for_part());
     let epoch = node.store.replication.epoch();
     DeferredRead::start(client, async move {
         let work = move |selection| answer(&query, selection, &mut reply).map(|()| reply);
-        let answered = on_worker(&node, &shared, selection, work).await;
+        let answered = on_worker(&node, selection, work).await;
         Box::new(move |client: &mut Client| {
             DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
             answered.map(|reply| client.reply.append(&reply))
@@ -50,15 +49,14 @@ fn defer(client: &mut Client, query: LabelQuery, selection: Selection, position:
 /// Computes a long selection when it has its turn.
 pub async fn on_worker<T: Send + 'static>(
     node: &Node,
-    client: &ClientShared,
     selection: Selection,
     work: impl FnOnce(Selection) -> Result<T, CommandError> + Send + 'static,
 ) -> Result<T, CommandError> {
     node.stats.long_commands.add(1);
     let (is_cold, steps) = (selection.is_cold(), selection.steps());
-    let _turn =
-        node.readers.turn(&node.store, client, if is_cold { ReadWork::Cold } else { ReadWork::Steps(steps) }).await?;
-    let work = move || work(selection);
+    let turn = node.readers.turn(if is_cold { ReadWork::Cold } else { ReadWork::Steps(steps) }).await;
+    // The worker keeps the turn, because it goes on if the query is given up.
+    let work = move || (work(selection), turn).0;
     if is_cold { blocking::read(work).await } else { blocking::compute(work).await }
 }
 

@@ -4,6 +4,7 @@ use crate::client::blocking::BlockingCall;
 use crate::client::deferred::DeferredRead;
 use crate::client::durability::{Acknowledged, AofWait};
 use crate::client::state::RouteState;
+use crate::readers::ReadTurn;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, MapChange};
 use simurgh_kernel::sync::oneshot;
@@ -108,6 +109,8 @@ pub struct Pending {
     pub deferred: Option<Box<DeferredRead>>,
     /// The work of [`Wait::View`].
     pub view: Option<Box<PendingView>>,
+    /// The turn that the next request has waited for, on its way to its view.
+    pub(crate) turn: Option<ReadTurn>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// The client has written while a replica was too far behind.
@@ -122,6 +125,8 @@ pub struct PendingView {
     pub(crate) read: Box<dyn ViewRead>,
     /// The estimate of its work.
     pub(crate) steps: usize,
+    /// Only a search that needs a worker has one.
+    pub(crate) turn: Option<ReadTurn>,
     /// What an earlier write of the same hold has to wait for.
     pub(crate) next_wait: Option<Wait>,
 }

@@ -1,7 +1,7 @@
 //! Runs a read on a view of its value, so that one key's searches use all cores and keep no shard.
 //!
 //! ```text
-//! shard held:  admit ─> take the view ─> track the key ─> commit, which holds back the replies from here on
+//! shard held:  admit ─> take a turn, if it is long ─> take the view ─> track the key ─> commit, which holds back the replies from here on
 //! no shard:    search, on the client's core or on a worker ─> reply ─> count ─> end the request ─> pushes
 //! ```
 //!
@@ -11,13 +11,14 @@ use super::accounting::Sizes;
 use super::execute::{HandlerCall, Outcome};
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
+use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::client::incoming::{Incoming, LentIncoming, Prepared};
 use crate::client::wait::{PendingView, Wait};
 use crate::readers::{ReadTurn, ReadWork};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{blocking, rehearsal, time};
+use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Command, DataCommand, Lookup};
-use simurgh_protocol::{CommandError, Reply};
 use simurgh_storage::{Shards, ViewRead, effort};
 
 /// Whether a request may leave its shard for a view. With one shard there is no other core, and a monitor's own line would
@@ -39,13 +40,18 @@ pub(super) fn begin(client: &mut Client, call: &HandlerCall<'_>, shards: &mut dy
         client.execute(command, args, call.raw, call.first_hash, shards);
         return true;
     }
+    let needs_worker = steps >= effort::long_steps();
+    let turn = if needs_worker { take_turn(client, steps) } else { None };
+    if needs_worker && turn.is_none() {
+        return false;
+    }
     client.batch.commands += 1;
     client.effects.wants_view = true;
     let succeeded =
         client.with_context(shards, call.first_hash, |cx| simurgh_storage::execute(call.command, cx, args, call.raw));
     client.effects.wants_view = false;
     if let Some(read) = client.effects.view.take() {
-        wait_for_search(client, PendingView { read, steps, next_wait: None });
+        wait_for_search(client, PendingView { read, steps, turn, next_wait: None });
         if client.session.caching.tracks_reads {
             client.remember_keys(command, args);
         }
@@ -57,6 +63,26 @@ pub(super) fn begin(client: &mut Client, call: &HandlerCall<'_>, shards: &mut dy
     true
 }
 
+/// Without a turn, the client waits for one and its request runs again. So a waiting search keeps no old version of its set.
+fn take_turn(client: &mut Client, steps: usize) -> Option<ReadTurn> {
+    if DeferredRead::conclude(client).is_some() {
+        return client.pending.turn.take();
+    }
+    client.node.stats.long_commands.add(1);
+    let turn = client.node.readers.try_turn(ReadWork::Steps(steps));
+    if turn.is_none() {
+        let waiting = client.node.readers.turn(ReadWork::Steps(steps));
+        DeferredRead::start(client, async move {
+            let turn = waiting.await;
+            Box::new(move |client: &mut Client| {
+                client.pending.turn = Some(turn);
+                Ok(())
+            }) as Conclusion
+        });
+    }
+    turn
+}
+
 fn wait_for_search(client: &mut Client, view: PendingView) {
     client.pending.view = Some(Box::new(view));
     client.pending.wait = Some(Wait::View);
@@ -64,28 +90,20 @@ fn wait_for_search(client: &mut Client, view: PendingView) {
     (client.hold.keyless, client.hold.chosen_until) = (None, None);
 }
 
-/// What a search that needs a worker waits for first.
-pub fn turn(client: &Client) -> Option<impl Future<Output = Result<ReadTurn, CommandError>> + use<>> {
-    let steps = client.pending.view.as_ref().map(|view| view.steps).filter(|steps| *steps >= effort::long_steps())?;
-    let (node, shared) = (client.node.clone(), client.shared.clone());
-    node.stats.long_commands.add(1);
-    Some(async move { node.readers.turn(&node.store, &shared, ReadWork::Steps(steps)).await })
-}
-
-/// Performs [`Wait::View`], with the outcome of [`turn`].
-pub async fn perform(client: &mut Client, turn: Option<Result<ReadTurn, CommandError>>) {
+/// Performs [`Wait::View`].
+pub async fn perform(client: &mut Client) {
     let Some(view) = client.pending.view.take() else { return };
     let (command, reply_start) = (next_request(&client.incoming).0, client.reply.len());
     let outer_end = client.session.identity.is_metered.then(|| client.narrow_reply(command));
     let (incoming, reply) = (std::mem::take(&mut client.incoming), std::mem::take(&mut client.reply));
     let mut search = Search { read: view.read, incoming, reply, succeeded: false, nanos: 0 };
-    match turn {
-        None => {
-            rehearsal::take_time(|| view.steps);
-            search = search.run();
-        }
-        Some(Ok(_turn)) => search = blocking::compute(move || search.run()).await,
-        Some(Err(error)) => error.reply(&mut search.reply),
+    if let Some(_turn) = view.turn {
+        // The view keeps the old versions of the pages that are written meanwhile.
+        let _transient = client.node.store.memory.transient.add_copy();
+        search = blocking::compute(move || search.run()).await;
+    } else {
+        rehearsal::take_time(|| view.steps);
+        search = search.run();
     }
     outer_end.into_iter().for_each(|end| search.reply.give_up_at(end));
     search.end(client, reply_start);

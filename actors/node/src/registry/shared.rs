@@ -64,7 +64,7 @@ pub struct ClientShared {
     pub output_peak: AtomicU64,
     /// A request is held back by CLIENT PAUSE.
     pub(super) is_paused: AtomicBool,
-    /// The server is at work on a request, on another thread or in a wait. So the client is not idle.
+    /// The server is at work on a request, on another thread or in a wait, or holds its reply back. So the client is not idle.
     pub awaits_server: AtomicBool,
     /// This client's share of the total client memory.
     pub counted_memory: AtomicU64,

@@ -58,7 +58,7 @@ pub(crate) fn change(client: &mut Client, access: Access, words: OwnedWords) -> 
         return Err(NESTED);
     }
     let (node, choice) = (client.node.clone(), Choice::of(client));
-    DeferredRead::start(client, async move {
+    DeferredRead::start_change(client, async move {
         let outcome = agree(&node, Some(&access), choice, &words.to_vec()).await;
         Box::new(move |client: &mut Client| {
             outcome.map(|change| change.reply(&mut client.reply)).map_err(|failure| failure.report(client))

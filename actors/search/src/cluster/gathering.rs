@@ -39,7 +39,8 @@ struct Errand {
 enum Brought<Body> {
     Answers(SlotSet, Vec<Body>),
     OtherCatalog,
-    Failed(Failure),
+    Failed(String),
+    TooLarge,
     /// The group has not answered, for this reason.
     Nothing(String),
 }
@@ -68,8 +69,8 @@ async fn ask_side<Body>(ask: Ask<'_, Body>, group: GroupId, slots: &SlotSet, sid
         }
         Ok(Response::Served(Slots(served), body)) => Brought::Answers(served, body.into_iter().collect()),
         Ok(Response::OtherCatalog) => Brought::OtherCatalog,
-        Ok(Response::Failed(error)) => Brought::Failed(CommandError::Owned(error).into()),
-        Ok(Response::TooLarge) => Brought::Failed(Failure::OutOfMemory),
+        Ok(Response::Failed(error)) => Brought::Failed(error),
+        Ok(Response::TooLarge) => Brought::TooLarge,
         Err(reason) => Brought::Nothing(reason),
     }
 }
@@ -138,7 +139,7 @@ pub(crate) async fn gather<Body: Send>(
     ask: Ask<'_, Body>,
 ) -> Result<Option<Vec<Body>>, Failure> {
     planted!(SilentGroupSkipped, let skips_silent = true);
-    let (mut bodies, mut patience) = (Vec::new(), Patience::default());
+    let (mut bodies, mut patience, mut is_too_large) = (Vec::new(), Patience::default(), false);
     loop {
         let routes = node.slots.routes().ok_or(CommandError::ClusterDown)?;
         let map = &routes.assignment.map;
@@ -154,13 +155,15 @@ pub(crate) async fn gather<Body: Send>(
                     bodies.extend(more);
                 }
                 Brought::OtherCatalog => return Ok(None),
-                Brought::Failed(failure) => return Err(failure),
+                Brought::Failed(error) => return Err(CommandError::Owned(error).into()),
+                // The other slots are still awaited, so that a query which must fail does not take more memory first.
+                Brought::TooLarge => (wanted, is_too_large) = (wanted.without(&errand.slots), true),
                 Brought::Nothing(_) if skips_silent => wanted = wanted.without(&errand.slots),
                 Brought::Nothing(why) => reason = why,
             }
         }
         if wanted.is_empty() {
-            return Ok(Some(bodies));
+            return if is_too_large { Err(Failure::OutOfMemory) } else { Ok(Some(bodies)) };
         }
         sometimes!(SlotsAskedAgain);
         patience.pause(node, || format!("No group answers for the slots {wanted}: {reason}")).await?;

@@ -5,10 +5,8 @@ use super::claim::Claim;
 use super::gathering::{Asked, ask_primary, gather};
 use super::wire::{self, Response, Share, Slots};
 use crate::access::{Access, Failure};
-use crate::attempt::timed_out;
 use crate::quota::{Quota, offer};
 use crate::settings;
-use crate::slices::while_wanted;
 use crate::words::OwnedWords;
 use simurgh_kernel::blocking;
 use simurgh_node::Node;
@@ -16,7 +14,6 @@ use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::client::label_query::{may_read, on_worker};
 use simurgh_node::readers::ReadWork;
-use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::{Args, CommandError, Reply, SlotSet};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
 use simurgh_storage::{Shards, effort};
@@ -34,7 +31,7 @@ pub fn is_spread(client: &Client) -> bool {
 /// A client's query on its way through the groups.
 struct Coordinator {
     node: Arc<Node>,
-    client: Arc<ClientShared>,
+    core: usize,
     words: OwnedWords,
     database: usize,
     choice: Choice,
@@ -50,7 +47,7 @@ impl Coordinator {
             Box::pin(async move {
                 let question = wire::encode(&(share, self.database, self.choice, offered_bytes));
                 let words = [vec![&question[..]], self.words.to_vec()].concat();
-                Ok(wire::decode(&ask_primary(node, Some(self.client.core()), group, ("TS._PART", &words)).await?)?)
+                Ok(wire::decode(&ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await?)?)
             })
         };
         Ok(gather(node, SlotSet::all(), false, &ask).await?.ok_or(CommandError::ClusterDown)?)
@@ -75,8 +72,8 @@ impl Coordinator {
         if steps < effort::long_steps() {
             return Ok(merge());
         }
-        let _turn = self.node.readers.turn(&self.node.store, &self.client, ReadWork::Steps(steps)).await?;
-        Ok(blocking::compute(merge).await)
+        let turn = self.node.readers.turn(ReadWork::Steps(steps)).await;
+        Ok(blocking::compute(move || (merge(), turn).0).await)
     }
 }
 
@@ -90,16 +87,16 @@ struct Merged {
 pub fn coordinate(client: &mut Client, args: &Args<'_>, query: LabelQuery) -> Result<(), CommandError> {
     let coordinator = Coordinator {
         node: client.node.clone(),
-        client: client.shared.clone(),
+        core: client.shared.core(),
         words: OwnedWords::new(Access::of(client, args).words(args)),
         database: client.session.database,
         choice: Choice::of(client),
     };
     let (quota, reply) = (Quota::new(settings::in_force(client.live()).query_bytes_max), client.reply.for_part());
     DeferredRead::start(client, async move {
-        let merged = while_wanted(&coordinator.client, u64::MAX, coordinator.answer(query, quota, reply)).await;
+        let merged = coordinator.answer(query, quota, reply).await;
         Box::new(move |client: &mut Client| {
-            let merged = merged.unwrap_or_else(|| Err(timed_out())).map_err(|failure| failure.report(client))?;
+            let merged = merged.map_err(|failure| failure.report(client))?;
             if !merged.keys.iter().map(|key| &key[..]).all(may_read(client, &coordinator.words.args())) {
                 return Err(NOT_READABLE);
             }
@@ -139,14 +136,14 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
         cx.database = database;
         Selection::take(cx, &query, Some(&slots), &|_| true)
     });
-    let (node, shared) = (client.node.clone(), client.shared.clone());
+    let node = client.node.clone();
     let compute = move |selection: Selection| {
         let part = selection.compute(&query, offered_bytes.map_or_else(Part::default, Part::within))?;
         Ok(wire::encode(&Response::Served(Slots(slots), Some(part))))
     };
     DeferredRead::start(client, async move {
         let computed = match selection {
-            Ok(selection) if selection.is_long() => on_worker(&node, &shared, selection, compute).await,
+            Ok(selection) if selection.is_long() => on_worker(&node, selection, compute).await,
             selection => selection.and_then(compute),
         };
         let bytes = computed.unwrap_or_else(|error| {

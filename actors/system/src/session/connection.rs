@@ -18,6 +18,7 @@ use simurgh_kernel::net::NetStream;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::{core, time};
 use simurgh_node::client::Client;
+use simurgh_node::client::deferred::DeferredRead;
 use simurgh_node::client::wait::Close;
 use simurgh_node::execution::batch::{Ran, run_batch};
 use simurgh_node::registry::detached::DetachedSender;
@@ -301,7 +302,6 @@ impl Connection {
         match (message, &mut self.client) {
             (ConnectionMessage::Back(job), _) => {
                 let mut client = Client::from_job(job);
-                self.shared.awaits_server.store(false, Relaxed);
                 client.end_batch();
                 self.has_more = client.is_output_due();
                 self.client = Some(client);
@@ -329,6 +329,8 @@ impl Connection {
     fn poll_in_turn<const SAMPLING: bool>(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
         let event = self.poll_event::<SAMPLING>(cx);
         if event.is_pending() {
+            let awaits_server = self.client.as_ref().is_none_or(|client| client.is_output_held());
+            self.shared.awaits_server.store(awaits_server, Relaxed);
             self.turn.end();
         }
         event
@@ -411,6 +413,8 @@ impl Connection {
                 Some(true) => {}
                 Some(false) => return Executed::All,
                 None if client.must_pause() => {
+                    // A slow reader must not keep the turn of a long read.
+                    DeferredRead::give_up(client);
                     self.has_more = true;
                     return Executed::All;
                 }
@@ -418,6 +422,7 @@ impl Connection {
                 None => return rest(&self.node, client),
             }
             if client.incoming.peek().is_some_and(|next| client.is_held_back(&client.incoming, next)) {
+                DeferredRead::give_up(client);
                 self.wait_for_end_of_pause();
                 return Executed::All;
             }
@@ -425,10 +430,7 @@ impl Connection {
                 return Executed::UntilOthersAreDue;
             }
             match self.client.take().map(|client| run_batch(&self.node, client)) {
-                None | Some(Ran::Away) => {
-                    self.shared.awaits_server.store(true, Relaxed);
-                    return Executed::All;
-                }
+                None | Some(Ran::Away) => return Executed::All,
                 Some(Ran::Busy(client)) => {
                     self.client.insert(client).end_batch();
                     return Executed::UntilOthersAreDue;
@@ -442,7 +444,6 @@ impl Connection {
         if let Some(wait) = self.client.as_mut().and_then(|client| client.pending.wait.take()) {
             self.shared.awaits_server.store(true, Relaxed);
             self.perform(wait).await;
-            self.shared.awaits_server.store(false, Relaxed);
         }
     }
 

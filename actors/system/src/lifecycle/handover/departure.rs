@@ -23,6 +23,8 @@ use std::time::Duration;
 const QUEUED_PIECES: usize = 16;
 /// How long the pause waits for a connection that is in WAIT, or that has to send its last replies.
 const LAST_REPLIES: Duration = Duration::from_millis(200);
+/// How long the pause may wait for reads that run on workers.
+const LAST_SEARCHES_NS: u64 = 3_000_000_000;
 const MOMENT: Duration = Duration::from_millis(1);
 const SNAPSHOT_ENDED: HandoverError = HandoverError::Busy("a stop or a reload has ended the copy of the data");
 const CHECKPOINT_FAILED: HandoverError = HandoverError::Busy("a checkpoint has failed. Mend what the log names");
@@ -208,8 +210,15 @@ impl Running {
         }
         drop(sender);
         self.pass_all_cores().await;
-        while let Ok(Some(connection)) = time::timeout(LAST_REPLIES, detached.recv()).await {
-            connections.push(connection);
+        let began_ns = time::monotonic_ns();
+        loop {
+            // A search that a worker has begun cannot be given up. No other begins during the pause.
+            let is_searching = self.node.readers.is_busy() && time::monotonic_ns() - began_ns < LAST_SEARCHES_NS;
+            match time::timeout(LAST_REPLIES, detached.recv()).await {
+                Ok(Some(connection)) => connections.push(connection),
+                Err(_) if is_searching => {}
+                Ok(None) | Err(_) => break,
+            }
         }
         connections.sort_by_key(|connection| connection.id);
         connections

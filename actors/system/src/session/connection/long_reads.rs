@@ -1,22 +1,30 @@
-//! Awaits a read that runs with no shard held, and ends it if its client goes away.
+//! Awaits a read that runs with no shard held. Earlier replies are sent meanwhile, and the read is given up if nobody will get its reply.
 //!
-//! Clients that give up and ask again would otherwise leave ever more queries behind.
+//! Clients that time out and ask again would otherwise leave ever more queries behind, and a stop or an upgrade would wait for them.
 
 use super::Connection;
 use simurgh_kernel::time;
-use simurgh_node::client::deferred::DeferredRead;
-use simurgh_node::execution::view;
+use simurgh_node::client::deferred::{Conclusion, DeferredRead, Work};
+use simurgh_store::control::pause::WriteFence;
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
-use std::task::{Context, Poll};
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
 use std::time::Duration;
 
 /// A read that lasts longer may hold much memory.
 const SMALL_READ: Duration = Duration::from_millis(2);
-/// A read that lasts longer ends with its client's input. A shorter one is answered, as a client like `nc` expects.
-const UNWATCHED_READ: Duration = Duration::from_secs(1);
+/// How often a read checks whether it is still wanted.
+const LOOK: Duration = Duration::from_millis(50);
+/// A read that lasts for more looks ends with its client's input. A shorter one is answered, as a client like `nc` expects.
+const UNWATCHED_LOOKS: usize = 20;
 
-type EndOfInput = fn(&mut Connection, &mut Context<'_>) -> Poll<()>;
+/// Why a read is given up.
+enum Unwanted {
+    /// The client has gone, or the node stops.
+    ForGood,
+    /// Its request runs again, in the next process if the upgrade succeeds.
+    ForUpgrade,
+}
 
 impl Connection {
     pub(super) async fn wait_for_read(&mut self) {
@@ -24,35 +32,37 @@ impl Connection {
         let conclusion = time::timeout(SMALL_READ, &mut work).await.ok();
         // What the read holds is soon given back, and must evict no key.
         let transient = conclusion.is_none().then(|| self.node.store.memory.transient.add_copy());
-        let conclusion = match conclusion {
-            Some(conclusion) => conclusion,
-            None => self.watch(work.as_mut(), Self::poll_end_of_input).await,
+        let watched = match conclusion {
+            Some(conclusion) => Ok(conclusion),
+            None => self.watch(&mut work).await,
         };
-        DeferredRead::end_work(self.client.as_mut().expect("a client waits at its connection"), conclusion, transient);
+        let client = self.client.as_mut().expect("a client waits at its connection");
+        match watched {
+            Ok(conclusion) => DeferredRead::end_work(client, conclusion, transient),
+            Err(_) if !DeferredRead::give_up(client) => DeferredRead::end_work(client, work.await, transient),
+            Err(Unwanted::ForUpgrade) => {}
+            Err(Unwanted::ForGood) => self.close_after_replies().await,
+        }
     }
 
-    pub(super) async fn wait_for_view(&mut self) {
-        let mut turn = None;
-        if let Some(waiting) = self.client.as_deref().and_then(view::turn) {
-            // The view's reply is held back by its place in the output, so nothing is sent before it is there.
-            turn = Some(self.watch(pin!(waiting), Self::poll_end_while_silent).await);
+    async fn watch(&mut self, work: &mut Work) -> Result<Conclusion, Unwanted> {
+        for look in 0.. {
+            let watching = poll_fn(|cx| match work.as_mut().poll(cx) {
+                Poll::Ready(conclusion) => Poll::Ready(Ok(conclusion)),
+                Poll::Pending if look >= UNWATCHED_LOOKS => self.poll_end_of_input(cx).map(|()| Err(Unwanted::ForGood)),
+                Poll::Pending if self.poll_write(cx) == Poll::Ready(Err(())) => Poll::Ready(Err(Unwanted::ForGood)),
+                Poll::Pending => Poll::Pending,
+            });
+            if let Ok(outcome) = time::timeout(LOOK, watching).await {
+                return outcome;
+            }
+            if self.node.store.pause.has_fence(WriteFence::Upgrade) {
+                return Err(Unwanted::ForUpgrade);
+            }
+            if self.shared.close_asap.load(Relaxed) || self.node.store.shutdown.is_asked() {
+                break;
+            }
         }
-        view::perform(self.client.as_mut().expect("a client waits at its connection"), turn).await;
-    }
-
-    /// The work is told to end but is not dropped, because some, such as deleting an index's keys, should not end half-way.
-    async fn watch<F: Future + ?Sized>(&mut self, mut work: Pin<&mut F>, poll_end: EndOfInput) -> F::Output {
-        if let Ok(output) = time::timeout(UNWATCHED_READ, work.as_mut()).await {
-            return output;
-        }
-        let watching = poll_fn(|cx| match work.as_mut().poll(cx) {
-            Poll::Ready(output) => Poll::Ready(Some(output)),
-            Poll::Pending => poll_end(self, cx).map(|()| None),
-        });
-        if let Some(output) = watching.await {
-            return output;
-        }
-        self.shared.kill();
-        work.await
+        Err(Unwanted::ForGood)
     }
 }

@@ -13,6 +13,7 @@ use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
 use simurgh_node::client::wait::{Close, OrderReply, Wait};
 use simurgh_node::execution::residence::Residence;
 use simurgh_node::execution::route_wait::RouteWait;
+use simurgh_node::execution::view;
 use simurgh_node::registry::inbox::WaitEnd;
 use simurgh_protocol::CommandError;
 use simurgh_replication::switch_over;
@@ -74,7 +75,7 @@ impl Connection {
             }
             Wait::Deferred => self.wait_for_read().await,
             Wait::Indexes(wait) => Box::pin(self.node.store.indexes.backlog.wait(wait)).await,
-            Wait::View => self.wait_for_view().await,
+            Wait::View => view::perform(self.client.as_mut().expect("a client waits at its connection")).await,
             Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
@@ -206,14 +207,6 @@ impl Connection {
     /// Sends and receives without executing. Ready when the peer will send nothing more.
     pub(super) fn poll_end_of_input(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         if self.at_end || matches!(self.poll_write(cx), Poll::Ready(Err(()))) {
-            return Poll::Ready(());
-        }
-        self.poll_end_while_silent(cx)
-    }
-
-    /// The same without sending.
-    pub(super) fn poll_end_while_silent(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if self.at_end {
             return Poll::Ready(());
         }
         while self.client.as_ref().is_some_and(|client| client.incoming.pending_bytes() < BLOCKED_INPUT_MAX) {
