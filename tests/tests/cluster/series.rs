@@ -31,8 +31,10 @@ fn a_query_with_more_samples_than_its_first_quota_is_asked_again() {
     let mut router = cluster.router();
     for key in ["a", "b"] {
         router.ask(&format!("TS.CREATE {key} LABELS k v"));
-        let samples: String = (1..=30_000).map(|time| format!(" {key} {time} 1")).collect();
-        router.ask(&format!("TS.MADD{samples}"));
+        for first in (1..30_000).step_by(3000) {
+            let samples: String = (first..first + 3000).map(|time| format!(" {key} {time} 1")).collect();
+            router.ask(&format!("TS.MADD{samples}"));
+        }
     }
     let mut client = cluster.client(1);
     ask_ok(&mut client, "CONFIG SET search-query-memory-max 1mb");

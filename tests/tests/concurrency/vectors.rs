@@ -52,7 +52,7 @@ fn searches_keep_their_places_in_a_pipeline_and_are_counted_once() {
     let server = start_threaded(&[]);
     let mut client = connect(&server);
     fill(&mut client);
-    for (terms, workers) in [(20, 0), (2000, 3)] {
+    for (terms, workers) in [(20, 0), (2000, 4)] {
         ask_ok(&mut client, "VADD v VALUES 2 100 1 e1 NOQUANT");
         ask_ok(&mut client, &["VSETATTR", "v", "e1", r#"{"n":1}"#]);
         ask_ok(&mut client, "CONFIG RESETSTAT");
@@ -127,14 +127,15 @@ fn searches_that_wait_for_a_worker_delay_no_brief_one_and_end_with_their_clients
     let server = start_threaded(&[]);
     let mut client = connect(&server);
     fill(&mut client);
-    let (lengthy, brief) = (filter(20_000), filter(200));
+    let (heavy, brief) = (filter(40_000), filter(200));
+    let lengthy = ["VSIM", "v", "ELE", "e0", "COUNT", "1000", "FILTER", &heavy];
     let mut crowd: Vec<_> = (0..300).map(|_| connect(&server)).collect();
-    crowd.iter_mut().for_each(|searcher| send_pipeline(searcher, &[&search("e0", &lengthy)]));
+    crowd.iter_mut().for_each(|searcher| send_pipeline(searcher, &[&lengthy]));
     wait_for_info(&mut client, "long_commands", "300");
     assert_eq!(ask(&mut client, &search("e0", &brief)), "e0 e1");
     assert_eq!(info_number(&mut client, "long_commands"), 301);
     let mut writer = connect(&server);
-    send_pipeline(&mut writer, &[&["INCR", "n"], &search("e0", &lengthy)]);
+    send_pipeline(&mut writer, &[&["INCR", "n"], &lengthy]);
     assert_eq!(read(&mut writer), "1");
     drop(writer);
     drop(crowd);

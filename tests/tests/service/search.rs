@@ -203,7 +203,10 @@ fn a_long_query_is_not_idle_and_ends_when_its_client_has_gone() {
     ask_ok(&mut client, "CONFIG SET timeout 1");
     let steps = format!("APPLY {}@n AS x ", "sqrt(@n)+".repeat(60)).repeat(250);
     let (mut impatient, began) = (connect(&server), Instant::now());
-    send(&mut impatient, format!("FT.AGGREGATE i * TIMEOUT 0 {steps}GROUPBY 0").as_str());
+    send(
+        &mut impatient,
+        format!("FT.AGGREGATE i * TIMEOUT 0 LOAD 1 n {steps}GROUPBY 0").split(' ').collect::<Vec<_>>(),
+    );
     while began.elapsed() < Duration::from_millis(2500) {
         ask_ok(&mut client, "PING");
         assert!(is_silent(&mut impatient));

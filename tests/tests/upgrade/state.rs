@@ -58,8 +58,9 @@ fn long_reads_that_run_or_wait_are_answered_after_an_upgrade() {
     ask_ok(&mut client, &["EVAL", filling, "0"]);
     let (filter, steps) = (vec![".n"; 2000].join("+"), format!("APPLY {}@n AS x ", "sqrt(@n)+".repeat(60)).repeat(250));
     let mut searchers = [(); 40].map(|()| connect(&server));
-    searchers.iter_mut().for_each(|searcher| send(searcher, &["VSIM", "v", "ELE", "1", "TRUTH", "FILTER", &filter]));
-    send(&mut client, format!("FT.AGGREGATE i * {steps}GROUPBY 0 REDUCE COUNT 0 AS rows").as_str());
+    searchers.iter_mut().for_each(|searcher| send(searcher, ["VSIM", "v", "ELE", "1", "TRUTH", "FILTER", &filter]));
+    let query = format!("FT.AGGREGATE i * LOAD 1 n {steps}GROUPBY 0 REDUCE COUNT 0 AS rows");
+    send(&mut client, query.split(' ').collect::<Vec<_>>());
     upgrade(&server);
     searchers.iter_mut().for_each(|searcher| assert!(read(searcher).starts_with("1 ")));
     assert_has(&read(&mut client), "rows 2000");

@@ -2,7 +2,7 @@
 //!
 //! Clients that time out and ask again would otherwise leave ever more queries behind, and a stop or an upgrade would wait for them.
 
-use super::Connection;
+use super::{BLOCKED_INPUT_MAX, Connection};
 use simurgh_kernel::time;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead, Work};
 use simurgh_store::control::pause::WriteFence;
@@ -46,10 +46,14 @@ impl Connection {
     }
 
     async fn watch(&mut self, work: &mut Work) -> Result<Conclusion, Unwanted> {
+        // The read's own request is still in the input, and may be large.
+        let input_max = self.client.as_ref().map_or(0, |client| client.incoming.pending_bytes()) + BLOCKED_INPUT_MAX;
         for look in 0.. {
             let watching = poll_fn(|cx| match work.as_mut().poll(cx) {
                 Poll::Ready(conclusion) => Poll::Ready(Ok(conclusion)),
-                Poll::Pending if look >= UNWATCHED_LOOKS => self.poll_end_of_input(cx).map(|()| Err(Unwanted::ForGood)),
+                Poll::Pending if look >= UNWATCHED_LOOKS => {
+                    self.poll_end_of_input(cx, input_max).map(|()| Err(Unwanted::ForGood))
+                }
                 Poll::Pending if self.poll_write(cx) == Poll::Ready(Err(())) => Poll::Ready(Err(Unwanted::ForGood)),
                 Poll::Pending => Poll::Pending,
             });

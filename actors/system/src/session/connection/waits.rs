@@ -190,7 +190,7 @@ impl Connection {
             }
             match Pin::new(&mut interruption).poll(cx) {
                 Poll::Ready(ending) => Poll::Ready(ending.ok()),
-                Poll::Pending => self.poll_end_of_input(cx).map(|()| None),
+                Poll::Pending => self.poll_end_of_input(cx, BLOCKED_INPUT_MAX).map(|()| None),
             }
         })
         .await;
@@ -204,12 +204,12 @@ impl Connection {
         }
     }
 
-    /// Sends and receives without executing. Ready when the peer will send nothing more.
-    pub(super) fn poll_end_of_input(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+    /// Sends and receives without executing, until `input_max` bytes wait. Ready when the peer will send nothing more.
+    pub(super) fn poll_end_of_input(&mut self, cx: &mut Context<'_>, input_max: usize) -> Poll<()> {
         if self.at_end || matches!(self.poll_write(cx), Poll::Ready(Err(()))) {
             return Poll::Ready(());
         }
-        while self.client.as_ref().is_some_and(|client| client.incoming.pending_bytes() < BLOCKED_INPUT_MAX) {
+        while self.client.as_ref().is_some_and(|client| client.incoming.pending_bytes() < input_max) {
             if !matches!(ready!(self.poll_read(cx)), ConnectionEvent::Read | ConnectionEvent::ReadEnough) {
                 return Poll::Ready(());
             }
