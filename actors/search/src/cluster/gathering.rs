@@ -143,7 +143,10 @@ pub(crate) async fn gather<Body: Send>(
     loop {
         let routes = node.slots.routes().ok_or(CommandError::ClusterDown)?;
         let map = &routes.assignment.map;
-        wanted = wanted.intersection(&map.assigned_slots());
+        // Otherwise a slot that has lost its owner meanwhile is awaited, because the answer would silently lack its keys.
+        if skips_silent {
+            wanted = wanted.intersection(&map.assigned_slots());
+        }
         let mut errands = plan(map, &wanted);
         // The other groups can work while this node does its own part.
         errands.sort_by_key(|errand| errand.group == routes.assignment.group);

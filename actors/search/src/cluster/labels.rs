@@ -14,7 +14,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::client::label_query::{may_read, on_worker};
 use simurgh_node::readers::ReadWork;
-use simurgh_protocol::{Args, CommandError, Reply, SlotSet};
+use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
 use simurgh_storage::{Shards, effort};
 use std::sync::Arc;
@@ -41,7 +41,8 @@ impl Coordinator {
     async fn gather(&self, bytes_max: Option<usize>) -> Result<Vec<Part>, Failure> {
         let node = &self.node;
         let routes = node.slots.routes().filter(|routes| !routes.assignment.is_cluster_down);
-        let groups = routes.ok_or(CommandError::ClusterDown)?.assignment.map.groups.len();
+        let routes = routes.ok_or(CommandError::ClusterDown)?;
+        let (slots, groups) = (routes.assignment.map.assigned_slots(), routes.assignment.map.groups.len());
         let ask = |group, share: Share| -> Asked<'_, Part> {
             let offered_bytes = bytes_max.map(|bytes| offer(bytes, groups));
             Box::pin(async move {
@@ -50,7 +51,7 @@ impl Coordinator {
                 Ok(wire::decode(&ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await?)?)
             })
         };
-        Ok(gather(node, SlotSet::all(), false, &ask).await?.ok_or(CommandError::ClusterDown)?)
+        Ok(gather(node, slots, false, &ask).await?.ok_or(CommandError::ClusterDown)?)
     }
 
     /// Writes the answer, and returns its keys too. A query that has the whole pool is limited only by its count of values.
