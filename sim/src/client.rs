@@ -40,6 +40,8 @@ pub struct SimClient {
     /// Requests that open every connection. An error in reply to one of them fails the attempt.
     greetings: Vec<Request>,
     needs_primary: bool,
+    /// The last [`Self::try_pipeline`] has failed on a connection that a fault had silenced.
+    pub was_silenced: bool,
     /// The number of nodes among which it roams; 0 if it does not.
     roams_among: usize,
     stream: Option<NetStream>,
@@ -66,6 +68,7 @@ impl SimClient {
             node: 0,
             greetings: Vec::new(),
             needs_primary: false,
+            was_silenced: false,
             roams_among: 0,
             stream: None,
             incoming: Vec::new(),
@@ -189,6 +192,7 @@ impl SimClient {
             Some(replies)
         };
         let replies = time::timeout(patience, exchange).await.ok().flatten();
+        self.was_silenced = replies.is_none() && self.stream.as_ref().is_some_and(is_silent);
         if replies.is_none() {
             self.disconnect();
         }

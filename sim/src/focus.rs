@@ -256,7 +256,9 @@ mod tests {
     fn every_regression_seed_names_its_parts_and_gets_them() {
         let lines = include_str!("../seeds.txt").lines();
         assert_eq!(lines.filter(|line| line.starts_with(char::is_numeric)).count(), stories().count());
-        for (seed, parts) in regressions().filter(|(_, parts)| !parts.starts_with("mixed")) {
+        for (seed, parts) in
+            regressions().filter(|(_, parts)| !parts.starts_with("mixed") && !parts.starts_with("search "))
+        {
             let options = TimelineOptions::draw(seed, Scenario::Node);
             assert_eq!(options.course == Course::Operator, parts.contains("operator"), "{seed}");
             assert!(parts.split(' ').all(|part| options.clients.get(part) != Some(&0)), "{seed}");

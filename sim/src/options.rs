@@ -147,10 +147,12 @@ impl TimelineOptions {
     /// As [`TimelineOptions::draw`], with any choice of lasting faults.
     pub fn draw_with(seed: u64, scenario: Scenario, lasting: LastingChoice) -> Self {
         let has_story = |parts| scenario == Scenario::Node && focus::regressions().any(|story| story == (seed, parts));
-        let (scenario, lasting) = match (has_story("mixed"), has_story("mixed lasting")) {
-            (true, _) => (Scenario::Mixed, lasting),
-            (_, true) => (Scenario::Mixed, LastingChoice::All),
-            (false, false) => (scenario, lasting),
+        let (scenario, lasting) = match ["mixed", "mixed lasting", "search alone", "search lasting"].map(has_story) {
+            [true, ..] => (Scenario::Mixed, lasting),
+            [_, true, ..] => (Scenario::Mixed, LastingChoice::All),
+            [.., true, _] => (Scenario::Search(None), lasting),
+            [.., true] => (Scenario::Search(None), LastingChoice::All),
+            [false, false, false, false] => (scenario, lasting),
         };
         let mut options = Self::draw_ordinary(seed, scenario);
         options.aim(lasting);

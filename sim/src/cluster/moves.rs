@@ -305,7 +305,12 @@ impl ClusterSteps {
             let options = format!("MIGRATE {}  {database} 20000 REPLACE KEYS", host_and_port(Some(planned.target)));
             let mut words: Vec<&[u8]> = options.split(' ').map(str::as_bytes).collect();
             words.extend(keys.iter().filter_map(|key| if let Value::Bulk(key) = key { Some(&key[..]) } else { None }));
-            if !matches!(client.call(&words).await, Ok(Value::Simple(_))) {
+            let reply = client.call(&words).await;
+            // A full target refuses keys, as Redis does. An operator would give it room.
+            if matches!(&reply, Ok(error @ Value::Error(_)) if text(error).contains("OOM")) {
+                self.order(planned.target, "CONFIG SET maxmemory 0").await;
+            }
+            if !matches!(reply, Ok(Value::Simple(_))) {
                 return false;
             }
         }

@@ -225,9 +225,30 @@ impl Operator {
         for verb in ["DEL", "ADD"] {
             let rest =
                 if self.random.chance(2) { format!("SLOTS {slot}") } else { format!("SLOTSRANGE {slot} {slot}") };
-            self.insist(self.primary, &format!("CLUSTER {verb}{rest}")).await?;
+            let command = format!("CLUSTER {verb}{rest}");
+            if verb == "ADD" || !self.order_owner(&command).await {
+                self.insist(self.primary, &command).await?;
+            }
             time::sleep(Duration::from_millis(self.random.below(500))).await;
         }
         Some(())
+    }
+
+    /// Sends a command to the slot's owner while no migration runs, and notes that owner. An order that a cut has held back can
+    /// still move the slot, and only the last owner has its keys.
+    async fn order_owner(&mut self, command: &str) -> bool {
+        for _ in 0..TRIES {
+            let views: Vec<_> = self.group.state().nodes.iter().filter_map(|node| node.view.clone()).collect();
+            let is_calm =
+                views.iter().filter_map(|view| view.map.as_ref()).all(|map| map.running_migrations().next().is_none());
+            if let Some((primary, _)) = self.group.owners_of(b"a").filter(|_| is_calm) {
+                self.primary = primary;
+                if !matches!(self.group.order(primary, command).await, None | Some(Value::Error(_))) {
+                    return true;
+                }
+            }
+            time::sleep(Duration::from_millis(200)).await;
+        }
+        false
     }
 }

@@ -99,7 +99,9 @@ mod tests {
 
     #[test]
     fn a_regression_seed_gets_only_what_it_names() {
-        for (seed, _) in crate::focus::regressions().filter(|(_, parts)| !parts.starts_with("mixed")) {
+        for (seed, _) in crate::focus::regressions()
+            .filter(|(_, parts)| !parts.starts_with("mixed") && !parts.starts_with("search "))
+        {
             assert!(TimelineOptions::draw(seed, Scenario::Node).added.is_empty(), "{seed}");
         }
     }

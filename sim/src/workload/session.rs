@@ -91,7 +91,8 @@ impl<Recorder: Clone> Session<Recorder> {
         trace.note_lazily(&self.name, || requests.iter().map(|it| request::text(it)).collect::<Vec<_>>().join("; "));
         let replies = self.client.try_pipeline(requests, self.patience()).await;
         trace.note(&self.name, format_args!("{replies:?}"));
-        if !self.world.options.has_groups() && Duration::from_nanos(time::monotonic_ns() - began_ns) >= PATIENCE {
+        let is_excused = self.world.options.has_groups() || self.client.was_silenced;
+        if !is_excused && Duration::from_nanos(time::monotonic_ns() - began_ns) >= PATIENCE {
             self.world.find(Finding::Stuck, format!("{} waited in vain", self.name));
         }
         replies

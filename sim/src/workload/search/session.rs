@@ -14,6 +14,9 @@ use crate::request;
 use crate::workload::session::{self, is_refusal};
 use crate::world::Moment;
 
+/// The longest way of a key to the target of a MIGRATE.
+const MIGRATE_MS_MAX: i64 = 1000;
+
 /// Whether the reply says that the index does not exist.
 pub fn lacks_index(reply: &Value) -> bool {
     let error = text(reply).to_lowercase();
@@ -40,6 +43,10 @@ impl Session {
         for (before, now) in start.clocks.iter().zip(self.start().clocks) {
             clocks.earliest_ms = clocks.earliest_ms.min(if before.steps == now.steps { before.ms } else { i64::MIN });
             clocks.latest_ms = clocks.latest_ms.max(now.latest_ms);
+        }
+        // MIGRATE sends the time that a key has left, as in Redis. So the key lives longer by the time of its way.
+        if self.world.has_open_slot_since(0) {
+            clocks.earliest_ms = clocks.earliest_ms.saturating_sub(MIGRATE_MS_MAX);
         }
         clocks
     }
