@@ -31,8 +31,8 @@ pub struct DeferredRead {
     pub(crate) began_ticks: u64,
     /// Keeps a large result from evicting keys until it is a reply.
     transient: Option<CopyGuard>,
-    /// The work changes something, so it must neither end half-way nor run twice.
-    is_change: bool,
+    /// The request cannot begin anew: its work changes something, or it no longer takes the shards that a first run needs.
+    must_conclude: bool,
 }
 
 impl std::fmt::Debug for DeferredRead {
@@ -52,14 +52,14 @@ impl DeferredRead {
         Self::begin(client, Box::pin(work), true);
     }
 
-    /// Forgets a read with its result, so that its request would begin anew. Returns false for a change.
+    /// Forgets a read with its result, so that its request would begin anew. Returns false if it cannot.
     pub fn give_up(client: &mut Client) -> bool {
-        client.pending.deferred.take_if(|read| !read.is_change).is_some()
+        client.pending.deferred.take_if(|read| !read.must_conclude).is_some()
     }
 
-    fn begin(client: &mut Client, work: Work, is_change: bool) {
+    fn begin(client: &mut Client, work: Work, must_conclude: bool) {
         let (stage, began_ticks) = (Lock::new(Stage::Due(work)), client.batch.ticks);
-        client.pending.deferred = Some(Box::new(Self { stage, began_ticks, transient: None, is_change }));
+        client.pending.deferred = Some(Box::new(Self { stage, began_ticks, transient: None, must_conclude }));
         client.pending.wait = Some(Wait::Deferred);
     }
 
@@ -76,8 +76,8 @@ impl DeferredRead {
     pub fn end_work(client: &mut Client, conclusion: Conclusion, transient: Option<CopyGuard>) {
         if let Some(read) = &mut client.pending.deferred {
             (*read.stage.lock(), read.transient) = (Stage::Done(conclusion), transient);
+            read.must_conclude |= client.incoming.narrow_next();
         }
-        client.incoming.narrow_next();
     }
 
     /// The handler's second run. Returns `None` in its first.

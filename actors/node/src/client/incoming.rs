@@ -141,10 +141,10 @@ impl Incoming {
     }
 
     /// The next request has done its work, and needs a hold only for its reply. One shard is enough for that.
-    pub fn narrow_next(&mut self) {
-        if let Some(prepared) = self.requests.get_mut(self.next).filter(|it| it.placement.shards().count() > 1) {
-            prepared.placement = Placement::Shards(ShardSet::one(0));
-        }
+    /// Returns whether it had more.
+    pub fn narrow_next(&mut self) -> bool {
+        let wide = self.requests.get_mut(self.next).filter(|it| it.placement.shards().count() > 1);
+        wide.map(|prepared| prepared.placement = Placement::Shards(ShardSet::one(0))).is_some()
     }
 
     /// Assigns all shards to the requests that `is_wide` selects.
