@@ -122,11 +122,15 @@ impl TestGroup {
         for _ in 0..ms / TICK_MS {
             self.now_ms += TICK_MS;
             self.move_data();
-            for node in 0..self.nodes.len() {
-                self.queue.push_back((node, GroupEvent::Ticked));
-                while let Some((node, event)) = self.queue.pop_front() {
-                    self.deliver(node, event);
-                }
+            self.tick();
+        }
+    }
+
+    fn tick(&mut self) {
+        for node in 0..self.nodes.len() {
+            self.queue.push_back((node, GroupEvent::Ticked));
+            while let Some((node, event)) = self.queue.pop_front() {
+                self.deliver(node, event);
             }
         }
     }

@@ -66,8 +66,10 @@ impl GroupController {
         };
         let sound: Vec<&Beacon> = members.iter().filter_map(beacon_of).filter(|beacon| beacon.can_copy()).collect();
         let link_of = |beacon: &Beacon| beacon.link.filter(|link| link.epoch == epoch);
+        // A member that learns of an election first reports no link. If that cleared the verdict, this node would win again.
+        let was_reachable = self.fitness.hindrance != Some(Hindrance::Unreachable);
         let hears = |beacon: &Beacon| {
-            beacon.condition.is_applying || link_of(beacon).is_none_or(|link| link.silent_ms <= stall_ms)
+            beacon.condition.is_applying || link_of(beacon).map_or(was_reachable, |link| link.silent_ms <= stall_ms)
         };
         let acknowledges = |beacon: &Beacon| link_of(beacon).is_none_or(|link| link.stalled_ms <= stall_ms);
 

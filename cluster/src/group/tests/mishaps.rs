@@ -183,3 +183,22 @@ fn a_migration_makes_leftovers_at_its_target_only_once_that_has_accepted_it() {
     cluster.order_all([(0, Order::Change(vec![begin, MapChange::AcceptMigration(2), MapChange::CancelMigration(2)]))]);
     assert_eq!(leftovers(&cluster), slots);
 }
+
+#[test]
+fn a_primary_stays_unreachable_while_its_members_learn_of_the_election_first() {
+    let mut group = TestGroup::formed(3);
+    let primary = group.primary().unwrap();
+    let silent = LinkReport { epoch: group.view(primary).epoch, silent_ms: 2300, stalled_ms: 2300, is_up: true };
+    // A member that promises to an election reports no link.
+    for link in [Some(silent), None] {
+        (0..3).filter(|node| *node != primary).for_each(|node| group.nodes[node].data.link = link);
+        for _ in 0..4 {
+            group.now_ms += TICK_MS;
+            group.tick();
+        }
+        let view = group.view(primary);
+        assert_eq!(view.node(view.own_id).unwrap().hindrance, Some(Hindrance::Unreachable), "{link:?}");
+    }
+    group.run(500);
+    assert_eq!((group.primary(), group.state(primary)), (Some(primary), GroupState::Ok));
+}
