@@ -70,6 +70,11 @@ impl GroupMember {
         self.ask("PING").await;
     }
 
+    /// Whether the server has ended by itself.
+    pub fn has_ended(&self) -> bool {
+        self.process.as_ref().is_some_and(Process::is_finished)
+    }
+
     /// Ends the server. Returns whether its disk must have every write that it acknowledged.
     pub async fn stop(&mut self, crash: Crash) -> bool {
         let mut is_kept = self.persistence.mode == DurabilityMode::Always && crash != Crash::Wipe;

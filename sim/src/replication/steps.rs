@@ -192,6 +192,10 @@ impl ReplicationGroup {
 
     async fn restart(&mut self, node: usize) {
         let crash = *self.random.pick(&[Crash::Kill, Crash::Power, Crash::Power, Crash::Shutdown, Crash::Wipe]);
+        self.restart_after(node, crash).await;
+    }
+
+    async fn restart_after(&mut self, node: usize, crash: Crash) {
         self.note(node, &format!("ends by {crash:?} with {:?}", self.members[node].persistence));
         if !self.members[node].stop(crash).await && node == self.primary {
             self.world.allow_loss();
@@ -203,9 +207,15 @@ impl ReplicationGroup {
     async fn fail_disk(&mut self, node: usize) {
         self.note(node, "has a failing disk");
         let faults = DiskFaults { write_fails_one_in: 5, stall_one_in: 4, stall_ms_max: 200, ..DiskFaults::default() };
-        self.members[node].node.platter.set_faults(faults);
+        let platter = self.members[node].node.platter.clone();
+        let injected = platter.injected();
+        platter.set_faults(faults);
         self.pause(600).await;
-        self.members[node].node.platter.set_faults(DiskFaults::default());
+        platter.set_faults(DiskFaults::default());
+        // A server stops if it cannot tell whether its manifest is on the disk.
+        if self.members[node].has_ended() && platter.injected() > injected {
+            self.restart_after(node, Crash::Kill).await;
+        }
     }
 
     async fn change_files(&mut self, node: usize) {
