@@ -34,7 +34,9 @@ impl<'a> From<FieldRef<'a>> for HashRow<'a> {
 impl FieldTable {
     pub fn relocate(&mut self, position: u64, relocation: &mut Relocation) -> u64 {
         self.fields.relocate(position, relocation, |field, relocation| {
-            if relocation.wants_at(field.view().field().as_ptr(), <Field as Element>::bytes(field.view())) {
+            let view = field.view();
+            let largest = view.value_apart().unwrap_or(view.field());
+            if relocation.wants_at(largest.as_ptr(), <Field as Element>::bytes(view)) {
                 *field = field.clone();
             }
         })

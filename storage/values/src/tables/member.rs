@@ -3,10 +3,11 @@
 //! ```text
 //! member, tag 0:      [ length ][ bytes ]
 //! member, tag 1..7:   [ bytes ], of the length that the tag stands for: one that fills a size class
-//! field:              [ field length ][ value length ][ field ][ value ][ expiry i64, if tag 1 ]
+//! field:              [ field length ][ value length ][ field ][ value, or a pointer to it if tag & 2 ][ expiry i64, if tag & 1 ]
 //! ```
 //!
-//! Lengths take a byte up to 127 and one more for each seven bits.
+//! Lengths take a byte up to 127 and one more for each seven bits. A long value that fills a size class, as most embeddings do, lies
+//! apart in a block of its own. Together with its field it would take the next class, which is up to a quarter larger.
 #![allow(unsafe_code)]
 
 use crate::entry::LENGTH_MAX;
@@ -20,6 +21,9 @@ const FILLING: [usize; 7] = [8, 16, 32, 48, 64, 80, 96];
 
 const EXPIRY: usize = size_of::<i64>();
 const EXPIRES: u8 = 1;
+const VALUE_APART: u8 = 2;
+/// For a shorter value, the saving is not worth a second read from memory.
+const APART_BYTES_MIN: usize = 512;
 
 /// A set's member.
 #[derive(Debug)]
@@ -145,8 +149,23 @@ impl<'a> FieldRef<'a> {
     #[inline]
     pub fn value(&self) -> &'a [u8] {
         let (field, value, offset) = self.lengths();
+        let (block, offset) = self.value_block().map_or((self.block, offset + field), |block| (block, 0));
         // SAFETY: `Field::new` and `replace` write every part that the lengths and the tag announce; the field is borrowed for `'a`.
-        unsafe { self.block.bytes(offset + field, value) }
+        unsafe { block.bytes(offset, value) }
+    }
+
+    /// The value, if it is an allocation of its own.
+    pub(crate) fn value_apart(&self) -> Option<&'a [u8]> {
+        self.value_block().map(|_| self.value())
+    }
+
+    #[inline]
+    fn value_block(&self) -> Option<TaggedBlock> {
+        (self.block.tag() & VALUE_APART != 0).then(|| {
+            let (field, _, offset) = self.lengths();
+            // SAFETY: with this tag, `Field::new` has written a pointer behind the field.
+            unsafe { self.block.pointer(offset + field) }
+        })
     }
 
     /// When the field expires, in milliseconds of Unix time.
@@ -156,15 +175,14 @@ impl<'a> FieldRef<'a> {
         if !self.has_expiry() {
             return None;
         }
-        let (field, value, offset) = self.lengths();
-        // SAFETY: `Field::new` and `replace` write every part that the lengths and the tag announce; the field is borrowed for `'a`.
-        let bytes = unsafe { self.block.bytes(offset + field + value, EXPIRY) };
+        // SAFETY: the tag says that the block ends with an expiry, which `Field::new` or `replace` has written.
+        let bytes = unsafe { self.block.bytes(self.size() - EXPIRY, EXPIRY) };
         Some(i64::from_ne_bytes(bytes.try_into().expect("an expiry takes eight bytes")))
     }
 
     fn size(&self) -> usize {
         let (field, value, _) = self.lengths();
-        Field::size(field, value, self.has_expiry())
+        Field::size(field, value, self.block.tag())
     }
 }
 
@@ -173,14 +191,20 @@ impl Field {
     #[must_use]
     pub fn new(field: &[u8], value: &[u8], expires_at: Option<i64>) -> Self {
         assert!(field.len() <= LENGTH_MAX && value.len() <= LENGTH_MAX, "a field's parts are below 2 GiB");
-        let size = Self::size(field.len(), value.len(), expires_at.is_some());
-        let block = TaggedBlock::allocate(size, if expires_at.is_some() { EXPIRES } else { 0 });
-        // SAFETY: the block is new, and `size` adds up exactly the parts written here.
+        let tag = Self::tag_of(field.len(), value.len(), expires_at.is_some());
+        let block = TaggedBlock::allocate(Self::size(field.len(), value.len(), tag), tag);
+        // SAFETY: the blocks are new, and `size` adds up exactly the parts written here.
         unsafe {
             let mut offset = block.write_length(0, field.len());
             offset = block.write_length(offset, value.len());
             offset = block.write(offset, field);
-            offset = block.write(offset, value);
+            offset = if tag & VALUE_APART == 0 {
+                block.write(offset, value)
+            } else {
+                let apart = TaggedBlock::allocate(value.len(), 0);
+                apart.write(0, value);
+                block.write_pointer(offset, apart)
+            };
             if let Some(at) = expires_at {
                 block.write(offset, &at.to_ne_bytes());
             }
@@ -188,8 +212,18 @@ impl Field {
         Self(block)
     }
 
-    fn size(field: usize, value: usize, expires: bool) -> usize {
-        length_width(field) + length_width(value) + field + value + if expires { EXPIRY } else { 0 }
+    #[inline]
+    fn tag_of(field: usize, value: usize, expires: bool) -> u8 {
+        let tag = if expires { EXPIRES } else { 0 };
+        let bytes = |tag| size_class(Self::size(field, value, tag));
+        let is_apart = value >= APART_BYTES_MIN && bytes(tag | VALUE_APART) + size_class(value) < bytes(tag);
+        if is_apart { tag | VALUE_APART } else { tag }
+    }
+
+    #[inline]
+    fn size(field: usize, value: usize, tag: u8) -> usize {
+        let value_part = if tag & VALUE_APART == 0 { value } else { size_of::<TaggedBlock>() };
+        length_width(field) + length_width(value) + field + value_part + if tag & EXPIRES == 0 { 0 } else { EXPIRY }
     }
 
     /// A view of the field.
@@ -221,8 +255,11 @@ impl Field {
     pub fn replace(&mut self, value: &[u8], expires_at: Option<i64>) {
         let view = self.view();
         let (field, old, offset) = view.lengths();
-        let size = Self::size(field, value.len(), expires_at.is_some());
-        if size_class(size) != size_class(view.size()) || length_width(old) != length_width(value.len()) {
+        let tag = Self::tag_of(field, value.len(), expires_at.is_some());
+        let fits = (tag | self.0.tag()) & VALUE_APART == 0
+            && size_class(Self::size(field, value.len(), tag)) == size_class(view.size())
+            && length_width(old) == length_width(value.len());
+        if !fits {
             *self = Self::new(view.field(), value, expires_at);
             return;
         }
@@ -234,7 +271,7 @@ impl Field {
                 self.0.write(offset, &at.to_ne_bytes());
             }
         }
-        self.0 = self.0.with_tag(if expires_at.is_some() { EXPIRES } else { 0 });
+        self.0 = self.0.with_tag(tag);
     }
 }
 
@@ -247,8 +284,14 @@ impl Clone for Field {
 
 impl Drop for Field {
     fn drop(&mut self) {
-        // SAFETY: the field owned the block, which was allocated for this size's class.
-        unsafe { self.0.free(self.view().size()) }
+        let view = self.view();
+        // SAFETY: the field owned the blocks, which were allocated for the classes of these sizes.
+        unsafe {
+            if let Some(apart) = view.value_block() {
+                apart.free(view.lengths().1);
+            }
+            self.0.free(view.size());
+        }
     }
 }
 
@@ -277,6 +320,10 @@ unsafe impl BlockElement for Field {
     fn size_of(view: Self::View<'_>) -> usize {
         view.size()
     }
+
+    fn bytes_apart(view: Self::View<'_>) -> usize {
+        view.value_apart().map_or(0, |value| size_class(value.len()))
+    }
 }
 
 #[cfg(test)]
@@ -296,7 +343,7 @@ mod tests {
 
     #[test]
     fn fields_survive_every_change() {
-        let lengths = [0, 1, 11, 13, 14, 29, 30, 126, 127, 128, 129, 200, 16_383, 16_384];
+        let lengths = [0, 1, 11, 13, 14, 29, 30, 126, 127, 128, 129, 200, 512, 1500, 1530, 1536, 16_383, 16_384];
         let mut field = Field::new(b"name", b"", None);
         for (step, length) in lengths.iter().chain(lengths.iter().rev()).cycle().take(200).enumerate() {
             let value = vec![step as u8; *length];
@@ -315,6 +362,14 @@ mod tests {
             }
             let view = field.view();
             assert_eq!((view.field(), view.value(), view.expires_at()), (&b"name"[..], &value[..], expires_at));
+        }
+    }
+
+    #[test]
+    fn an_embedding_takes_no_larger_size_class_for_its_name() {
+        for (length, bytes) in [(1500, 1536), (1536, 1536 + 24), (1537, 1792), (6144, 6144 + 24)] {
+            let field = Field::new(b"vector", &vec![1; length], None);
+            assert_eq!(<Field as Element>::bytes(field.view()), bytes, "{length}");
         }
     }
 

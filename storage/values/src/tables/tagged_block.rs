@@ -99,6 +99,26 @@ impl TaggedBlock {
         offset + bytes.len()
     }
 
+    /// Writes the pointer to another block, and returns the offset behind.
+    ///
+    /// # Safety
+    /// As [`TaggedBlock::write`], for the size of a `TaggedBlock`.
+    pub unsafe fn write_pointer(self, offset: usize, other: Self) -> usize {
+        // SAFETY: the caller keeps the range inside the block, and the write needs no alignment.
+        unsafe { self.base().add(offset).cast::<Self>().write_unaligned(other) }
+        offset + size_of::<Self>()
+    }
+
+    /// The pointer to another block.
+    ///
+    /// # Safety
+    /// One was written at `offset`.
+    #[inline]
+    pub unsafe fn pointer(self, offset: usize) -> Self {
+        // SAFETY: the caller knows that a pointer is there, and the read needs no alignment.
+        unsafe { self.base().add(offset).cast::<Self>().read_unaligned() }
+    }
+
     /// Writes a length, seven bits to a byte, and returns the offset behind.
     ///
     /// # Safety
@@ -168,6 +188,11 @@ pub unsafe trait BlockElement: Sized {
 
     /// The bytes of its block that it fills.
     fn size_of(view: Self::View<'_>) -> usize;
+
+    /// What it has allocated beside its block.
+    fn bytes_apart(_view: Self::View<'_>) -> usize {
+        0
+    }
 }
 
 // SAFETY: the raw pointer is the block's, with its tag; the rest is what `BlockElement` promises.
@@ -205,7 +230,7 @@ unsafe impl<B: BlockElement> Element for B {
     }
 
     fn bytes(view: B::View<'_>) -> usize {
-        size_class(B::size_of(view))
+        size_class(B::size_of(view)) + B::bytes_apart(view)
     }
 
     fn free(self) {}
