@@ -374,16 +374,20 @@ pub(crate) struct Finger<'a, V> {
     keys: &'a [u32],
     values: &'a [V],
     parent: Option<&'a Node<u32, V>>,
-    /// How many of the parent's leaves it has entered.
+    /// The leaf's position in its parent.
+    child: usize,
+    /// How many of the parent's leaves it has entered, each near the one before.
     leaves_entered: usize,
 }
 
 impl<'a, V: Clone> Finger<'a, V> {
     /// After so many leaves of one parent, the others are likely to be read too.
     const DENSE_LEAVES: usize = 3;
+    /// Leaves are near each other up to this distance.
+    const DENSE_STRIDE: usize = 2;
 
     pub fn new(tree: &'a Tree<u32, V>) -> Self {
-        Self { tree, keys: &[], values: &[], parent: None, leaves_entered: 0 }
+        Self { tree, keys: &[], values: &[], parent: None, child: 0, leaves_entered: 0 }
     }
 
     /// The first entry whose key is not less than `key`.
@@ -415,13 +419,15 @@ impl<'a, V: Clone> Finger<'a, V> {
         let is_inside = |parent: &&Node<u32, V>| (parent.keys[1]..parent.keys[parent.keys.len() - 1]).contains(&key);
         let parent = self.parent.filter(is_inside).or_else(|| self.tree.lowest_branch_for(&key))?;
         let is_same = self.parent.replace(parent).is_some_and(|last| std::ptr::eq(last, parent));
-        self.leaves_entered = if is_same { self.leaves_entered + 1 } else { 1 };
+        let last_child = std::mem::replace(&mut self.child, parent.child_for(&key));
+        let is_near = is_same && self.child <= last_child + Self::DENSE_STRIDE;
+        self.leaves_entered = if is_near { self.leaves_entered + 1 } else { 1 };
         if self.leaves_entered == Self::DENSE_LEAVES {
             // These loads do not depend on one another, so the processor waits for memory once and not for each leaf.
             let touch = |leaf: &Arc<Node<u32, V>>| leaf.keys[0] ^ leaf.keys[leaf.keys.len() - 1];
             std::hint::black_box(parent.children.iter().map(touch).fold(0, u32::wrapping_add));
         }
-        Some(&parent.children[parent.child_for(&key)])
+        Some(&parent.children[self.child])
     }
 }
 

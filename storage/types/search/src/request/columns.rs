@@ -141,6 +141,12 @@ impl Columns {
         self.definition.fields[field].is_numeric().then_some(field)
     }
 
+    /// The field whose sortable text the only column takes from the index.
+    pub fn text_field(&self) -> Option<usize> {
+        let [Column::Recorded(field)] = self.columns[..] else { return None };
+        (!self.definition.fields[field].is_numeric()).then_some(field)
+    }
+
     /// The fields of a hash that it reads, sorted. `None` stands for all.
     pub fn hash_fields(&self) -> Option<Vec<Vec<u8>>> {
         let mut names: Vec<_> =

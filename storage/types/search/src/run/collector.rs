@@ -101,8 +101,13 @@ impl<'a> Collector<'a> {
         if let (Order::Sorted { is_descending }, Some(field)) = (order, sort_key.and_then(Columns::numeric_field)) {
             matches = first_by_number(self.view, &matches, (field, is_descending), count, budget)?.unwrap_or(matches);
         }
+        let sortable = sort_key.and_then(Columns::text_field).map(Section::Sortable);
         matches.documents(index).try_for_each(|(doc, document)| {
             budget.spend(2)?;
+            let text = sortable.and_then(|section| document.section(section));
+            if text.is_some_and(|text| self.best.excludes_text(text)) {
+                return Ok(());
+            }
             self.take(Found::plain(doc, document))
         })
     }

@@ -79,6 +79,15 @@ impl Best {
         self.count > 0 && (!self.has_bar || self.order.compare(rank, self.hits[self.count - 1].rank()).is_lt())
     }
 
+    /// Whether a hit with this text as its sort key is surely not wanted. That is quicker to tell than [`Self::wants`].
+    #[inline]
+    pub fn excludes_text(&self, text: &[u8]) -> bool {
+        let (Order::Sorted { is_descending }, true) = (self.order, self.has_bar) else { return false };
+        let Some(bar) = self.hits[self.count - 1].sort_key.as_text() else { return false };
+        // Most texts differ early, where a loop is quicker than a call.
+        text.iter().zip(bar).find(|(a, b)| a != b).is_some_and(|(a, b)| (a < b) == is_descending)
+    }
+
     /// A hit with a lower score is not wanted.
     #[inline]
     pub fn least_score(&self) -> f64 {
