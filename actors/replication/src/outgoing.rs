@@ -1,12 +1,12 @@
 //! Connections on which this node is the client of another server.
 
 use super::LinkError;
-use simurgh_cluster::group::MemberTicket;
+use simurgh_cluster::group::{GroupId, MemberTicket, PeerTicket};
 use simurgh_cluster::replication::{PeerError, take_line};
 use simurgh_kernel::net::{AsyncWrite, NetStream, connect_host};
 use simurgh_kernel::time;
 use simurgh_node::Node;
-use simurgh_protocol::acl::{AclUsers, DEFAULT_USER};
+use simurgh_protocol::acl::{AclUsers, DEFAULT_USER, PEER_LOGIN};
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::number::parse_i64;
@@ -91,28 +91,54 @@ pub fn admits_members(node: &Node, users: &AclUsers) -> bool {
 
 /// A further connection to a primary, with the credentials of the link.
 pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
-    let (user, connected) = (user_of(node), connect_to(node, primary, ConfigKey::TlsReplication));
-    let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
-    if let Some(password) = password_of(node).as_deref() {
-        let words = [Some(&b"AUTH"[..]), user.as_deref(), Some(password)];
-        let mut request = Vec::new();
-        encode_command(&mut request, words.into_iter().flatten().collect::<Vec<_>>().into_iter());
-        let reply = PeerExchange::new(&mut socket, &request, timeout_of(node)).line().await?;
-        if reply != b"+OK" {
-            return Err(PeerError::refused("AUTH", &reply).into());
-        }
+    let mut socket = connect_in_time(node, primary).await?;
+    present_password(node, &mut socket).await.map(|()| socket)
+}
+
+/// A connection to the primary of `group`. The password counts only if there is no `group-secret`, or that primary has another one.
+async fn sign_in_as_peer(node: &Node, (group, primary): (GroupId, &HostPort)) -> Result<NetStream, LinkError> {
+    let mut socket = connect_in_time(node, primary).await?;
+    let secret = node.configuration.current().settings.text(ConfigKey::GroupSecret);
+    if let Some(ticket) = node.group.view().and_then(|view| PeerTicket::issue(&view, group, &secret))
+        && authenticate(node, &mut socket, Some(PEER_LOGIN), ticket.as_bytes()).await? == b"+OK"
+    {
+        return Ok(socket);
     }
-    Ok(socket)
+    present_password(node, &mut socket).await.map(|()| socket)
+}
+
+async fn connect_in_time(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
+    let connected = connect_to(node, primary, ConfigKey::TlsReplication);
+    Ok(time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??)
+}
+
+async fn present_password(node: &Node, socket: &mut NetStream) -> Result<(), LinkError> {
+    let Some(password) = password_of(node) else { return Ok(()) };
+    let reply = authenticate(node, socket, user_of(node).as_deref(), &password).await?;
+    if reply == b"+OK" { Ok(()) } else { Err(PeerError::refused("AUTH", &reply).into()) }
+}
+
+/// Returns the reply to AUTH.
+async fn authenticate(
+    node: &Node,
+    socket: &mut NetStream,
+    user: Option<&[u8]>,
+    password: &[u8],
+) -> Result<Vec<u8>, LinkError> {
+    let words: Vec<_> = [Some(&b"AUTH"[..]), user, Some(password)].into_iter().flatten().collect();
+    let mut request = Vec::new();
+    encode_command(&mut request, words.into_iter());
+    PeerExchange::new(socket, &request, timeout_of(node)).line().await
 }
 
 /// The reply of another node: a string, or the text of an error.
 pub type PeerReply = Result<Vec<u8>, String>;
 
-/// Sends a command to another node, on a connection of this core's pool if `core` is given. A reply beyond `bytes_max` is a failure.
+/// Sends a command to a group's primary, on a connection of this core's pool if `core` is given. A reply beyond `bytes_max` is a failure.
 pub async fn ask_peer(
     node: &Node,
     core: Option<usize>,
-    peer: &HostPort,
+    (group, peer): (GroupId, &HostPort),
     (name, arguments): (&str, &[&[u8]]),
     bytes_max: usize,
 ) -> Result<PeerReply, String> {
@@ -124,7 +150,7 @@ pub async fn ask_peer(
         let is_pooled = pooled.is_some();
         let mut socket = match pooled.take() {
             Some(socket) => socket,
-            None => sign_in(node, peer).await.map_err(|error| error.to_string())?,
+            None => sign_in_as_peer(node, (group, peer)).await.map_err(|error| error.to_string())?,
         };
         match PeerExchange::new(&mut socket, &request, timeout_of(node)).string(bytes_max).await {
             Ok(reply) => {

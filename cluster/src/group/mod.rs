@@ -20,7 +20,7 @@
 //! | `saved`, `nodes_file` | the file that a node keeps between starts; the one that Redis has kept |
 //! | `custody` | which keys a node may give up |
 //! | `quorum` | the primary's count of acknowledgements |
-//! | `ticket` | how a member proves who it is |
+//! | `ticket`, `peer_ticket` | how a member, or a node of another group, proves who it is |
 //! | `link` | the frames on the stream's link to a member |
 //! | `view`, `status`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
 
@@ -35,6 +35,7 @@ mod message;
 mod names;
 mod node_entry;
 mod nodes_file;
+mod peer_ticket;
 mod peers;
 mod planner;
 mod quorum;
@@ -64,6 +65,7 @@ pub use message::{Envelope, LinkReport, NodeLoad};
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
 pub use node_entry::{Announced, NodeEntry};
 pub use nodes_file::{NODES_FILE_BYTES_MAX, NodesFile};
+pub use peer_ticket::PeerTicket;
 pub use quorum::{Checkpoints, Quorum};
 pub use saved::{STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};

@@ -31,4 +31,4 @@ pub use request::AclRequest;
 pub use rule::{AclError, RuleFault, without_password};
 pub use selector::ChannelDefault;
 pub use user::AclUser;
-pub use users::{AclUsers, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER};
+pub use users::{AclUsers, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, PEER_LOGIN, PEER_USER};

@@ -50,9 +50,9 @@ impl AclUser {
         }
     }
 
-    /// What a member of a group may do at its primary.
-    pub(super) fn of_members(name: &[u8]) -> Self {
-        let rules: [&[u8]; 4] = [b"on", b"+ping", b"+replconf", b"+psync"];
+    /// A user for the links between nodes.
+    pub(super) fn of_nodes(name: &[u8], rules: &str) -> Self {
+        let rules: Vec<_> = rules.split(' ').map(str::as_bytes).collect();
         let user = Self::blank(name.into(), ChannelDefault::None);
         user.with_rules(&rules, ChannelDefault::None).expect("these rules are valid")
     }

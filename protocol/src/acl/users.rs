@@ -15,7 +15,15 @@ pub const DEFAULT_USER: &[u8] = b"default";
 pub const MEMBER_LOGIN: &[u8] = b"group member";
 
 /// The user of a link that has proved `group-secret`. It is in no table, so no change of users ends the link.
-pub static MEMBER_USER: LazyLock<Arc<AclUser>> = LazyLock::new(|| Arc::new(AclUser::of_members(b"(member)")));
+pub static MEMBER_USER: LazyLock<Arc<AclUser>> =
+    LazyLock::new(|| Arc::new(AclUser::of_nodes(b"(member)", "on +ping +replconf +psync")));
+
+/// The name under which a node of a cluster presents its ticket to another group.
+pub const PEER_LOGIN: &[u8] = b"cluster peer";
+
+/// The user of such a node's queries. It is in no table either.
+pub static PEER_USER: LazyLock<Arc<AclUser>> =
+    LazyLock::new(|| Arc::new(AclUser::of_nodes(b"(peer)", "on ~* +ft._part +ft._catalog +ft._dropdocs +ts._part")));
 
 /// The users. Clones share the table until one of them changes.
 #[derive(Clone, Debug, PartialEq)]
@@ -49,7 +57,7 @@ impl AclUsers {
     pub fn successor_of(&self, user: &AclUser) -> Option<&Arc<AclUser>> {
         self.get(user.name())
             .filter(|present| present.is_same_as(user))
-            .or_else(|| MEMBER_USER.is_same_as(user).then_some(&*MEMBER_USER))
+            .or_else(|| [&*MEMBER_USER, &*PEER_USER].into_iter().find(|of_nodes| of_nodes.is_same_as(user)))
     }
 
     /// All users, in the order of their names.

@@ -25,9 +25,13 @@ impl MemberLogin {
     /// Checks the proof under both secrets.
     pub fn verify(group: &GroupHandle, settings: &ConfigValues, password: &[u8]) -> Option<Self> {
         let view = group.view()?;
-        let second = settings.filled(ConfigKey::GroupSecondSecret);
-        std::iter::once(settings.text(ConfigKey::GroupSecret)).chain(second).find_map(|secret| {
+        accepted_secrets(settings).find_map(|secret| {
             Some(Self { ticket: MemberTicket::verify(&view, &secret, password)?, has_secret: !secret.is_empty() })
         })
     }
+}
+
+/// `group-secret`, which may be empty, and `group-second-secret` if there is one.
+pub(crate) fn accepted_secrets(settings: &ConfigValues) -> impl Iterator<Item = Vec<u8>> + use<> {
+    std::iter::once(settings.text(ConfigKey::GroupSecret)).chain(settings.filled(ConfigKey::GroupSecondSecret))
 }

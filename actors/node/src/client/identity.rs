@@ -2,15 +2,16 @@
 
 use crate::access::audit_line::AuditLine;
 use crate::access::log::Attempt;
-use crate::access::member::{MemberLogin, UNKNOWN_MEMBER};
+use crate::access::member::{MemberLogin, UNKNOWN_MEMBER, accepted_secrets};
 use crate::access::tls::{certified_names, certified_user};
 use crate::client::Client;
 use crate::client::wait::Close;
 use crate::registry::line::line;
+use simurgh_cluster::group::PeerTicket;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
-use simurgh_protocol::acl::{AclUser, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, UserSeat};
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, PEER_LOGIN, PEER_USER, UserSeat};
 use simurgh_protocol::command::Origin;
 use simurgh_store::stats::hot_keys::HotKeySession;
 use simurgh_store::stats::slot_loads::RequestLoad;
@@ -36,12 +37,30 @@ pub struct ClientIdentity {
     pub request_load: Option<RequestLoad>,
 }
 
-/// Only a wrong proof at a primary is logged. A true member may come before its first beacon, or to a primary that has restarted.
+/// Only a primary logs a wrong proof. A true node may come to a former primary that has restarted.
+fn record_wrong_proof(client: &Client, user: &AclUser) {
+    if client.node.store.commitment.led().is_some() {
+        client.node.stats.acl_access_denied_auth.add(1);
+        client.record_refusal("auth", b"AUTH", user.name());
+    }
+}
+
+fn sign_in_peer(client: &mut Client, password: &[u8]) -> Result<(), CommandError> {
+    let is_valid = client.node.group.view().is_some_and(|view| {
+        accepted_secrets(&client.live.settings).any(|secret| PeerTicket::is_valid(&view, &secret, password))
+    });
+    if !is_valid {
+        record_wrong_proof(client, &PEER_USER);
+        return Err(CommandError::Text("WRONGPASS that proof is for another process, or their group-secret differs"));
+    }
+    client.sign_in(PEER_USER.clone(), "group-secret")
+}
+
+/// A member that is not vetted is not logged, because a true one may come before its first beacon.
 fn sign_in_member(client: &mut Client, password: &[u8]) -> Result<(), CommandError> {
     let login = MemberLogin::verify(&client.node.group, &client.live.settings, password);
-    if login.is_none() && client.node.store.commitment.led().is_some() {
-        client.node.stats.acl_access_denied_auth.add(1);
-        client.record_refusal("auth", b"AUTH", MEMBER_USER.name());
+    if login.is_none() {
+        record_wrong_proof(client, &MEMBER_USER);
     }
     let login = login.filter(|login| login.is_vetted(&client.node.group)).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
     client.shared.member.get_or_init(|| login);
@@ -92,6 +111,9 @@ impl Client {
     pub fn authenticate(&mut self, command: &[u8], name: &[u8], password: &[u8]) -> Result<(), CommandError> {
         if name == MEMBER_LOGIN && self.node.store.commitment.is_in_group() {
             return sign_in_member(self, password);
+        }
+        if name == PEER_LOGIN && self.live.config.cluster.is_some() {
+            return sign_in_peer(self, password);
         }
         if let Some(user) = self.live.settings.users.authenticate(name, password) {
             return self.sign_in(user.clone(), "password");

@@ -209,7 +209,7 @@ pub(crate) async fn ask_primary(
     let current = || node.group.view().and_then(|view| primary_of(&view, group));
     let address = current().ok_or("their group has no primary that answers")?;
     let mut asking =
-        pin!(simurgh_replication::outgoing::ask_peer(node, core, &address, request, super::wire::BYTES_MAX));
+        pin!(simurgh_replication::outgoing::ask_peer(node, core, (group, &address), request, super::wire::BYTES_MAX));
     let mut lost = pin!(node.group.until(|| current().as_ref() != Some(&address)));
     let outcome = poll_fn(|cx| match asking.as_mut().poll(cx) {
         Poll::Ready(outcome) => Poll::Ready(outcome.and_then(|reply| reply)),
