@@ -33,9 +33,11 @@ fn each_node_answers_as_one_server_while_a_slot_moves_key_by_key() {
     let [source, target] = [1, 2].map(|node| cluster.ask(node, "CLUSTER MYID"));
     cluster.ask(2, &format!("CLUSTER SETSLOT 3300 IMPORTING {source}"));
     cluster.ask(1, &format!("CLUSTER SETSLOT 3300 MIGRATING {target}"));
-    for keys in [0..8, 8..20] {
+    // After COPY both groups have the keys, as they do when a key moves between their two answers.
+    for (keys, option) in [(0..8, "COPY"), (0..8, "REPLACE"), (8..20, "REPLACE")] {
         let keys: Vec<_> = keys.map(|number| format!("{{b}}{number}")).collect();
-        let request = format!("MIGRATE {} - 0 9000 KEYS {}", cluster.address(2).replace(':', " "), keys.join(" "));
+        let address = cluster.address(2).replace(':', " ");
+        let request = format!("MIGRATE {address} - 0 9000 {option} KEYS {}", keys.join(" "));
         let words: Vec<&str> = request.split(' ').map(|word| if word == "-" { "" } else { word }).collect();
         ask_ok(&mut cluster.client(1), &words);
         assert_same();
@@ -91,7 +93,7 @@ fn the_commands_between_nodes_need_a_user_with_all_keys() {
     let mut client = cluster.client(1);
     ask_ok(&mut client, "AUTH narrow any");
     // All slots, as their owner has them. For series, database 0, no choice of durability and no limit follow.
-    let share = &b"\x02\x02\x00\xfb\x00\x40\x00"[..];
+    let share = &b"\x03\x02\x00\xfb\x00\x40\x00"[..];
     let of_series = [share, b"\x00\x00\x00"].concat();
     let requests: [&[&[u8]]; 3] = [
         &[b"FT._DROPDOCS", share, b"i"],
@@ -100,6 +102,27 @@ fn the_commands_between_nodes_need_a_user_with_all_keys() {
     ];
     requests.into_iter().for_each(|request| assert_has(&ask(&mut client, request), "NOPERM"));
     assert_eq!(cluster.ask(1, "DBSIZE"), "1");
+}
+
+#[test]
+fn with_a_secret_queries_go_on_while_the_password_changes_node_by_node() {
+    let cluster = LocalCluster::start_with(2, 2, "group-secret 0123456789abcdef0123456789abcdef");
+    let mut router = cluster.router();
+    for request in ["HSET b n 1", "HSET a n 2", "TS.ADD {a}series 1 1 LABELS kind any"] {
+        router.ask(request);
+    }
+    let mut clients = [1, 2].map(|node| cluster.client(node));
+    ask_ok(&mut clients[0], "CONFIG SET requirepass new");
+    ask_ok(&mut clients[1], "CONFIG SET requirepass old");
+    ask_ok(&mut clients[0], CREATE);
+    for client in &mut clients {
+        assert_eq!(ask(client, "FT.SEARCH i * LIMIT 0 0"), "2");
+        assert_eq!(ask(client, "TS.QUERYINDEX kind=any"), "{a}series");
+        assert_eq!(ask(client, "ACL LOG"), "");
+    }
+    assert_has(&ask(&mut clients[0], &["AUTH", "cluster peer", "1"]), "WRONGPASS");
+    ask_ok(&mut clients[0], "FT.DROPINDEX i DD");
+    wait_for_reply(&mut clients[1], "EXISTS a", "0");
 }
 
 #[test]

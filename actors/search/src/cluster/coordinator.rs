@@ -95,14 +95,18 @@ impl Coordinator {
         let mut counts = None;
         if request.needs_statistics() && is_spread {
             let Some(bodies) = self.ask_all(&reading, &Round::Counting).await? else { return Ok(None) };
-            for body in bodies {
-                let Body::Counts(more) = body else { return Err(MIXED_UP.into()) };
-                counts.get_or_insert_with(Statistics::default).add(more);
-            }
+            counts = Some(self.add_up(request.clone(), bodies).await?);
         }
         let Some(bodies) = self.ask_all(&reading, &Round::Finding(counts)).await? else { return Ok(None) };
         let part_of = |body| if let Body::Hits(part) = body { Ok(part) } else { Err(MIXED_UP.into()) };
         bodies.into_iter().map(part_of).collect::<Result<_, _>>().map(Some)
+    }
+
+    async fn add_up(&self, request: Request, bodies: Vec<Body>) -> Result<Statistics, Failure> {
+        let counts_of = |body| if let Body::Counts(counts) = body { Ok(counts) } else { Err(MIXED_UP) };
+        let all = bodies.into_iter().map(counts_of).collect::<Result<_, _>>()?;
+        let add = move |pace: &slices::Pace| Ok(pace.with_budget(&request, |budget| Statistics::of(all, budget))?);
+        slices::run(&self.query.node, self.query.client.clone(), add).await
     }
 
     async fn ask_all(&self, reading: &Reading<'_>, round: &Round) -> Result<Option<Vec<Body>>, Failure> {

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_protocol::{Args, CommandError, planted};
-use simurgh_search::{Merge, Part, Scope, SearchError, Settings, Statistics};
+use simurgh_search::{Counts, Merge, Part, Scope, SearchError, Settings, Statistics};
 use simurgh_storage::Shards;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(crate) type Task = (Round, Settings);
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Body {
-    Counts(Statistics),
+    Counts(Counts),
     Hits(Part),
 }
 
@@ -74,7 +74,7 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
         planted!(HiddenKeysCount, let scope = Scope { slots: None, ..scope });
         let body = attempt.with_index(&request, |attempt, opened| {
             pace.with_budget(&request, |budget| match &question.task.0 {
-                Round::Counting => Ok(Body::Counts(request.statistics(&opened.index, &scope, budget)?)),
+                Round::Counting => Ok(Body::Counts(request.counts(&opened.index, &scope, budget)?)),
                 Round::Finding(counts) => {
                     attempt.part(&request, opened, (&scope, counts.as_ref()), budget).map(Body::Hits)
                 }

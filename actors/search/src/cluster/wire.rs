@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use simurgh_protocol::SlotSet;
 
 /// Must grow whenever one of these types changes, or one of the search crate's that they contain.
-const VERSION: u8 = 2;
+const VERSION: u8 = 3;
 /// The most bytes of a message, and of what it unpacks to.
 pub(crate) const BYTES_MAX: usize = 1 << 30;
 

@@ -16,7 +16,7 @@ mod terms;
 
 pub(crate) use matches::Matches;
 pub(crate) use selection::{Found, Outcome, Selection, Sink};
-pub use statistics::Statistics;
+pub use statistics::{Counts, Statistics};
 
 use crate::budget::{Allowance, Budget, Stop};
 use crate::collections::{Doc, END, Finger};

@@ -9,7 +9,7 @@ use crate::budget::{Allowance, Budget};
 use crate::collections::DocSet;
 use crate::error::{Result, SearchError, refuse};
 use crate::index::{Figures, Index, Merge, Scope, View};
-use crate::matching::{Selection, Statistics};
+use crate::matching::{Counts, Selection, Statistics};
 use crate::request::{Aggregate, Columns, Plan, Request, Search};
 use crate::tape::{Piece, Tape};
 
@@ -17,17 +17,19 @@ const ALL: usize = usize::MAX;
 const LOOKUP_STEPS: usize = 16;
 
 impl Request {
-    /// The counts of this index, to be [added](Statistics::add) to those of the other nodes.
-    pub fn statistics(
-        &self,
-        index: &Index,
-        scope: &Scope<'_>,
-        budget: &mut Budget<'_>,
-    ) -> Result<Statistics, SearchError> {
+    /// The counts of this index, to be [added](Statistics::of) to those of the other nodes.
+    pub fn counts(&self, index: &Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<Counts, SearchError> {
         let Some(selection) = self.selection().filter(|selection| selection.needs_statistics()) else {
-            return Ok(Statistics::default());
+            return Ok(Counts::default());
         };
-        budget.shielded(|budget| selection.statistics(&self.view(index, scope, budget)?, budget))
+        budget.shielded(|budget| {
+            let view = self.view(index, scope, budget)?;
+            let sums = selection.statistics(&view, budget)?;
+            Ok(match scope.merge {
+                Merge::Alone | Merge::Disjoint => Counts::disjoint(sums),
+                Merge::ByKey => Counts::by_key(sums, &view, Allowance(self.bytes_max), budget)?,
+            })
+        })
     }
 
     /// Searches one index. Without `statistics`, scores count the documents of the scope.

@@ -198,15 +198,13 @@ impl Node {
             .each_ref()
             .map(|slots| Scope { now_ms: self.now_ms, slots: Some(slots), merge: Merge::Disjoint })
             .to_vec();
-        let mut statistics = Statistics::default();
-        for scope in &scopes {
-            statistics.add(through_the_wire(&request.statistics(index, scope, budget)?));
-        }
         // FT.SPELLCHECK counts terms, which cannot be merged by key.
         if spread == Spread::Moving && request.lists_keys() {
             scopes[2].merge = Merge::ByKey;
             scopes.push(scopes[2]);
         }
+        let counts = scopes.iter().map(|scope| Ok(through_the_wire(&request.counts(index, scope, budget)?)));
+        let statistics = Statistics::of(counts.collect::<Result<_, SearchError>>()?, budget)?;
         scopes
             .iter()
             .map(|scope| Ok(through_the_wire(&self.part(request, index, scope, Some(&statistics), budget)?)))

@@ -91,11 +91,11 @@ impl Node {
     /// The reply of nodes that each have some of the keys.
     pub fn ask_all(nodes: &[Self], request: &str) -> String {
         let request = Request::parse(&words(request), &nodes[0].catalog, &nodes[0].settings).unwrap();
-        let (mut may_go_on, mut statistics, scope) =
-            (|| true, Statistics::default(), Scope { merge: Merge::Disjoint, ..Scope::whole(0) });
+        let (mut may_go_on, scope) = (|| true, Scope { merge: Merge::Disjoint, ..Scope::whole(0) });
         let budget = &mut Budget::new(&mut may_go_on);
         let indexes = || nodes.iter().map(|node| (node, &node.indexes[request.definition().unwrap().name()]));
-        indexes().for_each(|(_, index)| statistics.add(request.statistics(index, &scope, budget).unwrap()));
+        let counts = indexes().map(|(_, index)| request.counts(index, &scope, budget).unwrap()).collect();
+        let statistics = Statistics::of(counts, budget).unwrap();
         let parts = indexes()
             .map(|(node, index)| node.part(&request, index, &scope, Some(&statistics), budget).unwrap())
             .collect();
