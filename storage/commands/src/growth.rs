@@ -8,6 +8,7 @@ use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, ea
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::CollectionKind;
 use simurgh_values::stream::Stream;
+use std::collections::BTreeSet;
 
 /// A value or a word below this size is never refused, however small `maxmemory` is.
 const REFUSED_BYTES_MIN: u64 = 64 << 10;
@@ -22,11 +23,16 @@ pub(super) fn may_amplify(command: DataCommand, args: &Args<'_>) -> bool {
     command.spec().flags.contains(CommandFlags::WRITE) && need_of(Command::Data(command), args) == Need::Value
 }
 
-/// The memory of the keys that the command names.
+/// The memory of the keys that the command names. A key counts once, although TS.MADD may name it for each of its samples.
 pub(super) fn named_memory(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> u64 {
-    let mut bytes = 0;
+    let (mut bytes, mut first, mut others) = (0, None, BTreeSet::new());
     each_needed_key(Command::Data(command), args, (cx.database, cx.layout.databases), |database, word, _| {
-        bytes += memory_of(cx, args, database, word);
+        let (name, is_first) = ((database, args.at(word)), first.is_none());
+        // Most commands name one key, and are spared the set's allocation.
+        if is_first || (first != Some(name) && others.insert(name)) {
+            first.get_or_insert(name);
+            bytes += memory_of(cx, args, database, word);
+        }
     });
     bytes
 }

@@ -1,7 +1,7 @@
 //! Time series that an engine holds: their labels, and rules between cold keys.
 
 use crate::kit::{checkpoint, cool, for_each, restart, start_engine};
-use simurgh_tests::kit::{ask, ask_ok};
+use simurgh_tests::kit::{ask, ask_ok, info_number};
 
 #[test]
 fn labels_find_series_that_are_only_on_the_disk() {
@@ -43,4 +43,17 @@ fn a_rule_between_cold_series_survives_the_journal() {
     cool(&mut client);
     ask_ok(&mut client, "TS.ADD raw 15000 1");
     assert_eq!(ask(&mut client, "TS.RANGE totals - +"), "0 5000 5000 4 10000 4");
+}
+
+#[test]
+fn a_batch_for_one_series_counts_its_growth_once() {
+    let (_server, mut client) = start_engine(&[]);
+    ask_ok(&mut client, "TS.CREATE raw UNCOMPRESSED");
+    checkpoint(&mut client);
+    let before = info_number(&mut client, "engine_checkpoints");
+    for round in 0..20 {
+        let samples: String = (0..5000).map(|at| format!(" raw {} 1", round * 5000 + at)).collect();
+        ask_ok(&mut client, &format!("TS.MADD{samples}").split(' ').collect::<Vec<_>>());
+    }
+    assert!(info_number(&mut client, "engine_checkpoints") <= before + 1);
 }
