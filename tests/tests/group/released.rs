@@ -197,6 +197,7 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     cluster.move_to(OURS, &[0, 3, 5]);
     cluster.migrate(KEYS[0], 0, 1);
     cluster.migrate(KEYS[1], 1, 0);
+    assert_eq!(cluster.ask_as_primary(0, &[&[b"TS.QUERYINDEX", b"a=b"]]), "");
 
     // Old nodes take over in the first group, and new nodes in the second.
     cluster.fail_over_from(0);
