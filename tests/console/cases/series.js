@@ -20,3 +20,11 @@ browserTest("a time series is plotted in buckets, with its labels and rules", as
   await tab.labelled("Time span").selectOption({ label: "Last minute" });
   await tab.sees("7 buckets of 201 ms", "Chosen key");
 });
+
+browserTest("the axis of a series tells close values apart", async ({ server, tab }) => {
+  await server.call("TS.ADD pressure 1800000000000 100001");
+  await server.call("TS.ADD pressure 1800000001000 100009");
+  await tab.openKey("pressure");
+  await tab.sees("2 buckets", "Chosen key");
+  assert.deepEqual(await tab.page.locator(".axis-y span").allTextContents(), ["100,009", "100,005", "100,001"]);
+});

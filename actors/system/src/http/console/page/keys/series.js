@@ -21,10 +21,17 @@ const SPANS = [
 /** Samples may be negative, and lie any time apart. */
 const RECORDED = { gapMs: Infinity, spanMsMin: 1, fitsValues: true, time: dateTime };
 
-const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 4, notation: "compact" });
+/** The latest time of a `Date`. */
+const TIME_MS_MAX = 8.64e15;
 
-/** @param {unknown} value */
-const measured = (value) => (Number.isFinite(value) ? digits.format(Number(value)) : "–");
+/** Writes values with enough digits to tell these apart. @param {number[]} values */
+function formatFor(values) {
+  const [size, spread] = [Math.max(0, ...values.map(Math.abs)), Math.max(...values) - Math.min(...values)];
+  const sharedDigits = spread > 0 ? Math.min(11, Math.max(0, Math.floor(Math.log10(size / spread)))) : 0;
+  const notation = size >= 1e15 ? "scientific" : sharedDigits > 0 ? "standard" : "compact";
+  const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 + sharedDigits, notation });
+  return (/** @type {unknown} */ value) => (Number.isFinite(value) ? digits.format(Number(value)) : "–");
+}
 
 /** @param {any} reply a map, or an array of pairs @returns {any[][]} */
 const entriesOf = (reply) => (reply instanceof Map ? [...reply] : reply);
@@ -53,15 +60,17 @@ export function seriesValue(context, { key }) {
   /** @param {Record<string, any>} info */
   async function plot(info) {
     const last = Number(info.lastTimestamp);
-    if (!Number.isSafeInteger(last)) return note("The times of this series are too large to plot.");
+    if (last > TIME_MS_MAX) return note("The times of this series are too large to plot.");
     const from = Math.max(Number(info.firstTimestamp), last - Number(span.value));
     const bucketMs = Math.floor((last - from) / BUCKETS) + 1;
     const options = ["ALIGN", "start", "AGGREGATION", "avg,min,max", String(bucketMs)];
     /** @type {unknown[][]} */
     const rows = await context.session.call("TS.RANGE", key, String(from), String(last), ...options);
     const points = rows.map((row) => row.map(Number)).map(([time, avg, min, max]) => ({ time, avg, min, max }));
-    const view = new Plot("Samples", { avg: "Mean", min: "Lowest", max: "Highest" }, measured, RECORDED);
-    view.show(points.filter((point) => Object.values(point).every(Number.isFinite)));
+    const shown = points.filter((point) => Object.values(point).every(Number.isFinite));
+    const format = formatFor(shown.flatMap(({ min, max }) => [min, max]));
+    const view = new Plot("Samples", { avg: "Mean", min: "Lowest", max: "Highest" }, format, RECORDED);
+    view.show(shown);
     return el("div", "stack", view.element, note(`${counted(rows.length, "bucket")} of ${count(bucketMs)} ms`));
   }
 
