@@ -103,8 +103,9 @@ pub(crate) fn persevere<Stake, R>(
             Err(Setback::Changed(member)) => keeps_for.replace(member).is_some() && quota.can_grow(),
             Err(Setback::Unbuilt(member)) => {
                 quota = Quota::new(bytes_max);
-                if pace.wait(async move { member.life.walked().await }).is_none() {
-                    return (Err(NOT_BUILT.into()), position);
+                let life = member.life.clone();
+                if pace.wait(async move { life.walked().await }).is_none() {
+                    return (Err(not_built(&member).into()), position);
                 }
                 false
             }
@@ -117,6 +118,11 @@ pub(crate) fn persevere<Stake, R>(
         }
     }
     (Err(UNSTEADY.into()), position)
+}
+
+fn not_built(member: &Member) -> CommandError {
+    let stuck = |obstacle| CommandError::Owned(format!("LOADING The index cannot be built, because {obstacle}"));
+    member.life.obstacle.lock().as_ref().map_or(NOT_BUILT, stuck)
 }
 
 /// Takes a version with a keeper. The clock is read while nothing can change.
@@ -193,7 +199,7 @@ impl<'a> Attempt<'a> {
         self.load(&opened.member, &mut hits, request.allows_partial_answer(), budget)?;
         let mut part = hits.into_part(budget)?;
         if request.is_info() {
-            part.set_activity(opened.activity(&self.node.store));
+            opened.describe_activity(&mut part, &self.node.store);
         }
         Ok(part)
     }
@@ -289,8 +295,13 @@ pub(crate) fn read_hit(shard: &mut Shard, key: &Key<'_>, fields: &WantedFields) 
 }
 
 impl Opened {
-    /// What only the server knows for FT.INFO.
-    pub fn activity(&self, store: &Store) -> Activity {
+    /// Adds what only the server knows to a part of FT.INFO.
+    pub fn describe_activity(&self, part: &mut Part, store: &Store) {
+        let obstacle = self.member.life.obstacle.lock().clone();
+        part.set_activity(self.activity(store), obstacle);
+    }
+
+    fn activity(&self, store: &Store) -> Activity {
         let (life, cursors) = (&self.member.life, store.indexes.cursors.lock());
         let walked = life.walked_slots.load(Relaxed).min(SLOTS - 1) as f64 / SLOTS as f64;
         Activity {

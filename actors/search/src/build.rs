@@ -8,7 +8,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::make_room;
 use simurgh_protocol::knobs::Knob;
-use simurgh_search::KeyKind;
+use simurgh_search::{KeyKind, Obstacle};
 use simurgh_storage::cold::{ListedKey, LoadError, ScanPlace};
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_storage::{Key, SLOTS, Shard, Shards};
@@ -16,6 +16,7 @@ use simurgh_store::indexes::{Document, IndexWait, Member, WantedFields, read_doc
 use simurgh_store::persistence::Store;
 use simurgh_store::shards::stint::Stint;
 use simurgh_store::shards::{HeldShards, hold_all};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -29,7 +30,22 @@ const REST: Duration = Duration::from_secs(1);
 /// A build that takes longer is logged.
 const LOGGED_NS: u64 = 1_000_000_000;
 
-type KeyNames = Vec<Box<[u8]>>;
+/// A key that some index covers.
+#[derive(Clone)]
+struct WantedKey {
+    name: Box<[u8]>,
+    kind: KeyKind,
+}
+
+/// A read that has failed, with its key unless it has listed keys.
+struct FailedRead {
+    error: LoadError,
+    key: Option<WantedKey>,
+}
+
+fn covers(member: &Member, name: &[u8], kind: KeyKind) -> bool {
+    member.definition.kind() == kind && member.definition.covers(name)
+}
 
 /// A walk over all keys for some indexes.
 struct Walk {
@@ -46,21 +62,24 @@ impl Walk {
         Self { members, fields, place: ScanPlace::default(), position: 0 }
     }
 
-    fn wants(&self, listed: &ListedKey<'_>) -> bool {
-        self.members.iter().any(|Member { definition, .. }| {
-            let type_name = if definition.kind() == KeyKind::Hash { "hash" } else { "ReJSON-RL" };
-            listed.type_name == type_name && definition.covers(listed.key)
-        })
+    fn wanted(&self, listed: &ListedKey<'_>) -> Option<WantedKey> {
+        let kind = match listed.type_name {
+            "hash" => KeyKind::Hash,
+            "ReJSON-RL" => KeyKind::Json,
+            _ => return None,
+        };
+        let is_wanted = self.members.iter().any(|member| covers(member, listed.key, kind));
+        is_wanted.then(|| WantedKey { name: listed.key.into(), kind })
     }
 
     /// The wanted keys among the next ones of `shard`, and the place behind them.
-    fn list(&mut self, shard: &Shard) -> Result<(KeyNames, ScanPlace), LoadError> {
+    fn list(&mut self, shard: &Shard) -> Result<(Vec<WantedKey>, ScanPlace), LoadError> {
         let (database, limit) = (shard.database(INDEXED_DATABASE), Knob::DocumentBatch.or(STEP_KEYS));
         let (mut keys, mut place, mut seen, end) = (Vec::new(), self.place, 0, database.slots().end);
         while place.slot < end && seen < limit {
             place = database.scan_step(place, end - 1, limit, |listed| {
                 seen += 1;
-                keys.extend(self.wants(&listed).then(|| listed.key.into()));
+                keys.extend(self.wanted(&listed));
             })?;
         }
         self.position = self.position.max(shard.log_position);
@@ -72,57 +91,98 @@ impl Walk {
     }
 
     /// Queues the next keys. Returns their weight and the last ticket.
-    async fn step(&mut self, store: &Store) -> Result<(usize, u64), LoadError> {
+    async fn step(&mut self, store: &Store) -> Result<(usize, u64), FailedRead> {
         let (index, mut stint) = (store.layout.shard_of_slot(self.place.slot), Stint::new(&store.shards));
-        let (names, next) = self.list(stint.hold(index).await.get(index))?;
+        let listed = self.list(stint.hold(index).await.get(index));
+        let (wanted, next) = listed.map_err(|error| FailedRead { error, key: None })?;
         stint.end();
-        let keys: Vec<Key<'_>> = names.iter().map(|name| store.layout.hasher.key(name)).collect();
+        let keys: Vec<Key<'_>> = wanted.iter().map(|key| store.layout.hasher.key(&key.name)).collect();
         let (mut weight, mut ticket) = (0, 0);
         let mut queue = |shard: &mut Shard, places: &[usize]| {
-            let documents: Vec<_> = places.iter().map(|at| self.copy(shard, &keys[*at])).collect::<Result<_, _>>()?;
+            let copy = |at: &usize| {
+                self.copy(shard, &keys[*at]).map_err(|error| FailedRead { error, key: Some(wanted[*at].clone()) })
+            };
+            let documents: Vec<_> = places.iter().map(copy).collect::<Result<_, _>>()?;
             weight += documents.iter().map(Document::weight).sum::<usize>();
             ticket = store.indexes.add_walked(&self.members, documents, shard);
-            Ok::<(), LoadError>(())
+            Ok(())
         };
         visit_keys(store, &keys, &self.fields, &mut queue).await?;
         self.place = next;
         Ok((weight, ticket))
     }
+
+    /// Goes on to the last key and ends the build, unless all its indexes end first.
+    async fn finish(&mut self, node: &Arc<Node>, began_ns: u64) -> Result<(), FailedRead> {
+        let (store, mut ahead_bytes) = (&node.store, 0);
+        while self.place.slot < SLOTS {
+            if self.members.iter().all(|member| member.life.has_ended()) {
+                return Ok(());
+            }
+            let (weight, ticket) = self.step(store).await?;
+            for Member { life, .. } in self.members.iter() {
+                life.walked_slots.store(self.place.slot, Relaxed);
+                *life.obstacle.lock() = None;
+            }
+            ahead_bytes += weight;
+            if ahead_bytes > AHEAD_BYTES_MAX {
+                store.indexes.backlog.wait(IndexWait::Ticket(ticket)).await;
+                ahead_bytes = 0;
+            }
+            if store.engine.is_some() {
+                make_room(node, &node.configuration.current());
+            }
+            core::yield_now().await;
+        }
+        store.indexes.add_built(&self.members, self.position);
+        let nanos = time::monotonic_ns() - began_ns;
+        for member in self.members.iter().filter(|_| nanos >= LOGGED_NS) {
+            let name = member.definition.name().escape_ascii();
+            tracing::info!("The index {name} is built, in {:.1} seconds", nanos as f64 / 1e9);
+        }
+        Ok(())
+    }
+
+    /// Takes out the indexes that do not cover `key`, as a walk that goes on from the same place.
+    fn split_off(&mut self, key: &WantedKey) -> Option<Self> {
+        let (own, others): (Vec<_>, Vec<_>) =
+            self.members.iter().cloned().partition(|member| covers(member, &key.name, key.kind));
+        let (place, position) = (self.place, self.position);
+        *self = Self { place, position, ..Self::new(own.into()) };
+        (!others.is_empty()).then(|| Self { place, position, ..Self::new(others.into()) })
+    }
+
+    /// Shows the failure in FT.INFO and in the errors of queries, and logs it once.
+    fn report(&self, FailedRead { error, key }: FailedRead) {
+        let obstacle = Obstacle { cause: error.to_string(), key: key.map(|key| key.name.into()) };
+        for Member { life, definition } in self.members.iter() {
+            if life.obstacle.lock().replace(obstacle.clone()).as_ref() != Some(&obstacle) {
+                let name = definition.name().escape_ascii();
+                tracing::warn!("The build of the index {name} cannot go on for now, because {obstacle}");
+            }
+        }
+    }
 }
 
-/// Builds these indexes, unless they all end first.
+/// Builds these indexes, unless they all end first. A key that cannot be read delays only the indexes that cover it.
 pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
     let (store, began_ns) = (&node.store, time::monotonic_ns());
     let mut held = hold_all(&store.shards).await;
     store.indexes.cover(&mut HeldShards(&mut held));
     drop(held);
-    let (mut walk, mut ahead_bytes) = (Walk::new(members.clone()), 0);
-    while walk.place.slot < SLOTS {
-        if members.iter().all(|member| member.life.has_ended()) {
-            return;
+    let mut walks = VecDeque::from([Walk::new(members)]);
+    while let Some(mut walk) = walks.pop_front() {
+        let Err(failure) = walk.finish(&node, began_ns).await else { continue };
+        let unhindered = failure.key.as_ref().and_then(|key| walk.split_off(key));
+        walk.report(failure);
+        walks.push_back(walk);
+        match unhindered {
+            Some(walk) => walks.push_front(walk),
+            None => time::sleep(REST).await,
         }
-        match walk.step(store).await {
-            Ok((weight, ticket)) if ahead_bytes + weight > AHEAD_BYTES_MAX => {
-                store.indexes.backlog.wait(IndexWait::Ticket(ticket)).await;
-                ahead_bytes = 0;
-            }
-            Ok((weight, _)) => ahead_bytes += weight,
-            Err(error) => {
-                tracing::warn!("The build of an index cannot go on for now: {error}");
-                time::sleep(REST).await;
-            }
-        }
-        members.iter().for_each(|member| member.life.walked_slots.store(walk.place.slot, Relaxed));
         if store.engine.is_some() {
             make_room(&node, &node.configuration.current());
         }
-        core::yield_now().await;
-    }
-    store.indexes.add_built(&members, walk.position);
-    let nanos = time::monotonic_ns() - began_ns;
-    for member in members.iter().filter(|_| nanos >= LOGGED_NS) {
-        let name = member.definition.name().escape_ascii();
-        tracing::info!("The index {name} is built, in {:.1} seconds", nanos as f64 / 1e9);
     }
 }
 
@@ -132,8 +192,8 @@ pub(crate) fn run_in_hold(store: &Store, member: &Member, shards: &mut dyn Shard
     store.indexes.cover(shards);
     while walk.place.slot < SLOTS {
         let shard = shards.shard(store.layout.shard_of_slot(walk.place.slot));
-        let (names, next) = walk.list(shard)?;
-        let copies = names.iter().map(|name| walk.copy(shard, &store.layout.hasher.key(name)));
+        let (wanted, next) = walk.list(shard)?;
+        let copies = wanted.iter().map(|key| walk.copy(shard, &store.layout.hasher.key(&key.name)));
         let documents: Vec<_> = copies.collect::<Result<_, _>>()?;
         if !documents.is_empty() {
             store.indexes.add_walked(&walk.members, documents, shard);

@@ -136,7 +136,7 @@ impl Query {
             hits.supply(&contents, budget)?;
         }
         let mut part = hits.into_part(budget)?;
-        part.set_activity(opened.activity(store));
+        opened.describe_activity(&mut part, store);
         Ok(part)
     }
 }

@@ -18,7 +18,10 @@ pub fn check_engine(path: &Path, out: &mut impl Write) -> Result<bool> {
     let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (kind, opener(&folder.path)));
     let exported = core::run(export_engine(disk, &folder.prefix, engine, OnDamage::Skip, |_| Ok(())))?
         .with_context(|| cannot("read", &folder.path))?;
-    let is_whole = tell_losses(&exported, out)?;
+    let is_whole = tell_losses(&exported, out)? && !exported.lacks_labels;
+    if exported.lacks_labels {
+        writeln!(out, "damaged: the list of the labels of time series. Each series still has its own labels")?;
+    }
     writeln!(out, "{} keys can be read. The engine is {}", exported.keys, if is_whole { "whole" } else { "damaged" })?;
     if !is_whole {
         let folder = shell_word(&path.to_string_lossy());

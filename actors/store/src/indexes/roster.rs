@@ -2,9 +2,10 @@
 
 use super::document::WantedFields;
 use super::stored::{encode_catalog, fingerprint_of};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
-use simurgh_search::{Catalog, Definition};
+use simurgh_search::{Catalog, Definition, Obstacle};
 use simurgh_storage::feed::Coverage;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,8 @@ pub struct Life {
     news: Notify,
     /// The slots of the keyspace that its build has passed.
     pub walked_slots: AtomicUsize,
+    /// Why the last step of its build has failed.
+    pub obstacle: Lock<Option<Obstacle>>,
     uses: AtomicU64,
     used_at_ns: AtomicU64,
 }
@@ -37,6 +40,7 @@ impl Life {
             has_ended: AtomicBool::new(false),
             news: Notify::new(),
             walked_slots: AtomicUsize::new(0),
+            obstacle: Lock::default(),
             uses: AtomicU64::new(before.map_or(0, Self::uses)),
             used_at_ns: AtomicU64::new(time::monotonic_ns()),
         })

@@ -15,6 +15,10 @@ pub const NOT_READABLE: CommandError = CommandError::Text(
     "NOPERM TSDB: current user doesn't have read permission to one or more keys that match the specified filter",
 );
 
+const LABELS_DAMAGED: CommandError = CommandError::Text(
+    "IOERR the storage engine's list of labels is damaged. Stop the server and run `simurgh convert --skip-damaged`",
+);
+
 /// The matches of a query.
 #[derive(Debug)]
 pub struct Selection {
@@ -33,11 +37,15 @@ impl Selection {
         slots: Option<&SlotSet>,
         may_read: &dyn Fn(&[u8]) -> bool,
     ) -> Result<Self, CommandError> {
-        let (database, mut keys) = (cx.database, Vec::new());
+        let (database, mut keys, mut lacks_labels) = (cx.database, Vec::new(), false);
         cx.each_shard(|shard| {
+            lacks_labels |= shard.database(database).lacks_labels();
             let matches = shard.database(database).keys_with_labels(query.filter());
             keys.extend(matches.into_iter().filter(|key| !shard.hidden.has_key(key)));
         });
+        if lacks_labels {
+            return Err(LABELS_DAMAGED);
+        }
         keys.retain(|key| slots.is_none_or(|slots| slots.contains(HashSlot::of_key(key))));
         let mut selection = Self { resident: Vec::new(), cold: Vec::new(), now_ms: cx.expiry_clock(), steps: 0 };
         // Looking at an expired source must not remove it, because nothing would record that.

@@ -236,7 +236,11 @@ pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root
         for index in 0..layout.shards {
             shards.shard(index).database_mut(number).cold.iter_mut().for_each(|cold| cold.space = Some(space.clone()));
         }
-        attach_labels(shards, layout, &*view, (number, id))?;
+        match attach_labels(shards, layout, &*view, (number, id)) {
+            // The keys are whole without these records.
+            Err(Error::Damaged(_)) => space.lacks_labels.store(true, Relaxed),
+            outcome => outcome?,
+        }
         for group in 0..SLOTS / GROUP_SLOTS {
             let Some(record) = view.get(&keys::counts(id, group))? else { continue };
             for (slot, counts) in (group * GROUP_SLOTS..).zip(GroupCounts::decode(&record)?.0) {

@@ -55,6 +55,12 @@ impl Database {
         self.cold.as_ref().is_some_and(|cold| !cold.is_known_absent(key))
     }
 
+    /// Whether the label index lacks series, because the start has found the engine's records of labels damaged.
+    #[must_use]
+    pub fn lacks_labels(&self) -> bool {
+        self.space().is_some_and(|space| space.lacks_labels.load(Relaxed))
+    }
+
     /// For a key that the label index has, and that has no entry.
     #[must_use]
     pub fn cold_series(&self, key: Arc<[u8]>, hash: u64) -> Option<ColdSeries> {

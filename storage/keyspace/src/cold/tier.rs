@@ -139,6 +139,7 @@ impl Tier {
             begun_cuts: AtomicU64::new(0),
             stored_cuts: AtomicU64::new(0),
             is_flushed: AtomicBool::new(false),
+            lacks_labels: AtomicBool::new(false),
             cold_sizes: Mutex::default(),
         });
         let mut spaces = self.spaces.lock().unwrap_or_else(PoisonError::into_inner);
@@ -207,6 +208,7 @@ pub struct Space {
     pub(super) begun_cuts: AtomicU64,
     pub(super) stored_cuts: AtomicU64,
     is_flushed: AtomicBool,
+    pub(super) lacks_labels: AtomicBool,
     cold_sizes: Mutex<KeySizes>,
 }
 

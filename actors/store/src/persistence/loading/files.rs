@@ -206,6 +206,12 @@ impl<'a> Loader<'a> {
         let mut shards = self.pool.gather().await?;
         attach(&mut shards, &store.layout, &engine.tier, &root)
             .map_err(|error| RecoveryError::Engine { folder, error })?;
+        for number in root.spaces.keys().filter(|number| shards[0].database(**number).lacks_labels()) {
+            tracing::warn!(
+                "The storage engine's list of labels in database {number} is damaged, so queries by labels fail. To mend that, \
+                 stop the server and run `simurgh convert --skip-damaged`"
+            );
+        }
         self.pool.deal_out(shards).await?;
         // The root names these spaces, so only a checkpoint may write to them.
         self.unspilled_bytes = None;

@@ -34,6 +34,8 @@ pub struct Exported {
     pub missing_keys: u64,
     /// The keys that were left out, or that lack elements.
     pub losses: Vec<Loss>,
+    /// The engine's list of labels is damaged. The snapshot does not need it.
+    pub lacks_labels: bool,
 }
 
 /// Passes the pieces of a snapshot to `write`: the engine's last checkpoint, with the increments behind it. The disk's root is the
@@ -75,6 +77,7 @@ pub async fn export_with_settings(
     let store = Arc::new(store);
     let mut shards = Shard::all(&store.layout);
     load_checkpoint(&store, &place, &mut shards).await?.definitions.install();
+    let lacks_labels = (0..store.layout.databases).any(|number| shards[0].database(number).lacks_labels());
 
     let ((sender, mut pieces), mut held) = (mpsc::channel(2), hold_all(&store.shards).await);
     shards.into_iter().enumerate().for_each(|(index, shard)| *held.get(index) = shard);
@@ -93,5 +96,10 @@ pub async fn export_with_settings(
     let outcome = ended.await.map_err(|error| RecoveryError::Save(error.to_string()))?;
     outcome.map_err(|error| RecoveryError::Save(error.to_string()))?;
     let losses = engine.losses.lock().take().unwrap_or_default();
-    Ok(Exported { keys: plan.keys(), missing_keys: (all_keys as u64).saturating_sub(plan.keys()), losses })
+    Ok(Exported {
+        lacks_labels,
+        keys: plan.keys(),
+        missing_keys: (all_keys as u64).saturating_sub(plan.keys()),
+        losses,
+    })
 }

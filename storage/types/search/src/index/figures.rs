@@ -29,6 +29,25 @@ impl Default for Activity {
     }
 }
 
+/// What keeps a build from going on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Obstacle {
+    /// The error of a read.
+    pub cause: String,
+    /// The key that cannot be read. `None` if the names of keys cannot be.
+    pub key: Option<Vec<u8>>,
+}
+
+impl std::fmt::Display for Obstacle {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.key {
+            Some(key) => write!(formatter, "the key '{}'", key[..key.len().min(KEY_BYTES_MAX)].escape_ascii()),
+            None => write!(formatter, "the list of keys"),
+        }?;
+        write!(formatter, " cannot be read ({})", self.cause.replace(['\r', '\n'], " "))
+    }
+}
+
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Failures {
     pub count: u64,
@@ -37,7 +56,7 @@ pub(crate) struct Failures {
 }
 
 impl Failures {
-    pub(super) fn note(&mut self, key: &[u8], reason: &str) {
+    pub fn note(&mut self, key: &[u8], reason: &str) {
         self.count += 1;
         self.last = Some((reason.to_owned(), key[..key.len().min(KEY_BYTES_MAX)].to_vec()));
     }

@@ -26,7 +26,7 @@ mod write;
 pub(crate) use dictionary::{Dictionary, Term};
 pub(crate) use document::{Document, Section, code_of, number_of};
 pub(crate) use field::{Coded, Values};
-pub use figures::Activity;
+pub use figures::{Activity, Obstacle};
 pub(crate) use figures::{Failures, Figures};
 pub use hints::{HintAdoption, HintSaver};
 pub(crate) use view::View;

@@ -3,7 +3,7 @@
 //! These types travel between nodes, and the order of their fields and variants is part of that format. None of them nests itself.
 
 use crate::collections::{Bytes, Doc, Key};
-use crate::index::{Activity, Document, Figures};
+use crate::index::{Activity, Document, Figures, Obstacle};
 use crate::tape::Tape;
 use serde::{Deserialize, Serialize};
 use simurgh_aggregation::{Rows, Value};
@@ -19,9 +19,13 @@ pub struct Part {
 
 impl Part {
     /// Adds what only the server knows to a part of FT.INFO. Other parts stay as they are.
-    pub fn set_activity(&mut self, activity: Activity) {
+    pub fn set_activity(&mut self, activity: Activity, obstacle: Option<Obstacle>) {
         if let Body::Figures(figures) = &mut self.body {
             figures.activity = activity;
+            if let Some(obstacle) = obstacle {
+                let reason = format!("The build cannot go on, because {obstacle}");
+                figures.failures.note(&obstacle.key.unwrap_or_default(), &reason);
+            }
         }
     }
 }
