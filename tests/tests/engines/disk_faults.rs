@@ -48,12 +48,12 @@ fn a_stop_is_refused_while_the_log_cannot_be_written() {
     assert_filled(&mut restart(&mut server), written, 1000);
 }
 
-/// Flips a bit of the last mark in each file below `folder`. Returns how many files have one.
+/// Flips a bit wherever a file below `folder` has the mark. Returns how many files do.
 fn damage(folder: &Path, mark: &[u8]) -> usize {
     let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let flip = |path: PathBuf| {
         let mut bytes = std::fs::read(&path).unwrap();
-        let place = bytes.windows(mark.len()).rposition(|window| window == mark)?;
+        let place = bytes.windows(mark.len()).position(|window| window == mark)?;
         bytes[place] ^= 1;
         std::fs::write(&path, bytes).ok()
     };
@@ -89,44 +89,66 @@ fn a_damaged_key_is_an_error_until_it_is_replaced_and_the_tools_save_the_rest() 
     assert_filled(&mut restart(&mut server), 3000, 1000);
 }
 
+fn long_texts() -> Vec<String> {
+    (0..11).map(|number| noise(number, 32_000)).collect()
+}
+
+/// Damages the text that lies amid the others, and so in a block with only its own kind of record.
+fn damage_middle(server: &Server, texts: &[String]) {
+    fn contents(path: &Path) -> Vec<u8> {
+        let Ok(entries) = std::fs::read_dir(path) else { return std::fs::read(path).unwrap() };
+        entries.flat_map(|entry| contents(&entry.unwrap().path())).collect()
+    }
+    let folder = server.aof_folder().join("engine");
+    let (bytes, mark_of) = (contents(&folder), |number: usize| &texts[number].as_bytes()[16_000..16_012]);
+    let mut order: Vec<usize> = (0..texts.len()).collect();
+    order.sort_by_cached_key(|number| bytes.windows(12).position(|window| window == mark_of(*number)).unwrap());
+    assert_eq!(damage(&folder, mark_of(order[order.len() / 2])), 1);
+}
+
 #[test]
 fn a_damaged_document_delays_only_its_own_index_and_is_named() {
     let (mut server, mut client) = start_engine(&[]);
-    let text = noise(0, 32_000);
-    for_each(&mut client, 600, |number| format!("HSET {}:{number} n {number}", ["a", "b"][number % 2]));
-    ask_ok(&mut client, &["HSET", "a:victim", "n", "1", "text", &text]);
-    ask_ok(&mut client, "FT.CREATE a PREFIX 1 a: SCHEMA n NUMERIC text TEXT");
+    let texts = long_texts();
+    for_each(&mut client, 600, |number| format!("HSET b:{number} n {number}"));
+    for (number, text) in texts.iter().enumerate() {
+        ask_ok(&mut client, &["HSET", &format!("a:{number}"), "text", text]);
+    }
+    ask_ok(&mut client, "FT.CREATE a PREFIX 1 a: SCHEMA text TEXT");
     ask_ok(&mut client, "FT.CREATE b PREFIX 1 b: SCHEMA n NUMERIC");
     checkpoint(&mut client);
     server.kill();
-    assert_eq!(damage(&server.aof_folder().join("engine"), &text.as_bytes()[16_000..16_012]), 1);
+    damage_middle(&server, &texts);
     client = restart(&mut server);
-    assert_eq!(ask(&mut client, "FT.SEARCH b * LIMIT 0 0"), "300");
-    let cause = "because the key 'a:victim' cannot be read (IOERR";
+    assert_eq!(ask(&mut client, "FT.SEARCH b * LIMIT 0 0"), "600");
+    let cause = "because the key 'a:";
     assert_has(&ask(&mut client, "FT.SEARCH a * TIMEOUT 50"), cause);
     assert_has(&ask(&mut client, "FT.INFO a"), cause);
-    assert!(server.has_logged("The build of the index a cannot go on for now, because the key 'a:victim'"));
-    ask_ok(&mut client, "DEL a:victim");
-    assert_eq!(ask(&mut client, "FT.SEARCH a * LIMIT 0 0"), "300");
+    assert!(server.has_logged(&format!("The build of the index a cannot go on for now, {cause}")));
+    // A block may hold several of them.
+    let is_damaged = |key: &String| ask(&mut client, &format!("HSTRLEN {key} text")).starts_with("IOERR");
+    let damaged: Vec<_> = (0..texts.len()).map(|number| format!("a:{number}")).filter(is_damaged).collect();
+    ask_ok(&mut client, &format!("DEL {}", damaged.join(" ")));
+    assert_eq!(ask(&mut client, "FT.SEARCH a * LIMIT 0 0"), (texts.len() - damaged.len()).to_string());
     assert_has(&ask(&mut client, "FT.INFO a"), "last indexing error N/A");
 }
 
 #[test]
 fn damaged_labels_fail_only_their_queries_and_the_tools_save_every_series() {
-    let (mut server, mut client) = start_engine(&[]);
-    let label = |number: usize| noise(number, 18_000);
-    for number in 0..40 {
-        ask_ok(&mut client, &["TS.ADD", &format!("s{number}"), "1", "2", "LABELS", "k", "v", "id", &label(number)]);
+    let (mut server, mut client) = start_engine(&["--rdbcompression", "no"]);
+    let labels = long_texts();
+    for (number, label) in labels.iter().enumerate() {
+        ask_ok(&mut client, &["TS.ADD", &format!("s{number}"), "1", "2", "LABELS", "k", "v", "id", label]);
     }
     checkpoint(&mut client);
     server.kill();
-    assert_eq!(damage(&server.aof_folder().join("engine"), &label(7).as_bytes()[9000..9012]), 1);
+    damage_middle(&server, &labels);
     let (folder, rescued) = (server.aof_folder(), server.aof_folder().with_file_name("rescued.rdb"));
     let (folder, rescued) = (folder.to_str().unwrap(), rescued.to_str().unwrap());
     assert_has(&failing_tool(&["check-engine", folder]), "damaged: the list of the labels");
-    assert_has(&tool(&["convert", "--skip-damaged", folder, rescued]), "40 keys");
+    assert_has(&tool(&["convert", "--skip-damaged", folder, rescued]), "11 keys");
     client = restart(&mut server);
-    assert_eq!(for_each(&mut client, 40, |number| format!("TS.GET s{number}")), ["1 2"; 40]);
+    assert_eq!(for_each(&mut client, 11, |number| format!("TS.GET s{number}")), ["1 2"; 11]);
     assert_has(&ask(&mut client, "TS.QUERYINDEX k=v"), "IOERR the storage engine's list of labels is damaged");
     ask_ok(&mut client, "FLUSHALL");
     assert_eq!(ask(&mut client, "TS.QUERYINDEX k=v"), "");

@@ -1,5 +1,6 @@
 //! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
+use super::attachment::attach_root;
 use super::definitions::PendingDefinitions;
 use super::delay::LoadDelay;
 use super::left_out::LeftOutKeys;
@@ -19,7 +20,7 @@ use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::FileChecksum;
-use simurgh_storage::cold::{EngineMarker, attach};
+use simurgh_storage::cold::EngineMarker;
 use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
@@ -204,14 +205,8 @@ impl<'a> Loader<'a> {
             return Err(RecoveryError::EngineDatabases { folder, highest });
         }
         let mut shards = self.pool.gather().await?;
-        attach(&mut shards, &store.layout, &engine.tier, &root)
+        attach_root(&mut shards, &store.layout, &engine.tier, &root)
             .map_err(|error| RecoveryError::Engine { folder, error })?;
-        for number in root.spaces.keys().filter(|number| shards[0].database(**number).lacks_labels()) {
-            tracing::warn!(
-                "The storage engine's list of labels in database {number} is damaged, so queries by labels fail. To mend that, \
-                 stop the server and run `simurgh convert --skip-damaged`"
-            );
-        }
         self.pool.deal_out(shards).await?;
         // The root names these spaces, so only a checkpoint may write to them.
         self.unspilled_bytes = None;

@@ -8,6 +8,7 @@
 //! | file | what |
 //! | --- | --- |
 //! | `files` | reads files, checks sums, reports progress |
+//! | `attachment` | takes the keys of an engine's checkpoint |
 //! | `pool` | the workers' batches and queues |
 //! | `worker` | builds entries, runs records |
 //! | `cache` | drops the cold keys that records have read |
@@ -21,6 +22,7 @@
 //! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
 //! read-ahead.
 
+mod attachment;
 mod cache;
 mod definitions;
 mod delay;
