@@ -182,3 +182,18 @@ fn requests_wait_for_an_election_and_fail_without_a_majority() {
     }
     assert_has(&b.ask("CLUSTER INFO"), "cluster_state:fail");
 }
+
+#[test]
+fn a_new_cluster_takes_a_write_without_keys_as_soon_as_it_names_its_primary() {
+    // The nodes can list each other only once all have their ports.
+    let mut nodes = ["a", "b", "c"].map(|name| GroupNode::start(name, ""));
+    let peers = nodes.each_ref().map(|node| format!("{}@{}", node.server.address, node.group_port));
+    let options = format!("--cluster-enabled yes --cluster-groups 3 --group-peers {}", peers.join(" "));
+    for node in &mut nodes {
+        node.server.kill();
+        node.server.options.extend(options.split(' ').map(str::to_owned));
+        node.server.launch().unwrap();
+    }
+    wait_until("the cluster is formed", || nodes[0].ask("CLUSTER INFO").contains("cluster_state:ok"));
+    assert_eq!(nodes[0].ask("FT.CREATE i SCHEMA text TEXT"), "OK");
+}

@@ -49,6 +49,15 @@ impl RouteWait {
         is_about_to_lead(&client.node) && Self::is_due(client, &CommandError::ClusterDown)
     }
 
+    /// Whether a write without keys, such as FT.CREATE, should wait: CLUSTER SLOTS names this node, but it does not lead yet.
+    pub(super) fn awaits_own_election(client: &Client) -> bool {
+        let is_shown =
+            |view: &GroupView| Some(view.map.as_ref()?.groups.get(&view.id)?.shown_primary()? == view.own_id);
+        client.node.store.replication.is_replica()
+            && client.node.group.view().is_some_and(|view| is_shown(&view) == Some(true))
+            && Self::is_due(client, &CommandError::ClusterDown)
+    }
+
     /// Notes what the refusal of a request will rest on. It is read first, so that no change is missed.
     pub(super) fn observe(client: &Client) -> RouteState {
         state_of(&client.node)

@@ -201,12 +201,9 @@ impl<'a> Router<'a> {
             add_keys(command, &args, &mut keys);
         }
         if keys.is_empty() {
-            let asks_for_map = args.is(0, "CLUSTER") && !client.queues(command);
-            return if asks_for_map && RouteWait::is_starting(client) {
-                Err(CommandError::ClusterDown)
-            } else {
-                Ok(())
-            };
+            let must_wait = (args.is(0, "CLUSTER") && RouteWait::is_starting(client))
+                || (flags.contains(CommandFlags::WRITE) && RouteWait::awaits_own_election(client));
+            return if must_wait && !client.queues(command) { Err(CommandError::ClusterDown) } else { Ok(()) };
         }
         if self.is_plainly_served(&keys) {
             return Ok(());
