@@ -41,3 +41,17 @@ fn a_query_with_more_samples_than_its_first_quota_is_asked_again() {
     let reply = ask_ok(&mut client, "TS.MRANGE - + FILTER k=v GROUPBY k REDUCE sum");
     assert!(reply.ends_with("29999 2 30000 2"), "{}", &reply[reply.len().saturating_sub(100)..]);
 }
+
+#[test]
+fn a_replica_of_the_only_group_reads_its_own_copy_only_after_readonly() {
+    let cluster = LocalCluster::start(3, 1);
+    let primary = cluster.primary();
+    let mut replica = cluster.client(primary % 3 + 1);
+    cluster.ask(primary, "TS.ADD a 1 1 LABELS k v");
+    let has_asked_primary = || cluster.ask(primary, "INFO commandstats").contains("ts._part:calls=1,");
+    assert_eq!(ask(&mut replica, "TS.QUERYINDEX k=v"), "a");
+    assert!(has_asked_primary());
+    ask_ok(&mut replica, "READONLY");
+    wait_until("the replica has the series", || ask(&mut replica, "TS.QUERYINDEX k=v") == "a");
+    assert!(has_asked_primary(), "and not again");
+}

@@ -15,7 +15,7 @@ use simurgh_storage::Shards;
 use simurgh_storage::series::{LabelQuery, Part, Selection};
 
 const SHARDED: CommandError =
-    CommandError::Text("CROSSSLOT This query needs other groups, so it cannot run in a transaction or script");
+    CommandError::Text("CROSSSLOT This query needs other nodes, so it cannot run in a transaction or script");
 
 /// Answers a request, or lets its client wait for a worker. The caller [concludes](DeferredRead::conclude) such a wait.
 pub fn run_label_query(
@@ -60,14 +60,20 @@ pub async fn on_worker<T: Send + 'static>(
     if is_cold { blocking::read(work).await } else { blocking::compute(work).await }
 }
 
+/// In a cluster, that takes all slots, and a client of a replica must have sent READONLY.
+pub fn can_answer_alone(client: &Client) -> bool {
+    let has_all_slots = || client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded());
+    let may_read_copy = || !client.node.store.replication.is_replica() || client.shared.reads_on_replica();
+    client.live().config.cluster.is_none() || (has_all_slots() && may_read_copy())
+}
+
 fn select(
     client: &mut Client,
     args: &Args<'_>,
     shards: &mut dyn Shards,
     query: &LabelQuery,
 ) -> Result<Selection, CommandError> {
-    let has_all_slots = || client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded());
-    if client.live().config.cluster.is_some() && !has_all_slots() {
+    if !can_answer_alone(client) {
         return Err(if client.rules.is_nested { SHARDED } else { CommandError::ClusterDown });
     }
     let may_read = may_read(client, args);

@@ -12,7 +12,7 @@ use simurgh_kernel::blocking;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
-use simurgh_node::client::label_query::{may_read, on_worker};
+use simurgh_node::client::label_query::{can_answer_alone, may_read, on_worker};
 use simurgh_node::readers::ReadWork;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
@@ -23,10 +23,10 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The slots, the number of the database, the client's choice, and the memory that the part is offered.
 type Question = (Share, usize, Choice, Option<usize>);
 
-/// Whether a client's query needs other groups.
+/// Whether a client's query needs other nodes.
 #[must_use]
 pub fn is_spread(client: &Client) -> bool {
-    !client.rules.is_nested && client.node.slots.routes().is_some_and(|routes| !routes.assignment.map.is_unsharded())
+    !client.rules.is_nested && client.node.slots.routes().is_some() && !can_answer_alone(client)
 }
 
 /// A client's query on its way through the groups.
