@@ -40,6 +40,17 @@ impl GroupController {
         witnesses > 0 && witnesses + usize::from(applied.voters.contains(&node)) >= majority_of(applied.voters.len())
     }
 
+    /// Whether a node is silent for longer than `ms`, and a majority of the voters has been heard well after it. A leader that goes deaf
+    /// misses one node first, and the others would still obey its call for an election.
+    pub(super) fn is_silent_alone(&self, node: NodeId, ms: u64) -> bool {
+        let silent_ms = |node: NodeId| self.peers.silent_ms(node, self.now_ms);
+        let is_later =
+            |voter: &&NodeId| **voter == self.identity.id || silent_ms(**voter) + self.witness_ms() <= silent_ms(node);
+        let voters = self.raft.as_ref().map(|raft| &raft.log().applied.voters);
+        silent_ms(node) > ms
+            && voters.is_some_and(|voters| voters.iter().filter(is_later).count() >= majority_of(voters.len()))
+    }
+
     pub(super) fn overheard(&self) -> Members {
         self.map()
             .into_iter()

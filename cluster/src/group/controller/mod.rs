@@ -324,7 +324,7 @@ impl GroupController {
         let timeout_ms = self.settings.timeout_ms;
         let has_stopped = |node: &NodeId| self.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
         let silent_for = |ms: u64| -> Members {
-            let is_silent = |node: &NodeId| self.peers.silent_ms(*node, self.now_ms) > ms || has_stopped(node);
+            let is_silent = |node: &NodeId| self.is_silent_alone(*node, ms) || has_stopped(node);
             nodes().filter(|node| *node != self.identity.id && is_silent(node)).collect()
         };
         let age_ms = |since_ms: u64| self.now_ms - since_ms.max(self.peers.watching_since_ms);
