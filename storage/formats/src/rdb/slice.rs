@@ -107,7 +107,10 @@ impl ValueSlice {
         let Some(head) = &self.head else { return Ok(Some(Collection::Stream(Box::default()))) };
         let cursor = &mut Cursor::of_two(head, bytes);
         if is_stream(kind) {
-            return Ok(Some(Collection::Stream(Box::new(read_nodes(cursor, loading)?))));
+            let mut stream = read_nodes(cursor, loading)?;
+            // An engine may store the stream before its tail comes, and reads it back only if its counters fit.
+            (stream.entries.last_id, stream.entries.added) = (stream.entries.greatest_id(), stream.entries.len());
+            return Ok(Some(Collection::Stream(Box::new(stream))));
         }
         match read_value(kind, cursor, loading) {
             Ok(LoadedValue::Collection(collection)) => Ok(Some(collection)),

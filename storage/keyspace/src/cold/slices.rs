@@ -75,6 +75,8 @@ impl Database {
             Collection::Stream(slice) => {
                 let mut stream = Edit::<Stream>::new(entry)?;
                 are_new = slice.entries.nodes().all(|(id, node)| stream.entries.push_node(id, node.clone()).is_ok());
+                stream.entries.last_id = stream.entries.last_id.max(slice.entries.last_id);
+                stream.entries.added += slice.entries.added;
             }
             Collection::Extension(_) => return None,
         }
