@@ -38,6 +38,12 @@ mod mode {
     #[inline(always)]
     pub fn take_time(_steps: impl FnOnce() -> usize) {}
 
+    /// Only runs `work` outside the simulator.
+    #[inline(always)]
+    pub fn without_stops<R>(work: impl FnOnce() -> R) -> R {
+        work()
+    }
+
     /// Does nothing outside the simulator.
     #[inline(always)]
     pub fn testify<T: 'static>(_fact: impl FnOnce() -> T) {}
@@ -49,8 +55,7 @@ mod mode {
     use std::cell::{Cell, RefCell};
 
     use super::Leak;
-    use crate::simulation::preemption::without_stops;
-    pub use crate::simulation::preemption::{may_be_preempted, take_time};
+    pub use crate::simulation::preemption::{may_be_preempted, take_time, without_stops};
 
     type Judge = Box<dyn FnMut(&dyn Any)>;
 

@@ -86,7 +86,7 @@ impl<R> StoppableCall<R> {
 }
 
 /// Runs `work` without stopping the caller's poll.
-pub(crate) fn without_stops<R>(work: impl FnOnce() -> R) -> R {
+pub fn without_stops<R>(work: impl FnOnce() -> R) -> R {
     struct Restore(*const Yielder<(), Duration>);
     impl Drop for Restore {
         fn drop(&mut self) {

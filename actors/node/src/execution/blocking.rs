@@ -17,7 +17,7 @@ use crate::execution::execute::HandlerCall;
 use crate::execution::routing::Router;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
-use simurgh_kernel::time;
+use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
 use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
@@ -211,7 +211,9 @@ impl Client {
         self.effects.shows_expired &= waiter.terms.client == self.shared.id;
         let mut shards = HeldShards(held);
         let started = time::ticks();
-        let succeeded = HandlerCall::new(waiter.command, &waiter.args()).run(self, &mut shards);
+        // `Waiter::end` spins meanwhile. Simulated threads share one real thread, so this one would never go on.
+        let succeeded =
+            rehearsal::without_stops(|| HandlerCall::new(waiter.command, &waiter.args()).run(self, &mut shards));
         let nanos = time::ticks_to_ns(started, time::ticks());
         let mut reply = std::mem::replace(&mut self.reply, own);
         (self.session.database, self.session.no_touch) = (database, no_touch);
