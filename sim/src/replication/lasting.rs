@@ -39,8 +39,7 @@ pub async fn endure(world: &SimWorld, members: &mut [GroupMember], victim: usize
     }
     for period in (0_u64..).take_while(|_| time::monotonic_ns() < end_ns) {
         world.set_resting(!period.is_multiple_of(8));
-        let probed = if period == 0 { first_probe(&sound).await } else { probe(&sound).await };
-        if let Err(what) = probed {
+        if let Err(what) = probe_after_retry(&sound).await {
             return world.find(Finding::Stuck, format!("{what} while node {victim} has the lasting fault {fault}"));
         }
         if fault == LastingFault::Restarting && period.is_multiple_of(3) {
@@ -57,8 +56,8 @@ pub async fn endure(world: &SimWorld, members: &mut [GroupMember], victim: usize
     }
 }
 
-/// The primary's disk may have failed just before the faults ended.
-async fn first_probe(sound: &[usize]) -> Result<(), String> {
+/// The primary's disk may have failed just before the faults ended, and its engine for up to a second after that.
+async fn probe_after_retry(sound: &[usize]) -> Result<(), String> {
     let retried_ns = time::monotonic_in(RETRY_MS_MAX);
     loop {
         match probe(sound).await {

@@ -16,6 +16,7 @@ mod watch;
 use std::sync::Arc;
 
 use super::nodes::SimGroup;
+use crate::features::Feature;
 use crate::options::LastingFault;
 use crate::tally;
 use crate::world::Finding;
@@ -41,7 +42,11 @@ pub async fn run(group: &Arc<SimGroup>, fault: LastingFault) {
     let world = &group.world;
     let Some(mut striker) = Striker::prepare(group, fault).await else { return };
     let watch = Watch::begin(group, striker.primary, &striker.members).await;
-    let allowance = striker.strike().await;
+    let mut allowance = striker.strike().await;
+    // Checkpoints come at random here. A former primary cannot cut the writes that one of them has stored.
+    if allowance.may_lose && world.options.adds(Feature::Engine) {
+        allowance.full_syncs = allowance.full_syncs.map(|count| count + 1);
+    }
     let seen = watch.finish(fault, striker.victims()).await;
     world.trace.note("lasting", format_args!("{seen:?}"));
     tally::reach("a group was judged under a lasting fault");
