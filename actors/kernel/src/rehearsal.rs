@@ -38,7 +38,7 @@ mod mode {
     #[inline(always)]
     pub fn take_time(_steps: impl FnOnce() -> usize) {}
 
-    /// Only runs `work` outside the simulator.
+    /// Runs `work`. The simulator would let no other thread run meanwhile.
     #[inline(always)]
     pub fn without_stops<R>(work: impl FnOnce() -> R) -> R {
         work()

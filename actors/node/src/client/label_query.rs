@@ -60,7 +60,7 @@ pub async fn on_worker<T: Send + 'static>(
     if is_cold { blocking::read(work).await } else { blocking::compute(work).await }
 }
 
-/// In a cluster, that takes all slots, and a client of a replica must have sent READONLY.
+/// Whether this node may answer from its own keys. In a cluster its group must have all slots, and a replica also needs READONLY.
 pub fn can_answer_alone(client: &Client) -> bool {
     let has_all_slots = || client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded());
     let may_read_copy = || !client.node.store.replication.is_replica() || client.shared.reads_on_replica();
