@@ -25,14 +25,23 @@ thread_local! {
 
 /// Runs `call` on another thread, while the caller's core goes on. The call runs to its end even if the future is dropped.
 #[cfg(not(madsim))]
-#[expect(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 pub async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -> T {
-    match tokio::task::spawn_blocking(call).await.map_err(tokio::task::JoinError::try_into_panic) {
-        Ok(result) => result,
+    match spawn_boxed(Box::new(|| Box::new(call()))).await.map_err(tokio::task::JoinError::try_into_panic) {
+        Ok(result) => *result.downcast().expect("the call returns this type"),
         Err(Ok(panic)) => std::panic::resume_unwind(panic),
         // The core is stopping, and drops this task next.
         Err(Err(_)) => std::future::pending().await,
     }
+}
+
+#[cfg(not(madsim))]
+type AnyResult = Box<dyn std::any::Any + Send>;
+
+/// Not generic, because tokio's code for a task would be compiled again for each call.
+#[cfg(not(madsim))]
+#[expect(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
+fn spawn_boxed(call: Box<dyn FnOnce() -> AnyResult + Send>) -> tokio::task::JoinHandle<AnyResult> {
+    tokio::task::spawn_blocking(call)
 }
 
 /// Runs `call` on another simulated thread, after the core's other tasks have had a turn.

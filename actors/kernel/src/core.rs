@@ -210,6 +210,7 @@ mod real {
     use crate::lock::Lock;
     use crate::processors::{ThreadClock, ThreadTimes};
     use std::io;
+    use std::pin::Pin;
     use std::sync::{Arc, OnceLock};
     use std::thread::JoinHandle;
 
@@ -276,7 +277,7 @@ mod real {
 
         /// Runs `task` on this core, from any thread.
         pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-            self.handle.spawn(task);
+            spawn_boxed(&self.handle, Box::pin(task));
         }
 
         /// Ends the core: its tasks are dropped where they wait, and its thread is waited for (unless it is the caller's).
@@ -291,7 +292,12 @@ mod real {
 
     /// Runs `task` on the core of the caller.
     pub fn spawn(task: impl Future<Output = ()> + Send + 'static) {
-        tokio::spawn(task);
+        spawn_boxed(&Handle::current(), Box::pin(task));
+    }
+
+    /// Not generic, because tokio's code for a task would be compiled again for each kind of task.
+    fn spawn_boxed(runtime: &Handle, task: Pin<Box<dyn Future<Output = ()> + Send>>) {
+        runtime.spawn(task);
     }
 
     /// Makes the calling thread a core for as long as `main` runs. For `main` alone.

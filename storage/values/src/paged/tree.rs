@@ -319,10 +319,19 @@ impl PageTree {
     /// Runs `look`, and returns the pages that it has missed. It gets those that have `arrived`, and the others of them are dropped.
     /// A page that it finds may lead it to more, so the caller repeats this until none is missed.
     pub fn plan(&self, arrived: Vec<LoadedPage>, look: impl FnOnce()) -> Vec<WantedPage> {
+        let outer = self.begin_plan(arrived);
+        look();
+        self.end_plan(outer)
+    }
+
+    /// Returns the plan that was running. It stands apart from `plan`, so that it is not compiled for each caller.
+    fn begin_plan(&self, arrived: Vec<LoadedPage>) -> Option<Plan> {
         let own = arrived.into_iter().filter(|loaded| loaded.value == self.pager.id);
         let arrived = own.map(|loaded| (loaded.number, loaded.page)).collect();
-        let outer = lock(&self.pager.plan).replace(Plan { arrived, ..Plan::default() });
-        look();
+        lock(&self.pager.plan).replace(Plan { arrived, ..Plan::default() })
+    }
+
+    fn end_plan(&self, outer: Option<Plan>) -> Vec<WantedPage> {
         let plan = std::mem::replace(&mut *lock(&self.pager.plan), outer);
         plan.map(|plan| plan.wanted.into_values().collect()).unwrap_or_default()
     }
