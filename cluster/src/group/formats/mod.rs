@@ -8,7 +8,7 @@
 //! | --- | --- |
 //! | `frozen` | the conversion to the working types and back |
 //! | `version3` | the types of 0.3.0, which never change |
-//! | `version4`, `version5` | the types of 0.4.0, which never change once that is released |
+//! | `version4`, `version5` | the types of 0.4.0, which never change |
 //! | `first_state` | version 1 of the file, which is only read |
 
 mod first_state;

@@ -1,7 +1,7 @@
 //! Version 4 of the protocol, with version 3 of the state file. It adds the version in force, the entry that raises it,
 //! a node's condition, the nodes that a voter does not hear, a migration's acceptance, and the messages `Shortfall` and `Introduction`.
 //!
-//! This file has the types that differ from version 3, and the types that contain them. After the release of 0.4.0,
+//! This file has the types that differ from version 3, and the types that contain them. 0.4.0 has them, so
 //! their fields and variants never change.
 
 use super::frozen::{Frozen, frozen};

@@ -1,7 +1,7 @@
 //! Version 5 of the protocol, with version 4 of the state file. It adds the map's catalog with its two changes, and the slots that a
 //! removed node remembers. A node that offers it also knows the types of [`ProtocolVersion::has_new_types`].
 //!
-//! This file has the types that differ from version 4, and the types that contain them. After the release of 0.4.0,
+//! This file has the types that differ from version 4, and the types that contain them. 0.4.0 has them, so
 //! their fields and variants never change.
 
 use super::frozen::{Frozen, frozen};
