@@ -185,4 +185,10 @@ fn banner(config: &Config, folder: &Path) {
     };
     tracing::info!("Simurgh {}, port {}, process {}", env!("CARGO_PKG_VERSION"), config.port, std::process::id());
     tracing::info!("data in {}; {promise}", folder.display());
+    if cfg!(debug_assertions) {
+        tracing::warn!(
+            "this is a debug build, which is many times slower and not for measuring. \
+             `cargo install --locked --path actors/server` builds the real server"
+        );
+    }
 }

@@ -18,6 +18,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let uptime_s = (source.now_ms - node.process.started_ms).max(0) / 1000;
     lines.field("redis_version", &config.names.advertised_version);
     lines.field("simurgh_version", env!("CARGO_PKG_VERSION"));
+    lines.field("simurgh_build", if cfg!(debug_assertions) { "debug (not for measuring)" } else { "release" });
     // Redis reports this when it was not built from a Git checkout.
     lines.field("redis_git_sha1", "00000000");
     lines.field("redis_git_dirty", 0);
