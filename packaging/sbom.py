@@ -7,7 +7,7 @@ import re
 import tomllib
 from pathlib import Path
 
-from workspace import ROOT, metadata, run, version
+from workspace import JEMALLOC_SOURCES, ROOT, metadata, run, version
 
 # Crates that compile a C library into the binary: the library and its licence.
 BUNDLED = {"tikv-jemalloc-sys": ("jemalloc", "BSD-2-Clause"), "lua-src": ("lua", "MIT")}
@@ -27,7 +27,7 @@ def reference(name, number):
 def graph(arch, edges):
     """Each crate with those that it uses. `cargo metadata` would add the features of the tests and the simulator."""
     uses, path = {}, []
-    server = ["-p", "simurgh", "--features", "wasm", "--target", arch.rust_target]
+    server = ["-p", "simurgh", "--features", f"wasm,{JEMALLOC_SOURCES}", "--target", arch.rust_target]
     tree = run("cargo", "tree", "--locked", *server, "--edges", edges, "--prefix=depth", "--color=never")
     for depth, name, number in re.findall(r"^(\d+)(\S+) v(\S+)", tree, re.M):
         path[int(depth) :] = [reference(name, number)]

@@ -8,6 +8,8 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
+# The feature with which cargo lists the crate that has jemalloc's sources.
+JEMALLOC_SOURCES = "simurgh-jemalloc/sources"
 
 
 def run(*words, cwd=ROOT, **options):
@@ -18,7 +20,7 @@ def run(*words, cwd=ROOT, **options):
 def metadata(*targets):
     """About the crates for this machine, which build scripts use, and for `targets`."""
     platforms = [f"--filter-platform={name}" for name in (run("rustc", "--print", "host-tuple").strip(), *targets)]
-    return json.loads(run("cargo", "metadata", "--locked", "--format-version=1", *platforms))
+    return json.loads(run("cargo", "metadata", "--locked", "--format-version=1", "--features", JEMALLOC_SOURCES, *platforms))
 
 
 def version():

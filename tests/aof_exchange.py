@@ -19,7 +19,7 @@ import tempfile
 from exchange import Peer as BasePeer, agreed
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-# Built by `cargo build --workspace --all-targets`.
+# Built by `cargo test`.
 EXAMPLE = str(ROOT / "target/debug/examples/aof_exchange")
 KEYS = 700
 

@@ -37,7 +37,9 @@ jobs:
           apt-get update
           apt-get install -y --no-install-recommends python3-pip python3-venv procps iproute2
           git config --global --add safe.directory "$PWD"
-      - run: .ci/run
+      - run: .ci/run --base "$BASE"
+        env:
+          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
@@ -53,13 +55,13 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install
-      - run: cargo build --locked --features wasm
+      - run: cargo build --locked -p simurgh --features wasm
       - run: tests/platforms/first_keys target/debug/simurgh
       - run: cargo test --locked -p simurgh-kernel --lib
 
   arm64:
     runs-on: ubuntu-24.04-arm
-    timeout-minutes: 60
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
         with:
@@ -67,8 +69,6 @@ jobs:
       - run: rustup toolchain install
       - run: packaging/build --profile release deb tarball image
       - run: tests/platforms/first_keys target/release/simurgh
-      - run: cargo test --locked --lib -p simurgh-kernel -p simurgh-values -p simurgh-commands -p simurgh-protocol
-      - run: cargo build --locked -p simurgh-tests --bin cases --bin stress
-      - run: tests/platforms/arm64_cases
+      - run: cargo test --locked
       # An emulator on x86-64 keeps that processor's order of memory accesses. Only real cores can show a missing barrier.
       - run: target/debug/stress --seed 1 --seconds 120

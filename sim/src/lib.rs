@@ -3,6 +3,8 @@
 //!
 //! Modules that need no simulated machine also build without madsim, so their tests run with `cargo test`. Only `cargo
 //! sim` builds the rest.
+// A plain `cargo build` has no use for it.
+#![cfg(any(madsim, test, doc))]
 #![allow(clippy::wildcard_enum_match_arm, reason = "a client treats every reply it did not expect alike")]
 
 pub mod arguments;

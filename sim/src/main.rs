@@ -58,5 +58,5 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
 
 #[cfg(not(madsim))]
 fn main() {
-    eprintln!("run the simulator with `{}`", simurgh_sim::arguments::USAGE);
+    eprintln!("run the simulator with `cargo sim`");
 }

@@ -1,1 +1,1 @@
-"""The parts of `tests/run`. `table.py` lists the stages."""
+"""The parts of `tests/run`. `core.py`, `slices.py` and `inputs.py` list the stages."""

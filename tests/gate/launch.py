@@ -12,6 +12,7 @@ from pathlib import Path
 from .stage import Network, Stage
 
 _SET_CHILD_SUBREAPER = 36
+_ORDINARY_ID = 1000
 _RAISE_LOOPBACK = [sys.executable, str(Path(__file__).with_name("loopback.py"))]
 
 
@@ -20,10 +21,12 @@ def _namespace(network: Network) -> list[str]:
         return []
     if network is Network.LOOPBACK:
         return ["unshare", "--map-root-user", "--net", *_RAISE_LOOPBACK]
-    if os.geteuid() == 0:
+    if os.geteuid() == 0 and network is Network.AS_CALLER:
         return ["unshare", "--net", *_RAISE_LOOPBACK]
     drop_rights = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
-    return ["unshare", "--map-current-user", "--keep-caps", "--net", *_RAISE_LOOPBACK, *drop_rights]
+    # In a user namespace, root becomes a user without rights who still owns the toolchain and the builds.
+    user = [f"--map-user={os.geteuid() or _ORDINARY_ID}", f"--map-group={os.getegid() or _ORDINARY_ID}"]
+    return ["unshare", *user, "--keep-caps", "--net", *_RAISE_LOOPBACK, *drop_rights]
 
 
 def _lower_session(pid: int, niceness: int) -> None:

@@ -9,7 +9,6 @@ from .stage import Stage
 
 _NAMES_A_FAILURE = re.compile(
     r"^(FAILED|ERROR|error)\b"  # our runners, pytest, cargo
-    r"|^ +(FAIL|TIMEOUT|SIG[A-Z]+) +\["  # nextest
     r"|^test .* FAILED$"  # cargo test
     r"|^ *✖ "  # node
     r"|^\|.*\| FAILED"  # a row of a table

@@ -30,14 +30,15 @@ class _Running:
 class Scheduler:
     """Prefers earlier stages to later ones. An input that is not among the stages is taken to exist."""
 
-    def __init__(self, stages: list[Stage], logs: Path, stage_seconds_max: float) -> None:
+    def __init__(self, stages: list[Stage], logs: Path) -> None:
+        # The stages that could not start in time.
+        self.left_out: set[str] = set()
         self._names = {stage.name for stage in stages}
         self._waiting = list(stages)
         self._running: dict[int, _Running] = {}
         self._results: dict[str, Result] = {}
         self._logs = logs
         self._began = time.monotonic()
-        self._stage_seconds_max = stage_seconds_max
         self._interruption = ""
 
     def stop_on_signals(self) -> None:
@@ -84,6 +85,9 @@ class Scheduler:
     def _start_ready(self) -> None:
         if self._interruption:
             return
+        now = self._now()
+        self.left_out |= {it.name for it in self._waiting if now > it.latest_start}
+        self._waiting = [it for it in self._waiting if it.name not in self.left_out]
         for lane in Lane:
             for stage in [it for it in self._waiting if it.lane is lane and not self._missing(it)]:
                 # Narrow stages must not overtake a wide one for ever.
@@ -95,8 +99,8 @@ class Scheduler:
 
     def _kill_overdue(self) -> None:
         for pid, running in self._running.items():
-            if self._interruption or self._now() - running.began > self._stage_seconds_max:
-                running.cut_short = self._interruption or f"it did not end within {self._stage_seconds_max:g} s"
+            if self._interruption or self._now() - running.began > running.stage.seconds_max:
+                running.cut_short = self._interruption or f"it did not end within {running.stage.seconds_max:g} s"
                 end_session(pid)
 
     def _collect_one(self) -> bool:

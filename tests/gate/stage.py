@@ -1,25 +1,24 @@
 """A stage: one command, what it needs, and where it runs."""
 
-from dataclasses import dataclass
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
 from enum import Enum, auto
-
-from .plan import Mode
 
 
 class Lane(Enum):
-    """Stages of one lane take turns, because they share the lock of apt or of a build folder, or the processors."""
+    """The value is how many stages of a lane run side by side."""
 
-    INSTALL = auto()
-    RELEASE = auto()
-    DEBUG = auto()
-    SIMULATOR = auto()
-    CHECKS = auto()
-    SERVERS = auto()
+    # They share apt's lock.
+    INSTALL = 1
+    # Each takes all processors most of the time. The second fills the gaps of the first.
+    COMPUTING = 2
+    # Stages with real servers wait much of their time.
+    SERVERS = 4
 
     @property
     def width(self) -> int:
-        """Stages with real servers wait much of their time, so several run side by side."""
-        return 4 if self is Lane.SERVERS else 1
+        return self.value
 
 
 class Network(Enum):
@@ -27,8 +26,10 @@ class Network(Enum):
     HOST = auto()
     # A namespace that has only loopback, in which the stage counts as root.
     LOOPBACK = auto()
-    # The same, for tests that must stay the user that they are.
-    LOOPBACK_AS_USER = auto()
+    # The same, as the user who runs the gate.
+    AS_CALLER = auto()
+    # The same, as an ordinary user even if root runs the gate.
+    AS_USER = auto()
 
 
 @dataclass(frozen=True)
@@ -39,8 +40,12 @@ class Stage:
     lane: Lane
     # The stages that build or install its inputs.
     needs: tuple[str, ...] = ()
-    # The smallest run that has it.
-    since: Mode = Mode.QUICK
+    # Parts of paths, with spaces between them. The gate prefers the stage if a changed path has one.
+    about: str = ""
+    # The second of the run after which the stage is left out if it has not started.
+    latest_start: float = math.inf
+    # Only a stage that hangs should reach this, even on a slow and busy machine.
+    seconds_max: float = 40 * 60
     network: Network = Network.HOST
     # How much of its lane's width it takes.
     width: int = 1
@@ -50,8 +55,11 @@ class Stage:
     counts_tests: bool = True
 
 
-def with_inputs(stages: list[Stage], names: set[str]) -> list[Stage]:
-    """Returns the named stages and all that they need, in the table's order."""
-    chosen = [stage for stage in stages if stage.name in names]
-    needed = {name for stage in chosen for name in stage.needs}
-    return chosen if needed <= names else with_inputs(stages, names | needed)
+def with_inputs(stages: Iterable[Stage], known: dict[str, Stage]) -> list[Stage]:
+    """Puts each input before the first stage that needs it, and gives it that stage's latest start."""
+    chosen: dict[str, Stage] = {}
+    for stage in stages:
+        inputs = (replace(known[name], latest_start=stage.latest_start) for name in stage.needs)
+        for it in [*with_inputs(inputs, known), stage]:
+            chosen.setdefault(it.name, it)
+    return list(chosen.values())

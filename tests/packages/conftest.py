@@ -9,11 +9,6 @@ from kit import PACKAGING, ROOT, only, run
 def pytest_addoption(parser):
     parser.addoption("--profile", default="release", help="the cargo profile to package")
     parser.addoption("--built", nargs="?", const="target/packages", help="test the packages that are in this folder")
-    parser.addoption("--quick", action="store_true", help="passed to packaging/build")
-
-
-def pytest_configure(config):
-    config.addinivalue_line("markers", "campaign: too slow for every run")
 
 
 @pytest.fixture(scope="session")
@@ -22,8 +17,7 @@ def packages(request, tmp_path_factory):
     if built := request.config.getoption("built"):
         return ROOT / built
     folder = tmp_path_factory.mktemp("context") / "target/packages"
-    quick = ["--quick"] if request.config.getoption("quick") else []
-    run(PACKAGING / "build", *quick, "--profile", request.config.getoption("profile"), "--output", folder, timeout=None)
+    run(PACKAGING / "build", "--profile", request.config.getoption("profile"), "--output", folder, timeout=None)
     return folder
 
 

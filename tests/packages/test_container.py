@@ -229,7 +229,6 @@ def test_the_compose_file_for_a_group_needs_a_secret_and_its_nodes_elect_a_prima
     assert_sentinel_names_the_primary(addresses, 26379)
 
 
-@pytest.mark.campaign
 def test_the_compose_file_for_a_cluster_forms_three_groups(start_group):
     config = ["docker-compose", "-f", PACKAGING / "container/compose-cluster.yaml", "config"]
     variables = os.environ | {"SIMURGH_REQUIREPASS": "secret", "SIMURGH_GROUP_SECRET": "shared"}
@@ -300,7 +299,6 @@ def mounted_folder(container, found, source):
     return folder
 
 
-@pytest.mark.campaign
 def test_the_values_in_the_manual_start_a_group_from_a_backup_with_tls_and_users(container, start_group, tmp_path):
     section = (ROOT / "docs/operators/installing.md").read_text().split("### TLS, users and backups with Helm")[1]
     (values := tmp_path / "values.yaml").write_text(section.split("```yaml")[1].split("```")[0])

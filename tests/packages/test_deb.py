@@ -135,6 +135,5 @@ def test_the_socket_starts_the_server_and_outlasts_an_upgrade(machine, next_deb)
     assert client().get("key") == "value"
 
 
-@pytest.mark.campaign
 def test_lintian_has_no_complaint(deb):
     run("lintian", "--allow-root", "--fail-on", "error,warning", deb)

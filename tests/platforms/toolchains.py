@@ -95,9 +95,7 @@ def cargo_environment(target: str, settings: Environment) -> Environment:
     if sysroot.exists():
         settings = settings | {"RUSTFLAGS": f"--sysroot={sysroot}"}
     prefix = f"CARGO_TARGET_{target.upper().replace('-', '_')}_"
-    # The gate's other builds share a jemalloc that is compiled for this machine.
-    environment = {name: value for name, value in os.environ.items() if name != "JEMALLOC_OVERRIDE"}
-    environment |= {"CARGO_TARGET_DIR": str(FOLDER), "CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "false"}
+    environment = os.environ | {"CARGO_TARGET_DIR": str(FOLDER), "CARGO_INCREMENTAL": "0"}
     return environment | {prefix + name: value for name, value in settings.items()}
 
 

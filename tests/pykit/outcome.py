@@ -10,8 +10,8 @@ SECOND_ATTEMPT = "SECOND ATTEMPT "
 STALE_EXCLUSION = "EXCLUDED BUT PASSES "
 
 _CARGO_RESULT = re.compile(r"^test result: .*? (\d+) passed; (\d+) failed", re.M)
-# Our own last line, pytest's and nextest's. A count after a name, as in `unit/geo: 3 passed`, is no total.
-_TOTAL = re.compile(r"^(?:=+ | *Summary \[.*run: )?(\d+ (?:passed|failed|error).*)$", re.M)
+# Our own last line, and pytest's. A count after a name, as in `unit/geo: 3 passed`, is no total.
+_TOTAL = re.compile(r"^(?:=+ )?(\d+ (?:passed|failed|error).*)$", re.M)
 
 
 def count(output: str, status: int) -> tuple[int, int]:
@@ -22,7 +22,7 @@ def count(output: str, status: int) -> tuple[int, int]:
         failed = sum(int(bad) for _, bad in results)
     elif totals := _TOTAL.findall(output):
         passed = sum(map(int, re.findall(r"(\d+) passed", totals[-1])))
-        failed = sum(map(int, re.findall(r"(\d+) (?:failed|error|timed out)", totals[-1])))
+        failed = sum(map(int, re.findall(r"(\d+) (?:failed|error)", totals[-1])))
     return passed, max(failed, int(status != 0 or passed == 0))
 
 

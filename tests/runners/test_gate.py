@@ -1,18 +1,20 @@
 """The gate's order of stages, its verdicts and its summary."""
 
 import os
+import re
 import subprocess
 import sys
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from gate.plan import Mode, Plan
+from gate import core, inputs, slices
+from gate.plan import Plan
 from gate.result import Result
+from gate.rotation import UNSAFE_CODE, changed_paths, in_order
 from gate.scheduler import Scheduler
 from gate.stage import Lane, Network, Stage, with_inputs
 from gate.summary import summarise
-from gate.table import all_stages
 from pykit import REPOSITORY
 
 
@@ -30,7 +32,7 @@ def counting(command: str) -> Stage:
 
 
 def run(*stages: Stage, seconds: float = 600) -> list[Result]:
-    return Scheduler(list(stages), Path("logs"), seconds).run()
+    return Scheduler([replace(it, seconds_max=seconds) for it in stages], Path("logs")).run()
 
 
 @pytest.mark.parametrize(
@@ -40,7 +42,6 @@ def run(*stages: Stage, seconds: float = 600) -> list[Result]:
         ("echo 3 passed, 2 failed", (3, 2)),
         ("echo 3 passed, 0 failed; kill -KILL $$", (3, 1)),
         ("echo 1 failed, 3 passed, 2 errors in 1s", (3, 3)),
-        ("echo '  Summary [ 1s] 5 tests run: 3 passed (1 slow), 1 failed, 1 timed out'", (3, 2)),
         ("echo one file: 3 passed, 0 failed", (0, 1)),
         ("false | cat; echo 3 passed", (0, 1)),
         ("true", (0, 1)),
@@ -68,7 +69,7 @@ def test_a_stage_without_its_input_fails_and_others_go_on() -> None:
     assert {it.name: it.failed for it in results} == {"build": 1, "use": 1, "other": 0}
 
 
-@pytest.mark.parametrize("network", [Network.LOOPBACK, Network.LOOPBACK_AS_USER])
+@pytest.mark.parametrize("network", [Network.LOOPBACK, Network.AS_CALLER, Network.AS_USER])
 def test_a_stage_gets_its_own_network_and_priority(network: Network) -> None:
     (result,) = run(replace(stub("a", "readlink /proc/self/ns/net; nice"), network=network, niceness=3))
     namespace, niceness = result.lines
@@ -93,13 +94,14 @@ def test_a_stage_is_killed_at_its_deadline_and_the_next_has_its_own() -> None:
 
 INTERRUPTED_RUN = """
 import runpy, signal, sys
-import gate.table, pykit
+import gate.core, pykit
 from gate.stage import Lane, Stage
 
 name = sys.argv.pop()
 signal.signal(signal.Signals[name], signal.SIG_DFL)
 commands = {"done": "echo 1 passed", "running": f"kill -{name} $PPID; sleep 60", "waiting": "echo 1 passed"}
-gate.table.all_stages = lambda _: [Stage(*it, Lane.CHECKS, niceness=0) for it in commands.items()]
+sys.argv += ["--round", "core"]
+gate.core.stages = lambda _: [Stage(*it, Lane.INSTALL, niceness=0) for it in commands.items()]
 script, pykit.REPOSITORY = pykit.REPOSITORY / "tests/run", "."
 runpy.run_path(str(script), run_name="__main__")
 """
@@ -119,12 +121,63 @@ def test_a_run_without_stages_fails() -> None:
     assert summarise(run()) == 1
 
 
-@pytest.mark.parametrize("mode", Mode)
-def test_the_table_can_run_to_its_end(mode: Mode) -> None:
-    stages = all_stages(Plan(mode, 1))
-    names = {stage.name for stage in stages}
-    assert len(names) == len(stages)
-    assert all(set(stage.needs) <= names for stage in stages)
-    assert {"build", "build-tests"} <= {stage.name for stage in with_inputs(stages, {"integration"})}
+def test_an_ordinary_user_has_no_rights_of_root() -> None:
+    command = "[ $(id -u) != 0 ]; touch file; chmod 0 file; ! cat file"
+    (result,) = run(replace(stub("a", command), network=Network.AS_USER))
+    assert not result.failed, result.lines
+
+
+def test_after_the_budget_only_the_core_starts(capsys: pytest.CaptureFixture[str]) -> None:
+    builds = [stub("slow", "sleep 1"), stub("shared", "true", "slow"), stub("own", "false", "slow")]
+    known = {stage.name: stage for stage in builds}
+    late = replace(stub("late", "false", "shared", "own"), latest_start=0.5)
+    in_time = replace(stub("in-time", "true", "shared"), latest_start=600)
+    scheduler = Scheduler(with_inputs([stub("core", "true", "shared"), late, in_time], known), Path("logs"))
+    results = scheduler.run()
+    assert {it.name for it in results} == {"slow", "shared", "core", "in-time"}
+    assert scheduler.left_out == {"late", "own"}
+    assert summarise(results, {"whole": [], "cut": ["late"]}) == 0
+    assert re.findall("not run.*", capsys.readouterr().out) == ["not run, of --round cut: late"]
+
+
+@pytest.mark.parametrize(
+    "turn, changed, order",
+    [(0, [], "abcd"), (4, [], "cdab"), (2, ["README.md"], "dabc"), (1, ["x/b/y.rs", "x/d/y.rs"], "dbca")],
+)
+def test_changed_paths_choose_first_and_the_rounds_rotate(turn: int, changed: list[str], order: str) -> None:
+    rounds = [[replace(stub(name, ""), about=f"other /{name}/") for name in names] for names in ("ab", "c", "d")]
+    assert "".join(stage.name for stage in in_order(rounds, turn, changed)) == order
+
+
+def test_the_change_is_what_differs_from_the_base_or_else_the_latest_commits() -> None:
+    assert changed_paths("@{upstream}") == []
+    subprocess.run(["git", "init", "-q"], check=True)
+    for name, hour in ("old.rs", 1), ("new.rs", 11), ("newest.md", 12):
+        Path(name).write_text("unsafe {}")
+        commit = f"git add . && GIT_COMMITTER_DATE=2020-01-01T{hour:02}:00:00 git -c user.name=a -c user.email=a commit"
+        subprocess.run(f"{commit} -qm {name}", shell=True, check=True)
+    assert changed_paths("HEAD~") == ["newest.md"]
+    assert changed_paths("HEAD") == changed_paths("@{upstream}") == ["new.rs", "newest.md", UNSAFE_CODE]
+
+
+def all_stages(plan: Plan) -> list[Stage]:
+    return [stage for stages in (core.stages, *slices.ROUNDS.values()) for stage in stages(plan)]
+
+
+@pytest.mark.parametrize("is_campaign", [False, True])
+def test_the_table_can_run_to_its_end(is_campaign: bool) -> None:
+    tests = all_stages(Plan(is_campaign))
+    stages = with_inputs(tests, {stage.name: stage for stage in inputs.stages()})
+    assert len(stages) == len(tests) + len(inputs.stages()), "a name stands twice, or an input is not needed"
     idle = [replace(stub(it.name, "true", *it.needs), lane=it.lane, width=it.width) for it in stages]
     assert summarise(run(*idle)) == 0
+
+
+def test_every_folder_of_the_servers_tests_is_in_a_slice() -> None:
+    folders = {path.parent.name for path in REPOSITORY.glob("tests/tests/*/mod.rs")}
+    assert folders == {"progress", *" ".join(slices.SERVER_FOLDERS).split()}
+
+
+def test_every_slice_is_about_paths_that_exist() -> None:
+    paths = subprocess.check_output(["git", "ls-files"], cwd=REPOSITORY, text=True) + UNSAFE_CODE
+    assert [part for stage in all_stages(Plan()) for part in stage.about.split() if part not in paths] == []

@@ -5,17 +5,19 @@ use anyhow::{Context, Result, anyhow, ensure};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-/// The binary that `SIMURGH_BINARY` names, or else the release build if it is current.
+/// The binary that `SIMURGH_BINARY` names, or else the one that `cargo test` has built, or else the release build if it is current.
 pub fn path() -> Result<PathBuf> {
     // Checked once, so that editing a source does not end a long campaign.
     static CHECKED: OnceLock<Result<()>> = OnceLock::new();
-    if let Some(path) = std::env::var_os("SIMURGH_BINARY") {
+    if let Some(path) = std::env::var_os("SIMURGH_BINARY").or_else(|| std::env::var_os("CARGO_BIN_EXE_simurgh")) {
         return Ok(std::path::absolute(path)?);
     }
     let binary = repository().join("target/release/simurgh");
     match CHECKED.get_or_init(|| check_current(&binary)) {
         Ok(()) => Ok(binary),
-        Err(error) => Err(anyhow!("{error:#}. Run `cargo build --release`, or name a binary in SIMURGH_BINARY")),
+        Err(error) => {
+            Err(anyhow!("{error:#}. Run `cargo build --release -p simurgh`, or name a binary in SIMURGH_BINARY"))
+        }
     }
 }
 

@@ -10,6 +10,7 @@
 mod binary;
 pub mod case_file;
 pub mod case_runner;
+pub mod case_suite;
 pub mod client;
 pub mod everything;
 pub mod failing_disk;

@@ -25,7 +25,7 @@ pub const RELEASED: &str = "released";
 /// Which program to start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Program {
-    /// The release binary of this repository.
+    /// The binary of this repository.
     Ours,
     /// An oracle, by the name of its folder's beginning: `redis-8.2`, `redis-8.10`, `redis-7.0`, `valkey-9.1`.
     Oracle(String),
@@ -63,12 +63,6 @@ impl Program {
             Program::Running(address) => bail!("{address} is not ours to start"),
         }
     }
-}
-
-/// Whether an oracle is installed. Only for extra comparisons with Redis 8.10, which campaigns compile.
-#[must_use]
-pub fn has_oracle(name: &str) -> bool {
-    oracle(name).is_ok()
 }
 
 /// Runs a tool of our binary: whether it was content, and what it printed.
@@ -358,8 +352,7 @@ impl Server {
     /// SIGTERM, as a service manager sends it, and waits until the process is gone.
     pub fn terminate(&mut self) -> Result<std::process::ExitStatus> {
         let child = self.child.as_mut().context("it does not run")?;
-        let sent = Command::new("kill").args(["-TERM", &child.id().to_string()]).status()?;
-        anyhow::ensure!(sent.success(), "SIGTERM could not be sent");
+        crate::signal::signal("TERM", &child.id().to_string());
         let begin = Instant::now();
         loop {
             if let Some(status) = self.child.as_mut().context("it does not run")?.try_wait()? {

@@ -6,7 +6,8 @@ use std::process::Command;
 /// Sends a signal such as `TERM`. After `STOP`, waits for every thread: they run on until one of them has taken the signal.
 #[track_caller]
 pub fn signal(name: &str, process: &str) {
-    let status = Command::new("kill").args([&format!("-{name}"), process]).status();
+    // The shell has `kill` built in. A small system may lack the program.
+    let status = Command::new("sh").args(["-c", r#"kill -s "$0" "$1""#, name, process]).status();
     assert!(status.is_ok_and(|status| status.success()), "SIG{name} could not be sent to {process}");
     if name == "STOP" {
         wait_until("every thread has stopped", || has_stopped(process));

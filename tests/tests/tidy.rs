@@ -46,17 +46,14 @@ const FLOORS: &[(&str, &str, Uses)] = &[
     ("simurgh-admin", "actors/admin", Uses::AllBelow),
     ("simurgh-system", "actors/system", Uses::AllBelow),
     ("simurgh-tools", "actors/tools", Uses::AllBelow),
-    ("simurgh", "actors/server", Uses::AllBelow),
+    ("simurgh-jemalloc", "actors/jemalloc", Uses::Only(&[])),
     ("simurgh-judges", "sim/judges", Uses::Only(&[])),
     // Its tests read the command table.
     ("simurgh-grammar", "tests/grammar", Uses::Only(&["simurgh-protocol"])),
     ("simurgh-sim", "sim", Uses::AllBelow),
-    // The product from outside; cases run against the keyspace itself too.
-    (
-        "simurgh-tests",
-        "tests",
-        Uses::Only(&["simurgh-protocol", "simurgh-storage", "simurgh-cluster", "simurgh-judges", "simurgh-grammar"]),
-    ),
+    ("simurgh-tests", "tests", Uses::Only(&["simurgh-judges", "simurgh-grammar"])),
+    // It comes last because its tests use the crate before it.
+    ("simurgh", "actors/server", Uses::AllBelow),
 ];
 
 /// Floors that are pure: time, random numbers and bytes come in as arguments.
@@ -275,7 +272,8 @@ fn world_after(words: &[String]) -> Option<&'static str> {
 fn only_the_kernel_names_the_runtime() {
     let mut complaints = Vec::new();
     for (name, text) in sources() {
-        if name.starts_with("tests/") || name.ends_with("build.rs") {
+        let may_name_one = SEAM.iter().any(|(runtime, _)| text.contains(runtime));
+        if !may_name_one || name.starts_with("tests/") || name.ends_with("build.rs") {
             continue;
         }
         let words = words(product_tokens(&name, &text));

@@ -250,13 +250,16 @@ mod tests {
     #[test]
     fn ticks_agree_with_the_monotonic_clock() {
         prepare();
-        let (start_ns, start_ticks) = (monotonic_ns(), ticks());
-        while monotonic_ns() - start_ns < 20_000_000 {
+        // The thread can lose its processor between two readings, so the clock is read on both sides of the ticks.
+        let read = || (monotonic_ns(), ticks(), monotonic_ns());
+        let (before_start, start, after_start) = read();
+        while monotonic_ns() - after_start < 20_000_000 {
             std::hint::spin_loop();
         }
-        let measured = ticks_to_ns(start_ticks, ticks());
-        let elapsed = monotonic_ns() - start_ns;
-        assert!(measured.abs_diff(elapsed) < elapsed / 10, "{measured} ns by ticks, {elapsed} ns by the clock");
+        let (before_end, end, after_end) = read();
+        let measured = ticks_to_ns(start, end);
+        let allowed = (before_end - after_start) * 9 / 10..(after_end - before_start) * 11 / 10;
+        assert!(allowed.contains(&measured), "{measured} ns by ticks, {allowed:?} ns by the clock");
     }
 
     #[test]

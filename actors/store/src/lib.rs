@@ -14,7 +14,7 @@
 pub mod configuration;
 pub mod control;
 pub mod facts;
-#[cfg(any(test, feature = "fixture"))]
+#[doc(hidden)]
 pub mod fixture;
 pub mod indexes;
 pub mod persistence;

@@ -15,7 +15,7 @@ pub mod eviction;
 pub mod expiry;
 mod expiry_index;
 pub mod feed;
-#[cfg(any(test, feature = "fixture"))]
+#[doc(hidden)]
 pub mod fixture;
 pub mod hidden;
 mod key_map;

@@ -3,7 +3,7 @@
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod access;
-#[cfg(any(test, feature = "fixture"))]
+#[cfg(any(test, debug_assertions))]
 pub mod blob;
 pub mod codec;
 pub mod collection;

@@ -1,7 +1,7 @@
 //! What the audit trail records, how it rotates, and what happens when its file fails.
 
-use crate::site::Site;
-use crate::{ok, sign_in};
+use super::{ok, sign_in};
+use crate::service::site::Site;
 use simurgh_tests::kit::{ask, assert_has, info_number, wait_until};
 
 #[test]

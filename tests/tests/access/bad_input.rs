@@ -1,7 +1,7 @@
 //! Damaged values and files, oversized requests and HTTP get an answer or an end, and the server goes on.
 
-use crate::ok;
-use crate::site::Site;
+use super::ok;
+use crate::service::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok};
 use simurgh_tests::random::{SEED, TestRandom};

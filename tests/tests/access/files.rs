@@ -1,7 +1,7 @@
 //! Users in the ACL file and in the configuration file.
 
-use crate::ok;
-use crate::site::{Site, both, program};
+use super::ok;
+use crate::service::site::{Site, program};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has};
 
@@ -10,6 +10,7 @@ fn users(client: &mut TestClient) -> String {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn files_go_to_redis_and_valkey_and_back() {
     for (other, own_rules) in [("redis-8.2", "-vadd"), ("valkey-9.1", "db=0,3 -clusterscan (resetdbs)")] {
         for (config, save) in [("aclfile users.acl\n", "ACL SAVE"), ("", "CONFIG REWRITE")] {
@@ -77,9 +78,8 @@ fn an_acl_file_neither_drops_requirepass_nor_loads_in_part() {
     assert_has(&site.refusal("--aclfile users.acl --user app on"), "move this line to the ACL file");
 }
 
-#[test]
-fn the_default_for_channels_holds_for_earlier_lines() {
-    for mut site in both() {
-        ok(&mut site.start("--user app +@all --acl-pubsub-default allchannels"), "ACL DRYRUN app PUBLISH a b");
-    }
+fn the_default_for_channels_holds_for_earlier_lines(program: &str) {
+    let mut site = Site::new(program);
+    ok(&mut site.start("--user app +@all --acl-pubsub-default allchannels"), "ACL DRYRUN app PUBLISH a b");
 }
+test_ours_and!(["redis-8.2"], the_default_for_channels_holds_for_earlier_lines);

@@ -1,7 +1,7 @@
 //! Limits of a user hold for all its connections together, and for no other user.
 
-use crate::site::Site;
-use crate::{ok, sign_in};
+use super::{ok, sign_in};
+use crate::service::site::Site;
 use simurgh_protocol::command::{Command, CommandFlags, Lookup, lookup};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::grammar::{self, Dialect, GeneratedOperation};
@@ -131,6 +131,7 @@ fn a_user_is_refused_within_a_percent_of_its_memory_and_after_a_restart() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn the_count_of_memory_returns_to_zero_after_any_commands() {
     let (_site, mut admin, mut app) = start("maxmemory=100gb");
     wait_until("the first count", || ask(&mut admin, "INFO users").contains("memory_counting:0"));

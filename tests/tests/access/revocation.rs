@@ -1,23 +1,21 @@
 //! Permissions hold on every way to a command, and a change reaches connections that are already signed in.
 
-use crate::site::{Site, both};
-use crate::{ok, sign_in};
+use super::{ok, sign_in};
+use crate::service::site::Site;
 use simurgh_tests::kit::{ask, assert_has, info_number, read, wait_until};
 
 const APP: &str = "--user app on nopass ~* &* +@all";
 
-#[test]
-fn a_change_holds_from_the_next_request_of_the_same_pipeline() {
-    for mut site in both() {
-        let mut client = site.start("--user reader on nopass ~* +get");
-        client
-            .send(b"AUTH reader x\r\nSET a 1\r\nRESET\r\nSET a 1\r\nACL SETUSER default -set\r\nSET a 2\r\n")
-            .unwrap();
-        ["OK", "NOPERM", "RESET", "OK", "OK", "NOPERM"].iter().for_each(|part| assert_has(&read(&mut client), part));
-    }
+fn a_change_holds_from_the_next_request_of_the_same_pipeline(program: &str) {
+    let mut site = Site::new(program);
+    let mut client = site.start("--user reader on nopass ~* +get");
+    client.send(b"AUTH reader x\r\nSET a 1\r\nRESET\r\nSET a 1\r\nACL SETUSER default -set\r\nSET a 2\r\n").unwrap();
+    ["OK", "NOPERM", "RESET", "OK", "OK", "NOPERM"].iter().for_each(|part| assert_has(&read(&mut client), part));
 }
+test_ours_and!(["redis-8.2"], a_change_holds_from_the_next_request_of_the_same_pipeline);
 
 #[test]
+#[ignore = "needs the oracles"]
 fn transactions_scripts_and_sort_answer_as_in_redis() {
     let requests = [
         "RPUSH a 1",

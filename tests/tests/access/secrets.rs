@@ -1,7 +1,7 @@
 //! Passwords appear in no output.
 
-use crate::site::Site;
-use crate::{ok, sign_in};
+use super::{ok, sign_in};
+use crate::service::site::Site;
 use simurgh_tests::kit::{ask, assert_has, read};
 
 #[track_caller]

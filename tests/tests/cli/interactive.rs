@@ -19,6 +19,7 @@ fn open(server: &Server) -> (Terminal, String) {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn commands_of_the_server_and_its_plugins_are_completed_and_hinted() {
     let server = start(&["--enable-module-command", "yes"]);
     assert_eq!(ask(&mut connect(&server), &["FUNCTION", "LOAD", PLUGIN]), "greeter");
@@ -41,6 +42,7 @@ fn commands_of_the_server_and_its_plugins_are_completed_and_hinted() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn the_history_keeps_commands_and_no_passwords() {
     let server = start(&["--requirepass", "hidden1"]);
     let (mut terminal, prompt) = open(&server);
@@ -67,6 +69,7 @@ fn the_history_keeps_commands_and_no_passwords() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn ctrl_c_ends_a_wait_and_keeps_the_session() {
     let server = start(&[]);
     let (mut terminal, prompt) = open(&server);
@@ -85,6 +88,7 @@ fn ctrl_c_ends_a_wait_and_keeps_the_session() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn the_rest_of_a_transaction_is_not_sent_on_a_new_connection() {
     let server = start(&[]);
     let (mut terminal, prompt) = open(&server);
@@ -99,6 +103,7 @@ fn the_rest_of_a_transaction_is_not_sent_on_a_new_connection() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn each_pasted_line_is_a_command_of_its_own() {
     let server = start(&[]);
     let (mut terminal, prompt) = open(&server);
@@ -110,6 +115,7 @@ fn each_pasted_line_is_a_command_of_its_own() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn a_new_connection_gets_the_database_that_the_server_had_selected() {
     let server = start(&[]);
     let (mut terminal, prompt) = open(&server);

@@ -15,6 +15,7 @@ fn ours(server: &Server, line: &str, input: &str) -> Finished {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn options_and_special_commands_print_what_redis_cli_prints() {
     let server = start(&["--unixsocket", "socket", "--enable-debug-command", "yes"]);
     std::fs::write(server.folder().join("script.lua"), "return {KEYS, ARGV}").unwrap();
@@ -96,6 +97,7 @@ fn a_file_of_commands_ends_when_its_connection_breaks() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn large_input_and_output_pass_in_both_directions() {
     let server = start(&[]);
     let input: String = (0..100_000).map(|number| format!("rpush l {number}\n")).collect();
@@ -106,6 +108,7 @@ fn large_input_and_output_pass_in_both_directions() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn no_value_sends_an_escape_sequence_to_a_terminal() {
     let server = start(&[]);
     let value = "a\x1b]0;title\x07\u{9b}2J\rb";
@@ -129,6 +132,7 @@ fn no_value_sends_an_escape_sequence_to_a_terminal() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn subscribe_and_monitor_print_until_they_are_ended() {
     let server = start(&[]);
     let cli = format!("{} -p {}", our_cli(), server.address.port());

@@ -152,6 +152,7 @@ fn assert_same_lines(ours: &str, theirs: &str, what: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn in_a_pipe_each_format_is_that_of_redis_cli() {
     let (port, lines) = serve(recorded_exchanges());
     for format in ["", "--no-raw", "--csv", "--json", "--quoted-json"] {
@@ -165,6 +166,7 @@ fn in_a_pipe_each_format_is_that_of_redis_cli() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_terminal_shows_what_redis_cli_shows() {
     let mut exchanges = recorded_exchanges();
     // In these, redis-cli passes control characters or broken UTF-8 on to the terminal, and we do not.

@@ -1,6 +1,6 @@
 //! `simurgh cluster backup` and `simurgh cluster restore`.
 
-use crate::local::{LocalCluster, keys_below};
+use super::local::{LocalCluster, keys_below};
 use simurgh_protocol::HashSlot;
 use simurgh_tests::kit::{ask_ok, assert_has, failing_tool, tool, wait_for_info};
 use std::fs;
@@ -21,6 +21,7 @@ const VALUES: [(&str, &str); 9] = [
 ];
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_backup_is_restored_into_another_number_of_groups() {
     let (source, keys) = (LocalCluster::start_with(2, 2, "cluster-databases 4"), keys_below(16384, 200));
     let (folder, mut old) = (source.path("backup"), source.router());

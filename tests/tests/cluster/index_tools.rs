@@ -1,6 +1,6 @@
 //! The tools carry the definitions of search indexes.
 
-use crate::local::LocalCluster;
+use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, start, start_program, tool};
 
 const FILLING: &str = "FT.CREATE books PREFIX 1 b: SKIPINITIALSCAN SCHEMA title TEXT;FT.ALIASADD shelf books;\
@@ -14,6 +14,7 @@ fn assert_defined(mut ask: impl FnMut(&str) -> String) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn indexes_of_redis_are_imported_and_outlast_a_backup_of_the_cluster() {
     let redis = start_program("redis-stack", &[]);
     FILLING.split(';').chain(["SAVE"]).for_each(|request| drop(ask_ok(&mut connect(&redis), request)));

@@ -1,9 +1,10 @@
 //! JSON documents in a cluster.
 
-use crate::local::LocalCluster;
+use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, start_program, tool};
 
 #[test]
+#[ignore = "needs the oracles"]
 fn imported_documents_are_read_and_written_together_within_a_slot() {
     let redis = start_program("redis-stack", &[]);
     ask_ok(&mut connect(&redis), "JSON.MSET a $ [1] {a}2 $ [2] b $ [3]");

@@ -1,9 +1,10 @@
 //! `simurgh cluster rebalance`.
 
-use crate::local::{LocalCluster, keys_below, signal};
+use super::local::{LocalCluster, keys_below, signal};
 use simurgh_tests::kit::{ask, assert_has, failing_tool, info, info_number, tool, wait_until};
 
 #[test]
+#[ignore = "needs the release build"]
 fn slots_follow_memory_then_their_number_and_leave_a_drained_group() {
     let cluster = LocalCluster::start_with(3, 3, "");
     let (address, keys) = (cluster.address(1), keys_below(1500, 600));
@@ -27,6 +28,7 @@ fn slots_follow_memory_then_their_number_and_leave_a_drained_group() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn with_an_engine_cold_keys_count_as_memory() {
     let cluster = LocalCluster::start_with(3, 3, "storage-engine fjall\nmaxmemory 8mb");
     cluster.router().fill(&keys_below(1500, 3000), 10_000);
@@ -57,6 +59,7 @@ fn busy_slots_are_parted() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_migration_is_cancelled_by_ctrl_c_and_repeated_after_a_crash() {
     let cluster = LocalCluster::start_with(3, 3, "");
     let (address, keys) = (cluster.address(3), keys_below(16384, 300));

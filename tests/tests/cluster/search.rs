@@ -1,6 +1,6 @@
 //! A cluster answers a query as one node would, also while slots move. The key `b` is in slot 3300, which node 1 has.
 
-use crate::local::{LocalCluster, Stopped};
+use super::local::{LocalCluster, Stopped};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, is_silent, read, send, start, wait_for_reply, wait_until};
 use std::time::{Duration, Instant};
 

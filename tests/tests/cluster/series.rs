@@ -1,6 +1,6 @@
 //! Time series in a cluster.
 
-use crate::local::LocalCluster;
+use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, wait_until};
 
 #[test]

@@ -1,6 +1,6 @@
 //! What holds for a whole cluster, and what a slot keeps when it moves.
 
-use crate::local::LocalCluster;
+use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, info, read, send, wait_for_info, wait_for_reply, wait_until};
 
 /// The owner of the slot of `b`, which is 3300, and the other node.
@@ -82,6 +82,7 @@ fn a_full_cache_evicts_its_own_keys_for_a_slot_that_arrives() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn cold_keys_move_unless_they_exceed_the_engine_max_size_of_the_target() {
     let cluster = LocalCluster::start_with(2, 2, "storage-engine fjall\nmaxmemory 8mb");
     let (source, target) = owner_and_other(&cluster);

@@ -1,6 +1,6 @@
 //! Commands that rest on what a node knew when they began. They must lose nothing if the cluster has changed since.
 
-use crate::local::{LocalCluster, Stopped};
+use super::local::{LocalCluster, Stopped};
 use simurgh_tests::kit::{ask, assert_has, is_silent, read, send, wait_for_reply, wait_until};
 
 /// The primary that serves the key `b`, which is in slot 3300, and the other nodes.

@@ -1,9 +1,10 @@
 //! `simurgh local-cluster --groups`, `simurgh cluster status` and `simurgh cluster restart`.
 
-use crate::local::{LocalCluster, keys_below};
+use super::local::{LocalCluster, keys_below};
 use simurgh_tests::kit::{assert_has, failing_tool, start, tool};
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_local_cluster_restarts_node_by_node_and_resumes_with_its_groups() {
     let mut cluster = LocalCluster::start(3, 2);
     let (address, keys, before) = (cluster.address(2), keys_below(16384, 50), cluster.run_ids());

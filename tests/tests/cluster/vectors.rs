@@ -1,6 +1,6 @@
 //! Vector sets in a cluster.
 
-use crate::local::LocalCluster;
+use super::local::LocalCluster;
 use simurgh_tests::kit::{ask, ask_ok, wait_until};
 
 #[test]

@@ -6,12 +6,12 @@
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{start, start_program, text};
 use simurgh_tests::resp::RespValue;
-use simurgh_tests::server::{Server, has_oracle};
+use simurgh_tests::server::Server;
 use std::collections::{BTreeMap, BTreeSet};
 
 const REDIS: &str = "redis-8.2";
 const VALKEY: &str = "valkey-9.1";
-/// Not everywhere: it is built from source, for campaigns only.
+/// It is built from source, so only one test needs it.
 const NEWER: &str = "redis-8.10";
 
 /// Commands of our own. A container stands for its subcommands too.
@@ -195,6 +195,7 @@ fn is_of_vector_sets(name: &str) -> bool {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn the_built_in_modules_have_the_commands_of_redis() {
     let names = |server: &Server, module| {
         let mut client = TestClient::connect(server.address).expect("it listens");
@@ -217,6 +218,7 @@ fn the_built_in_modules_have_the_commands_of_redis() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn vector_sets_have_the_commands_and_arities_of_redis() {
     let arities = |server: Server| {
         let mut table = CommandCatalog::of(&server);
@@ -230,9 +232,18 @@ fn vector_sets_have_the_commands_and_arities_of_redis() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn command_info_and_docs_match_redis_and_valkey() {
-    let mut contracts = vec![REDIS, VALKEY, "redis-8.8"];
-    contracts.extend(has_oracle(NEWER).then_some(NEWER));
+    compare_with(&[REDIS, VALKEY, "redis-8.8"]);
+}
+
+#[test]
+#[ignore = "needs Redis 8.10"]
+fn command_info_and_docs_match_redis_8_10() {
+    compare_with(&[REDIS, VALKEY, "redis-8.8", NEWER]);
+}
+
+fn compare_with(contracts: &[&str]) {
     let servers: Vec<Server> = contracts.iter().map(|name| start_program(name, &[])).collect();
     let mut theirs: Vec<CommandCatalog> = servers.iter().map(CommandCatalog::of).collect();
     let server = start(&[]);
@@ -248,7 +259,7 @@ fn command_info_and_docs_match_redis_and_valkey() {
         }
         match theirs.iter_mut().find(|table| table.names.contains(&name)) {
             Some(table) => wrong.extend(differences(&name, &ours.facts(&name), &table.facts(&name), &mut met)),
-            None if NEWEST.contains(&top(&name)) && !has_oracle(NEWER) => continue,
+            None if NEWEST.contains(&top(&name)) && !contracts.contains(&NEWER) => continue,
             None => wrong.push(format!("{name}: no server has it, and it is not in OWN")),
         }
         compared += 1;

@@ -1,18 +1,18 @@
 //! Generates `docs/applications/compatibility.md` from the command table, the known differences and the Tcl exclusions.
-//! `UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility` rewrites it.
+//! `UPDATE_DOCS=1 cargo test --test server document::` rewrites it.
 
 use simurgh_protocol::command::{CommandSpec, top_level};
 use std::collections::BTreeMap;
 use std::fmt::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-const HOW_TO_UPDATE: &str = "UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility";
+const HOW_TO_UPDATE: &str = "UPDATE_DOCS=1 cargo test --test server document::";
 
 /// This command does not count as built.
 const PARTLY_BUILT: &str = "CLUSTER";
 
 fn tests_folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
+    simurgh_tests::server::repository().join("tests")
 }
 
 fn read(path: &str) -> String {

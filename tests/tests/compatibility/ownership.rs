@@ -102,6 +102,7 @@ fn start_cluster() -> [ComparedMember; 2] {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn keys_hash_to_the_same_slots_as_in_redis() {
     let mut member = ComparedMember::start();
     let tagged = (0..1024).map(|number| (0..5).map(|place| b"{}a\xff"[(number >> (2 * place)) & 3]).collect());
@@ -113,6 +114,7 @@ fn keys_hash_to_the_same_slots_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn requests_are_routed_as_in_redis_before_during_and_after_a_migration() {
     let [mut source, mut target] = start_cluster();
     let slot = HashSlot::of_key(b"t");
@@ -140,6 +142,7 @@ fn requests_are_routed_as_in_redis_before_during_and_after_a_migration() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_replica_routes_requests_as_in_redis() {
     let [mut primary, mut replica] = start_cluster();
     // Delays the full sync, during which the replica would answer LOADING.
@@ -150,6 +153,7 @@ fn a_replica_routes_requests_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_cluster_that_is_down_refuses_requests_as_in_redis() {
     let (mut member, slot) = (ComparedMember::start(), HashSlot::of_key(b"t"));
     member.run(&format!("CLUSTER ADDSLOTS {slot}"));

@@ -37,6 +37,7 @@ fn replies_while_snapshots_fail(program: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn transactions_and_scripts_do_not_write_while_snapshots_fail() {
     let ours = replies_while_snapshots_fail("ours");
     assert!(ours[..4].iter().all(|reply| reply.contains("MISCONF")), "{ours:?}");

@@ -1,6 +1,6 @@
 //! Connections that end early, read slowly, or send much before they read.
 
-use crate::fixture::start_threaded;
+use super::fixture::start_threaded;
 use simurgh_tests::kit::{ask, connect, connect_raw, connect_resp3, info, read, send_pipeline, start, wait_until};
 use simurgh_tests::server::Server;
 use std::io::{Read, Write};
@@ -51,6 +51,7 @@ fn a_client_in_wait_gets_its_earlier_replies_and_is_gone_when_it_disconnects() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_client_that_uploads_large_values_takes_turns_with_others() {
     const VALUE_BYTES: usize = 1 << 20;
     let server = start(&["--threads", "1"]);

@@ -1,6 +1,6 @@
 //! What several cores do for each other: connections move, long commands step aside, and an idle core sleeps.
 
-use crate::fixture::key_apart_from;
+use super::fixture::key_apart_from;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, connect_resp3, info_number, read, send, start, wait_for_info, wait_until,
@@ -56,6 +56,7 @@ fn has_worker(process: impl Display) -> bool {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn another_shard_is_served_during_a_long_command_of_the_same_core() {
     let server = start(&["--threads", "1", "--shards", "16"]);
     let (other, mut long, mut short) = (key_apart_from(&server, "big"), connect(&server), connect(&server));
@@ -72,6 +73,7 @@ fn another_shard_is_served_during_a_long_command_of_the_same_core() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn the_wait_behind_a_long_command_is_not_the_waiters_time() {
     let server = start(&["--threads", "2"]);
     let (mut long, mut waiter) = (connect(&server), connect(&server));

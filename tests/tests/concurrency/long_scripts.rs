@@ -8,7 +8,7 @@ use std::time::Duration;
 /// The scripts whose replies are compared with Redis 8.2's, each in both protocols (`tests/cases`).
 #[test]
 fn the_corpus_of_scripts_is_large() {
-    let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("cases");
+    let folder = simurgh_tests::server::repository().join("tests/cases");
     let mut scripts = std::collections::BTreeSet::new();
     for file in std::fs::read_dir(folder).expect("a folder") {
         let text = std::fs::read_to_string(file.expect("a file").path()).expect("a text");
@@ -89,6 +89,7 @@ fn a_transaction_with_scripts_takes_turns_too() {
 
 /// C6, C26: what a script may build, and how deep it may go, has an end; and then the node serves on.
 #[test]
+#[ignore = "needs the release build"]
 fn a_script_that_exceeds_a_limit_fails_without_harming_the_server() {
     let mut server = start(&[]);
     let mut client = connect(&server);
@@ -193,6 +194,7 @@ fn a_script_changes_nothing_for_others() {
 
 /// A script holds the shards of its keys, however long it runs, and no other.
 #[test]
+#[ignore = "needs the release build"]
 fn a_long_script_does_not_block_other_shards() {
     ["1", "2"].into_iter().for_each(leave_other_shards_running);
 }
@@ -342,6 +344,7 @@ fn a_pause_of_writes_holds_scripts_back_unless_they_say_that_they_do_not_write()
 
 /// C6, C26: whatever scripts do to the node, it stays up, and what was acknowledged meanwhile is there after a crash.
 #[test]
+#[ignore = "needs the release build"]
 fn acknowledged_writes_survive_scripts_that_exceed_limits() {
     let options = ["--appendonly", "yes", "--appendfsync", "always", "--busy-reply-threshold", "50"];
     let mut server = start(&options);

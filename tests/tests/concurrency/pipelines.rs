@@ -13,6 +13,7 @@ fn pipeline(client: &mut TestClient, requests: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_change_of_state_applies_to_the_next_request_as_in_redis() {
     let requests = "SET a 1; GET a; SET b x; GET b; INCR b; INCR a; GET; GET a b; get a; GETDEL b; GET b; \
         SELECT 1; GET a; SELECT 0; MULTI; INCR a; GET a; EXEC; GET a; WATCH a; INCR a; MULTI; INCR a; EXEC; \

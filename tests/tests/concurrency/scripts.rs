@@ -1,6 +1,6 @@
 //! A script keeps every shard that it uses until it ends, and delays nobody else.
 
-use crate::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
+use super::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
 use simurgh_tests::kit::{ask, assert_has, connect_resp3, info_field, is_silent, read, send_pipeline};
 
 #[test]

@@ -1,6 +1,6 @@
 //! A client-side cache hears of every change of a key that it has read.
 
-use crate::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
+use super::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect_resp3, read, send_pipeline};
 use std::time::Duration;

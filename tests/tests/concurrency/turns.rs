@@ -69,6 +69,7 @@ fn a_worker_begins_a_wait_and_its_transaction_serves_the_waiter_and_is_logged() 
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_cold_value_is_estimated_once_it_is_loaded() {
     let server = start(&["--threads", "2", "--storage-engine", "fjall", "--engine-drop-keys", "yes"]);
     let mut client = connect(&server);
@@ -94,6 +95,7 @@ fn another_client_runs_between_the_batches_of_a_deep_pipeline() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_growing_string_keeps_its_bytes_and_is_never_held_twice() {
     const MEGABYTES: u64 = 260;
     let server = start(&["--threads", "1", "--appendonly", "no"]);

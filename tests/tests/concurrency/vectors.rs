@@ -1,6 +1,6 @@
 //! A client's VSIM searches a view of its set, and is a read like any other all the same.
 
-use crate::fixture::{PAUSE, resume, start_threaded, wait_for_pause};
+use super::fixture::{PAUSE, resume, start_threaded, wait_for_pause};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, connect_resp3, info_field, info_number, is_silent, read, send, send_pipeline,
@@ -123,6 +123,7 @@ fn a_change_behind_the_view_is_invalidated_behind_the_reply() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn searches_that_wait_for_a_worker_delay_no_brief_one_and_end_with_their_clients() {
     let server = start_threaded(&[]);
     let mut client = connect(&server);

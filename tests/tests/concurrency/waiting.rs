@@ -1,6 +1,6 @@
 //! Waiting commands hear of keys that the server removes by itself.
 
-use crate::fixture::start_threaded;
+use super::fixture::start_threaded;
 use simurgh_tests::kit::{ask, connect, connect_resp3, info, read, send_pipeline, wait_until};
 
 fn readers_of_a_group_are_told_after(removal: &[&str]) {

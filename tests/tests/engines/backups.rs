@@ -1,6 +1,6 @@
 //! `simurgh backup` and `simurgh restore` of a server with an engine.
 
-use crate::kit::{assert_filled, checkpoint, engine, fill, start_engine, write_every_type};
+use super::kit::{assert_filled, checkpoint, engine, fill, start_engine, write_every_type};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info, tool, wait_for_info, wait_until};
 use simurgh_tests::server::{Program, Server};
@@ -39,6 +39,7 @@ fn a_backup_has_the_checkpoint_and_the_writes_behind_it() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn an_interrupted_backup_never_starts_with_a_part_of_the_keys() {
     let (server, mut client) = start_engine(&[]);
     fill(&mut client, 50_000, 1000);

@@ -1,11 +1,12 @@
 //! Commands on keys that are not in memory.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, for_each, restart, start_engine, write_every_type};
+use super::kit::{assert_filled, checkpoint, cool, fill, for_each, restart, start_engine, write_every_type};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, info_number, read, send, wait_for_info, wait_until};
 use simurgh_tests::resp::RespValue;
 use std::collections::BTreeSet;
 
 #[test]
+#[ignore = "needs the release build"]
 fn data_beyond_maxmemory_is_kept_and_comes_back_cold() {
     let (mut server, mut client) = start_engine(&["--maxmemory", "24mb"]);
     fill(&mut client, 60_000, 1000);
@@ -20,6 +21,7 @@ fn data_beyond_maxmemory_is_kept_and_comes_back_cold() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_cold_key_costs_one_read_with_no_shard_held_and_a_repeat_none() {
     let (_server, mut client) = start_engine(&[]);
     // So many that every slot has one, and a miss must ask the engine.

@@ -1,11 +1,12 @@
 //! A full disk, and a damaged one.
 
-use crate::kit::{assert_filled, checkpoint, engine, fill, for_each, noise, restart, start_engine, value_of};
+use super::kit::{assert_filled, checkpoint, engine, fill, for_each, noise, restart, start_engine, value_of};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, tool, wait_for_info};
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_failed_checkpoint_loses_nothing() {
     let options = ["--storage-engine", &engine(), "--appendonly", "no", "--maxmemory", "24mb"];
     // An engine may make larger files when it starts, so the limit comes later.
@@ -61,6 +62,7 @@ fn damage(folder: &Path, mark: &[u8]) -> usize {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_damaged_key_is_an_error_until_it_is_replaced_and_the_tools_save_the_rest() {
     let (mut server, mut client) = start_engine(&[]);
     fill(&mut client, 3000, 1000);

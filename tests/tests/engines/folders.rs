@@ -1,6 +1,6 @@
 //! Moving data into an engine and out of it, and the folders that a start refuses.
 
-use crate::kit::{assert_filled, checkpoint, cool, engine, fill, restart, start_engine, write_every_type};
+use super::kit::{assert_filled, checkpoint, cool, engine, fill, restart, start_engine, write_every_type};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info_number, start, start_program, tool};
 use simurgh_tests::kit::{wait_for_info, wait_until};
 use simurgh_tests::server::Server;
@@ -28,6 +28,7 @@ fn lose_manifest(server: &Server, replaced: &[(PathBuf, Vec<u8>)]) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_folder_moves_in_and_convert_leads_back() {
     for append_only in ["yes", "no"] {
         let mut server = start(&["--enable-debug-command", "yes", "--appendonly", append_only]);
@@ -64,6 +65,7 @@ fn a_folder_moves_in_and_convert_leads_back() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn redis_loads_a_snapshot_of_cold_and_changed_keys() {
     let (server, mut client) = start_engine(&[]);
     write_every_type(&mut client);

@@ -1,6 +1,6 @@
 //! A JSON document that an engine holds, in parts and with a journal.
 
-use crate::kit::{checkpoint, cool, restart, start_engine};
+use super::kit::{checkpoint, cool, restart, start_engine};
 use simurgh_tests::kit::{ask, ask_ok, info_number};
 
 #[test]

@@ -1,6 +1,6 @@
 //! Values that an engine holds in parts.
 
-use crate::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
+use super::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, read, send_pipeline};
 
@@ -79,6 +79,7 @@ fn one_word_makes_no_value_that_cannot_be_loaded() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn short_commands_that_make_large_values_wait_for_checkpoints() {
     let (_server, mut client) = start_engine(&["--maxmemory", "32mb"]);
     for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 8000000 1"));
@@ -87,6 +88,7 @@ fn short_commands_that_make_large_values_wait_for_checkpoints() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_replay_drops_the_keys_that_it_has_read() {
     let (mut server, mut client) = start_engine(&["--maxmemory", "32mb"]);
     for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 4000000 1"));

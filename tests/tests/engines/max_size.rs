@@ -1,6 +1,6 @@
 //! `engine-max-size` and its eviction.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, start_engine, value_of};
+use super::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, start_engine, value_of};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_reply, wait_until};
 
 #[test]
@@ -15,6 +15,7 @@ fn beyond_engine_max_size_writes_are_refused_until_keys_are_deleted() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn beyond_engine_max_size_the_policy_evicts_cold_keys() {
     for policy in ["allkeys-lru", "allkeys-random", "volatile-ttl", "volatile-lfu"] {
         let (_server, mut client) = start_engine(&["--maxmemory-policy", policy]);
@@ -67,6 +68,7 @@ fn no_key_is_evicted_for_a_value_that_is_deleted() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_burst_of_writes_waits_for_the_eviction() {
     let (_server, mut client) = start_engine(&["--maxmemory-policy", "allkeys-lru", "--engine-max-size", "8mb"]);
     fill(&mut client, 4000, 10_000);

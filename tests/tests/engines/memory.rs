@@ -1,6 +1,6 @@
 //! Many large values, which together take several times `maxmemory`.
 
-use crate::kit::{cool, follow, for_each, restart, start_engine};
+use super::kit::{cool, follow, for_each, restart, start_engine};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, connect, info_number, peak_megabytes, read, send};
 use simurgh_tests::kit::{wait_for_info, wait_for_reply, wait_until};
@@ -27,6 +27,7 @@ fn start_with_filters() -> (Server, TestClient) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_replica_takes_its_time_with_short_commands_that_make_or_load_large_values() {
     let (primary, mut source) = start_engine(&[&LIMIT[..], &["--repl-diskless-sync-delay", "0"]].concat());
     let (mut replica, mut client) = start_engine(&LIMIT);
@@ -84,6 +85,7 @@ fn a_replica_acknowledges_while_it_works_through_slow_commands() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_pipeline_loads_large_values_one_by_one() {
     let (_server, mut client) = start_with_filters();
     assert_eq!(for_each(&mut client, VALUES, |number| format!("BF.EXISTS filter:{number} x")), ["0"; VALUES]);
@@ -91,6 +93,7 @@ fn a_pipeline_loads_large_values_one_by_one() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn eviction_loads_only_its_victims() {
     let (_server, mut client) = start_with_filters();
     let limit = info_number(&mut client, "engine_data_bytes") - 1_000_000;
@@ -101,6 +104,7 @@ fn eviction_loads_only_its_victims() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn large_hashes_whose_fields_expire_together_are_loaded_one_by_one() {
     let (mut server, mut client) = start_engine(&LIMIT);
     let large = "x".repeat(1 << 20);

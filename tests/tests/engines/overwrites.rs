@@ -1,6 +1,6 @@
 //! Commands that only overwrite their keys read nothing first, and all counts stay exact.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, for_each, restart, start_engine};
+use super::kit::{assert_filled, checkpoint, cool, fill, for_each, restart, start_engine};
 use simurgh_tests::kit::{ask, ask_ok, info, info_number};
 
 #[test]

@@ -1,6 +1,6 @@
 //! Collections that an engine holds in pages.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, restart, start_engine, value_of};
+use super::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_info};
 
@@ -45,6 +45,7 @@ fn assert_collections(client: &mut TestClient) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn collections_beyond_memory_fill_replicate_restart_and_drain() {
     let options = ["--maxmemory", "8mb", "--repl-diskless-sync-delay", "0"];
     let ((mut server, mut client), (_replica, mut reader)) = (start_engine(&options), start_engine(&options));
@@ -71,6 +72,7 @@ fn collections_beyond_memory_fill_replicate_restart_and_drain() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_command_reads_only_its_pages_and_holds_no_shard_meanwhile() {
     let (_server, mut client) = start_engine(&[]);
     for_each(&mut client, 60_000, |step| {
@@ -118,6 +120,7 @@ fn draws_do_not_repeat_after_a_load_and_need_few_pages_while_fields_expire() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn pending_entries_stop_growing_before_they_fill_the_cache() {
     let (_server, mut client) = start_engine(&["--maxmemory", "4mb"]);
     for_each(&mut client, 50_000, |number| format!("XADD events {number}-1 n 1"));
@@ -132,6 +135,7 @@ fn pending_entries_stop_growing_before_they_fill_the_cache() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_search_beyond_memory_is_refused_without_a_shard_waiting_for_the_disk() {
     let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
     for_each(&mut client, 20_000, |number| format!("RPUSH list {number:x<1000}"));
@@ -143,6 +147,7 @@ fn a_search_beyond_memory_is_refused_without_a_shard_waiting_for_the_disk() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn reading_a_large_collection_leaves_most_other_keys_in_memory() {
     const HOT_KEYS: usize = 2000;
     let (_server, mut client) = start_engine(&["--maxmemory", "24mb", "--shards", "64"]);

@@ -1,9 +1,10 @@
 //! Full syncs and streams, to and from a node with an engine.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, follow, restart, start_engine, write_every_type};
+use super::kit::{assert_filled, checkpoint, cool, fill, follow, restart, start_engine, write_every_type};
 use simurgh_tests::kit::{ask, ask_ok, connect, info_number, start_program, wait_for_reply};
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_replica_takes_more_than_its_memory_from_redis_and_passes_it_on_to_another() {
     let quick = ["--repl-diskless-sync-delay", "0"];
     let (primary, last) = (start_program("redis-8.2", &quick), start_program("redis-8.2", &[]));

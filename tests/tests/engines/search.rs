@@ -1,6 +1,6 @@
 //! Queries on documents that are only on the disk.
 
-use crate::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
+use super::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
 use simurgh_tests::kit::{ask, ask_ok, assert_has};
 
 #[test]

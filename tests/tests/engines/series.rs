@@ -1,6 +1,6 @@
 //! Time series that an engine holds: their labels, and rules between cold keys.
 
-use crate::kit::{checkpoint, cool, for_each, restart, start_engine};
+use super::kit::{checkpoint, cool, for_each, restart, start_engine};
 use simurgh_tests::kit::{ask, ask_ok, info_number};
 
 #[test]

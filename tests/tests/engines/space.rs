@@ -1,6 +1,6 @@
 //! The room that an engine takes on its disk.
 
-use crate::kit::{checkpoint, engine, fill, for_each, noise, start_engine};
+use super::kit::{checkpoint, engine, fill, for_each, noise, start_engine};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, start, wait_for_info, wait_until};
 
@@ -12,6 +12,7 @@ fn write_noise(client: &mut TestClient) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn space_returns_after_deletions_and_after_a_flush() {
     let (_server, mut client) = start_engine(&["--engine-flush-grace", "0"]);
     if engine() == "lmdb" {

@@ -1,6 +1,6 @@
 //! A vector set that an engine holds, in parts and with a journal.
 
-use crate::kit::{checkpoint, cool, for_each, restart, start_engine};
+use super::kit::{checkpoint, cool, for_each, restart, start_engine};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, info_number};
 

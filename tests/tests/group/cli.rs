@@ -1,6 +1,6 @@
 //! `simurgh cli` finds the primary of a group.
 
-use crate::nodes::{GroupNode, three};
+use super::nodes::{GroupNode, three};
 use simurgh_tests::kit::{ask, assert_has, connect, start, tool, wait_for_info};
 use simurgh_tests::terminal::{Terminal, our_cli, run_in_pipe};
 
@@ -26,6 +26,7 @@ fn commands_on_keys_go_to_the_primary_and_others_stay() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn a_session_goes_on_after_its_primary_has_died() {
     let [mut primary, _second, _third] = three("");
     let prompt = format!("{}[1]> ", primary.server.address);
@@ -39,6 +40,7 @@ fn a_session_goes_on_after_its_primary_has_died() {
 }
 
 #[test]
+#[ignore = "needs the program `script`"]
 fn a_session_leaves_a_frozen_primary_after_ctrl_c() {
     let [primary, _second, _third] = three("");
     let prompt = format!("{}> ", primary.server.address);

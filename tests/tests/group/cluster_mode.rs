@@ -1,6 +1,6 @@
 //! A group with `cluster-enabled yes`, compared with a Redis Cluster of one primary and one replica.
 
-use crate::nodes::{GroupNode, free_port, primary_of, wait_until_whole};
+use super::nodes::{GroupNode, free_port, primary_of, wait_until_whole};
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, info, read, send, start_program, wait_for_info, wait_for_reply, wait_until,
 };
@@ -70,6 +70,7 @@ fn replies(server: &Server, primary: &Server, requests: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn requests_are_served_redirected_and_refused_as_by_redis() {
     let ([ours, our_replica, _plain], [theirs, their_replica]) = (cluster(""), redis_cluster());
     let compare = |our_node: &Server, their_node: &Server, requests| {

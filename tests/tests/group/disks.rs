@@ -1,6 +1,6 @@
 //! Nodes whose files are damaged, cut or not writable.
 
-use crate::nodes::{GroupNode, primary_of, three, wait_until_whole};
+use super::nodes::{GroupNode, primary_of, three, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
 use simurgh_tests::server::our_tool;
 use std::fs;

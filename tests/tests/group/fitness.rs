@@ -1,6 +1,6 @@
 //! A node stays alive and cannot do its part. The simulator has more faults of disks and links.
 
-use crate::nodes::{GroupNode, free_port, primary_of, three, wait_until_whole};
+use super::nodes::{GroupNode, free_port, primary_of, three, wait_until_whole};
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
 use simurgh_tests::server::{Program, Server};

@@ -1,6 +1,6 @@
 //! What tools and clients learn from a node that is not fit.
 
-use crate::nodes::{GroupNode, three, wait_until_whole};
+use super::nodes::{GroupNode, three, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
 use simurgh_tests::server::our_tool;
 

@@ -1,6 +1,6 @@
 //! Who counts as a member, and what a member's link does not depend on.
 
-use crate::nodes::{GroupNode, three, wait_until_whole};
+use super::nodes::{GroupNode, three, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, info_field, wait_until};
 use std::process::Command;
 

@@ -1,6 +1,6 @@
 //! A member that has been away continues from the files of whichever node is the primary.
 
-use crate::nodes::{GroupNode, primary_of, three, wait_until_whole};
+use super::nodes::{GroupNode, primary_of, three, wait_until_whole};
 use simurgh_tests::kit::{ask, ask_ok, connect, info_number, run_background_job, start_program, tool, wait_until};
 
 /// Far more than the backlog in memory holds, with all that the stream has besides changes.
@@ -159,6 +159,7 @@ fn a_backup_is_continued_across_a_cut_with_an_engine() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_record_of_any_size_is_served_from_the_files_and_is_no_obstacle_to_a_cut() {
     let [mut a, mut b, mut c] = three("--auto-aof-rewrite-percentage 0 --group-timeout-ms 3000");
     c.server.kill();

@@ -1,6 +1,6 @@
 //! Nodes that come, go, and lose their disks.
 
-use crate::nodes::{GroupNode, primary_of, three, wait_until_whole};
+use super::nodes::{GroupNode, primary_of, three, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
 
 #[test]

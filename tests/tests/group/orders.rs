@@ -1,6 +1,6 @@
 //! An operator's command gets an answer, and OK means that its work is done or will be.
 
-use crate::nodes::{GroupNode, primary_of, wait_until_whole};
+use super::nodes::{GroupNode, primary_of, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect};
 
 #[test]

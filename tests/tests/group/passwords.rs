@@ -1,17 +1,16 @@
 //! Groups that have a password and no `group-secret`.
 
-use crate::nodes::GroupNode;
+use super::nodes::GroupNode;
 use simurgh_tests::kit::{ask, assert_has, connect, info_field, wait_until};
-use simurgh_tests::server::{Program, RELEASED};
 
-fn ask_with(node: &GroupNode, password: &str, request: &str) -> String {
+pub fn ask_with(node: &GroupNode, password: &str, request: &str) -> String {
     let mut client = connect(&node.server);
     assert_eq!(ask(&mut client, &["AUTH", password]), "OK");
     ask(&mut client, request)
 }
 
 #[track_caller]
-fn wait_for(node: &GroupNode, password: &str, parts: &[&str]) {
+pub fn wait_for(node: &GroupNode, password: &str, parts: &[&str]) {
     wait_until(&parts.join(" "), || {
         let info = ask_with(node, password, "INFO group");
         parts.iter().all(|part| info.contains(part))
@@ -33,16 +32,4 @@ fn a_node_needs_the_password_to_join_and_not_to_return() {
     wait_for(&b, "new", &["group_state:ok"]);
     assert_eq!(info_field(&ask_with(&b, "new", "INFO group"), "group_nodes"), "2");
     assert_eq!(ask_with(&b, "new", "ACL SETUSER app on"), "OK");
-}
-
-#[test]
-fn such_a_group_of_the_previous_release_moves_node_by_node() {
-    let mut a = GroupNode::start_program(RELEASED, "a", "--requirepass word");
-    assert_eq!(ask_with(&a, "word", "GROUP CREATE"), "OK");
-    let b = a.start_beside("b", "--requirepass word --group-arbiter yes");
-    wait_for(&b, "word", &["group_state:ok", "group_protocol:3"]);
-    a.server.kill();
-    a.server.program = Program::Ours;
-    a.server.launch().unwrap();
-    wait_for(&b, "word", &["group_state:ok", "group_protocol:5"]);
 }

@@ -1,6 +1,6 @@
 //! What comes to the group's port.
 
-use crate::nodes::{GroupNode, wait_until_whole};
+use super::nodes::{GroupNode, wait_until_whole};
 use simurgh_cluster::group::wire::{GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side};
 use simurgh_cluster::group::{ProtocolVersion, VersionRange};
 use simurgh_tests::kit::{connect_raw, wait_until};

@@ -1,6 +1,6 @@
 //! What a reply means in a group.
 
-use crate::nodes::{primary_of, three, wait_until_whole};
+use super::nodes::{primary_of, three, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, wait_until};
 
 #[test]

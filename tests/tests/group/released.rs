@@ -1,7 +1,8 @@
 //! A group and a cluster of the previous release move to this build node by node, and back, while clients write.
 
-use crate::nodes::{GroupNode, is_whole};
-use crate::writer::ListWriter;
+use super::nodes::{GroupNode, is_whole};
+use super::passwords::{ask_with, wait_for};
+use super::writer::ListWriter;
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
 use simurgh_tests::kit::{ask, assert_has, connect, text, wait_until};
@@ -173,6 +174,7 @@ impl Deployment {
 }
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn a_group_moves_node_by_node_with_failovers_and_a_rollback() {
     let mut group = Deployment::of_previous_release(1, "");
     group.move_to(OURS, &[0]);
@@ -192,6 +194,7 @@ fn a_group_moves_node_by_node_with_failovers_and_a_rollback() {
 }
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     let mut cluster = Deployment::of_previous_release(2, "--cluster-enabled yes --cluster-groups 2");
     cluster.move_to(OURS, &[0, 3, 5]);
@@ -209,6 +212,7 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
 }
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn beside_the_previous_release_no_migration_begins_to_a_target_that_has_keys() {
     let mut cluster = Deployment::of_previous_release(2, "--cluster-enabled yes --cluster-groups 2");
     cluster.move_to(OURS, &[0, 1]);
@@ -239,7 +243,8 @@ fn payload_after(command: &str) -> Vec<u8> {
 }
 
 #[test]
-fn new_types_are_refused_until_the_last_node_has_moved() {
+#[ignore = "needs the binary of 0.3.0"]
+fn beside_release_0_3_new_types_are_refused_until_the_last_node_has_moved() {
     let [vectors, filter] = ["VADD k VALUES 1 1 e", "BF.ADD k e"].map(payload_after);
     let add: &[&[u8]] = &[b"VADD", b"v", b"VALUES", b"1", b"1", b"e"];
     let script: &[&[u8]] = &[b"EVAL", b"return redis.call('VADD', KEYS[1], 'VALUES', 1, 1, 'f')", b"1", b"v"];
@@ -259,4 +264,17 @@ fn new_types_are_refused_until_the_last_node_has_moved() {
     assert_eq!(group.ask_as_primary(0, &[add, script, &[b"VCARD", b"v"]]), "2");
     assert_eq!(group.ask_as_primary(0, &[restore]), "OK");
     group.finish();
+}
+
+#[test]
+#[ignore = "needs the binary of 0.3.0"]
+fn a_group_of_release_0_3_with_a_password_moves_node_by_node() {
+    let mut a = GroupNode::start_program(RELEASED, "a", "--requirepass word");
+    assert_eq!(ask_with(&a, "word", "GROUP CREATE"), "OK");
+    let b = a.start_beside("b", "--requirepass word --group-arbiter yes");
+    wait_for(&b, "word", &["group_state:ok", "group_protocol:3"]);
+    a.server.kill();
+    a.server.program = Program::Ours;
+    a.server.launch().unwrap();
+    wait_for(&b, "word", &["group_state:ok", "group_protocol:5"]);
 }

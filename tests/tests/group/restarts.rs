@@ -1,6 +1,6 @@
 //! Nodes whose stop or start takes long, and the clients of a former primary.
 
-use crate::nodes::{GroupNode, primary_of, three, wait_until_whole};
+use super::nodes::{GroupNode, primary_of, three, wait_until_whole};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_field, wait_until};
 
 #[test]

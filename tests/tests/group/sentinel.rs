@@ -1,6 +1,6 @@
 //! Sentinel's commands and events, on the port for clients and on a port of their own.
 
-use crate::nodes::{GroupNode, free_port, three};
+use super::nodes::{GroupNode, free_port, three};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, connect, read, send, wait_for_reply, wait_until};
 

@@ -1,6 +1,6 @@
 //! Settings and commands that would take a node's data out of its group's hands.
 
-use crate::nodes::GroupNode;
+use super::nodes::GroupNode;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, wait_until};
 
 #[test]

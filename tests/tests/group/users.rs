@@ -1,6 +1,6 @@
 //! The users that all nodes of a group share.
 
-use crate::nodes::{GroupNode, three, wait_until_whole};
+use super::nodes::{GroupNode, three, wait_until_whole};
 use simurgh_tests::kit::{assert_has, connect, read, send, wait_until};
 
 #[test]

@@ -1,6 +1,6 @@
 //! The time that a request sees behind a slow one.
 
-use crate::fixture::server_with;
+use super::fixture::server_with;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, connect, read, send, send_pipeline, wait_until};
 

@@ -1,6 +1,6 @@
 //! State that changes with each request must not outlast it, although several requests share one hold.
 
-use crate::fixture::{block, pipeline, server_with};
+use super::fixture::{block, pipeline, server_with};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, read, send, send_pipeline, wait_for_reply};
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! INFO beside a shard that stays busy.
 
-use crate::fixture::{pipeline, server_with};
+use super::fixture::{pipeline, server_with};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_field, read, send};
 use std::net::TcpListener;
 

@@ -1,6 +1,6 @@
 //! Limits on memory also hold for commands that Redis does not count as needing any.
 
-use crate::fixture::server_with;
+use super::fixture::server_with;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, wait_for_info};
 
 #[test]
@@ -30,6 +30,7 @@ fn consumers_and_names_grow_only_into_the_reserve_of_their_user() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn the_messages_of_a_script_count_towards_its_limit() {
     let (server, mut primary) = server_with("--appendonly no --repl-diskless-sync-delay 0");
     // The replica leaves a backlog behind, so messages are recorded.

@@ -1,6 +1,6 @@
 //! A write keeps the promise that it was made under.
 
-use crate::fixture::{is_synced, pipeline, server_with};
+use super::fixture::{is_synced, pipeline, server_with};
 use simurgh_tests::kit::{ask, ask_ok, connect, is_silent, read, send, wait_for_info, wait_until};
 use std::time::Duration;
 

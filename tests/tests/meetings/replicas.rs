@@ -1,6 +1,6 @@
 //! A replica's data is what its primary sent, whatever its own clients and limits are.
 
-use crate::fixture::server_with;
+use super::fixture::server_with;
 use simurgh_tests::kit::{ToRequest, ask, ask_ok, info, wait_for_info, wait_for_reply};
 use std::io::{BufRead, BufReader, Write};
 use std::net::{TcpListener, TcpStream};

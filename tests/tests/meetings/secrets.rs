@@ -1,6 +1,6 @@
 //! Passwords in a request that another request quotes.
 
-use crate::fixture::server_with;
+use super::fixture::server_with;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, read};
 
 #[test]

@@ -1,6 +1,6 @@
 //! What a start makes of a snapshot.
 
-use crate::fixture::server_with;
+use super::fixture::server_with;
 use simurgh_tests::kit::{ask, ask_ok, connect, info, run_background_job, start_program, wait_for_info};
 use simurgh_tests::server::Server;
 
@@ -12,6 +12,7 @@ fn restart_from(server: &mut Server, snapshot: &[u8]) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn real_servers_do_not_take_two_snapshots_of_a_lone_server_for_the_same_data() {
     let (server, mut client) = server_with("--appendonly no");
     let [older, newer] = ["SET a 1", "SET b 1"].map(|write| {

@@ -1,6 +1,6 @@
 //! A command that has waited takes every step that follows one that has not.
 
-use crate::fixture::{block, is_synced, server_with};
+use super::fixture::{block, is_synced, server_with};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, connect_resp3, read};
 use std::time::Duration;
 

@@ -203,6 +203,7 @@ impl Drop for SmallFileSystem {
 
 /// A real file system that is full: the data folder is a mount of its own, with log, snapshots and what they are renamed from.
 #[test]
+#[ignore = "needs user namespaces"]
 fn a_full_file_system_refuses_writes_until_space_is_freed() {
     let disk = SmallFileSystem::mount();
     let mut server = disk.start_server();

@@ -2,7 +2,7 @@
 
 use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::ask;
-use simurgh_tests::kit::{connect, info_number, start};
+use simurgh_tests::kit::{connect, info_number, start, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::time::{Duration, Instant};
@@ -30,13 +30,15 @@ fn pair(local: i64, replicas: i64) -> RespValue {
 fn waitaof_waits_for_the_disk_whatever_the_mode() {
     for mode in ["always", "write", "everysec", "no"] {
         let (_server, mut client) = start_in_mode(mode);
-        let begin = Instant::now();
-        for round in 0..20 {
-            ask(&mut client, &["SET", "key", &round.to_string()]).expect("it is taken");
-            assert_eq!(ask(&mut client, &["WAITAOF", "1", "0", "5000"]).expect("a reply"), pair(1, 0), "{mode}");
-        }
-        // WAITAOF requests a sync instead of waiting for the next second.
-        assert!(begin.elapsed() < Duration::from_secs(10), "{mode}: {:?}", begin.elapsed());
+        // WAITAOF requests a sync instead of waiting for the next second, so a second can hold several rounds.
+        wait_until(&format!("{mode}: four syncs within two seconds"), || {
+            let begin = Instant::now();
+            for round in 0..4 {
+                ask(&mut client, &["SET", "key", &round.to_string()]).expect("it is taken");
+                assert_eq!(ask(&mut client, &["WAITAOF", "1", "0", "0"]).expect("a reply"), pair(1, 0), "{mode}");
+            }
+            begin.elapsed() < Duration::from_secs(2)
+        });
         assert_eq!(ask(&mut client, &["WAITAOF", "1", "1", "50"]).expect("a reply"), pair(1, 0), "{mode}: no replicas");
     }
 }

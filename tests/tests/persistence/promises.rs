@@ -1,6 +1,6 @@
 //! What replies say about the disk, and when they leave.
 
-use crate::fixture::DiskFixture;
+use super::fixture::DiskFixture;
 use simurgh_tests::kit::{info_number, is_silent, read};
 
 #[test]

@@ -136,23 +136,20 @@ fn changes_without_a_log_end_the_stream() {
     assert!(after.id != before.id && after.before != before.id, "{before:?}, {after:?}");
 }
 
-#[test]
-fn a_snapshot_says_where_in_the_stream_it_stands() {
+fn a_snapshot_says_where_in_the_stream_it_stands(name: &str) {
     let mut server = start(&LOG);
     set(&server, "key");
     ask(&mut connect(&server), &["SAVE"]).expect("it saves");
     let stream = StreamPosition::of(&server);
     server.terminate().expect("it ends");
     let dump = server.folder().join("dump.rdb");
-    for name in ["ours", "redis-8.2", "redis-7.0", "valkey-9.1"] {
-        let program = Program::parse(name).expect("a name");
-        let mut other = Server::start(&program, &["--appendonly", "no"]).expect("it starts");
-        other.terminate().expect("it ends");
-        std::fs::copy(&dump, other.folder().join("dump.rdb")).expect("it can be copied");
-        other.launch().expect("it loads the snapshot");
-        let found = StreamPosition::of(&other);
-        assert!(found.goes_on_from(&stream) && found.offset == stream.offset, "{name}: {stream:?}, {found:?}");
-    }
+    let program = Program::parse(name).expect("a name");
+    let mut other = Server::start(&program, &["--appendonly", "no"]).expect("it starts");
+    other.terminate().expect("it ends");
+    std::fs::copy(&dump, other.folder().join("dump.rdb")).expect("it can be copied");
+    other.launch().expect("it loads the snapshot");
+    let found = StreamPosition::of(&other);
+    assert!(found.goes_on_from(&stream) && found.offset == stream.offset, "{name}: {stream:?}, {found:?}");
     // A log that begins with it goes on from there, too.
     let mut other = start(&LOG);
     other.terminate().expect("it ends");
@@ -161,9 +158,11 @@ fn a_snapshot_says_where_in_the_stream_it_stands() {
     other.launch().expect("it loads the snapshot");
     assert!(StreamPosition::of(&other).goes_on_from(&stream));
 }
+test_ours_and!(["redis-8.2", "redis-7.0", "valkey-9.1"], a_snapshot_says_where_in_the_stream_it_stands);
 
 /// Redis from 8.0 on counts in its manifest; other servers load ours all the same.
 #[test]
+#[ignore = "needs the oracles"]
 fn offsets_in_files_are_exchanged_with_other_servers() {
     let mut server = start(&LOG);
     set(&server, "key");

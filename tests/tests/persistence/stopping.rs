@@ -1,6 +1,6 @@
 //! SHUTDOWN and signals while the append-only file starts or the disk is full.
 
-use crate::fixture::DiskFixture;
+use super::fixture::DiskFixture;
 use simurgh_tests::signal::signal;
 
 const REFUSED: &str = "ERR Errors trying to SHUTDOWN. Check logs.";

@@ -1,6 +1,6 @@
 //! `CONFIG SET appendonly`, and rewrites that replace a lost file.
 
-use crate::fixture::DiskFixture;
+use super::fixture::DiskFixture;
 use simurgh_tests::kit::{is_silent, read};
 
 #[test]

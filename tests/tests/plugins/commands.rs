@@ -1,12 +1,13 @@
 //! A plug-in's commands are real ones for pipelines, transactions, scripts, users and reports.
 
-use crate::fixture::{LANGUAGES, example, load, load_examples, load_lua, server_with};
+use super::fixture::{LANGUAGES, example, load, load_examples, load_lua, server_with};
 use simurgh_tests::kit::{
     ToRequest, ask, ask_ok, assert_has, connect, connect_raw, connect_resp3, info_field, read, start,
 };
 use std::io::{Read, Write};
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn loading_needs_its_own_permission() {
     let (_allowed, mut source) = server_with("");
     let server = start(&[]);
@@ -39,6 +40,7 @@ fn a_pipeline_sees_each_load_and_delete_before_it() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn transactions_watches_and_scripts_know_them() {
     for language in LANGUAGES {
         let (server, mut client) = server_with("");
@@ -66,6 +68,7 @@ fn transactions_watches_and_scripts_know_them() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn users_are_checked_for_the_command_its_keys_and_its_calls() {
     let (server, mut admin) = server_with("");
     ask_ok(&mut admin, "ACL SETUSER most on nopass ~* &* +@all -hist.add");
@@ -85,6 +88,7 @@ fn users_are_checked_for_the_command_its_keys_and_its_calls() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn reports_caches_and_events_know_them() {
     let (server, mut client) = server_with("--notify-keyspace-events Ed --slowlog-log-slower-than 0");
     load_examples(&mut client, "wasm");

@@ -1,9 +1,10 @@
 //! The examples answer alike in both languages.
 
-use crate::fixture::{LANGUAGES, load_examples, server_with};
+use super::fixture::{LANGUAGES, load_examples, server_with};
 use simurgh_tests::kit::{ask, wait_for_reply};
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn the_limiter_refuses_beyond_its_capacity_and_its_key_expires() {
     for language in LANGUAGES {
         let (_server, mut client) = server_with("");
@@ -25,6 +26,7 @@ fn the_limiter_refuses_beyond_its_capacity_and_its_key_expires() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn both_histograms_give_the_same_replies_and_values() {
     let numbers = (0..300u64).map(|step| (step.pow(6) + step).to_string()).collect::<Vec<_>>().join(" ");
     let mut requests = vec![format!("HIST.ADD a {numbers}"), "HIST.ADD b 0 15 16 17 999999999999999".to_owned()];

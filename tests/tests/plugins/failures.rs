@@ -1,9 +1,10 @@
 //! A command that fails gets an error reply, and its values stay as they were.
 
-use crate::fixture::{WRITE, guest, load, load_lua, server_with, wasm_library};
+use super::fixture::{WRITE, guest, load, load_lua, server_with, wasm_library};
 use simurgh_tests::kit::{ask, ask_ok, assert_has};
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn a_failure_in_webassembly_changes_no_value() {
     let (_server, mut client) = server_with("");
     let push = |at: u32, length: u32| format!("(call $call_push (i32.const {at}) (i32.const {length}))");
@@ -92,6 +93,7 @@ fn a_command_reads_its_own_changes_and_an_empty_value_is_no_key() {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn a_library_that_cannot_be_a_plug_in_is_refused() {
     let (_server, mut client) = server_with("");
     let lua = |fields: &str| {

@@ -26,6 +26,7 @@ fn steps(guide: &str) -> Vec<(String, Vec<&str>)> {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn the_guide_runs_as_it_is_written() {
     let guide = std::fs::read_to_string(repository().join("docs/applications/plugins.md")).unwrap();
     let steps = steps(&guide);

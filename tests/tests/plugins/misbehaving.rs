@@ -2,7 +2,7 @@
 //!
 //! `GUESTS` sets their number. With `--nocapture` the test prints the longest time that a request took in the server.
 
-use crate::fixture::{IMPORTS, WRITE, example_file, guest, load, server_with, wasm_library};
+use super::fixture::{IMPORTS, WRITE, example_file, guest, load, server_with, wasm_library};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok};
 use simurgh_tests::resp::RespValue;
@@ -74,6 +74,7 @@ fn longest_us(client: &mut TestClient) -> i64 {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn no_guest_ends_the_server_or_leaves_half_a_change() {
     const OPTIONS: &str = "--loglevel warning --slowlog-log-slower-than 5000 --slowlog-max-len 100000";
     let count: usize = std::env::var("GUESTS").map_or(600, |count| count.parse().expect("a number"));

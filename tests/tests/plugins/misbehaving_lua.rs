@@ -1,11 +1,12 @@
 //! No guest in Lua ends the server, holds it for long, or leaves half of a change.
 
-use crate::fixture::{load, load_lua, server_with};
+use super::fixture::{load, load_lua, server_with};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, info_number, peak_megabytes, read, send, wait_for_reply, wait_until,
 };
 use simurgh_tests::server::Server;
+use simurgh_tests::signal::signal;
 
 /// Each would run for minutes, or take gigabytes.
 const ENDLESS: [&str; 22] = [
@@ -58,6 +59,7 @@ fn an_endless_command_ends_soon_and_changes_nothing() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_script_can_be_killed_inside_each_library_function() {
     let (server, mut client) = server_with("--busy-reply-threshold 10");
     let mut runner = connect(&server);
@@ -138,6 +140,7 @@ fn the_clients_of_a_core_share_one_state() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_killed_script_calls_no_further_slow_command() {
     let (server, mut client) = server_with("--busy-reply-threshold 10");
     ask_ok(&mut client, "SETBIT k 800000000 1");
@@ -159,21 +162,19 @@ fn garbage_of_a_few_instructions_does_not_count_as_memory() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_pause_of_the_process_splits_no_command() {
     let (server, mut client) = server_with("");
     load_lua(
         &mut client,
         "for i = 1, 20 do redis.call('HINCRBY', k, 'a', 1) redis.call('HINCRBY', k, 'b', -1) end return 1",
     );
-    let signal = |name: &str| {
-        let process = server.process_id().unwrap().to_string();
-        assert!(std::process::Command::new("kill").args([name, &process]).status().unwrap().success());
-    };
+    let process = server.process_id().unwrap().to_string();
     for _ in 0..10 {
         client.send(&b"T.RUN k\r\n".repeat(300)).unwrap();
-        signal("-STOP");
+        signal("STOP", &process);
         std::thread::sleep(std::time::Duration::from_millis(100));
-        signal("-CONT");
+        signal("CONT", &process);
         (0..300).for_each(|_| assert_eq!(read(&mut client), "1"));
     }
     assert_eq!(ask(&mut client, "HMGET k a b"), "60000 -60000");

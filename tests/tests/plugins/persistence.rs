@@ -1,6 +1,6 @@
 //! Plug-ins and their values survive restarts and reach replicas, which run no plug-in to follow.
 
-use crate::fixture::{LANGUAGES, load_examples, load_lua, server_with};
+use super::fixture::{LANGUAGES, load_examples, load_lua, server_with};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, run_background_job, start_program, wait_for_info};
 
@@ -11,6 +11,7 @@ fn write(client: &mut TestClient) {
 }
 
 #[test]
+#[cfg_attr(not(feature = "wasm"), ignore = "needs WebAssembly")]
 fn a_restart_and_a_replica_have_the_same_values_and_commands() {
     for (language, preamble) in LANGUAGES.into_iter().zip(["yes", "no"]) {
         let options = format!("--appendonly yes --aof-use-rdb-preamble {preamble} --repl-diskless-sync-delay 0");
@@ -41,6 +42,7 @@ fn a_restart_and_a_replica_have_the_same_values_and_commands() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_failover_to_redis_is_refused() {
     let (server, mut client) = server_with("--repl-diskless-sync-delay 0");
     let replica = start_program("redis-8.2", &["--replicaof", "127.0.0.1", &server.address.port().to_string()]);

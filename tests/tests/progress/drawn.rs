@@ -1,8 +1,8 @@
 //! Rounds under loads that a seed draws from the command table.
 
-use crate::fixture::{thread_counts, variable};
-use crate::load::Batch;
-use crate::round::Round;
+use super::fixture::{thread_counts, variable};
+use super::load::Batch;
+use super::round::Round;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_tests::grammar::{RequestWords, SwarmGenerator};
 use simurgh_tests::kit::{ask, connect};
@@ -51,12 +51,14 @@ fn questions() -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn nobody_starves_beside_a_mix_of_data_commands() {
     run_rounds(|seed, _| swarm_units(seed).take(1000).map(Batch::of).collect());
 }
 
 /// A mix leaves gaps in which a shard is idle. One command alone keeps asking for the same shards.
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn nobody_starves_beside_one_data_command() {
     run_rounds(|seed, server| {
         let mut client = connect(server);
@@ -74,6 +76,7 @@ fn nobody_starves_beside_one_data_command() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn nobody_starves_beside_questions_about_the_server() {
     let questions = questions();
     let questions: Vec<_> = questions.iter().map(String::as_str).collect();

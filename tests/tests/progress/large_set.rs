@@ -2,10 +2,10 @@
 //!
 //! Keys with the hash tag `{large}` lie in that shard.
 
-use crate::fixture::{start_on, start_replica, with_each_thread_count};
-use crate::group_nodes::three;
-use crate::load::{Batch, Load};
-use crate::round::{Round, assert_follows, assert_stops};
+use super::fixture::{start_on, start_replica, with_each_thread_count};
+use super::load::{Batch, Load};
+use super::round::{Round, assert_follows, assert_stops};
+use crate::group::nodes::three;
 use simurgh_tests::kit::{ask, ask_ok, connect, info_field, wait_for_reply, wait_until};
 use simurgh_tests::server::Server;
 
@@ -29,6 +29,7 @@ pub fn start_readers(server: &Server) -> Load {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn nobody_starves_beside_the_readers() {
     with_each_thread_count(|threads| {
         let round = Round::new(threads);
@@ -38,6 +39,7 @@ fn nobody_starves_beside_the_readers() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_replica_follows_while_it_serves_the_readers() {
     with_each_thread_count(|threads| {
         let primary = start_on(threads, "--appendonly no");
@@ -50,6 +52,7 @@ fn a_replica_follows_while_it_serves_the_readers() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_group_keeps_its_primary_while_the_other_members_serve_the_readers() {
     with_each_thread_count(|threads| {
         // With the default time-out, a busy machine alone could cause an election.
@@ -71,6 +74,7 @@ fn a_group_keeps_its_primary_while_the_other_members_serve_the_readers() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn an_engine_takes_more_writes_than_fit_in_memory() {
     with_each_thread_count(|threads| {
         let server = start_on(threads, "--storage-engine fjall --maxmemory 40mb");
@@ -86,6 +90,7 @@ fn an_engine_takes_more_writes_than_fit_in_memory() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn sigterm_saves_and_stops() {
     with_each_thread_count(|threads| {
         let mut server = start_on(threads, "--shutdown-on-sigterm save");
@@ -97,6 +102,7 @@ fn sigterm_saves_and_stops() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn the_timer_expires_keys_in_the_shard_of_the_set() {
     with_each_thread_count(|threads| {
         let server = start_on(threads, "--appendonly no");

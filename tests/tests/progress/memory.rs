@@ -1,8 +1,8 @@
 //! `maxmemory` under load: a busy shard means neither that there is room nor that nothing can be evicted.
 
-use crate::fixture::{start_on, with_each_thread_count};
-use crate::large_set::{add_large_set, start_readers};
-use crate::load::{Batch, Load};
+use super::fixture::{start_on, with_each_thread_count};
+use super::large_set::{add_large_set, start_readers};
+use super::load::{Batch, Load};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_field, info_number, wait_for_reply, wait_until};
 use simurgh_tests::server::Server;
 use std::time::Duration;
@@ -33,6 +33,7 @@ fn assert_volatile_policies_refuse(server: &Server, writes: usize) {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_full_server_refuses_writes_beside_pipelined_gets() {
     let gets = |first: u32| Batch::of((first..first + 16).map(|number| format!("GET missing:{number}")));
     let batches: Vec<_> = (0..1000).step_by(16).map(gets).collect();
@@ -45,6 +46,7 @@ fn a_full_server_refuses_writes_beside_pipelined_gets() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_full_server_refuses_writes_beside_readers_of_a_large_set() {
     with_each_thread_count(|threads| {
         let server = full_server(threads);
@@ -64,6 +66,7 @@ fn wide_mset(number: u32) -> Batch {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn eviction_keeps_up_with_wide_writes_from_many_clients() {
     const LIMIT: u64 = 32 * MEGABYTE;
     // Room for the request and the buffers of every client.
@@ -87,6 +90,7 @@ fn eviction_keeps_up_with_wide_writes_from_many_clients() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_write_that_waits_for_room_evicts_by_the_policy_from_all_shards() {
     let batches = [Batch::of([["EVAL", "for n = 1, 9999 do end", "0"]])];
     with_each_thread_count(|threads| {
@@ -106,6 +110,7 @@ fn a_write_that_waits_for_room_evicts_by_the_policy_from_all_shards() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_write_behind_a_long_script_evicts_by_the_policy_from_all_shards() {
     let server = start_on(2, "--appendonly no --maxmemory-policy volatile-ttl --maxmemory-eviction-tenacity 100");
     let mut client = connect(&server);
@@ -124,6 +129,7 @@ fn a_write_behind_a_long_script_evicts_by_the_policy_from_all_shards() {
 }
 
 #[test]
+#[ignore = "needs the release build, and all processors"]
 fn a_write_behind_a_long_script_gets_the_room_that_the_script_frees() {
     const SCRIPT: &str =
         "redis.call('SETRANGE', 'large', 30000000, 'x') for n = 1, 3e7 do end redis.call('DEL', 'large')";

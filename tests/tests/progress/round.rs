@@ -1,7 +1,7 @@
 //! One round: a server under a load must serve new clients, feed a replica, save and stop.
 
-use crate::fixture::{start_on, start_replica};
-use crate::load::{Batch, Load};
+use super::fixture::{start_on, start_replica};
+use super::load::{Batch, Load};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, connect, read, send, wait_until};
 use simurgh_tests::server::Server;

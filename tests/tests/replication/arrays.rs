@@ -1,6 +1,6 @@
 //! Arrays travel between this server and Redis 8.8, by RESTORE, `dump.rdb` and replication.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::ask_ok;
 use simurgh_tests::resp::RespValue;
 
@@ -63,6 +63,7 @@ fn both_ways(transfer: fn(&mut Peer, &str) -> Peer) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn arrays_travel_by_restore() {
     both_ways(|source, program| {
         let mut target = Peer::of(program, "");
@@ -75,6 +76,7 @@ fn arrays_travel_by_restore() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn arrays_travel_in_a_snapshot() {
     both_ways(|source, program| {
         assert_eq!(source.ask("SAVE"), "OK");
@@ -87,6 +89,7 @@ fn arrays_travel_in_a_snapshot() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn arrays_travel_in_a_full_sync_and_in_the_stream() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut primary, mut replica) = (Peer::of(from, ""), Peer::of(to, ""));

@@ -1,7 +1,7 @@
 //! The backlog beyond memory, from the append-only file.
 
-use crate::group::Peer;
-use crate::primary::{bytes, line, request};
+use super::group::Peer;
+use super::primary::{bytes, line, request};
 use simurgh_tests::kit::{ask, run_background_job, wait_until};
 
 const SMALL_BACKLOG: &str = "--appendonly yes --repl-backlog-size 16kb --repl-ping-replica-period 1000";
@@ -20,6 +20,7 @@ fn write_mixed(primary: &mut Peer) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn the_files_give_the_same_bytes_as_memory_did_also_during_a_rewrite() {
     for mode in ["always", "everysec"] {
         let mut primary = Peer::ours(&format!("{SMALL_BACKLOG} --appendfsync {mode} --aof-timestamp-enabled yes"));
@@ -66,6 +67,7 @@ fn an_absent_replica_needs_a_full_sync_only_if_the_files_are_gone_or_damaged() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn writes_beyond_the_output_limit_do_not_restart_a_full_sync() {
     let (mut primary, mut replica) = (Peer::ours(SMALL_BACKLOG), Peer::of("redis-8.2", ""));
     primary.ask("DEBUG POPULATE 2000");

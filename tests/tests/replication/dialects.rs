@@ -1,7 +1,7 @@
 //! Forms of commands in which the servers differ: what a real primary sends must apply here, and ours there.
 
-use crate::group::Peer;
-use crate::primary::request;
+use super::group::Peer;
+use super::primary::request;
 use simurgh_tests::everything;
 use simurgh_tests::kit::{ask_ok, assert_has, wait_for_reply, wait_until};
 use simurgh_tests::resp::RespValue;
@@ -33,6 +33,7 @@ fn assert_applied(program: &str, writes: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn what_valkey_accepts_is_applied() {
     assert_applied(
         "valkey-9.1",
@@ -45,6 +46,7 @@ fn what_valkey_accepts_is_applied() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn what_redis_8_8_accepts_is_applied() {
     assert_applied(
         "redis-8.8",
@@ -58,6 +60,7 @@ fn what_redis_8_8_accepts_is_applied() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_dropped_write_shows_until_the_next_full_sync_which_a_restart_makes() {
     for options in ["--appendonly yes", "--save 1000 1"] {
         let mut primary = Peer::of("redis-8.2", "--rename-command SETNX unknown-here");
@@ -75,27 +78,26 @@ fn a_dropped_write_shows_until_the_next_full_sync_which_a_restart_makes() {
     }
 }
 
-#[test]
-fn restored_fields_and_sorted_ties_are_the_same_on_real_replicas() {
-    for program in ["valkey-9.1", "redis-8.2", "ours"] {
-        let (mut primary, mut replica) = (Peer::ours(""), Peer::of(program, ""));
-        replica.follow(primary.port());
-        replica.catch_up(&mut primary);
-        for write in ["HSETEX from EX 1000 FIELDS 2 a 1 b 2", "HSET from c 3", "SET h old", "RPUSH l c a b d"] {
-            primary.ask(write);
-        }
-        let restore = "return redis.call('RESTORE','h',5000000,redis.call('DUMP','from'),'REPLACE')";
-        everything::ask(&mut primary.client, &["EVAL", restore, "0"]).unwrap();
-        primary.ask("MSET w_a x w_b x w_c x w_d x");
-        assert_eq!(primary.ask("SORT l BY w_* ALPHA LIMIT 0 2 STORE d"), "2");
-        replica.catch_up(&mut primary);
-        for read in [READS[0], READS[1], "PEXPIRETIME h", "LRANGE d 0 -1"] {
-            assert_eq!(replica.ask(read), primary.ask(read), "{program}: {read}");
-        }
+fn restored_fields_and_sorted_ties_are_the_same_on_real_replicas(program: &str) {
+    let (mut primary, mut replica) = (Peer::ours(""), Peer::of(program, ""));
+    replica.follow(primary.port());
+    replica.catch_up(&mut primary);
+    for write in ["HSETEX from EX 1000 FIELDS 2 a 1 b 2", "HSET from c 3", "SET h old", "RPUSH l c a b d"] {
+        primary.ask(write);
+    }
+    let restore = "return redis.call('RESTORE','h',5000000,redis.call('DUMP','from'),'REPLACE')";
+    everything::ask(&mut primary.client, &["EVAL", restore, "0"]).unwrap();
+    primary.ask("MSET w_a x w_b x w_c x w_d x");
+    assert_eq!(primary.ask("SORT l BY w_* ALPHA LIMIT 0 2 STORE d"), "2");
+    replica.catch_up(&mut primary);
+    for read in [READS[0], READS[1], "PEXPIRETIME h", "LRANGE d 0 -1"] {
+        assert_eq!(replica.ask(read), primary.ask(read), "{program}: {read}");
     }
 }
+test_ours_and!(["valkey-9.1", "redis-8.2"], restored_fields_and_sorted_ties_are_the_same_on_real_replicas);
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_real_replica_gets_renamed_commands_by_their_new_names() {
     let renames = "--rename-command FLUSHDB wipe --rename-command INCR more";
     let mut primary = Peer::ours(&format!("--appendonly yes {renames}"));
@@ -121,6 +123,7 @@ fn a_real_replica_gets_renamed_commands_by_their_new_names() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn redis_8_without_its_rdb_channel_gets_expiring_fields() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-8.2", "--repl-rdb-channel no"));
     primary.ask("HSETEX h PXAT 4000000000000 FIELDS 1 a 1");
@@ -145,6 +148,7 @@ fn client_list_shows_what_waits_for_a_lagging_replica() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_library_from_a_payload_of_valkey_reaches_a_redis_replica() {
     let (mut valkey, mut primary, mut replica) =
         (Peer::of("valkey-9.1", ""), Peer::ours(""), Peer::of("redis-8.2", ""));
@@ -159,6 +163,7 @@ fn a_library_from_a_payload_of_valkey_reaches_a_redis_replica() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn what_redis_8_2_refuses_by_mistake_is_answered_as_in_8_8() {
     let mut peers = ["redis-8.8", "ours"].map(|program| Peer::of(program, ""));
     let requests: [&[&str]; 6] = [
@@ -176,6 +181,7 @@ fn what_redis_8_2_refuses_by_mistake_is_answered_as_in_8_8() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn approximate_trims_that_look_at_groups_remove_what_redis_8_8_removes() {
     let mut peers = ["redis-8.8", "ours"].map(|program| Peer::of(program, "--stream-node-max-entries 10"));
     let mut assert_same = |request: &str| {

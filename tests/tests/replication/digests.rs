@@ -1,6 +1,6 @@
 //! DEBUG DIGEST and DEBUG AUDIT, with which other tests compare and check servers.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::everything::{Abilities, fill};
 use simurgh_tests::kit::ask_ok;
 
@@ -47,6 +47,7 @@ fn what_has_expired_is_left_out_although_it_is_not_removed() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn every_type_passes_the_audit_on_a_primary_its_replica_and_after_a_reload() {
     let (mut primary, mut replica) = Peer::pair_of("ours");
     fill(&mut primary.client, Abilities { field_expiry: true, functions: true }).unwrap();

@@ -1,6 +1,6 @@
 //! Memory that is not data evicts no key and refuses no write.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{connect_raw, info_number, wait_until};
 use std::io::Write;
 use std::time::Duration;

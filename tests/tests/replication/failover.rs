@@ -1,6 +1,6 @@
 //! Changes of role: REPLICAOF, FAILOVER, and a shutdown that waits for replicas.
 
-use crate::group::{Peer, rounds};
+use super::group::{Peer, rounds};
 use simurgh_tests::kit::{ask, assert_has, connect, info_field, is_silent, read, send, wait_for_info, wait_until};
 
 #[test]
@@ -111,20 +111,18 @@ fn a_demoted_primary_unblocks_clients_and_drops_its_extra_writes() {
     assert_eq!(former.ask("CONFIG GET replicaof"), format!("replicaof 127.0.0.1 {}", promoted.port()));
 }
 
-#[test]
-fn a_demotion_ends_wait_and_closes_its_connection() {
-    for program in ["ours", "redis-8.2", "valkey-9.1"] {
-        let (mut former, promoted) = (Peer::of(program, ""), Peer::of(program, ""));
-        let mut waiters = ["WAIT 1 0", "WAITAOF 0 1 0"].map(|wait| {
-            let mut waiter = connect(&former.server);
-            send(&mut waiter, format!("{wait}\r\nPING").as_str());
-            waiter
-        });
-        wait_for_info(&mut former.client, "blocked_clients", "2");
-        former.follow(promoted.port());
-        for waiter in &mut waiters {
-            assert_has(&read(waiter), "UNBLOCKED force unblock from blocking operation");
-            assert!(waiter.read().unwrap().is_none(), "{program}");
-        }
+fn a_demotion_ends_wait_and_closes_its_connection(program: &str) {
+    let (mut former, promoted) = (Peer::of(program, ""), Peer::of(program, ""));
+    let mut waiters = ["WAIT 1 0", "WAITAOF 0 1 0"].map(|wait| {
+        let mut waiter = connect(&former.server);
+        send(&mut waiter, format!("{wait}\r\nPING").as_str());
+        waiter
+    });
+    wait_for_info(&mut former.client, "blocked_clients", "2");
+    former.follow(promoted.port());
+    for waiter in &mut waiters {
+        assert_has(&read(waiter), "UNBLOCKED force unblock from blocking operation");
+        assert!(waiter.read().unwrap().is_none(), "{program}");
     }
 }
+test_ours_and!(["redis-8.2", "valkey-9.1"], a_demotion_ends_wait_and_closes_its_connection);

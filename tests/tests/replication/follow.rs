@@ -1,6 +1,6 @@
 //! `simurgh follow`, and the move without downtime that `docs/operators/moving.md` describes.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{assert_has, failing_tool, tool};
 use simurgh_tests::server::{free_address, our_tool, repository};
 use std::process::Command;
@@ -12,6 +12,7 @@ fn follow(login: &str, source: &Peer, target: &Peer) -> Result<String, String> {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn data_moves_in_and_out_with_a_password() {
     for (old, new) in [("redis-7.0", "ours"), ("ours", "valkey-9.1")] {
         let (mut old, mut new) = (Peer::of(old, ""), Peer::of(new, ""));
@@ -48,6 +49,7 @@ fn run(peer: &mut Peer, requests: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_target_that_would_evict_or_refuse_writes_is_not_safe() {
     let (mut old, mut new) = (Peer::of("redis-8.2", ""), Peer::ours("--maxmemory 4mb --maxmemory-policy allkeys-lru"));
     run(&mut old, "DEBUG POPULATE 10 key 1000000");
@@ -64,6 +66,7 @@ fn a_target_that_would_evict_or_refuse_writes_is_not_safe() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn what_would_break_clients_is_named_until_it_is_mended() {
     let (mut old, mut new) = (Peer::of("redis-8.2", ""), Peer::ours("--replica-read-only no"));
     let library = r##"FUNCTION LOAD "#!lua name=shop\nredis.register_function('f', function() return 1 end)""##;
@@ -92,6 +95,7 @@ fn what_would_break_clients_is_named_until_it_is_mended() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn missing_databases_and_commands_are_named() {
     let (mut old, mut new) = (Peer::ours(""), Peer::of("redis-8.2", "--databases 2 --rename-command lolwut other"));
     run(&mut old, "LOLWUT;SELECT 2;SET a 1");
@@ -104,6 +108,7 @@ fn missing_databases_and_commands_are_named() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn what_a_server_does_not_tell_is_left_to_the_operator() {
     let (old, new) = (Peer::of("redis-8.2", "--rename-command config c0 --rename-command acl a0"), Peer::ours(""));
     let text = follow("", &old, &new).unwrap();
@@ -123,6 +128,7 @@ fn urls_take_a_database_and_encoded_or_literal_passwords() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_permanent_error_ends_the_wait_with_its_cause() {
     let (mut old, new) = (Peer::of("redis-8.2", ""), Peer::ours(""));
     run(&mut old, "ACL SETUSER reader on >secret ~* +@all -psync -sync");
@@ -132,6 +138,7 @@ fn a_permanent_error_ends_the_wait_with_its_cause() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_primary_with_only_sync_is_followed_and_left_without_failover() {
     // After SYNC and a diskless transfer, a Redis primary may wait in vain for a Redis replica's acknowledgement.
     for (target, diskless) in [("ours", "yes"), ("redis-8.2", "no")] {
@@ -148,6 +155,7 @@ fn a_primary_with_only_sync_is_followed_and_left_without_failover() {
 }
 
 #[test]
+#[ignore = "needs the program `openssl`"]
 fn data_moves_over_tls_and_a_refused_certificate_is_named() {
     let (mut old, mut new) = (Peer::ours(""), Peer::ours(""));
     let folder = old.server.folder().join("certificates");
@@ -182,6 +190,7 @@ fn data_moves_over_tls_and_a_refused_certificate_is_named() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn search_indexes_follow_from_redis_and_their_loss_forbids_a_switch() {
     let (mut old, mut new, plain) = (Peer::of("redis-stack", ""), Peer::ours(""), Peer::of("valkey-9.1", ""));
     run(&mut old, "FT.CREATE early SCHEMA t TEXT;HSET a t bird");

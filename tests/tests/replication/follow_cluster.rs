@@ -209,6 +209,7 @@ fn write_every_type(cluster: &mut Cluster, prefix: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn three_shards_of_redis_move_into_two_groups_while_they_take_writes() {
     let (mut old, mut new) = clusters("redis-8.2", (3, ""), (2, ""));
     write_every_type(&mut old, "{a}1");
@@ -241,6 +242,7 @@ fn three_shards_of_redis_move_into_two_groups_while_they_take_writes() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn an_idempotent_entry_of_a_stream_is_copied() {
     let (mut old, mut new) = clusters("redis-8.8", (1, ""), (1, ""));
     let mut tool = Follower::start(&old, &new);
@@ -251,6 +253,7 @@ fn an_idempotent_entry_of_a_stream_is_copied() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn valkey_moves_with_its_databases_through_a_failover_and_a_second_snapshot() {
     let options = "--cluster-databases 4";
     let (mut old, mut new) = clusters("valkey-9.1", (2, "--cluster-databases 4 --repl-diskless-sync no"), (3, options));
@@ -290,6 +293,7 @@ fn valkey_moves_with_its_databases_through_a_failover_and_a_second_snapshot() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn it_stops_when_slots_move_at_the_source() {
     let slot = HashSlot::of_key(b"b");
     let mut new = Cluster::start("ours", 1, "");
@@ -309,6 +313,7 @@ fn it_stops_when_slots_move_at_the_source() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_target_that_refuses_or_differs_ends_the_move_and_the_source_writes_on() {
     let (mut old, mut new) = clusters("redis-8.2", (2, ""), (1, ""));
     old.count_up(10);
@@ -341,6 +346,7 @@ fn a_target_that_refuses_or_differs_ends_the_move_and_the_source_writes_on() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn no_switch_until_the_dangers_are_mended_and_a_lagging_copy_expires_nothing() {
     let (mut old, mut new) = clusters("redis-8.2", (2, ""), (1, ""));
     old.run_everywhere(&format!("ACL SETUSER app on >one ~* +@all;{LIBRARY}"));
@@ -369,6 +375,7 @@ fn no_switch_until_the_dangers_are_mended_and_a_lagging_copy_expires_nothing() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn search_indexes_move_as_they_are_at_the_switch() {
     let (mut old, mut new) = clusters("redis-stack", (2, ""), (2, ""));
     // This Redis has no coordinator, and takes the name of an index for a key.

@@ -1,7 +1,7 @@
 //! The move from Redis with Sentinel that `docs/operators/sentinel.md` describes.
 
-use crate::group::{Peer, rounds};
-use crate::sentinel::start_sentinel;
+use super::group::{Peer, rounds};
+use super::sentinel::start_sentinel;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, assert_has, connect, failing_tool, info, tool, wait_for_info, wait_for_reply, wait_until,
@@ -81,6 +81,7 @@ fn move_in(program: &str, target_options: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_switch_by_sentinels_loses_no_write_and_moves_their_clients() {
     let sources = ["redis-8.2", "redis-7.0", "valkey-9.1"].into_iter().cycle();
     // Without the target's own switchover, only the tool keeps the writes.
@@ -91,6 +92,7 @@ fn a_switch_by_sentinels_loses_no_write_and_moves_their_clients() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn sentinels_are_noticed_and_a_refused_switch_leaves_all_as_it_was() {
     let (mut old, mut new) = (Peer::of("redis-8.2", ""), Peer::ours(""));
     let (_process, mut sentinel) = start_sentinel("redis-8.8", &old);

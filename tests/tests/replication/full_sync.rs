@@ -1,7 +1,7 @@
 //! When a full sync begins, which replicas share it, and what a replica serves meanwhile.
 
-use crate::group::Peer;
-use crate::primary::{line, request};
+use super::group::Peer;
+use super::primary::{line, request};
 use simurgh_tests::kit::{assert_has, info_number, wait_for_info, wait_for_reply, wait_until};
 
 /// A primary whose snapshots stand still until `resume`.
@@ -143,6 +143,7 @@ fn a_replica_that_has_flushed_its_data_lets_its_own_replicas_wait() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_primary_without_psync_is_followed_with_sync() {
     for (program, diskless) in [("ours", "yes"), ("redis-7.0", "yes"), ("redis-7.0", "no")] {
         let mut primary = Peer::of(program, &format!("--rename-command PSYNC hidden --repl-diskless-sync {diskless}"));
@@ -159,6 +160,7 @@ fn a_primary_without_psync_is_followed_with_sync() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_refused_replica_asks_again_only_after_a_pause() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-7.0", ""));
     primary.ask("HSETEX h EX 1000 FIELDS 1 a b");

@@ -1,6 +1,6 @@
 //! JSON documents travel between this server and Redis, and stay exact on replicas and in replay.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{ask_ok, assert_has, run_background_job};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::our_tool;
@@ -50,6 +50,7 @@ fn both_ways(transfer: fn(&mut Peer, &mut Peer)) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn documents_travel_by_restore() {
     both_ways(|source, target| {
         for key in &KEYS[..3] {
@@ -60,6 +61,7 @@ fn documents_travel_by_restore() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn documents_travel_in_a_snapshot() {
     both_ways(|source, target| {
         assert_eq!(source.ask("SAVE"), "OK");
@@ -70,6 +72,7 @@ fn documents_travel_in_a_snapshot() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn documents_travel_in_a_full_sync_and_in_the_stream() {
     both_ways(|primary, replica| {
         replica.follow(primary.port());
@@ -81,6 +84,7 @@ fn documents_travel_in_a_full_sync_and_in_the_stream() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn replicas_and_a_replay_agree_with_their_primary() {
     for preamble in ["yes", "no"] {
         let mut primary = Peer::ours(&format!("--appendonly yes --aof-use-rdb-preamble {preamble}"));
@@ -101,6 +105,7 @@ fn replicas_and_a_replay_agree_with_their_primary() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn follow_compares_the_contents_of_documents() {
     let (mut old, mut new) = (Peer::of(REDIS, ""), Peer::ours("--replica-read-only no"));
     let addresses = [&old, &new].map(|peer| peer.server.address.to_string());

@@ -1,7 +1,7 @@
 //! A replica that is behind: it parses on a second core, and its primary may slow writers down for it.
 
-use crate::group::Peer;
-use crate::primary::request;
+use super::group::Peer;
+use super::primary::request;
 use simurgh_tests::kit::{ToRequest, ask_ok, connect_raw, wait_until};
 use std::io::{ErrorKind, Read, Write};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 const VALUE_BYTES: usize = 256 << 10;
 
 #[test]
+#[ignore = "needs the release build"]
 fn readers_see_a_prefix_of_the_stream_while_a_replica_catches_up() {
     const ROUNDS: u64 = 50_000;
     let mut primary = Peer::ours("");

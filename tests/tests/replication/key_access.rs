@@ -1,6 +1,6 @@
 //! Idle times and LFU counts, which decide what is evicted, survive each way of loading data.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{ask_ok, run_background_job};
 
 /// The string `bar`, as DUMP gives it, with a checksum of zero.
@@ -52,6 +52,7 @@ fn a_key_without_a_figure_for_the_policy_starts_fresh() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn frequencies_pass_from_redis_and_back_to_it() {
     let mut redis = Peer::of("redis-8.2", LFU);
     restore(&mut redis, "FREQ", "77");

@@ -1,6 +1,6 @@
 //! MIGRATE between running servers.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::everything::{Abilities, contents, fill};
 use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, wait_for_info};
 
@@ -43,6 +43,7 @@ const DIALOGUE: &str = r#"MSET a 1 b 2 c 3 d 4 e 5 f 6 KEYS 7 "" 8
     >GET """#;
 
 #[test]
+#[ignore = "needs the oracles"]
 fn replies_and_results_are_those_of_redis() {
     let [ours, theirs] = ["ours", "redis-8.2"].map(|program| {
         let (mut source, mut target) = (Peer::of(program, ""), Peer::ours(""));
@@ -57,6 +58,7 @@ fn replies_and_results_are_those_of_redis() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn every_type_reaches_redis_and_the_deletions_reach_replica_and_file() {
     let (mut source, mut target) = (Peer::ours("--appendonly yes"), Peer::of("redis-8.2", ""));
     let (mut replica, abilities) = (source.replica(""), Abilities::of("redis-8.2"));

@@ -2,8 +2,8 @@
 //!
 //! The type is invented. A stored vector set gets its id, and Redis passes its payload on if RPUSH has the name RESTORE.
 
-use crate::group::Peer;
-use crate::replica::serve_once;
+use super::group::Peer;
+use super::replica::serve_once;
 use simurgh_tests::kit::{assert_has, connect, failing_tool, start, wait_until};
 use simurgh_tests::server::{Program, Server};
 use std::net::TcpListener;
@@ -51,6 +51,7 @@ fn assert_refused_until_skipped(mut theirs: Peer, appendonly: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_snapshot_is_refused_with_the_key_and_loads_without_it_on_request() {
     let mut theirs = start_for_snapshot();
     save_odd_key(&mut theirs);
@@ -62,6 +63,7 @@ fn a_snapshot_is_refused_with_the_key_and_loads_without_it_on_request() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_log_is_refused_with_the_key_and_loads_without_it_on_request() {
     // With `everysec`, Redis may answer before it writes, and it is killed here.
     let mut theirs = Peer::of("redis-8.8", &format!("--appendonly yes --appendfsync always {RENAME}"));
@@ -72,6 +74,7 @@ fn a_log_is_refused_with_the_key_and_loads_without_it_on_request() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_replica_stops_at_such_a_key_until_it_may_leave_it_out() {
     let mut primary = Peer::of("redis-8.8", RENAME);
     let mut replica = primary.replica("");
@@ -86,6 +89,7 @@ fn a_replica_stops_at_such_a_key_until_it_may_leave_it_out() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_full_sync_leaves_such_a_key_out_on_request() {
     let snapshot = save_odd_key(&mut start_for_snapshot());
     let (mut replica, listener) = (Peer::ours("--skip-missing-types yes"), TcpListener::bind("127.0.0.1:0").unwrap());

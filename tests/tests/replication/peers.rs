@@ -1,7 +1,7 @@
 //! Real servers as primary and as replica, with every data type, generated commands, and links cut at random bytes.
 
-use crate::group::{Peer, rounds};
-use crate::proxy::CuttingProxy;
+use super::group::{Peer, rounds};
+use super::proxy::CuttingProxy;
 use simurgh_tests::everything::{Abilities, contents, fill, same};
 use simurgh_tests::grammar::{CLIENTS, Dialect, GeneratedOperation, stream};
 use simurgh_tests::kit::{connect, wait_until};
@@ -114,16 +114,19 @@ macro_rules! both_ways {
     ($($module:ident: $name:literal),+) => {$(
         mod $module {
             #[test]
+            #[ignore = "needs the oracles"]
             fn is_followed_over_cut_links() {
                 super::replicate($name, "ours", super::rounds(25));
             }
 
             #[test]
+            #[ignore = "needs the oracles"]
             fn follows_over_cut_links() {
                 super::replicate("ours", $name, super::rounds(25));
             }
 
             #[test]
+            #[ignore = "needs the oracles"]
             fn swaps_roles_and_restarts_without_a_full_sync() {
                 super::swap_and_restart($name);
             }
@@ -134,6 +137,7 @@ macro_rules! both_ways {
 both_ways!(redis_7_0: "redis-7.0", redis_8_2: "redis-8.2", redis_8_8: "redis-8.8", valkey_9_1: "valkey-9.1");
 
 #[test]
+#[ignore = "needs the release build"]
 fn our_own_replica_follows_over_cut_links() {
     replicate("ours", "ours", rounds(25));
 }
@@ -163,6 +167,7 @@ fn swap_and_restart(name: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_replica_that_cannot_read_expiring_fields_keeps_its_data_and_is_told_the_key() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-7.0", ""));
     primary.ask("HSETEX session EX 1000 FIELDS 1 a b");
@@ -175,6 +180,7 @@ fn a_replica_that_cannot_read_expiring_fields_keeps_its_data_and_is_told_the_key
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn redis_7_0_reads_a_large_stream_with_an_idle_consumer() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-7.0", ""));
     primary.ask("EVAL \"for i=1,5000 do redis.call('XADD','big','*','f',string.rep('v',50)) end\" 0");
@@ -187,6 +193,7 @@ fn redis_7_0_reads_a_large_stream_with_an_idle_consumer() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn valkey_reads_a_large_hash_with_expiring_fields() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of("valkey-9.1", ""));
     primary.ask("EVAL \"for i=1,5000 do redis.call('HSET','big',i,string.rep('v',50)) end\" 0");
@@ -197,6 +204,7 @@ fn valkey_reads_a_large_hash_with_expiring_fields() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_key_that_a_primary_got_by_restore_asking_reaches_our_replica() {
     let mut primary = Peer::of("redis-8.2", "");
     let mut replica = primary.replica("");

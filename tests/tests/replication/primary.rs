@@ -1,6 +1,6 @@
 //! What a primary sends, counts and refuses.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{
     ask, assert_has, connect, connect_raw, info, is_silent, read, send, tool, wait_for_info, wait_for_reply, wait_until,
 };
@@ -75,29 +75,25 @@ fn wait_counts_only_replicas_that_have_the_write() {
     assert_has(&paused.ask("WAIT 0 0"), "ERR WAIT cannot be used with replica instances");
 }
 
-#[test]
-fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client() {
-    for program in ["ours", "redis-8.2"] {
-        let (mut primary, mut replica) = Peer::pair_of(program);
-        // The requests and replies of this test are far smaller than the value.
-        primary.client.ask(&["SET", "k", &"x".repeat(10_000_000)]).unwrap();
-        assert_eq!(primary.ask("WAIT 1 0"), "1");
-        wait_for_info(&mut primary.client, "connected_clients", "1");
-        wait_for_info(&mut replica.client, "connected_clients", "2");
-        for (peer, field) in [(&mut primary, "total_net_output_bytes"), (&mut replica, "total_net_input_bytes")] {
-            assert!(peer.info(field).parse::<u64>().unwrap() > 10_000_000, "{program}: {field}");
-        }
+fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client(program: &str) {
+    let (mut primary, mut replica) = Peer::pair_of(program);
+    // The requests and replies of this test are far smaller than the value.
+    primary.client.ask(&["SET", "k", &"x".repeat(10_000_000)]).unwrap();
+    assert_eq!(primary.ask("WAIT 1 0"), "1");
+    wait_for_info(&mut primary.client, "connected_clients", "1");
+    wait_for_info(&mut replica.client, "connected_clients", "2");
+    for (peer, field) in [(&mut primary, "total_net_output_bytes"), (&mut replica, "total_net_input_bytes")] {
+        assert!(peer.info(field).parse::<u64>().unwrap() > 10_000_000, "{program}: {field}");
     }
 }
+test_ours_and!(["redis-8.2"], info_counts_a_link_as_traffic_but_a_replica_not_as_a_client);
 
-#[test]
-fn the_link_to_the_primary_belongs_to_no_user() {
-    for program in ["ours", "redis-8.2"] {
-        let (_primary, mut replica) = Peer::pair_of(program);
-        assert_has(&replica.ask("CLIENT LIST TYPE master"), " user=(superuser) ");
-        assert_eq!(replica.ask("CLIENT KILL USER default"), "0", "{program}");
-    }
+fn the_link_to_the_primary_belongs_to_no_user(program: &str) {
+    let (_primary, mut replica) = Peer::pair_of(program);
+    assert_has(&replica.ask("CLIENT LIST TYPE master"), " user=(superuser) ");
+    assert_eq!(replica.ask("CLIENT KILL USER default"), "0", "{program}");
 }
+test_ours_and!(["redis-8.2"], the_link_to_the_primary_belongs_to_no_user);
 
 #[test]
 fn writes_need_min_replicas() {
@@ -162,6 +158,7 @@ fn huge_pages_are_suspended_only_during_a_full_sync() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn redis_cli_downloads_snapshots() {
     let mut primary = Peer::ours("");
     primary.ask("SET some-key v");
@@ -179,6 +176,7 @@ fn redis_cli_downloads_snapshots() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn client_unblock_ends_wait_and_waitaof_as_in_redis() {
     let [ours, theirs] = ["ours", "redis-8.2"].map(|program| {
         let mut primary = Peer::of(program, "");

@@ -1,34 +1,32 @@
 //! Reads on a replica: the bound on its lag, and tokens.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, send_pipeline, wait_for_reply, wait_until};
 
-#[test]
-fn a_lagging_replica_and_its_own_replica_refuse_or_redirect_reads() {
-    for program in ["ours", "redis-7.0", "valkey-9.1"] {
-        let mut primary = Peer::of(program, "");
-        primary.ask("CONFIG SET requirepass secret");
-        primary.ask("SET k old");
-        let mut middle = primary.replica("--replica-max-lag-ms 300 --masterauth secret");
-        let mut last = middle.replica("--replica-max-lag-ms 300");
-        wait_for_reply(&mut last.client, "GET k", "old");
-        middle.ask("CLIENT PAUSE 100000 WRITE");
-        primary.ask("SET k new");
-        std::thread::sleep(std::time::Duration::from_millis(310));
-        for read in ["GET k", "DBSIZE", "EVAL_RO \"return redis.call('GET','k')\" 0"] {
-            assert_has(&middle.ask(read), "MASTERDOWN");
-            assert_has(&last.ask(read), "MASTERDOWN");
-        }
-        assert_eq!([middle.ask("CLIENT CAPA REDIRECT"), middle.ask("READONLY")], ["OK", "OK"]);
-        assert_eq!(middle.ask("GET k"), format!("REDIRECT 127.0.0.1:{}", primary.port()));
-        assert_eq!([middle.ask("PING"), middle.ask("CLIENT UNPAUSE")], ["PONG", "OK"]);
-        wait_for_reply(&mut last.client, "GET k", "new");
-        primary.server.kill();
-        wait_for_reply(&mut last.client, "GET k", "MASTERDOWN");
-        last.ask("REPLICAOF NO ONE");
-        assert_eq!(last.ask("GET k"), "new");
+fn a_lagging_replica_and_its_own_replica_refuse_or_redirect_reads(program: &str) {
+    let mut primary = Peer::of(program, "");
+    primary.ask("CONFIG SET requirepass secret");
+    primary.ask("SET k old");
+    let mut middle = primary.replica("--replica-max-lag-ms 300 --masterauth secret");
+    let mut last = middle.replica("--replica-max-lag-ms 300");
+    wait_for_reply(&mut last.client, "GET k", "old");
+    middle.ask("CLIENT PAUSE 100000 WRITE");
+    primary.ask("SET k new");
+    std::thread::sleep(std::time::Duration::from_millis(310));
+    for read in ["GET k", "DBSIZE", "EVAL_RO \"return redis.call('GET','k')\" 0"] {
+        assert_has(&middle.ask(read), "MASTERDOWN");
+        assert_has(&last.ask(read), "MASTERDOWN");
     }
+    assert_eq!([middle.ask("CLIENT CAPA REDIRECT"), middle.ask("READONLY")], ["OK", "OK"]);
+    assert_eq!(middle.ask("GET k"), format!("REDIRECT 127.0.0.1:{}", primary.port()));
+    assert_eq!([middle.ask("PING"), middle.ask("CLIENT UNPAUSE")], ["PONG", "OK"]);
+    wait_for_reply(&mut last.client, "GET k", "new");
+    primary.server.kill();
+    wait_for_reply(&mut last.client, "GET k", "MASTERDOWN");
+    last.ask("REPLICAOF NO ONE");
+    assert_eq!(last.ask("GET k"), "new");
 }
+test_ours_and!(["redis-7.0", "valkey-9.1"], a_lagging_replica_and_its_own_replica_refuse_or_redirect_reads);
 
 #[test]
 fn a_lag_that_cannot_be_measured_refuses_reads_and_is_logged() {

@@ -1,7 +1,7 @@
 //! The commands in a primary's stream.
 
-use crate::group::Peer;
-use crate::primary::{bytes, line, request};
+use super::group::Peer;
+use super::primary::{bytes, line, request};
 use simurgh_tests::kit::wait_for_reply;
 
 /// What `commands` add to the stream of a new primary. Both are separated by semicolons.
@@ -20,6 +20,7 @@ fn stream_of(program: &str, options: &str, commands: &str) -> String {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn the_stream_has_the_same_commands_as_that_of_redis() {
     let commands = "MULTI;SET a 1;SELECT 2;SET b 1;EXEC;SET c 1 pxat 9000000000000;\
         EXPIREAT b 1;GETEX c PXAT 1;SET d 1 PXAT 1;GET d;SADD s m;SPOP s 1;\

@@ -1,6 +1,6 @@
 //! What a replica serves, refuses and keeps.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{
     ask, assert_has, connect, connect_resp3, read, send, wait_for_info, wait_for_reply, wait_until,
 };

@@ -1,6 +1,6 @@
 //! Partial resyncs after a restart of either side, and what a replica's own files hold.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{assert_has, run_background_job, wait_for_reply};
 
 const ALWAYS: &str = "--appendonly yes --appendfsync always --repl-ping-replica-period 1000";
@@ -96,6 +96,7 @@ fn a_promoted_replica_takes_writes_only_when_its_file_holds_the_synced_data() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_full_sync_replaces_a_snapshot_that_no_save_point_renews() {
     let (mut primary, mut replica) = (Peer::of("redis-7.0", ""), Peer::ours(""));
     primary.ask("SET new 1");

@@ -1,6 +1,6 @@
 //! The definitions of indexes reach replicas and files, also from Redis. Each node builds its own indexes from them.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{ask_ok, run_background_job};
 use simurgh_tests::resp::RespValue;
 
@@ -37,6 +37,7 @@ fn assert_redefined(peer: &mut Peer) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn definitions_arrive_by_a_full_sync_and_by_the_stream() {
     for program in ["ours", REDIS] {
         let (mut primary, mut replica) = (Peer::of(program, ""), Peer::ours(""));
@@ -53,6 +54,7 @@ fn definitions_arrive_by_a_full_sync_and_by_the_stream() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_replica_of_redis_takes_the_definitions_in_our_stream() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of(REDIS, ""));
     replica.follow(primary.port());
@@ -81,6 +83,7 @@ fn definitions_survive_a_replay_and_each_kind_of_base() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn suggestions_travel_by_restore() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut source, mut target) = (Peer::of(from, ""), Peer::of(to, ""));

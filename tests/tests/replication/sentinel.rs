@@ -1,6 +1,6 @@
 //! Redis's own Sentinel in charge of a primary and two replicas of ours.
 
-use crate::group::{Peer, rounds};
+use super::group::{Peer, rounds};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, read, wait_for_reply, wait_until};
 use simurgh_tests::server::{Program, free_address};
@@ -67,6 +67,7 @@ fn await_agreement(sentinels: &mut [(SentinelProcess, TestClient)], primary: &Pe
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn sentinel_fails_over_on_request_and_after_a_kill() {
     let options = "--appendonly yes --replica-switchover-timeout-ms 60000";
     let mut peers = [(); 3].map(|()| Peer::ours(options));

@@ -1,6 +1,6 @@
 //! Time series with rules and labels: on several shards, on replicas, in replay, and between this server and Redis.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{
     ask, ask_ok, assert_has, connect, connect_resp3, info, read, run_background_job, wait_for_reply,
 };
@@ -38,6 +38,7 @@ fn samples(peer: &mut Peer) -> String {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn series_travel_in_a_snapshot_with_their_open_buckets() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut source, mut target) = (Peer::of(from, ""), Peer::of(to, ""));
@@ -54,6 +55,7 @@ fn series_travel_in_a_snapshot_with_their_open_buckets() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn series_travel_by_restore_without_their_rules() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut source, mut target) = (Peer::of(from, ""), Peer::of(to, ""));
@@ -74,6 +76,7 @@ fn series_travel_by_restore_without_their_rules() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn series_travel_in_a_full_sync_and_in_the_stream() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut primary, mut replica) = (Peer::of(from, ""), Peer::of(to, ""));

@@ -1,6 +1,6 @@
 //! The five sketches travel between this server and RedisBloom, and stay exact on replicas and in replay.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{ask_ok, assert_has, info_number, run_background_job, wait_until};
 use simurgh_tests::resp::RespValue;
 
@@ -102,6 +102,7 @@ fn both_ways(transfer: fn(&mut Peer, &mut Peer)) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn the_same_writes_make_the_same_sketches() {
     let (mut ours, mut redis) = (start("ours"), start(REDIS));
     create(&mut ours, "1");
@@ -110,6 +111,7 @@ fn the_same_writes_make_the_same_sketches() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn sketches_travel_by_restore() {
     both_ways(|source, target| {
         for key in IDENTICAL.into_iter().chain(OTHERS) {
@@ -119,6 +121,7 @@ fn sketches_travel_by_restore() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn sketches_travel_in_a_snapshot() {
     both_ways(|source, target| {
         for request in ["CONFIG SET rdbcompression yes", "SAVE", "CONFIG SET rdbcompression no"] {
@@ -131,6 +134,7 @@ fn sketches_travel_in_a_snapshot() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn sketches_travel_in_a_full_sync_and_in_the_stream() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut primary, mut replica) = (start(from), start(to));
@@ -148,6 +152,7 @@ fn sketches_travel_in_a_full_sync_and_in_the_stream() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_lone_value_that_redis_leaves_out_of_its_payload_is_recovered() {
     let (mut ours, mut redis) = (start("ours"), start(REDIS));
     ask_ok(&mut redis.client, "TDIGEST.CREATE digest");
@@ -247,6 +252,7 @@ fn a_client_cannot_make_a_sketch_that_would_not_load() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_filter_made_by_the_directives_is_the_same_under_other_directives() {
     let directives = "--bf-error-rate 0.00001 --bf-initial-size 5000 --bf-expansion-factor 3 --cf-initial-size 4096 --cf-bucket-size 4";
     let mut primary = Peer::ours(directives);

@@ -1,6 +1,6 @@
 //! Streams with producers and released entries travel between us and Redis 8.8, and older servers are told why they get none.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::everything;
 use simurgh_tests::kit::{assert_has, connect, read, send, wait_until};
 use simurgh_tests::resp::RespValue;
@@ -75,16 +75,19 @@ fn assert_travels(from: &str, to: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn streams_of_redis_8_8_arrive_whole() {
     assert_travels("redis-8.8", "ours");
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn our_streams_arrive_whole_in_redis_8_8() {
     assert_travels("ours", "redis-8.8");
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn an_older_replica_keeps_its_data_and_is_told_the_key() {
     let mut primary = Peer::ours("");
     primary.ask("XADD orders IDMP p i * f v");
@@ -139,6 +142,7 @@ fn a_claim_waits_while_writes_are_refused() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_duplicate_adds_nothing_to_a_redis_replica_that_has_forgotten_the_message() {
     let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-8.8", "--replica-read-only no"));
     replica.follow(primary.port());

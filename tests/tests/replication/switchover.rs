@@ -1,6 +1,6 @@
 //! A promotion with Sentinel's commands, while the old primary is alive.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, connect, read, wait_until};
 
@@ -21,7 +21,7 @@ fn promote(replica: &mut Peer, client_name: &str) {
     assert_eq!(replica.info("role"), "master");
 }
 
-fn switch_under_load(program: &str) {
+fn the_old_primary_hands_over_every_write_and_disconnects_its_clients(program: &str) {
     let mut primary = Peer::of(program, "");
     let (mut replica, mut subscriber) = (primary.replica(PATIENT), monitor(&primary));
     assert_eq!([primary.ask("INCR n"), primary.ask("WAIT 1 0")], ["1", "1"]);
@@ -36,15 +36,10 @@ fn switch_under_load(program: &str) {
     primary.catch_up(&mut replica);
     assert_eq!(replica.info("sync_full"), "0");
 }
-
-#[test]
-fn the_old_primary_hands_over_every_write_and_disconnects_its_clients() {
-    std::thread::scope(|scope| {
-        for program in ["ours", "redis-7.0", "redis-8.8", "valkey-9.1"] {
-            scope.spawn(move || switch_under_load(program));
-        }
-    });
-}
+test_ours_and!(
+    ["redis-7.0", "redis-8.8", "valkey-9.1"],
+    the_old_primary_hands_over_every_write_and_disconnects_its_clients
+);
 
 #[test]
 fn a_primary_keeps_its_role_without_sentinel_or_with_the_switchover_off() {
@@ -74,6 +69,7 @@ fn a_silent_or_refusing_primary_does_not_prevent_the_promotion() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn the_old_primary_is_asked_by_the_names_that_commands_have_here() {
     let renames = "--rename-command CONFIG cfg --rename-command FAILOVER swap";
     let primary = &mut Peer::of("redis-7.0", renames);

@@ -1,6 +1,6 @@
 //! Tokens across restarts, new replication ids and changes of settings.
 
-use crate::group::Peer;
+use super::group::Peer;
 
 fn write(peer: &mut Peer) -> String {
     peer.ask("INCR n");

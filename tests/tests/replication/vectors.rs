@@ -1,6 +1,6 @@
 //! Vector sets travel between this server and Redis 8.8, and stay exact on replicas and in replay.
 
-use crate::group::Peer;
+use super::group::Peer;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, run_background_job};
 use simurgh_tests::random::TestRandom;
 use simurgh_tests::resp::RespValue;
@@ -75,6 +75,7 @@ fn both_ways(transfer: fn(&mut Peer, &mut Peer)) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn vector_sets_travel_by_restore() {
     both_ways(|source, target| {
         for (key, ..) in SETS {
@@ -84,6 +85,7 @@ fn vector_sets_travel_by_restore() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn vector_sets_travel_in_a_snapshot() {
     both_ways(|source, target| {
         assert_eq!(source.ask("SAVE"), "OK");
@@ -94,6 +96,7 @@ fn vector_sets_travel_in_a_snapshot() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn vector_sets_travel_in_a_full_sync_and_in_the_stream() {
     for (from, to) in [("ours", REDIS), (REDIS, "ours")] {
         let (mut primary, mut replica) = (Peer::of(from, ""), Peer::of(to, ""));
@@ -131,6 +134,7 @@ fn a_replica_and_a_replay_have_the_links_of_their_primary() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_vector_without_a_length_is_refused_from_a_client_and_taken_from_redis() {
     let mut redis = Peer::of(REDIS, "");
     let (mut replica, mut alone) = (redis.replica(""), Peer::ours(""));

@@ -1,6 +1,6 @@
 //! Socket activation. The test is the service manager: it owns the socket, and a shell passes it on as descriptor 3.
 
-use crate::site::Site;
+use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, is_silent, read, send, wait_until};
 use std::io::{Read, Write};

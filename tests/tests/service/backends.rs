@@ -1,4 +1,4 @@
-//! Sockets on io_uring, and what happens where the system refuses it. The stage `uring` runs other tests on this back end too.
+//! Sockets on io_uring, and what happens where the system refuses it. The round `uring` runs other tests on this back end too.
 
 use simurgh_tests::kit::{ask, ask_ok, connect, connect_raw, info, info_number, start, wait_for_info, wait_until};
 use simurgh_tests::server::{Program, Server};
@@ -23,6 +23,7 @@ fn start_on_ring() -> Server {
 }
 
 #[test]
+#[ignore = "needs Python"]
 fn a_refused_ring_falls_back_and_says_so() {
     let options = ["--io-backend", "uring", "--log-io-uring", "yes", "--appendonly", "yes"];
     let server = Server::start_wrapped(&Program::Ours, &options, &["python3", "-c", WITHOUT_RINGS]).unwrap();
@@ -36,6 +37,7 @@ fn a_refused_ring_falls_back_and_says_so() {
 
 /// With `hz 1` nothing but the request itself can wake the core in time.
 #[test]
+#[ignore = "needs io_uring"]
 fn a_request_wakes_a_sleeping_core() {
     let server = start(&["--io-backend", "uring", "--threads", "1", "--hz", "1"]);
     let mut client = connect(&server);
@@ -49,6 +51,7 @@ fn a_request_wakes_a_sleeping_core() {
 }
 
 #[test]
+#[ignore = "needs io_uring"]
 fn a_late_reader_gets_every_byte_before_the_close() {
     let server = start_on_ring();
     for (length, count, ending) in [(10, 400_000, "QUIT\r\n"), (5000, 2000, ""), (300_000, 40, "QUIT\r\n")] {
@@ -65,6 +68,7 @@ fn a_late_reader_gets_every_byte_before_the_close() {
 }
 
 #[test]
+#[ignore = "needs io_uring"]
 fn a_client_that_never_reads_can_be_killed_and_leaves_no_descriptor() {
     let server = start_on_ring();
     let mut client = connect(&server);
@@ -80,6 +84,7 @@ fn a_client_that_never_reads_can_be_killed_and_leaves_no_descriptor() {
 }
 
 #[test]
+#[ignore = "needs io_uring"]
 fn a_half_closed_client_stays_listed_until_the_ring_has_sent_its_reply() {
     let path = std::env::temp_dir().join(format!("simurgh-ring-{}", std::process::id()));
     let server = start(&["--io-backend", "uring", "--unixsocket", path.to_str().unwrap()]);
@@ -105,6 +110,7 @@ fn a_half_closed_client_stays_listed_until_the_ring_has_sent_its_reply() {
 }
 
 #[test]
+#[ignore = "needs io_uring"]
 fn a_blocked_client_cannot_fill_the_server_through_the_ring() {
     let server = start_on_ring();
     let (mut client, mut blocked) = (connect(&server), connect_raw(server.address));

@@ -1,12 +1,13 @@
 //! `check-config` and the start agree. `Site::start` and `Site::refusal` ask both, for every configuration.
 
-use crate::site::Site;
+use super::site::Site;
 use simurgh_tests::kit::{assert_has, tool};
 use simurgh_tests::server::{free_address, repository};
 use std::net::TcpListener;
 use std::process::Command;
 
 #[test]
+#[ignore = "needs the program `openssl`"]
 fn what_stops_the_start_is_an_error_of_check_config() {
     let mut site = Site::new("ours");
     let made = Command::new(repository().join("tests/tls/certificates")).arg(site.folder.join("d")).status();

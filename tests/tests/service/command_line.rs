@@ -1,6 +1,6 @@
 //! The words that follow `simurgh`: help, mistakes, and every form that the tools take.
 
-use crate::site::Site;
+use super::site::Site;
 use simurgh_tests::kit::{ask, assert_has, failing_tool, start, tool};
 
 #[test]

@@ -1,6 +1,6 @@
 //! Renamed commands, and the commands of features that are switched off.
 
-use crate::site::{Site, both, program};
+use super::site::{Site, program};
 use simurgh_tests::kit::{ask, assert_has, read};
 
 const RENAMES: &str = "appendonly yes\nappendfsync always\nrename-command SET put\nrename-command CONFIG c0\n\
@@ -20,6 +20,7 @@ fn assert_same_replies(config: &str, requests: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn renamed_and_disabled_commands_answer_as_in_redis() {
     assert_same_replies(
         RENAMES,
@@ -38,6 +39,7 @@ fn renamed_and_disabled_commands_answer_as_in_redis() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn the_append_only_file_replays_whatever_is_renamed() {
     for (writer, readers) in [("redis-8.2", &["a.conf"][..]), ("ours", &["a.conf", ""])] {
         let mut site = Site::new(writer);
@@ -55,15 +57,15 @@ fn the_append_only_file_replays_whatever_is_renamed() {
     }
 }
 
-#[test]
-fn wrong_renames_are_refused() {
-    for mut site in both() {
-        assert_has(&site.refusal("--rename-command nope x"), "No such command in rename-command");
-        assert_has(&site.refusal("--rename-command get set"), "Target command name already exists");
-    }
+fn wrong_renames_are_refused(program: &str) {
+    let mut site = Site::new(program);
+    assert_has(&site.refusal("--rename-command nope x"), "No such command in rename-command");
+    assert_has(&site.refusal("--rename-command get set"), "Target command name already exists");
 }
+test_ours_and!(["redis-8.2"], wrong_renames_are_refused);
 
 #[test]
+#[ignore = "needs the oracles"]
 fn commands_of_features_that_are_off_answer_as_in_redis() {
     assert_same_replies(
         "",

@@ -1,20 +1,20 @@
 //! Which folder holds the data, and what an orderly stop leaves in it.
 
-use crate::site::{Site, both, program};
+use super::site::{Site, program};
 use simurgh_tests::kit::{ask, assert_has, wait_until};
 
-#[test]
-fn a_mistyped_dir_is_refused_and_not_created() {
-    for mut site in both() {
-        let refusal = site.refusal("--dir mistyped");
-        assert_has(&refusal, "mistyped");
-        assert_has(&refusal, "No such file or directory");
-        assert!(!site.has("mistyped"));
-    }
+fn a_mistyped_dir_is_refused_and_not_created(program: &str) {
+    let mut site = Site::new(program);
+    let refusal = site.refusal("--dir mistyped");
+    assert_has(&refusal, "mistyped");
+    assert_has(&refusal, "No such file or directory");
+    assert!(!site.has("mistyped"));
 }
+test_ours_and!(["redis-8.2"], a_mistyped_dir_is_refused_and_not_created);
 
 /// This is how the official container image starts.
 #[test]
+#[ignore = "needs the oracles"]
 fn without_dir_the_snapshot_in_the_working_folder_is_loaded() {
     let mut site = Site::new("redis-8.2");
     assert_eq!(ask(&mut site.start(""), "SET key value"), "OK");
@@ -40,6 +40,7 @@ fn data_in_the_earlier_default_folder_is_found_and_two_places_are_refused() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn after_an_orderly_stop_redis_finds_the_data_in_either_file() {
     for append_only in ["no", "yes"] {
         let mut site = Site::new("ours");

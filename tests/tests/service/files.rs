@@ -1,6 +1,6 @@
 //! How configuration files are read, and where the files that they name lie.
 
-use crate::site::{Site, both};
+use super::site::Site;
 use simurgh_tests::kit::{ask, assert_has};
 use std::process::Command;
 
@@ -14,42 +14,39 @@ fn only_the_value_in_force_is_judged() {
     assert_eq!(ask(&mut site.start("a.conf --daemonize no --rdma-port 0"), "PING"), "PONG");
 }
 
-#[test]
-fn relative_paths_start_from_dir() {
-    for mut site in both() {
-        site.write("in/users.acl", "user default on >pw ~* &* +@all\n");
-        site.write("in/more.conf", "pidfile pid\n");
-        site.write("a.conf", "unixsocket socket\naclfile users.acl\ndir in\nlogfile log\ninclude more.conf\n");
-        assert_eq!(ask(&mut site.start("a.conf"), "AUTH pw"), "OK");
-        assert!(site.has("in/log") && site.has("in/pid") && site.has("in/socket"));
-        site.stop();
-        assert!(!site.has("in/pid") && !site.has("in/socket"));
-    }
+fn relative_paths_start_from_dir(program: &str) {
+    let mut site = Site::new(program);
+    site.write("in/users.acl", "user default on >pw ~* &* +@all\n");
+    site.write("in/more.conf", "pidfile pid\n");
+    site.write("a.conf", "unixsocket socket\naclfile users.acl\ndir in\nlogfile log\ninclude more.conf\n");
+    assert_eq!(ask(&mut site.start("a.conf"), "AUTH pw"), "OK");
+    assert!(site.has("in/log") && site.has("in/pid") && site.has("in/socket"));
+    site.stop();
+    assert!(!site.has("in/pid") && !site.has("in/socket"));
 }
+test_ours_and!(["redis-8.2"], relative_paths_start_from_dir);
 
-#[test]
-fn the_unix_socket_gets_its_group_and_an_unknown_group_stops_the_start() {
+fn the_unix_socket_gets_its_group_and_an_unknown_group_stops_the_start(program: &str) {
     let output = |script: &str| Command::new("sh").args(["-c", script]).output().unwrap().stdout;
     // Only root may choose a group that it is not in.
     let group = output(r#"[ "$(id -u)" = 0 ] && echo daemon || id -Gn"#);
     let group = std::str::from_utf8(&group).unwrap().split_whitespace().last().unwrap();
-    for mut site in ["valkey-9.1", "ours"].map(Site::new) {
-        assert_has(&site.refusal("--unixsocket s --unixsocketgroup nonesuch"), "nonesuch");
-        let mut client = site.start(&format!("--unixsocket s --unixsocketperm 770 --unixsocketgroup {group}"));
-        assert_eq!(ask(&mut client, "PING"), "PONG");
-        let found = output(&format!("stat --printf '%G %a' {}/s", site.folder.display()));
-        assert_eq!(String::from_utf8_lossy(&found), format!("{group} 770"));
-    }
+    let mut site = Site::new(program);
+    assert_has(&site.refusal("--unixsocket s --unixsocketgroup nonesuch"), "nonesuch");
+    let mut client = site.start(&format!("--unixsocket s --unixsocketperm 770 --unixsocketgroup {group}"));
+    assert_eq!(ask(&mut client, "PING"), "PONG");
+    let found = output(&format!("stat --printf '%G %a' {}/s", site.folder.display()));
+    assert_eq!(String::from_utf8_lossy(&found), format!("{group} 770"));
 }
+test_ours_and!(["valkey-9.1"], the_unix_socket_gets_its_group_and_an_unknown_group_stops_the_start);
 
-#[test]
-fn an_unwritable_pid_file_is_a_warning_and_an_unwritable_log_file_an_error() {
-    for mut site in both() {
-        assert_has(&site.refusal("--logfile missing/log"), "Can't open the log file");
-        assert_eq!(ask(&mut site.start("--pidfile missing/pid"), "PING"), "PONG");
-        assert_has(&site.read("output"), "Failed to write PID file");
-    }
+fn an_unwritable_pid_file_is_a_warning_and_an_unwritable_log_file_an_error(program: &str) {
+    let mut site = Site::new(program);
+    assert_has(&site.refusal("--logfile missing/log"), "Can't open the log file");
+    assert_eq!(ask(&mut site.start("--pidfile missing/pid"), "PING"), "PONG");
+    assert_has(&site.read("output"), "Failed to write PID file");
 }
+test_ours_and!(["redis-8.2"], an_unwritable_pid_file_is_a_warning_and_an_unwritable_log_file_an_error);
 
 #[test]
 fn files_saved_by_other_editors_are_read_and_rewritten() {

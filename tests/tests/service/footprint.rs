@@ -9,6 +9,7 @@ fn start_within(mebibytes: u64) -> anyhow::Result<Server> {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn the_server_works_in_256_mebibytes_of_address_space() {
     let mut server = start_within(256).unwrap();
     let mut client = connect(&server);

@@ -1,6 +1,6 @@
 //! `simurgh local-cluster`, and `simurgh group` and `simurgh follow` on the group that it runs.
 
-use crate::site::Site;
+use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, assert_has, connect, failing_tool, info, info_field, start, tool, wait_for_reply, wait_until,
@@ -229,6 +229,7 @@ fn recovery_acts_only_without_a_majority_and_when_the_loss_is_accepted() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn follow_copies_from_a_group_and_not_into_one() {
     let (cluster, single) = (LocalCluster::start(), start(&[]));
     let (primary, outside) = (cluster.address(cluster.primary()), single.address.to_string());

@@ -1,6 +1,6 @@
 //! What service managers learn of the server's health: `simurgh health` and systemd's watchdog.
 
-use crate::site::Site;
+use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, send, wait_for_reply, wait_until};
 use simurgh_tests::server::our_tool;

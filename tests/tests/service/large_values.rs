@@ -11,6 +11,7 @@ fn numbered(length: usize) -> String {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn pipelines_with_large_strings_answer_as_on_redis_and_survive_a_crash() {
     let options = ["--appendonly", "yes", "--appendfsync", "always"];
     let (mut ours, redis) = (start(&options), start_program("redis-8.2", &[]));
@@ -102,6 +103,7 @@ fn inline_and_unfinished_requests_may_follow_a_large_one() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn scripts_read_and_write_large_strings_as_on_redis() {
     let (mut ours, redis) =
         (start(&["--appendonly", "yes", "--appendfsync", "always"]), start_program("redis-8.2", &[]));

@@ -1,20 +1,20 @@
 //! Open files, `hz`, and memory that goes back to the system.
 
-use crate::site::{Site, both};
+use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, info_number, read, wait_until};
 
-#[test]
-fn the_limit_of_open_files_is_raised() {
-    for mut site in both() {
-        site.wrap(&["prlimit", "--nofile=100:"]);
-        assert_eq!(info_number(&mut site.start("--maxclients 150"), "maxclients"), 150);
-        let mut clients: Vec<TestClient> = (0..140).map(|_| TestClient::connect(site.address).unwrap()).collect();
-        assert!(clients.iter_mut().all(|client| ask(client, "PING") == "PONG"));
-    }
+fn the_limit_of_open_files_is_raised(program: &str) {
+    let mut site = Site::new(program);
+    site.wrap(&["prlimit", "--nofile=100:"]);
+    assert_eq!(info_number(&mut site.start("--maxclients 150"), "maxclients"), 150);
+    let mut clients: Vec<TestClient> = (0..140).map(|_| TestClient::connect(site.address).unwrap()).collect();
+    assert!(clients.iter_mut().all(|client| ask(client, "PING") == "PONG"));
 }
+test_ours_and!(["redis-8.2"], the_limit_of_open_files_is_raised);
 
 #[test]
+#[ignore = "needs the oracles"]
 fn maxclients_is_lowered_and_a_full_server_still_saves() {
     for (name, options) in [("redis-8.2", "--appendonly yes"), ("ours", "--threads 1"), ("ours", "--threads 8")] {
         let mut site = Site::new(name);
@@ -34,17 +34,16 @@ fn maxclients_is_lowered_and_a_full_server_still_saves() {
     }
 }
 
-#[test]
-fn hz_is_capped_at_500() {
-    for mut site in both() {
-        let mut client = site.start("--hz 2000000000");
-        assert_eq!(info_number(&mut client, "hz"), 500);
-        for (given, in_force) in [(0, 1), (1_000_000, 500)] {
-            assert_eq!(ask(&mut client, &format!("CONFIG SET hz {given}")), "OK");
-            assert_eq!(info_number(&mut client, "hz"), in_force);
-        }
+fn hz_is_capped_at_500(program: &str) {
+    let mut site = Site::new(program);
+    let mut client = site.start("--hz 2000000000");
+    assert_eq!(info_number(&mut client, "hz"), 500);
+    for (given, in_force) in [(0, 1), (1_000_000, 500)] {
+        assert_eq!(ask(&mut client, &format!("CONFIG SET hz {given}")), "OK");
+        assert_eq!(info_number(&mut client, "hz"), in_force);
     }
 }
+test_ours_and!(["redis-8.2"], hz_is_capped_at_500);
 
 /// Read from outside: requests would make the allocator tidy up.
 fn resident_megabytes(site: &Site) -> u64 {
@@ -54,6 +53,7 @@ fn resident_megabytes(site: &Site) -> u64 {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn flushall_gives_memory_back_without_a_purge() {
     let mut site = Site::new("ours");
     let mut client = site.start("--appendonly no --save --threads 8 --enable-debug-command yes");

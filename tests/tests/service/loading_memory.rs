@@ -32,6 +32,7 @@ fn assert_loaded_in_place(client: &mut TestClient, empty: u64, what: &str) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_start_and_a_full_sync_need_little_more_than_the_value() {
     for [make, change, look] in VALUES {
         let (mut server, mut client, empty) = empty_server();
@@ -52,6 +53,7 @@ fn a_start_and_a_full_sync_need_little_more_than_the_value() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_restore_needs_the_value_its_request_and_the_group_of_the_log() {
     const RESTORED_MEGABYTES: u64 = 64;
     let (_source, mut of_source, _) = empty_server();

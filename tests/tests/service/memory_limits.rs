@@ -266,6 +266,7 @@ fn a_blocked_client_that_has_sent_much_and_closed_takes_no_job() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_large_reply_of_a_small_value_evicts_no_key() {
     let options = "--appendonly no --maxmemory-policy allkeys-lru --list-compress-depth 1 --enable-debug-command yes";
     let server = start(&options.split(' ').collect::<Vec<_>>());
@@ -333,6 +334,7 @@ fn a_limit_that_is_lifted_during_a_wait_costs_no_element() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn the_timer_evicts_no_key_for_a_large_reply_inside_a_script() {
     let options = "--appendonly no --threads 2 --hz 500 --maxmemory-policy allkeys-lru --enable-debug-command yes";
     let server = start(&options.split(' ').collect::<Vec<_>>());

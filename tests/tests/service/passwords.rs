@@ -1,9 +1,10 @@
 //! The `user default` line.
 
-use crate::site::{Site, both, program};
+use super::site::{Site, program};
 use simurgh_tests::kit::{ask, assert_has};
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_file_rewritten_by_any_redis_starts_and_keeps_a_changed_password() {
     for name in ["redis-6.2", "redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1"] {
         for password in ["\"\"", "old"] {
@@ -29,15 +30,18 @@ fn a_file_rewritten_by_any_redis_starts_and_keeps_a_changed_password() {
     }
 }
 
-#[test]
-fn the_user_line_overrides_requirepass() {
-    for mut site in both() {
-        site.write("a.conf", "user default on >One >two allkeys allchannels allcommands\nrequirepass three\n");
-        let mut client = site.start("a.conf");
-        for (password, answer) in [("three", "WRONGPASS"), ("one", "WRONGPASS"), ("One", "OK"), ("two", "OK")] {
-            assert_has(&ask(&mut client, &format!("AUTH {password}")), answer);
-        }
+fn the_user_line_overrides_requirepass(program: &str) {
+    let mut site = Site::new(program);
+    site.write("a.conf", "user default on >One >two allkeys allchannels allcommands\nrequirepass three\n");
+    let mut client = site.start("a.conf");
+    for (password, answer) in [("three", "WRONGPASS"), ("one", "WRONGPASS"), ("One", "OK"), ("two", "OK")] {
+        assert_has(&ask(&mut client, &format!("AUTH {password}")), answer);
     }
+}
+test_ours_and!(["redis-8.2"], the_user_line_overrides_requirepass);
+
+#[test]
+fn a_password_that_the_user_line_overrides_is_named() {
     let mut site = Site::new("ours");
     assert_eq!(ask(&mut site.start("--user default on nopass ~* +@all --requirepass pw"), "PING"), "PONG");
     assert_has(&site.read("output"), "requirepass has no effect");

@@ -79,6 +79,7 @@ fn a_pipeline_a_transaction_and_a_script_see_their_own_changes() {
 
 /// Each transaction moves one unit between two documents, so the sum is the same at every committed moment.
 #[test]
+#[ignore = "needs the release build"]
 fn a_long_query_sees_one_moment_while_its_hits_change() {
     const DOCUMENTS: usize = 3000;
     let (server, mut client) = with_index();
@@ -106,6 +107,7 @@ fn a_long_query_sees_one_moment_while_its_hits_change() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_query_waits_for_a_build_but_a_transaction_cannot() {
     let (server, mut client) = with_index();
     fill(&mut client, 12_000);
@@ -197,6 +199,7 @@ fn a_path_that_takes_too_much_work_is_a_failure_of_indexing() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_long_query_is_not_idle_and_ends_when_its_client_has_gone() {
     let (server, mut client) = with_index();
     fill(&mut client, 200_000);

@@ -55,6 +55,7 @@ fn large_hits_are_copied_a_few_at_a_time() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_burst_of_indexed_writes_neither_fails_nor_empties_a_cache() {
     const BURST: usize = 6000;
     let (_server, mut client) = cache("12mb", 0, 0);
@@ -75,6 +76,7 @@ fn a_burst_of_indexed_writes_neither_fails_nor_empties_a_cache() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn many_queries_by_labels_take_turns_and_evict_no_key() {
     let server = start(&["--threads", "2", "--maxmemory", "16mb", "--maxmemory-policy", "allkeys-lru"]);
     let mut client = connect(&server);

@@ -24,10 +24,6 @@ pub fn program(name: &str) -> PathBuf {
     std::path::absolute(Program::parse(name).unwrap().path().unwrap()).unwrap()
 }
 
-pub fn both() -> impl Iterator<Item = Site> {
-    ["redis-8.2", "ours"].into_iter().map(Site::new)
-}
-
 impl Site {
     pub fn new(name: &str) -> Self {
         static MADE: AtomicU32 = AtomicU32::new(0);
@@ -72,7 +68,7 @@ impl Site {
 
     fn command(&self, arguments: &str) -> Command {
         let mut command = Command::new("env");
-        command.args(HARNESS_VARIABLES.map(|name| format!("--unset={name}"))).args(&self.wrapper).arg(&self.program);
+        command.args(HARNESS_VARIABLES.map(|name| format!("-u{name}"))).args(&self.wrapper).arg(&self.program);
         command.args(arguments.split_whitespace()).args(["--port", &self.address.port().to_string()]);
         if !arguments.contains("--bind") {
             command.args(["--bind", "127.0.0.1"]);

@@ -1,7 +1,7 @@
 //! A file, a name server or a reader of the log hangs, and other clients are served meanwhile. Each server has one core.
 //! A named pipe stands for a hanging file: opening it blocks until its other end is opened.
 
-use crate::site::Site;
+use super::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, connect_raw, info, is_silent, read, send, wait_until};
 use simurgh_tests::server::free_address;

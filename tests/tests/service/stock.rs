@@ -1,6 +1,6 @@
 //! Configurations as packages and charts ship them. Options move only the address and the absolute paths into the test's folder.
 
-use crate::site::{Site, both};
+use super::site::Site;
 use simurgh_tests::kit::{ask, assert_has};
 use simurgh_tests::server::oracles;
 use std::os::unix::fs::{MetadataExt, chown, symlink};
@@ -24,6 +24,7 @@ fn keeps_data_over_sigterm(site: &mut Site, name: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn stock_files_start_and_keep_data_over_sigterm() {
     keeps_data_over_sigterm(&mut Site::new("redis-8.2"), "redis-8.2");
     for name in ["redis-6.2", "debian", "redis-8.2", "redis-8.8", "valkey"] {
@@ -32,6 +33,7 @@ fn stock_files_start_and_keep_data_over_sigterm() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_stock_file_starts_without_root() {
     let mut site = Site::new("ours");
     if site.folder.metadata().unwrap().uid() == 0 {
@@ -44,6 +46,7 @@ fn a_stock_file_starts_without_root() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn debians_file_under_systemd_reports_ready_from_the_foreground() {
     for options in ["--supervised systemd --daemonize no", "--supervised auto"] {
         let mut site = Site::new("ours");
@@ -65,18 +68,17 @@ fn debians_file_under_systemd_reports_ready_from_the_foreground() {
     }
 }
 
-#[test]
-fn the_command_line_of_the_bitnami_chart_starts() {
-    for mut site in both() {
-        site.write("data/mounted", "");
-        site.write("redis.conf", "appendonly yes\nsave \"\"\n");
-        site.write("master.conf", "dir data\nrename-command FLUSHDB \"\"\nrename-command FLUSHALL \"\"\n");
-        let mut client = site.start("--requirepass pw --masterauth pw --include redis.conf --include master.conf");
-        assert_eq!(ask(&mut client, "AUTH pw"), "OK");
-        assert_has(&ask(&mut client, "FLUSHALL"), "ERR unknown command 'FLUSHALL'");
-        assert!(site.has("data/appendonlydir"));
-    }
+fn the_command_line_of_the_bitnami_chart_starts(program: &str) {
+    let mut site = Site::new(program);
+    site.write("data/mounted", "");
+    site.write("redis.conf", "appendonly yes\nsave \"\"\n");
+    site.write("master.conf", "dir data\nrename-command FLUSHDB \"\"\nrename-command FLUSHALL \"\"\n");
+    let mut client = site.start("--requirepass pw --masterauth pw --include redis.conf --include master.conf");
+    assert_eq!(ask(&mut client, "AUTH pw"), "OK");
+    assert_has(&ask(&mut client, "FLUSHALL"), "ERR unknown command 'FLUSHALL'");
+    assert!(site.has("data/appendonlydir"));
 }
+test_ours_and!(["redis-8.2"], the_command_line_of_the_bitnami_chart_starts);
 
 #[test]
 fn modules_bundled_with_redis_8_are_a_warning_and_others_are_refused() {

@@ -94,6 +94,7 @@ fn a_log_is_restored_as_it_was_at_a_second_and_at_a_position() {
 
 /// From a server's file to a log of ours, on to a file of ours, and back to that server: all of it is there.
 #[test]
+#[ignore = "needs the oracles"]
 fn converted_files_load_here_and_in_other_servers() {
     for oracle in ["redis-8.2", "valkey-9.1", "redis-7.0"] {
         let program = Program::parse(oracle).expect("a name");

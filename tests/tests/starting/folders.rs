@@ -1,11 +1,12 @@
 //! A start never destroys or silently ignores data.
 
-use crate::operator::*;
+use super::operator::*;
 use simurgh_tests::kit::{failing_tool, start_program, tool};
 use simurgh_tests::server::{Program, Server};
 use std::path::Path;
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_missing_manifest_is_refused_and_can_be_rebuilt() {
     for (program, rewrites) in [("ours", 0), ("ours", 2), ("redis-8.2", 1)] {
         let mut first = start_program(program, &LOG_ON);
@@ -127,19 +128,18 @@ fn a_refused_single_file_stays_where_the_old_server_finds_it() {
     assert_says(&failing_tool(&["check-aof", &at(&server, "appendonly.aof")]), &["the type AAAAAAAAA"]);
 }
 
-#[test]
-fn a_long_file_name_beyond_ascii_opens_again_here_and_in_redis() {
+fn a_long_file_name_beyond_ascii_opens_again_here_and_in_redis(program: &str) {
     let name = "ж".repeat(118);
     let options = ["--appendonly", "yes", "--appendfilename", &name];
     let mut server = start_program("ours", &options);
     run(&server, "SET key value");
     server.terminate().unwrap();
-    for program in ["ours", "redis-7.0", "redis-8.2", "valkey-9.1"] {
-        assert_eq!(run(&started_on(program, &options, &files_in(server.folder())), "GET key"), "value");
-    }
+    assert_eq!(run(&started_on(program, &options, &files_in(server.folder())), "GET key"), "value");
 }
+test_ours_and!(["redis-7.0", "redis-8.2", "valkey-9.1"], a_long_file_name_beyond_ascii_opens_again_here_and_in_redis);
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_redis_that_still_runs_on_the_folder_is_noticed() {
     for program in ["redis-6.2", "redis-8.2", "valkey-9.1"] {
         let redis = start_program(program, &LOG_ON);

@@ -1,6 +1,6 @@
 //! Files of old and other servers load as they do in Redis, and the tools judge them as the server does.
 
-use crate::operator::*;
+use super::operator::*;
 use simurgh_tests::kit::{failing_tool, start_program, tool};
 
 /// A snapshot of version 12 without a checksum.
@@ -9,6 +9,7 @@ fn snapshot(entries: &[&[u8]]) -> Files {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_redis_stopped_during_a_rewrite_leaves_a_folder_that_restarts() {
     for is_first_increment_empty in [false, true] {
         let mut redis = start_program("redis-8.2", &LOG_ON);
@@ -27,6 +28,7 @@ fn a_redis_stopped_during_a_rewrite_leaves_a_folder_that_restarts() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn scripts_that_redis_6_wrote_verbatim_give_the_same_data() {
     let mut redis = start_program("redis-6.2", &["--appendonly", "yes", "--lua-replicate-commands", "no"]);
     let digest = run(&redis, r#"SCRIPT LOAD "return redis.call('incrby', KEYS[1], ARGV[1])""#);
@@ -48,6 +50,7 @@ fn scripts_that_redis_6_wrote_verbatim_give_the_same_data() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn commands_that_fail_on_replay_are_skipped_with_one_warning() {
     let lines = "SET a text\nPING\nINCR a\nPUBLISH c m\nINCR a\nEVALSHA ffff 0\nMULTI\nMULTI\nINCR b\nEXEC\nINCR b\nEXEC\n\
                  EVAL \"redis.call('incr', 'b') error('late')\" 0";
@@ -70,6 +73,7 @@ fn a_lowered_limit_on_clients_does_not_apply_to_replay() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn an_argument_over_512_mib_is_replayed() {
     use std::os::unix::fs::FileExt;
     let length = (512 << 20) + 1;
@@ -81,25 +85,23 @@ fn an_argument_over_512_mib_is_replayed() {
     assert_eq!(run(&server, "STRLEN a"), length.to_string());
 }
 
-#[test]
-fn empty_collections_and_hashes_of_release_candidates_load_as_in_redis() {
+fn empty_collections_and_hashes_of_release_candidates_load_as_in_redis(program: &str) {
     let far = 4_000_000_000_000_u64;
     let empty = b"\x01\x01l\0\x02\x01s\0\x04\x01h\0\x05\x01z\0\x12\x01q\0\x10\x01p\x07\x07\0\0\0\0\0\xff";
     let table = [&b"\x16\x01a\x02\x81"[..], &far.to_be_bytes(), b"\x01f\x01v\0\x01g\x01w"].concat();
     let packed =
         [&b"\x17\x01b\x17\x17\0\0\0\x03\0\x81f\x02\x81v\x02\xf4"[..], &far.to_le_bytes(), b"\x09\xff"].concat();
     let files = snapshot(&[empty, &table, &packed]);
-    for program in ["redis-8.2", "ours"] {
-        let server = started_on(program, &LOG_OFF, &files);
-        assert_eq!(run(&server, "DBSIZE"), "2");
-        assert_eq!(run(&server, "HMGET a f g"), "v w");
-        assert_eq!(run(&server, "HPEXPIRETIME a FIELDS 2 f g"), format!("{far} -1"));
-        assert_eq!(run(&server, "HPEXPIRETIME b FIELDS 1 f"), far.to_string());
-        assert_says(&server.log(), &["empty keys skipped: 6"]);
-        tool(&["check-rdb", &at(&server, "dump.rdb")]);
-        tool(&["check-aof", &at(&server, "dump.rdb")]);
-    }
+    let server = started_on(program, &LOG_OFF, &files);
+    assert_eq!(run(&server, "DBSIZE"), "2");
+    assert_eq!(run(&server, "HMGET a f g"), "v w");
+    assert_eq!(run(&server, "HPEXPIRETIME a FIELDS 2 f g"), format!("{far} -1"));
+    assert_eq!(run(&server, "HPEXPIRETIME b FIELDS 1 f"), far.to_string());
+    assert_says(&server.log(), &["empty keys skipped: 6"]);
+    tool(&["check-rdb", &at(&server, "dump.rdb")]);
+    tool(&["check-aof", &at(&server, "dump.rdb")]);
 }
+test_ours_and!(["redis-8.2"], empty_collections_and_hashes_of_release_candidates_load_as_in_redis);
 
 #[test]
 fn the_server_and_check_rdb_give_the_same_reason_for_a_refused_snapshot() {
@@ -129,15 +131,13 @@ fn cutting_away_readable_data_is_never_recommended_and_keeps_the_bytes() {
     assert_eq!(std::fs::read(at(&server, "appendonly.aof.cut-1")).unwrap(), rest);
 }
 
-#[test]
-fn long_annotations_and_an_unended_last_comment_load_as_in_redis() {
+fn long_annotations_and_an_unended_last_comment_load_as_in_redis(program: &str) {
     let annotation = format!("#{}\r\n", "x".repeat(1020));
     let mut files = one_file(INCREMENT, &[annotation.as_bytes(), &records("SET a 1")].concat());
     files.extend(one_file(MANIFEST, b"file appendonly.aof.1.incr.aof seq 1 type i\n# checked"));
-    for program in ["redis-7.0", "redis-8.2", "valkey-9.1", "ours"] {
-        assert_eq!(run(&started_on(program, &LOG_ON, &files), "GET a"), "1");
-    }
+    assert_eq!(run(&started_on(program, &LOG_ON, &files), "GET a"), "1");
 }
+test_ours_and!(["redis-7.0", "redis-8.2", "valkey-9.1"], long_annotations_and_an_unended_last_comment_load_as_in_redis);
 
 #[test]
 fn records_behind_a_damaged_length_are_kept_when_the_start_cuts_them() {

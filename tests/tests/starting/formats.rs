@@ -1,6 +1,6 @@
 //! The stored folders of `tests/format-6` open whole.
 
-use crate::operator::*;
+use super::operator::*;
 use simurgh_tests::kit::{connect, wait_for_info, wait_for_reply};
 use simurgh_tests::server::{Server, free_address, repository};
 use std::fs::File;

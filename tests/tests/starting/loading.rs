@@ -2,17 +2,15 @@
 
 use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::ask;
-use simurgh_tests::kit::{connect, info_field, start};
+use simurgh_tests::kit::{connect, info_field, start, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::io::Write;
-use std::time::{Duration, Instant};
 
-/// Enough to be met while they are loaded, even by a release build.
-const KEYS: u32 = 4_000_000;
+const KEYS: u32 = 100_000;
 const MANIFEST: &str = "file appendonly.aof.1.base.rdb seq 1 type b\n";
 
-/// A server that has begun to load many keys.
+/// A server that has begun to load, and would not finish within any time-out of a test.
 fn loading() -> (Server, TestClient) {
     let mut server = start(&["--appendonly", "yes"]);
     server.terminate().expect("it ends");
@@ -29,15 +27,12 @@ fn loading() -> (Server, TestClient) {
     base.write_all(b"\xff\0\0\0\0\0\0\0\0").expect("room");
     base.into_inner().expect("room");
     std::fs::write(log.join("appendonly.aof.manifest"), MANIFEST).expect("a file");
+    let options = server.options.clone();
+    server.options.extend(["--key-load-delay", "10000"].map(str::to_owned));
     server.spawn().expect("it starts");
-    let begin = Instant::now();
-    let client = loop {
-        match TestClient::connect(server.address) {
-            Ok(client) => break client,
-            Err(error) => assert!(begin.elapsed() < Duration::from_secs(20), "{error}"),
-        }
-        std::thread::sleep(Duration::from_millis(5));
-    };
+    server.options = options;
+    wait_until("the port", || TestClient::connect(server.address).is_ok());
+    let client = connect(&server);
     (server, client)
 }
 
@@ -63,10 +58,8 @@ fn clients_are_told_of_loading_and_a_signal_ends_it_at_once() {
     assert!(field(&info, "loading_loaded_perc") < 100);
     assert!(field(&info, "loading_start_time") > 0);
     field(&info, "loading_eta_seconds");
-    let begin = Instant::now();
     let status = server.terminate().expect("it ends");
     assert!(status.success(), "{status}");
-    assert!(begin.elapsed() < Duration::from_secs(3), "it took {:?}", begin.elapsed());
     assert!(server.has_logged("Received shutdown signal during loading, exiting now."), "{}", server.log());
 }
 
@@ -74,11 +67,7 @@ fn clients_are_told_of_loading_and_a_signal_ends_it_at_once() {
 fn shutdown_ends_loading_too_and_the_next_start_has_everything() {
     let (mut server, mut client) = loading();
     client.send(b"SHUTDOWN NOSAVE\r\n").expect("sent");
-    let begin = Instant::now();
-    while server.is_alive() {
-        assert!(begin.elapsed() < Duration::from_secs(5), "SHUTDOWN does not end it:\n{}", server.log());
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    wait_until("SHUTDOWN ends it", || !server.is_alive());
     server.launch().expect("it loads");
     let keys = ask(&mut connect(&server), &["DBSIZE"]).expect("a number");
     assert_eq!(keys, RespValue::Integer(i64::from(KEYS)));

@@ -2,7 +2,7 @@
 
 use simurgh_tests::everything::{Abilities, VARIANTS, ask, fill, same};
 use simurgh_tests::kit::{connect, start};
-use simurgh_tests::server::{Program, Server, has_oracle, our_tool};
+use simurgh_tests::server::{Program, Server, our_tool};
 use std::path::Path;
 
 const ORACLES: [&str; 4] = ["redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1"];
@@ -49,25 +49,31 @@ fn from(oracle: &str) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn files_of_redis_7_0_load_here() {
     from(ORACLES[0]);
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn files_of_redis_8_2_load_here() {
     from(ORACLES[1]);
 }
 
 #[test]
-fn files_of_the_newest_redis_load_here() {
+#[ignore = "needs the oracles"]
+fn files_of_redis_8_8_load_here() {
     from(ORACLES[2]);
-    // Only campaigns compile Redis 8.10.
-    if has_oracle("redis-8.10") {
-        from("redis-8.10");
-    }
 }
 
 #[test]
+#[ignore = "needs Redis 8.10"]
+fn files_of_redis_8_10_load_here() {
+    from("redis-8.10");
+}
+
+#[test]
+#[ignore = "needs the oracles"]
 fn files_of_valkey_9_1_load_here() {
     from(ORACLES[3]);
 }

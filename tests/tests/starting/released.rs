@@ -1,6 +1,6 @@
 //! The files of the previous release open whole.
 
-use crate::operator::*;
+use super::operator::*;
 use simurgh_tests::everything::{Abilities, contents, fill};
 use simurgh_tests::kit::{connect, start_program, tool};
 use simurgh_tests::server::RELEASED;
@@ -8,6 +8,7 @@ use simurgh_tests::server::RELEASED;
 const ALL: Abilities = Abilities { field_expiry: true, functions: true };
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn data_of_the_previous_release_opens_whole() {
     let mut old = start_program(RELEASED, &["--appendfsync", "always"]);
     fill(&mut connect(&old), ALL).unwrap();

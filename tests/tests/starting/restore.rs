@@ -1,6 +1,6 @@
 //! `backup`, `restore` and `convert` give the data that was asked for, or refuse.
 
-use crate::operator::*;
+use super::operator::*;
 use simurgh_tests::kit::{connect, failing_tool, info, start_program, tool, wait_for_info, wait_until};
 use simurgh_tests::server::Server;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -56,6 +56,7 @@ fn a_moment_without_timestamps_is_refused() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn what_redis_appended_is_in_a_backup_and_in_no_earlier_moment() {
     let mut server = start_program("ours", &TIMES_ON);
     run(&server, "SET key early");
@@ -81,6 +82,7 @@ fn a_server_with_default_settings_is_restored_to_a_date() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn convert_takes_functions_that_were_loaded_since_the_base() {
     let load = |name: &str, result: u32| {
         format!(

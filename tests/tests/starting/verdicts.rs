@@ -1,6 +1,6 @@
 //! When a tool says that all is good, it is.
 
-use crate::operator::*;
+use super::operator::*;
 use simurgh_tests::kit::{connect, failing_tool, start_program, tool, wait_for_info, wait_until};
 use simurgh_tests::server::{Program, Server, our_tool};
 use std::fs::Permissions;
@@ -17,46 +17,42 @@ fn shell(server: &Server, line: &str) -> (bool, String) {
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into())
 }
 
-#[test]
-fn an_append_only_file_that_is_no_longer_in_use_is_no_backup() {
-    for program in ["ours", "redis-8.2"] {
-        let mut server = start_program(program, &[&LOG_ON[..], &["--appendfsync", "always"]].concat());
-        let (source, copy) = (at(&server, ""), at(&server, "copy"));
-        run(&server, "SET old 1\nSAVE");
-        assert!(!tool(&["backup", &source, &at(&server, "current")]).contains("warning"));
-        run(&server, "CONFIG SET appendonly no\nSET new 1");
-        wait_until("the file is closed", || {
-            let _ = std::fs::remove_dir_all(&copy);
-            our_tool(&["backup", &source, &copy]).1.contains("no longer in use")
-        });
-        assert!(!Path::new(&copy).exists());
-        assert_says(&tool(&["convert", &source, &at(&server, "converted")]), &["may lack the latest data"]);
-        assert_says(&tool(&["backup", "--allow-outdated", &source, &at(&server, "anyway")]), &["may lack the latest"]);
+fn an_append_only_file_that_is_no_longer_in_use_is_no_backup(program: &str) {
+    let mut server = start_program(program, &[&LOG_ON[..], &["--appendfsync", "always"]].concat());
+    let (source, copy) = (at(&server, ""), at(&server, "copy"));
+    run(&server, "SET old 1\nSAVE");
+    assert!(!tool(&["backup", &source, &at(&server, "current")]).contains("warning"));
+    run(&server, "CONFIG SET appendonly no\nSET new 1");
+    wait_until("the file is closed", || {
+        let _ = std::fs::remove_dir_all(&copy);
+        our_tool(&["backup", &source, &copy]).1.contains("no longer in use")
+    });
+    assert!(!Path::new(&copy).exists());
+    assert_says(&tool(&["convert", &source, &at(&server, "converted")]), &["may lack the latest data"]);
+    assert_says(&tool(&["backup", "--allow-outdated", &source, &at(&server, "anyway")]), &["may lack the latest"]);
 
-        // Once the server has stopped, only its snapshot tells. That of Redis leaves a doubt.
-        run(&server, "SAVE");
-        server.terminate().unwrap();
-        let (is_good, text) = our_tool(&["backup", &source, &copy]);
-        assert!(is_good == (program != "ours") && text.contains("dump.rdb was saved"), "{text}");
-    }
+    // Once the server has stopped, only its snapshot tells. That of Redis leaves a doubt.
+    run(&server, "SAVE");
+    server.terminate().unwrap();
+    let (is_good, text) = our_tool(&["backup", &source, &copy]);
+    assert!(is_good == (program != "ours") && text.contains("dump.rdb was saved"), "{text}");
 }
+test_ours_and!(["redis-8.2"], an_append_only_file_that_is_no_longer_in_use_is_no_backup);
 
-#[test]
-fn the_old_files_are_no_backup_while_a_first_base_is_written() {
-    for program in ["ours", "redis-8.2"] {
-        let mut server = start_program(program, &LOG_ON);
-        run(&server, "SET old 1\nCONFIG SET appendonly no\nMSET a 1 b 2 c 3 d 4 e 5 f 6 g 7 h 8");
-        run(&server, "CONFIG SET rdb-key-save-delay 2000000\nCONFIG SET appendonly yes");
-        wait_until("the rewrite has begun", || {
-            let names = std::fs::read_dir(at(&server, "appendonlydir")).unwrap();
-            names.flatten().any(|entry| entry.file_name().to_string_lossy().starts_with("temp-"))
-        });
-        assert_says(&failing_tool(&["backup", &at(&server, ""), &at(&server, "copy")]), &["no longer in use"]);
-        // This ends the rewrite, which is a process of its own in Redis.
-        run(&server, "CONFIG SET appendonly no");
-        server.kill();
-    }
+fn the_old_files_are_no_backup_while_a_first_base_is_written(program: &str) {
+    let mut server = start_program(program, &LOG_ON);
+    run(&server, "SET old 1\nCONFIG SET appendonly no\nMSET a 1 b 2 c 3 d 4 e 5 f 6 g 7 h 8");
+    run(&server, "CONFIG SET rdb-key-save-delay 2000000\nCONFIG SET appendonly yes");
+    wait_until("the rewrite has begun", || {
+        let names = std::fs::read_dir(at(&server, "appendonlydir")).unwrap();
+        names.flatten().any(|entry| entry.file_name().to_string_lossy().starts_with("temp-"))
+    });
+    assert_says(&failing_tool(&["backup", &at(&server, ""), &at(&server, "copy")]), &["no longer in use"]);
+    // This ends the rewrite, which is a process of its own in Redis.
+    run(&server, "CONFIG SET appendonly no");
+    server.kill();
 }
+test_ours_and!(["redis-8.2"], the_old_files_are_no_backup_while_a_first_base_is_written);
 
 #[test]
 fn a_snapshot_beside_a_file_in_use_raises_no_doubt() {
@@ -169,6 +165,7 @@ fn fix_says_when_whole_writes_that_were_never_synced_are_cut() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn follow_remembers_a_dropped_write_after_the_statistics_are_reset() {
     let old = start_program("redis-8.2", &["--rename-command", "SETNX", "unknown-here", "--repl-diskless-sync", "no"]);
     let new = start_program("ours", &[]);

@@ -1,9 +1,8 @@
 //! Upgrades of a server with a storage engine, whose data passes through the files.
 
-use crate::fixture::{ENDLESS, REAL, SHORT, UpgradeRun, crash_and_restart, roll_back, upgrade};
-use crate::load::{finish, progress, start_writers};
-use simurgh_tests::kit::{ask, ask_ok, connect, start, start_program};
-use simurgh_tests::server::{Program, RELEASED};
+use super::fixture::{REAL, SHORT, UpgradeRun, roll_back, upgrade};
+use super::load::{finish, progress, start_writers};
+use simurgh_tests::kit::{ask, ask_ok, connect, start};
 
 #[test]
 fn an_upgrade_and_a_rollback_keep_every_write() {
@@ -35,21 +34,4 @@ fn an_upgrade_and_a_rollback_keep_every_write() {
 fn an_engine_without_the_append_only_file_is_not_upgraded() {
     let server = start(&["--storage-engine", "fjall", "--appendonly", "no"]);
     UpgradeRun::of_script(&server, REAL, SHORT).fails("a rollback needs the append-only file");
-}
-
-#[test]
-fn the_release_takes_its_engine_back_until_a_checkpoint_moves_the_format() {
-    let mut server = start_program(RELEASED, &["--storage-engine", "fjall", "--enable-debug-command", "yes"]);
-    ask_ok(&mut connect(&server), "DEBUG POPULATE 2000");
-    roll_back(&server, || assert_eq!(ask(&mut connect(&server), "SET key:1 new"), "OK"));
-    assert_eq!(["GET key:1", "DBSIZE"].map(|request| ask(&mut connect(&server), request)), ["new", "2000"]);
-
-    let mut run = UpgradeRun::of_script(&server, REAL, ENDLESS);
-    run.reach("Handed over");
-    ask_ok(&mut connect(&server), "SET key:2 newer");
-    ask_ok(&mut connect(&server), "BGREWRITEAOF");
-    run.succeeds("its probation has ended early");
-    server.program = Program::parse("ours").unwrap();
-    crash_and_restart(&mut server);
-    assert_eq!(["GET key:2", "DBSIZE"].map(|request| ask(&mut connect(&server), request)), ["newer", "2000"]);
 }

@@ -1,6 +1,6 @@
 //! Many upgrades while clients write. Each client checks every reply, so a lost, repeated or torn write fails the test.
 
-use crate::fixture::*;
+use super::fixture::*;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::failing_disk;
 use simurgh_tests::kit::{ask, connect, start, text, wait_until};
@@ -147,6 +147,7 @@ fn run_under_load(options: &[&str], faults: u64) -> Server {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn no_acknowledged_write_is_lost_with_an_append_only_file() {
     let mut server = run_under_load(&["--appendonly", "yes", "--appendfsync", "always"], FAULTS);
     let digest = ask(&mut connect(&server), "DEBUG DIGEST");
@@ -155,6 +156,7 @@ fn no_acknowledged_write_is_lost_with_an_append_only_file() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn no_acknowledged_write_is_lost_without_any_file() {
     run_under_load(&["--appendonly", "no", "--save", ""], FAULTS - 4);
 }
@@ -179,7 +181,7 @@ fn keys_that_expire_during_the_copy_do_not_make_it_differ() {
 }
 
 #[test]
-#[ignore = "a measurement, for a release build on an idle machine"]
+#[ignore = "needs the release build, and a gigabyte of memory"]
 fn the_pause_is_under_a_second_for_five_million_keys() {
     let server = start(&["--appendonly", "yes", "--appendfsync", "everysec", "--enable-debug-command", "yes"]);
     let keys = setting("UPGRADE_KEYS").unwrap_or(5_000_000);

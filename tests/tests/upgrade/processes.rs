@@ -1,6 +1,6 @@
 //! Signals to each process of an upgrade, and the service as its supervisor sees it.
 
-use crate::fixture::*;
+use super::fixture::*;
 use simurgh_tests::kit::*;
 use simurgh_tests::server::Server;
 

@@ -1,6 +1,6 @@
 //! What is checked before a binary runs, and the states in which a server refuses an upgrade.
 
-use crate::fixture::*;
+use super::fixture::*;
 use simurgh_tests::kit::*;
 use simurgh_tests::server::Server;
 use std::process::Command;

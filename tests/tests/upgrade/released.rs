@@ -1,8 +1,8 @@
 //! Upgrades and replication between the previous release and this build.
 
-use crate::fixture::*;
-use crate::load::{finish, progress, start_writers};
-use crate::replication::{pair, replicate_a_write};
+use super::fixture::*;
+use super::load::{finish, progress, start_writers};
+use super::replication::{pair, replicate_a_write};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::{Abilities, contents, fill, same};
 use simurgh_tests::kit::*;
@@ -25,6 +25,7 @@ fn upgrade_with_released_tool(server: &Server) {
 }
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn under_load_the_release_takes_over_again_and_is_then_replaced() {
     for append_only in ["yes", "no"] {
         let options = [&["--appendonly", append_only, "--appendfsync", "always"][..], &DEBUG].concat();
@@ -52,6 +53,7 @@ fn under_load_the_release_takes_over_again_and_is_then_replaced() {
 }
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn data_settings_and_connections_pass_from_the_release_and_back() {
     let server = start_program(RELEASED, &[]);
     let [mut client, mut waiting, mut subscriber, mut queued]: [TestClient; 4] =
@@ -89,6 +91,7 @@ fn data_settings_and_connections_pass_from_the_release_and_back() {
 }
 
 #[test]
+#[ignore = "needs the binary of an earlier release"]
 fn the_release_and_this_build_replicate_both_ways_and_over_an_upgrade() {
     for (primary, replica) in [(RELEASED, "ours"), ("ours", RELEASED)] {
         let is_primary_old = primary == RELEASED;
@@ -118,4 +121,22 @@ fn the_release_and_this_build_replicate_both_ways_and_over_an_upgrade() {
         replicate_a_write(&primary, &replica);
         assert_eq!(info(&mut connect(&primary), "sync_full"), syncs_after, "an upgrade needs no full sync");
     }
+}
+
+#[test]
+#[ignore = "needs the binary of 0.3.0"]
+fn release_0_3_takes_its_engine_back_until_a_checkpoint_moves_the_format() {
+    let mut server = start_program(RELEASED, &["--storage-engine", "fjall", "--enable-debug-command", "yes"]);
+    ask_ok(&mut connect(&server), "DEBUG POPULATE 2000");
+    roll_back(&server, || assert_eq!(ask(&mut connect(&server), "SET key:1 new"), "OK"));
+    assert_eq!(["GET key:1", "DBSIZE"].map(|request| ask(&mut connect(&server), request)), ["new", "2000"]);
+
+    let mut run = UpgradeRun::of_script(&server, REAL, ENDLESS);
+    run.reach("Handed over");
+    ask_ok(&mut connect(&server), "SET key:2 newer");
+    ask_ok(&mut connect(&server), "BGREWRITEAOF");
+    run.succeeds("its probation has ended early");
+    server.program = Program::parse("ours").unwrap();
+    crash_and_restart(&mut server);
+    assert_eq!(["GET key:2", "DBSIZE"].map(|request| ask(&mut connect(&server), request)), ["newer", "2000"]);
 }

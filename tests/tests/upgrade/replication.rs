@@ -1,6 +1,6 @@
 //! Upgrades of primaries and replicas.
 
-use crate::fixture::*;
+use super::fixture::*;
 use simurgh_tests::failing_disk;
 use simurgh_tests::kit::*;
 use simurgh_tests::server::{Program, Server, free_address};
@@ -21,6 +21,7 @@ pub fn replicate_a_write(primary: &Server, replica: &Server) {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_primary_keeps_its_id_and_its_replica_needs_no_full_sync() {
     let (primary, replica) = pair("ours", "redis-8.2");
     let id = info(&mut connect(&primary), "master_replid");
@@ -35,6 +36,7 @@ fn a_primary_keeps_its_id_and_its_replica_needs_no_full_sync() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_replica_continues_and_keeps_its_local_writes() {
     let (primary, replica) = pair("redis-8.2", "ours");
     replicate_a_write(&primary, &replica);

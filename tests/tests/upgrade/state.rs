@@ -1,6 +1,6 @@
 //! What moves to the new process, and back in a rollback: data, settings, users, scripts and connections.
 
-use crate::fixture::*;
+use super::fixture::*;
 use simurgh_tests::everything::{Abilities, fill};
 use simurgh_tests::kit::*;
 use simurgh_tests::server::free_address;
@@ -14,6 +14,7 @@ fn library(name: &str) -> [String; 3] {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn every_type_survives_a_rollback_an_upgrade_and_a_crash() {
     let (mut server, all) = (
         start(&["--appendonly", "yes", "--enable-debug-command", "yes"]),
@@ -49,6 +50,7 @@ fn search_indexes_survive_a_rollback_and_an_upgrade() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn long_reads_that_run_or_wait_are_answered_after_an_upgrade() {
     let server = start(&["--threads", "2"]);
     let mut client = connect(&server);

@@ -144,7 +144,7 @@ fn forty_nodes_form_fail_over_and_rebalance() {
 }
 
 #[test]
-#[ignore = "takes minutes; `tests/run --campaign` runs it"]
+#[ignore = "needs minutes, even with --release"]
 fn five_hundred_nodes_form_fail_over_and_rebalance() {
     form_fail_over_and_rebalance(250);
 }

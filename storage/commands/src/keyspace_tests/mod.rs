@@ -5,6 +5,7 @@ mod databases;
 mod expiry;
 mod key_sizes;
 mod snapshot;
+#[cfg(debug_assertions)]
 mod snapshot_extension;
 mod snapshot_large;
 mod wait_queues;

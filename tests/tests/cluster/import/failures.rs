@@ -1,7 +1,7 @@
 //! Failovers, moving slots and lost replies in the middle of an import.
 
 use super::{save, server_with};
-use crate::local::{LocalCluster, RunningTool};
+use crate::cluster::local::{LocalCluster, RunningTool};
 use simurgh_protocol::HashSlot;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask_ok, assert_has, connect, info, read, send_pipeline, start_program, tool, wait_for_info};
@@ -64,6 +64,7 @@ fn strings_of(primaries: &mut [TestClient]) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_frozen_primary_of_an_async_group_loses_no_key() {
     let (source, group) = (source(), LocalCluster::start_group(3, SETTINGS));
     let primary = group.primary();
@@ -77,6 +78,7 @@ fn a_frozen_primary_of_an_async_group_loses_no_key() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn a_failover_in_a_cluster_loses_no_key() {
     let (source, cluster) = (source(), LocalCluster::start_with(3, 1, &format!("{SETTINGS}\ncluster-databases 16")));
     let primary = cluster.primary();
@@ -87,6 +89,7 @@ fn a_failover_in_a_cluster_loses_no_key() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn keys_follow_slots_that_move() {
     let (source, cluster) = (source(), LocalCluster::start_with(2, 2, "cluster-databases 16\nthreads 1"));
     let slot = |key: &str| HashSlot::of_key(key.as_bytes()).index();

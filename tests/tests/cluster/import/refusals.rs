@@ -1,7 +1,7 @@
 //! What is refused before the first write.
 
 use super::{library, path_in, save, server_with};
-use crate::local::LocalCluster;
+use crate::cluster::local::LocalCluster;
 use simurgh_tests::kit::{ask_ok, assert_has, connect, failing_tool, info_number, tool};
 use simurgh_tests::server::Server;
 use std::fs;
@@ -71,6 +71,7 @@ fn a_target_that_cannot_take_the_file_is_left_alone() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_target_without_room_is_refused_whatever_its_policy() {
     let source = server_with(&[], &["DEBUG POPULATE 400 key 20000"]);
     let (file, target) = (save(&source), server_with(&["--save", "", "--maxmemory", "6mb"], &[]));

@@ -1,7 +1,7 @@
 //! Files of Redis, Valkey and Simurgh give equal values in each kind of target.
 
 use super::{digest, library, path_in, save, server_with};
-use crate::local::{LocalCluster, keys_below};
+use crate::cluster::local::{LocalCluster, keys_below};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::{Abilities, contents, fill, same};
 use simurgh_tests::kit::{ask_ok, assert_has, connect, failing_tool, run_background_job, start_program, tool};
@@ -38,6 +38,7 @@ fn filled(oracle: &str) -> Server {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn files_of_redis_and_valkey_give_equal_values_in_a_node_a_group_and_a_cluster() {
     let node = server_with(&[], &[]);
     let cluster = LocalCluster::start_with(2, 2, "enable-debug-command yes\ncluster-databases 16");
@@ -71,6 +72,7 @@ fn files_of_redis_and_valkey_give_equal_values_in_a_node_a_group_and_a_cluster()
 }
 
 #[test]
+#[ignore = "needs the oracles"]
 fn redis_takes_the_values_that_it_can_read() {
     let (source, abilities) = (filled("valkey-9.1"), Abilities::of("valkey-9.1"));
     let (file, new, old) = (save(&source), start_program("redis-8.8", &[]), start_program("redis-7.0", &[]));

@@ -172,6 +172,7 @@ fn assert_holds(all: &BTreeSet<String>, names: &str) {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn no_read_exceeds_the_limits_or_evicts_a_key() {
     let (accepted, cut) = walk("readonly");
     assert!(accepted.len() > 100, "{accepted:?}");
@@ -179,6 +180,7 @@ fn no_read_exceeds_the_limits_or_evicts_a_key() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn no_write_exceeds_the_limits() {
     let (accepted, cut) = walk("write");
     assert!(accepted.len() > 100, "{accepted:?}");

@@ -19,7 +19,8 @@ static FAMILIES: &[&[&ExtensionType]] = &[
     simurgh_suggestions::TYPES,
     simurgh_vectors::TYPES,
     simurgh_values::plugin::TYPES,
-    #[cfg(feature = "fixture")]
+    // For unit tests. A cargo feature would keep `cargo test` from reusing the build of `cargo run`.
+    #[cfg(debug_assertions)]
     simurgh_values::blob::TYPES,
 ];
 

@@ -6,9 +6,6 @@
 mod drawn;
 mod fixed;
 mod fixture;
-#[path = "../group/nodes.rs"]
-#[allow(dead_code, reason = "the tests of groups use the rest")]
-mod group_nodes;
 mod large_set;
 mod load;
 mod memory;

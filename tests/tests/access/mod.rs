@@ -7,13 +7,10 @@ mod files;
 mod limits;
 mod revocation;
 mod secrets;
-#[path = "../service/site.rs"]
-#[allow(dead_code, reason = "shared with the tests of the service")]
-mod site;
 
+use crate::service::site::Site;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::ask;
-use site::Site;
 
 /// A new connection, signed in as a `nopass` user.
 #[track_caller]

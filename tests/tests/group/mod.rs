@@ -8,7 +8,7 @@ mod health;
 mod identity;
 mod log;
 mod membership;
-mod nodes;
+pub mod nodes;
 mod orders;
 mod passwords;
 mod peers;

@@ -1,5 +1,4 @@
 //! The server as an administrator runs it: configuration files, start scripts, signals and limits.
-//! A test that loops over `both()` makes the same assertions about Redis 8.2 and about our binary.
 
 mod activation;
 mod backends;
@@ -30,7 +29,7 @@ mod process;
 mod script_limits;
 mod search;
 mod search_memory;
-mod site;
+pub mod site;
 mod stalls;
 mod statistics;
 mod stock;
