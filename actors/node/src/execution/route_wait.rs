@@ -34,6 +34,13 @@ fn is_about_to_lead(node: &Node) -> bool {
         && node.group.view().is_some_and(|it| is_alone(&it))
 }
 
+/// How many times `group-timeout-ms` a request waits. The nodes of a new cluster spend the first on electing Raft's leader,
+/// and only then choose their first primaries.
+fn timeouts_to_wait(node: &Node) -> u32 {
+    let is_new = |view: &GroupView| Some(view.map.as_ref()?.groups.get(&view.id)?.reign.is_none());
+    if node.group.view().is_some_and(|view| is_new(&view) == Some(true)) { 5 } else { 1 }
+}
+
 impl RouteWait {
     /// Whether the client should wait before its refused request is tried again. It waits in vain only once until something
     /// changes, so that a long pipeline fails soon.
@@ -63,9 +70,10 @@ impl RouteWait {
         state_of(&client.node)
     }
 
-    /// Waits until the state is no longer `seen`, for one `group-timeout-ms` at most.
+    /// Waits until the state is no longer `seen`, or until the patience ends.
     pub async fn perform(client: &mut Client, seen: RouteState) {
-        let (node, patience) = (client.node.clone(), Duration::from_millis(client.live().config.group_timeout_ms));
+        let node = client.node.clone();
+        let patience = Duration::from_millis(client.live().config.group_timeout_ms) * timeouts_to_wait(&node);
         if time::timeout(patience, node.group.until(|| state_of(&node) != seen)).await.is_err() {
             client.session.awaited_in_vain = Some(seen);
         }
