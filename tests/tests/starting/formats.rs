@@ -1,11 +1,14 @@
-//! The stored folders of `tests/format-6` open whole.
+//! The stored folders of `tests/format-6` and `tests/format-10` open whole.
 
 use super::operator::*;
-use simurgh_tests::kit::{connect, wait_for_info, wait_for_reply};
+use simurgh_tests::kit::{connect, info_number, wait_for_info, wait_for_reply};
 use simurgh_tests::server::{Server, free_address, repository};
 use std::fs::File;
 
-const CONTENTS: [(&str, &str); 12] = [
+/// Requests and their replies.
+type Contents = [(&'static str, &'static str)];
+
+const OF_FORMAT_6: &Contents = &[
     ("DBSIZE", "10"),
     ("FLAGS.SET flags 0", "7"),
     ("GET text", "onetwo"),
@@ -20,18 +23,45 @@ const CONTENTS: [(&str, &str); 12] = [
     ("XLEN stream", "2"),
 ];
 
-fn open_whole(name: &str, options: &str) -> Server {
+const OF_FORMAT_7: &Contents =
+    &[("GET text", "onetwo"), ("PEXPIRETIME text", "4000000000000"), ("LINDEX list -1", "last")];
+
+const IN_PAGES: &Contents = &[
+    ("LPOS list last", "3000"),
+    ("LINDEX list 1499", "element1500"),
+    ("HLEN hash", "1200"),
+    ("HMGET hash field1 field1200", "value1 value1200"),
+    ("HPEXPIRETIME hash FIELDS 2 field7 field8", "4000000000000 -1"),
+    ("SINTERCARD 2 set set", "1800"),
+    ("ZRANK sorted member1200 WITHSCORE", "1199 1200"),
+    ("XRANGE stream 1200 +", "1200-1 field value1200"),
+    ("XPENDING stream readers", "1 2-1 2-1 first 1"),
+    ("GETRANGE long 40000 -1", "end"),
+];
+
+const OF_FORMAT_10: &Contents = &[
+    ("VSIM vectors ELE east", "east north west"),
+    ("VGETATTR vectors east", r#"{"n":1}"#),
+    ("JSON.GET doc:1", r#"{"title":"Quick foxes","n":[1,2.5,null]}"#),
+    ("FT.SEARCH pages fox NOCONTENT", "1 doc:1"),
+    ("FT.SUGGET words hel", "help hello"),
+    ("TS.RANGE {s}raw - +", "1 1.5 2 2 11 4"),
+    ("TS.RANGE {s}sums - +", "0 3.5"),
+    ("TS.QUERYINDEX room=hall", "{s}raw"),
+];
+
+fn open_whole(name: &str, options: &str, contents: &Contents) -> Server {
     let options = format!("--group-port {} {options}", free_address().unwrap().port());
-    let files = files_in(&repository().join("tests/format-6").join(name));
+    let files = files_in(&repository().join("tests").join(name));
     let mut server = prepared("ours", &options.split_whitespace().collect::<Vec<_>>(), &files);
-    if name == "engine" {
+    if name == "format-6/engine" {
         let journal = File::options().write(true).open(server.aof_folder().join("engine/records/0.jnl"));
         journal.unwrap().set_len(64 << 20).unwrap();
     }
     server.launch().unwrap();
     wait_for_reply(&mut connect(&server), "DEL absent", "0");
-    for (request, reply) in CONTENTS {
-        assert_eq!(run(&server, request), reply, "{name}: {request}");
+    for (request, reply) in contents {
+        assert_eq!(run(&server, request), *reply, "{name}: {request}");
     }
     for line in ["skipped", "was cut", "new id", "as a new node"] {
         assert!(!server.has_logged(line), "{}", server.whole_log());
@@ -41,19 +71,19 @@ fn open_whole(name: &str, options: &str) -> Server {
 
 #[test]
 fn data_of_format_3_opens_whole() {
-    open_whole("types", "");
+    open_whole("format-6/types", "", OF_FORMAT_6);
 }
 
 #[test]
 fn data_of_format_5_opens_whole() {
-    for (name, options) in [("group", ""), ("cluster", "--cluster-enabled yes")] {
-        assert_eq!(run(&open_whole(name, options), "ACL USERS"), "app default");
+    for (name, options) in [("format-6/group", ""), ("format-6/cluster", "--cluster-enabled yes")] {
+        assert_eq!(run(&open_whole(name, options, OF_FORMAT_6), "ACL USERS"), "app default");
     }
 }
 
 #[test]
 fn data_of_format_6_opens_whole_and_moves_to_format_8() {
-    let mut server = open_whole("engine", "--storage-engine fjall");
+    let mut server = open_whole("format-6/engine", "--storage-engine fjall", OF_FORMAT_6);
     assert_eq!(run(&server, "COMPACT"), "OK");
     wait_for_info(&mut connect(&server), "engine_compaction_in_progress", "0");
     server.kill();
@@ -64,7 +94,7 @@ fn data_of_format_6_opens_whole_and_moves_to_format_8() {
 #[test]
 fn a_kill_during_the_move_to_format_8_loses_nothing() {
     for micros in (0..12).map(|round| round * round * 150) {
-        let mut server = open_whole("engine", "--storage-engine fjall");
+        let mut server = open_whole("format-6/engine", "--storage-engine fjall", OF_FORMAT_6);
         run(&server, "BGREWRITEAOF");
         std::thread::sleep(std::time::Duration::from_micros(micros));
         server.kill();
@@ -72,10 +102,36 @@ fn a_kill_during_the_move_to_format_8_loses_nothing() {
     }
 }
 
+#[test]
+fn data_of_format_7_opens_whole() {
+    let server = open_whole("format-10/group-7", "", OF_FORMAT_7);
+    assert_eq!([run(&server, "DBSIZE"), run(&server, "ACL USERS")], ["2", "app default"]);
+}
+
+#[test]
+fn an_engine_of_formats_8_to_10_opens_whole() {
+    let server =
+        open_whole("format-10/engine", "--storage-engine fjall", &[OF_FORMAT_7, IN_PAGES, OF_FORMAT_10].concat());
+    assert_eq!(run(&server, "DBSIZE"), "12");
+    assert!(info_number(&mut connect(&server), "engine_page_reads") > 5);
+}
+
+#[test]
+fn data_of_formats_9_and_10_opens_whole() {
+    for (name, options, users) in [
+        ("format-10/types", "", "default"),
+        ("format-10/group", "", "app default"),
+        ("format-10/cluster", "--cluster-enabled yes", "app default"),
+    ] {
+        let server = open_whole(name, options, &[OF_FORMAT_7, OF_FORMAT_10].concat());
+        assert_eq!([run(&server, "DBSIZE"), run(&server, "ACL USERS")], ["7", users], "{name}");
+    }
+}
+
 fn assert_whole_after_start(server: &mut Server) {
     server.launch().unwrap();
     wait_for_reply(&mut connect(server), "DEL absent", "0");
-    for (request, reply) in CONTENTS.iter().filter(|(request, _)| !request.starts_with("FLAGS.SET")) {
+    for (request, reply) in OF_FORMAT_6.iter().filter(|(request, _)| !request.starts_with("FLAGS.SET")) {
         assert_eq!(run(server, request), *reply, "{request}");
     }
 }
