@@ -57,9 +57,23 @@ struct Sources {
 
 impl Sources {
     fn find() -> Result<Self> {
+        println!("cargo::rerun-if-env-changed=JEMALLOC_SOURCES");
+        if let Some(folder) = env::var_os("JEMALLOC_SOURCES") {
+            return Self::listed_by(&["--no-deps"], Path::new(&folder));
+        }
+        let options = ["--locked", "--features=sources", "--filter-platform", &env::var("HOST")?];
+        Self::listed_by(&options, Path::new(".")).inspect_err(|_| {
+            eprintln!(
+                "jemalloc's sources are missing. Before a build without a network, run `cargo fetch --locked`, \
+                 or set JEMALLOC_SOURCES to the folder of the crate tikv-jemalloc-sys."
+            );
+        })
+    }
+
+    fn listed_by(options: &[&str], folder: &Path) -> Result<Self> {
         let mut cargo = Command::new(env::var("CARGO")?);
-        cargo.args(["metadata", "--locked", "--format-version=1", "--features=sources", "--filter-platform"]);
-        let metadata: serde_json::Value = serde_json::from_slice(&run(cargo.arg(env::var("HOST")?))?)?;
+        cargo.args(["metadata", "--format-version=1", "--manifest-path"]).arg(folder.join("Cargo.toml")).args(options);
+        let metadata: serde_json::Value = serde_json::from_slice(&run(&mut cargo)?)?;
         let mut packages = metadata["packages"].as_array().into_iter().flatten();
         let package = packages.find(|it| it["name"] == "tikv-jemalloc-sys").ok_or("tikv-jemalloc-sys is not listed")?;
         let manifest = package["manifest_path"].as_str().ok_or("tikv-jemalloc-sys has no path")?;
@@ -97,7 +111,7 @@ fn configure(work: &Path, version: &str) -> Result<()> {
     let wrapped = compiler.cc_env();
     let mut script = Command::new("sh");
     script.arg("./configure").args(OPTIONS).arg(format!("--with-version={version}"));
-    script.arg(format!("--build={}", env::var("HOST")?)).arg(format!("--host={}", env::var("TARGET")?));
+    script.arg(format!("--build={}", gnu_triple("HOST")?)).arg(format!("--host={}", gnu_triple("TARGET")?));
     script.env("CC", if wrapped.is_empty() { compiler.path().as_os_str() } else { &wrapped });
     // Debug information would only lengthen the build.
     script.env("CFLAGS", compiler.cflags_env()).env("EXTRA_CFLAGS", "-g0");
@@ -108,6 +122,15 @@ fn configure(work: &Path, version: &str) -> Result<()> {
         script.args(env::var(variable).map(|value| format!("--with-{option}={value}")));
     }
     run(script.current_dir(work)).map(drop)
+}
+
+/// GNU's tools know RISC-V only without the letters of its extensions.
+fn gnu_triple(variable: &str) -> Result<String> {
+    let triple = env::var(variable)?;
+    Ok(match triple.split_once('-') {
+        Some((processor, system)) if processor.starts_with("riscv64") => format!("riscv64-{system}"),
+        _ => triple,
+    })
 }
 
 /// Returns the command's output. Cargo shows its errors if the build fails.
