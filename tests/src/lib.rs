@@ -18,6 +18,7 @@ pub mod kit;
 pub mod minimise;
 pub mod outcome;
 pub mod pattern;
+pub mod ports;
 pub mod resp;
 pub mod server;
 pub mod signal;

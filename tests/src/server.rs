@@ -1,12 +1,12 @@
 //! Servers under test: ours, or an oracle from `tests/oracles/install`, each in a folder of its own.
 
 use crate::client::TestClient;
+pub use crate::ports::free_address;
 use crate::resp::RespValue;
 use anyhow::{Context, Result, bail};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::time::{Duration, Instant};
 
 /// How long a server may take to answer its first PING.
@@ -220,8 +220,9 @@ impl Server {
     /// Starts the process (again) on the folder it has, and waits until it answers.
     pub fn launch(&mut self) -> Result<()> {
         let refusal = self.check_config()?;
+        let earlier_starts = self.logged_starts();
         self.spawn()?;
-        self.wait_until_ready()?;
+        self.wait_until_ready(earlier_starts)?;
         refusal.map_or(Ok(()), |text| bail!("the server starts, but check-config refuses its options:\n{text}"))
     }
 
@@ -276,13 +277,20 @@ impl Server {
         command
     }
 
-    fn wait_until_ready(&mut self) -> Result<()> {
+    fn logged_starts(&self) -> usize {
+        self.whole_log().matches("Ready to accept connections").count()
+    }
+
+    fn wait_until_ready(&mut self, earlier_starts: usize) -> Result<()> {
+        // Our server logs on a thread of its own, so it can answer before the lines of its start are written.
+        let has_usual_log = !self.options.iter().any(|it| it == "--logfile" || it == "--loglevel");
+        let awaits_log = self.program == Program::Ours && has_usual_log;
         let begin = Instant::now();
         while begin.elapsed() < START_TIMEOUT {
             if let Some(status) = self.child.as_mut().and_then(|child| child.try_wait().transpose()) {
                 bail!("{} ended at its start ({:?}):\n{}", self.program.name(), status?, self.log());
             }
-            if self.answers_ping() {
+            if (!awaits_log || self.logged_starts() > earlier_starts) && self.answers_ping() {
                 return Ok(());
             }
             std::thread::sleep(Duration::from_millis(10));
@@ -402,34 +410,4 @@ impl Drop for Server {
             panic!("{} has logged an internal error: {:.2000}", self.program.name(), &log[start..]);
         }
     }
-}
-
-/// Leaves a port in TIME_WAIT. For a minute the kernel gives it to no other test, but a server can bind it with SO_REUSEADDR.
-fn reserve_address() -> Result<SocketAddr> {
-    let listener = TcpListener::bind("127.0.0.1:0")?;
-    let address = listener.local_addr()?;
-    let _client = TcpStream::connect(address)?;
-    drop(listener.accept()?);
-    Ok(address)
-}
-
-/// An unused address: from `SIMURGH_PORTS` (`FIRST-LAST`) if that is set, else from the kernel.
-pub fn free_address() -> Result<SocketAddr> {
-    let Ok(range) = std::env::var("SIMURGH_PORTS") else {
-        return reserve_address();
-    };
-    let (first, last) = range.split_once('-').context("SIMURGH_PORTS is FIRST-LAST")?;
-    let (first, last) = (first.parse::<u16>()?, last.parse::<u16>()?);
-    static STARTED: AtomicU16 = AtomicU16::new(0);
-    // Begin at a place of this process's own, so that two harnesses do not race for the same port, and two threads neither.
-    let count = last - first + 1;
-    let offset =
-        (std::process::id() as u16 % count).wrapping_mul(7).wrapping_add(STARTED.fetch_add(1, Ordering::Relaxed));
-    for step in 0..count {
-        let port = first + (offset.wrapping_add(step)) % count;
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return Ok(SocketAddr::from(([127, 0, 0, 1], port)));
-        }
-    }
-    bail!("no free port in {range}")
 }

@@ -45,7 +45,9 @@ fn command(program: &str) -> Command {
 
 /// util-linux's `script` gives the line a pseudo-terminal.
 fn on_terminal(line: &str) -> Command {
-    let mut command = command("script");
+    // A shell starts a background job, such as `cargo test &`, with Ctrl-C ignored, and children inherit that.
+    let mut command = command("env");
+    command.args(["--default-signal=INT", "script"]);
     command.args(["--quiet", "--return", "--command", line, "/dev/null"]);
     command
 }

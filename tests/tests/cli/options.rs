@@ -132,7 +132,7 @@ fn no_value_sends_an_escape_sequence_to_a_terminal() {
 }
 
 #[test]
-#[ignore = "needs the oracles"]
+#[ignore = "needs the program `script`"]
 fn subscribe_and_monitor_print_until_they_are_ended() {
     let server = start(&[]);
     let cli = format!("{} -p {}", our_cli(), server.address.port());

@@ -3,10 +3,11 @@
 use simurgh_protocol::HashSlot;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, info, text, wait_until};
+use simurgh_tests::ports::is_free;
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, our_tool};
 pub use simurgh_tests::signal::signal;
 use std::fs;
-use std::net::{SocketAddr, TcpListener};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -22,7 +23,6 @@ fn free_ports() -> u16 {
     let (low, high) = range.split_once('-').unwrap();
     let (low, high): (u16, u16) = (low.parse().unwrap(), high.parse().unwrap());
     let (count, own_place) = ((high - low + 1) / NODES_MAX, (std::process::id() % 1000) as u16 * 7);
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let mut blocks = (0..count).map(|_| low + (own_place + TRIED.fetch_add(1, Ordering::Relaxed)) % count * NODES_MAX);
     let found = blocks
         .find(|&first| (first..first + NODES_MAX).all(|port| is_free(port) && is_free(port + GROUP_PORT_DISTANCE)));

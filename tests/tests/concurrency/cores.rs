@@ -3,7 +3,7 @@
 use super::fixture::key_apart_from;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
-    ask, ask_ok, assert_has, connect, connect_resp3, info_number, read, send, start, wait_for_info, wait_until,
+    ask, ask_ok, assert_has, connect, connect_resp3, info, info_number, read, send, start, wait_for_info, wait_until,
 };
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -15,33 +15,40 @@ fn thread_of(client: &mut TestClient) -> String {
 
 #[test]
 fn two_busy_connections_of_one_core_end_on_two_and_miss_no_reply() {
-    for backend in ["epoll", "uring"] {
-        let server = start(&["--threads", "2", "--io-backend", backend]);
-        let mut clients: Vec<TestClient> = (0..4).map(|_| connect(&server)).collect();
-        clients.retain_mut(|client| thread_of(client) == "0");
-        assert_eq!(clients.len(), 2);
-        let (mut observer, is_done) = (connect(&server), AtomicBool::new(false));
-        ask_ok(&mut observer, "SETRANGE bits 1000000 x");
-        std::thread::scope(|scope| {
-            for (number, client) in clients.iter_mut().enumerate() {
-                let is_done = &is_done;
-                scope.spawn(move || {
-                    for count in (1..).take_while(|_| !is_done.load(SeqCst)) {
-                        client
-                            .send(format!("{}INCR n{number}\r\n", "BITCOUNT bits\r\n".repeat(20)).as_bytes())
-                            .unwrap();
-                        (0..20).for_each(|_| assert_eq!(read(client), "4"));
-                        assert_eq!(read(client), count.to_string());
-                    }
-                });
-            }
-            let has_moved = || wait_until("a connection moves", || info_number(&mut observer, "moved_connections") > 0);
-            let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(has_moved));
-            is_done.store(true, SeqCst);
-            outcome.unwrap();
-        });
-        assert_ne!(thread_of(&mut clients[0]), thread_of(&mut clients[1]), "{backend}");
-    }
+    assert_a_busy_connection_moves("epoll");
+}
+
+#[test]
+#[ignore = "needs io_uring"]
+fn a_busy_connection_moves_between_two_rings() {
+    assert_a_busy_connection_moves("uring");
+}
+
+fn assert_a_busy_connection_moves(backend: &str) {
+    let server = start(&["--threads", "2", "--io-backend", backend]);
+    assert_has(&info(&mut connect(&server), "multiplexing_api"), backend);
+    let mut clients: Vec<TestClient> = (0..4).map(|_| connect(&server)).collect();
+    clients.retain_mut(|client| thread_of(client) == "0");
+    assert_eq!(clients.len(), 2);
+    let (mut observer, is_done) = (connect(&server), AtomicBool::new(false));
+    ask_ok(&mut observer, "SETRANGE bits 1000000 x");
+    std::thread::scope(|scope| {
+        for (number, client) in clients.iter_mut().enumerate() {
+            let is_done = &is_done;
+            scope.spawn(move || {
+                for count in (1..).take_while(|_| !is_done.load(SeqCst)) {
+                    client.send(format!("{}INCR n{number}\r\n", "BITCOUNT bits\r\n".repeat(20)).as_bytes()).unwrap();
+                    (0..20).for_each(|_| assert_eq!(read(client), "4"));
+                    assert_eq!(read(client), count.to_string());
+                }
+            });
+        }
+        let has_moved = || wait_until("a connection moves", || info_number(&mut observer, "moved_connections") > 0);
+        let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(has_moved));
+        is_done.store(true, SeqCst);
+        outcome.unwrap();
+    });
+    assert_ne!(thread_of(&mut clients[0]), thread_of(&mut clients[1]));
 }
 
 fn fill_set(client: &mut TestClient, key: &str, count: usize) {

@@ -125,9 +125,7 @@ fn a_script_that_exceeds_a_limit_fails_without_harming_the_server() {
         &nested,
     ] {
         send(&mut client, ["EVAL", source, "0"]);
-        // Reaching a limit can take several seconds of processor time, and many times as long on a busy machine.
-        assert!(client.has_reply(Duration::from_secs(200)).unwrap(), "{source}");
-        let reply = read(&mut client);
+        let reply = read_after_long_work(&mut client);
         assert!(server.is_alive(), "{source}");
         assert!(!reply.is_empty() && reply.len() < 300_000, "{source}");
         assert_eq!(ask(&mut client, &["PING"]), "PONG", "{source}");
@@ -342,6 +340,12 @@ fn a_pause_of_writes_holds_scripts_back_unless_they_say_that_they_do_not_write()
     assert_eq!(replies[7], "ERR Function not found");
 }
 
+/// Filling a gigabyte with Lua's objects can outlast the usual time-out on a slow and busy machine.
+fn read_after_long_work(client: &mut TestClient) -> String {
+    assert!(client.has_reply(Duration::from_secs(600)).expect("the connection is open"));
+    read(client)
+}
+
 /// C6, C26: whatever scripts do to the node, it stays up, and what was acknowledged meanwhile is there after a crash.
 #[test]
 #[ignore = "needs the release build"]
@@ -368,7 +372,7 @@ fn acknowledged_writes_survive_scripts_that_exceed_limits() {
         while name == "loops" && ask(&mut client, &["SCRIPT", "KILL"]) != "OK" {
             std::thread::sleep(Duration::from_millis(5));
         }
-        assert!(read(&mut script).starts_with("ERR "), "{name}");
+        assert!(read_after_long_work(&mut script).starts_with("ERR "), "{name}");
         assert_eq!(ask(&mut client, &["SET", name, name]), "OK");
         acknowledged.push((name.to_owned(), name));
     }

@@ -78,6 +78,7 @@ fn a_folder_on_nfs_or_without_locks_works_with_a_warning() {
             format!("a / ext4 rw 0 0\nb {} {kind} rw 0 0\n", site.folder.canonicalize().unwrap().display()),
         );
         assert_eq!(ask(&mut site.start(""), "SET key value"), "OK");
+        site.wait_for_output("Ready to accept connections");
         assert_eq!(warnings.map(|warning| site.read("output").contains(warning)), expected, "{kind} {failure}");
     }
 }

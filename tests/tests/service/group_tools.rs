@@ -5,6 +5,7 @@ use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, assert_has, connect, failing_tool, info, info_field, start, tool, wait_for_reply, wait_until,
 };
+use simurgh_tests::ports::is_free;
 use simurgh_tests::server::our_tool;
 use simurgh_tests::signal::signal;
 use std::net::{SocketAddr, TcpListener};
@@ -18,7 +19,6 @@ const GROUP_PORT_DISTANCE: u16 = 10_000;
 /// take a port while its node restarts.
 fn free_ports() -> u16 {
     static TRIED: AtomicU16 = AtomicU16::new(0);
-    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
     let own_place = (std::process::id() % 25) as u16 * 12;
     let blocks = (0..300).map(|_| 19_000 + (own_place + TRIED.fetch_add(1, Ordering::Relaxed)) % 300 * 3);
     let mut free =

@@ -37,7 +37,7 @@ fn port_and_bind_change_while_clients_stay() {
         refused("port", "Unable to listen on this port. Check server logs.")
     );
     assert!(TcpStream::connect(server.address).is_ok(), "it listens where it did");
-    drop(listener);
+    simurgh_tests::ports::stop_listening(listener);
     // All or nothing: what comes with it is not set either.
     let (_listener, occupied) = free_port();
     config(&mut client, &["maxclients", "500", "port", &occupied]);

@@ -44,5 +44,5 @@ test_ours_and!(["redis-8.2"], the_user_line_overrides_requirepass);
 fn a_password_that_the_user_line_overrides_is_named() {
     let mut site = Site::new("ours");
     assert_eq!(ask(&mut site.start("--user default on nopass ~* +@all --requirepass pw"), "PING"), "PONG");
-    assert_has(&site.read("output"), "requirepass has no effect");
+    site.wait_for_output("requirepass has no effect");
 }

@@ -62,6 +62,12 @@ impl Site {
         String::from_utf8_lossy(&std::fs::read(self.folder.join(name)).unwrap_or_default()).into()
     }
 
+    /// The server logs on a thread of its own, so a line can come after the reply that follows it.
+    #[track_caller]
+    pub fn wait_for_output(&self, text: &str) {
+        wait_until(text, || self.read("output").contains(text));
+    }
+
     pub fn has(&self, name: &str) -> bool {
         self.folder.join(name).exists()
     }

@@ -88,7 +88,7 @@ fn modules_bundled_with_redis_8_are_a_warning_and_others_are_refused() {
     let modules = "--loadmodule modules/rejson.so --loadmodule redisearch.so MINPREFIX 3";
     let mut client = site.start(&format!("{modules} --search-workers 4 --search-timeout 500"));
     assert_eq!(ask(&mut client, "CONFIG GET search-timeout"), "search-timeout 500");
-    assert_has(&site.read("output"), "search-workers has no effect");
-    assert_has(&site.read("output"), "its arguments are ignored");
-    assert_has(&site.read("output"), "loadmodule has no effect");
+    site.wait_for_output("search-workers has no effect");
+    site.wait_for_output("its arguments are ignored");
+    site.wait_for_output("loadmodule has no effect");
 }

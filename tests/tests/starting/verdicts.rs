@@ -12,7 +12,8 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// Runs a line of the shell in the data folder, with our binary as `$0`. Returns whether it succeeded, and its output.
 fn shell(server: &Server, line: &str) -> (bool, String) {
     let mut command = Command::new("sh");
-    let output = command.args(["-c", line]).arg(Program::Ours.path().unwrap()).current_dir(server.folder()).output();
+    let line = line.replace("$0", r#""$0""#);
+    let output = command.args(["-c", &line]).arg(Program::Ours.path().unwrap()).current_dir(server.folder()).output();
     let output = output.unwrap();
     (output.status.success(), String::from_utf8_lossy(&output.stdout).into())
 }

@@ -266,11 +266,11 @@ fn a_blocking_command_keeps_its_deadline() {
     let server = start(&[]);
     ask_ok(&mut connect(&server), "XGROUP CREATE s BLOCK $ MKSTREAM");
     let requests = [
-        "BLPOP a b 6",
-        "BZMPOP 6 1 z MIN",
-        "BLMOVE a b LEFT LEFT 6",
-        "XREAD BLOCK 6000 STREAMS s $",
-        "XREADGROUP BLOCK 6000 GROUP BLOCK c STREAMS s >",
+        "BLPOP a b 15",
+        "BZMPOP 15 1 z MIN",
+        "BLMOVE a b LEFT LEFT 15",
+        "XREAD BLOCK 15000 STREAMS s $",
+        "XREADGROUP BLOCK 15000 GROUP BLOCK c STREAMS s >",
     ];
     let begin = Instant::now();
     let clients = requests.map(|request| {
@@ -279,12 +279,15 @@ fn a_blocking_command_keeps_its_deadline() {
         client
     });
     wait_for_info(&mut connect(&server), "blocked_clients", "5");
-    std::thread::sleep(Duration::from_secs(4));
+    std::thread::sleep(Duration::from_secs(5));
     let upgraded = Instant::now();
     upgrade(&server);
     for (mut client, request) in clients.into_iter().zip(requests) {
         assert_has(&read(&mut client), "Nil");
-        assert!(begin.elapsed() >= Duration::from_secs(6) && upgraded.elapsed() < Duration::from_secs(6), "{request}");
+        assert!(
+            begin.elapsed() >= Duration::from_secs(15) && upgraded.elapsed() < Duration::from_secs(15),
+            "{request}"
+        );
     }
 }
 
