@@ -31,6 +31,11 @@ jobs:
           docker run --rm --user "$(id -u):$(id -g)" --volume "$PWD:/source" --workdir /source
           rust:1.95.0-bookworm packaging/build ${{ matrix.kinds }}
       - run: tests/platforms/first_keys target/packages/simurgh-image/usr/bin/simurgh
+      - name: Install the Debian package
+        run: |
+          sudo apt-get install --yes ./target/packages/*.deb
+          sudo systemctl stop simurgh
+          tests/platforms/first_keys /usr/bin/simurgh
       - name: Build the image
         run: |
           version=${GITHUB_REF_NAME#v}

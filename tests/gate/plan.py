@@ -32,6 +32,7 @@ class Plan:
             "CARGO_TERM_PROGRESS_WHEN": "never",
             # In its namespace a stage is root, so pytest would otherwise want the real root's temporary folder.
             "LOGNAME": getpass.getuser(),
+            "ENGINES_BUILD": self.amount("debug", "release"),
             "RUST_BACKTRACE": "0",
             "PROPTEST_RNG_SEED": str(self.seed),
             "PROGRESS_SEED": str(self.seed),

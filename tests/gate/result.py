@@ -9,7 +9,7 @@ from .stage import Stage
 
 _NAMES_A_FAILURE = re.compile(
     r"^(FAILED|ERROR|error)\b"  # our runners, pytest, cargo
-    r"|^test .* FAILED$"  # cargo test
+    r"|^test .* (FAILED|has been running for over .*)$"  # cargo test
     r"|^ *✖ "  # node
     r"|^\|.*\| FAILED"  # a row of a table
     r"|: replay with `|: not found by |without an excuse: \[\""  # the simulator

@@ -2,8 +2,11 @@
 
 import subprocess
 from pathlib import Path
+from typing import TypeVar
 
 from .stage import Stage
+
+Item = TypeVar("Item")
 
 # In a clone that does not differ from its origin, the commits of so many seconds count as the change.
 _RECENT_SECONDS = 4 * 3600
@@ -34,7 +37,12 @@ def changed_paths(base: str) -> list[str]:
     return [*paths, UNSAFE_CODE] if has_unsafe else paths
 
 
+def _rotated(items: list[Item], turn: int) -> list[Item]:
+    first = turn % len(items)
+    return items[first:] + items[:first]
+
+
 def in_order(rounds: list[list[Stage]], turn: int, changed: list[str]) -> list[Stage]:
-    first = turn % len(rounds)
-    slices = [stage for stages in rounds[first:] + rounds[:first] for stage in stages]
+    """A round's own slices rotate too, because a slow machine may never reach the end of a round."""
+    slices = [stage for stages in _rotated(rounds, turn) for stage in _rotated(stages, turn // len(rounds))]
     return sorted(slices, key=lambda stage: not any(part in path for part in stage.about.split() for path in changed))

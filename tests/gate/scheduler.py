@@ -1,5 +1,6 @@
 """Starts each stage once its inputs exist and its lane has room, and ends it at its deadline."""
 
+import math
 import os
 import signal
 import subprocess
@@ -30,7 +31,7 @@ class _Running:
 class Scheduler:
     """Prefers earlier stages to later ones. An input that is not among the stages is taken to exist."""
 
-    def __init__(self, stages: list[Stage], logs: Path) -> None:
+    def __init__(self, stages: list[Stage], logs: Path, seconds_max: float = math.inf) -> None:
         # The stages that could not start in time.
         self.left_out: set[str] = set()
         self._names = {stage.name for stage in stages}
@@ -39,6 +40,7 @@ class Scheduler:
         self._results: dict[str, Result] = {}
         self._logs = logs
         self._began = time.monotonic()
+        self._seconds_max = seconds_max
         self._interruption = ""
 
     def stop_on_signals(self) -> None:
@@ -85,8 +87,9 @@ class Scheduler:
     def _start_ready(self) -> None:
         if self._interruption:
             return
-        now = self._now()
-        self.left_out |= {it.name for it in self._waiting if now > it.latest_start}
+        for stage in self._waiting:
+            if self._now() > stage.latest_start or self.left_out.intersection(stage.needs):
+                self.left_out.add(stage.name)
         self._waiting = [it for it in self._waiting if it.name not in self.left_out]
         for lane in Lane:
             for stage in [it for it in self._waiting if it.lane is lane and not self._missing(it)]:
@@ -98,6 +101,8 @@ class Scheduler:
                 self._running[process.pid] = _Running(stage, process, self._now())
 
     def _kill_overdue(self) -> None:
+        if self._now() > self._seconds_max:
+            self._interruption = f"the run did not end within {self._seconds_max:g} s"
         for pid, running in self._running.items():
             if self._interruption or self._now() - running.began > running.stage.seconds_max:
                 running.cut_short = self._interruption or f"it did not end within {running.stage.seconds_max:g} s"

@@ -37,14 +37,14 @@ REPLICATION = "/replication/ store/src/stream/"
 FILES = "/persistence/ storage/formats/"
 ENGINES = "/engine /cold/ /paged/"
 LOCKS = "/queued_lock /shards/ /execution/"
-COMMANDS = "storage/commands/ protocol/commands/ tests/grammar/"
+COMMANDS = "storage/commands/ storage/values/ storage/src/ protocol/commands/ tests/grammar/"
 RING = "/ring/"
 
 # Parts of the names of the tests in `tests/tests` that need a build of their own, or the whole machine.
 APART = ["released::", "redis_8_10", "five_million"]
 
 
-def server_tests(folders: str, threads: int = 4) -> str:
+def server_tests(folders: str, threads: int = 3) -> str:
     """The command for all tests of these folders, the ignored ones too. A filter would match anywhere in a name."""
     names = f"{SERVER_TESTS} --list | grep -oE '^({'|'.join(folders.split())})::.*: ' | grep -vE '{'|'.join(APART)}'"
     return f"{names} | sed 's/: $//' | xargs -r {named_tests('--exact', threads)}"
@@ -60,7 +60,7 @@ def parts(count: int) -> Iterator[tuple[int, str]]:
 
 # Each folder of `tests/tests` but `progress`, and the paths that it is about.
 SERVER_FOLDERS = {
-    "service access cli compatibility": "actors/server/ actors/system/ actors/admin/ actors/tools/ protocol/",
+    "service access cli compatibility": "actors/ protocol/ storage/keyspace/ tests/src/ Cargo.",
     "concurrency meetings plugins": "actors/node/ actors/kernel/ actors/scripting/",
     "persistence starting upgrade": f"{FILES} /upgrade/ /handover/",
     "engines": ENGINES,
@@ -86,7 +86,7 @@ def server(plan: Plan) -> Iterator[Stage]:
 def simulator(plan: Plan) -> Iterator[Stage]:
     # With fewer than about 1,200 seeds, it is luck whether every command and directive is used.
     swarm = f"{SIMULATOR} run --seeds {plan.seeds(1400, 20_000)} --reach-all"
-    yield simulating("simulator", swarm, about="sim/ protocol/ actors/node/")
+    yield simulating("simulator", swarm, about="sim/ protocol/ actors/node/ actors/store/ storage/keyspace/")
     for name, scenario, seeds, about in [
         ("replication", "replication", plan.seeds(25, 10_000), REPLICATION),
         ("group", "group", plan.seeds(88, 40_000), GROUPS),
@@ -234,10 +234,12 @@ def releases(_: Plan) -> Iterator[Stage]:
 def code(plan: Plan) -> Iterator[Stage]:
     yield computing("memcheck", "tests/memcheck/run", needs=("build-tests", "valgrind"), about=UNSAFE_CODE)
     yield computing("instructions", "tests/bench/instructions", needs=("build", "valgrind"), about=f"{LOCKS} Cargo.")
+    yield step("fuzz-targets", "tests/fuzz/run --check", about="storage/ protocol/ cluster/src/ /scripting/ Cargo.")
     fuzz = f"tests/fuzz/run {plan.amount(3, 1200)} {plan.seed}"
     yield computing("fuzz", fuzz, needs=("build", "oracles", "build-tests"), about="fuzz")
     yield step("api-docs", "RUSTDOCFLAGS='-D warnings' cargo doc --locked --no-deps --keep-going")
-    yield computing("wasm-units", "cargo test --locked -p simurgh-scripting --features wasm --lib", about="wasm")
+    wasm = "cargo test --locked -p simurgh-scripting --features wasm --lib"
+    yield computing("wasm-units", wasm, about="actors/scripting/")
     yield computing("plugin-sources", "plugins/build --check", needs=("build-tests",), about="plugins/")
 
 
@@ -249,8 +251,10 @@ def packages(_: Plan) -> Iterator[Stage]:
 
 def platforms(_: Plan) -> Iterator[Stage]:
     platform = partial(computing, about="tests/platforms/ kernel/src/os/ /jemalloc/")
+    # They share one build folder, so they take turns.
+    arm64 = partial(platform, needs=("build", "build-tests", "build-arm64"), width=Lane.COMPUTING.width)
     for part in "cases", "folders", "packages", "units":
-        yield platform(f"arm64-{part}", f"tests/platforms/arm64 {part}", needs=("build", "build-tests", "build-arm64"))
+        yield arm64(f"arm64-{part}", f"tests/platforms/arm64 {part}")
     yield platform("macos", "tests/platforms/macos", needs=("macos-tools",))
 
 

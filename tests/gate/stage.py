@@ -56,10 +56,10 @@ class Stage:
 
 
 def with_inputs(stages: Iterable[Stage], known: dict[str, Stage]) -> list[Stage]:
-    """Puts each input before the first stage that needs it, and gives it that stage's latest start."""
+    """Puts each input before the first stage that needs it, and leaves it time to finish before that one is late."""
     chosen: dict[str, Stage] = {}
     for stage in stages:
-        inputs = (replace(known[name], latest_start=stage.latest_start) for name in stage.needs)
+        inputs = (replace(known[name], latest_start=stage.latest_start * 0.85) for name in stage.needs)
         for it in [*with_inputs(inputs, known), stage]:
             chosen.setdefault(it.name, it)
     return list(chosen.values())

@@ -92,6 +92,12 @@ def test_a_stage_is_killed_at_its_deadline_and_the_next_has_its_own() -> None:
     assert not later.failed
 
 
+def test_a_run_ends_at_its_own_deadline() -> None:
+    killed, waiting = Scheduler([stub("a", "sleep 600"), stub("b", "true", "a")], Path("logs"), 2).run()
+    assert killed.failures() == ["FAILED killed, the run did not end within 2 s"]
+    assert waiting.failed
+
+
 INTERRUPTED_RUN = """
 import runpy, signal, sys
 import gate.core, pykit
@@ -132,17 +138,18 @@ def test_after_the_budget_only_the_core_starts(capsys: pytest.CaptureFixture[str
     known = {stage.name: stage for stage in builds}
     late = replace(stub("late", "false", "shared", "own"), latest_start=0.5)
     in_time = replace(stub("in-time", "true", "shared"), latest_start=600)
-    scheduler = Scheduler(with_inputs([stub("core", "true", "shared"), late, in_time], known), Path("logs"))
+    unbuilt = replace(stub("unbuilt", "false", "own"), latest_start=600)
+    scheduler = Scheduler(with_inputs([stub("core", "true", "shared"), late, in_time, unbuilt], known), Path("logs"))
     results = scheduler.run()
     assert {it.name for it in results} == {"slow", "shared", "core", "in-time"}
-    assert scheduler.left_out == {"late", "own"}
+    assert scheduler.left_out == {"late", "own", "unbuilt"}
     assert summarise(results, {"whole": [], "cut": ["late"]}) == 0
     assert re.findall("not run.*", capsys.readouterr().out) == ["not run, of --round cut: late"]
 
 
 @pytest.mark.parametrize(
     "turn, changed, order",
-    [(0, [], "abcd"), (4, [], "cdab"), (2, ["README.md"], "dabc"), (1, ["x/b/y.rs", "x/d/y.rs"], "dbca")],
+    [(0, [], "abcd"), (4, [], "cdba"), (2, ["README.md"], "dabc"), (1, ["x/b/y.rs", "x/d/y.rs"], "dbca")],
 )
 def test_changed_paths_choose_first_and_the_rounds_rotate(turn: int, changed: list[str], order: str) -> None:
     rounds = [[replace(stub(name, ""), about=f"other /{name}/") for name in names] for names in ("ab", "c", "d")]
@@ -181,3 +188,10 @@ def test_every_folder_of_the_servers_tests_is_in_a_slice() -> None:
 def test_every_slice_is_about_paths_that_exist() -> None:
     paths = subprocess.check_output(["git", "ls-files"], cwd=REPOSITORY, text=True) + UNSAFE_CODE
     assert [part for stage in all_stages(Plan()) for part in stage.about.split() if part not in paths] == []
+
+
+def test_every_source_of_the_server_chooses_a_slice() -> None:
+    folders = [f"{folder}/*src/*.rs" for folder in ("actors", "storage", "protocol")] + ["cluster/src"]
+    paths = subprocess.check_output(["git", "ls-files", *folders], cwd=REPOSITORY, text=True).split()
+    parts = {part for stage in all_stages(Plan()) if stage.counts_tests for part in stage.about.split()}
+    assert paths and [path for path in paths if not any(part in path for part in parts)] == []
