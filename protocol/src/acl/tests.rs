@@ -47,7 +47,7 @@ fn c15_the_quick_test_allows_nothing_that_the_check_denies() {
     for rules in ["+@all", "+@all ~*", "+@all &*", "+@all %R~1", "+@all %W~1", "+@read ~* &*", "+@all ~* &* db=0"] {
         let user = user(rules).unwrap();
         assert!(!user.is_unrestricted());
-        for spec in (0..).map_while(Command::spec_at) {
+        for spec in (0..Command::COUNT).filter_map(Command::spec_at) {
             let mut line: Vec<&str> = spec.name.split('|').collect();
             let optional = if spec.arity < 0 && spec.subcommands.is_empty() { 2 } else { 0 };
             line.push("1");
@@ -61,7 +61,7 @@ fn c15_the_quick_test_allows_nothing_that_the_check_denies() {
 #[test]
 fn a_request_without_its_arguments_can_be_checked() {
     let (user, args) = (user("+@all db=0").unwrap(), Args::new(b"x", &[Range { start: 0, length: 1 }]));
-    for command in (0..).map_while(Command::spec_at).filter_map(|spec| spec.command) {
+    for command in (0..Command::COUNT).filter_map(Command::spec_at).filter_map(|spec| spec.command) {
         assert_eq!(user.check(&AclRequest { command, args, database: 0, databases: 1 }), Ok(()));
     }
 }
