@@ -6,7 +6,7 @@ use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 fn stream(server: &Server) -> TcpStream {
     let stream = connect_raw(server.address);
@@ -23,13 +23,6 @@ fn is_closed(stream: &mut TcpStream) -> bool {
             Ok(_) => {}
             Err(error) => return error.kind() == std::io::ErrorKind::ConnectionReset,
         }
-    }
-}
-
-fn clients(client: &mut TestClient) -> usize {
-    match client.ask(&["CLIENT", "LIST"]).expect("a reply") {
-        RespValue::Bulk(list) => list.iter().filter(|byte| **byte == b'\n').count(),
-        other => panic!("CLIENT LIST is {other:?}"),
     }
 }
 
@@ -73,11 +66,8 @@ fn output_limits_apply_below_and_above_the_backpressure_threshold() {
         client.ask(&["SET", "big", &"x".repeat(100_000)]).expect("a reply");
         let mut stream = stream(&server);
         let cut = stream.write_all(&b"*2\r\n$3\r\nGET\r\n$3\r\nbig\r\n".repeat(1000)).is_err();
-        // Nothing is read until the server has had all the time it wants: reading would help it.
-        let begin = Instant::now();
-        while !cut && clients(&mut client) > 1 && begin.elapsed() < Duration::from_secs(30) {
-            std::thread::sleep(Duration::from_millis(20));
-        }
+        // Nothing is read until then, because reading would keep the replies below the limit.
+        wait_until(limit, || info_number(&mut client, "client_output_buffer_limit_disconnections") == 1);
         assert!(cut || is_closed(&mut stream), "{limit}");
     }
 }
