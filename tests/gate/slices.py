@@ -122,9 +122,15 @@ def suites(plan: Plan) -> Iterator[Stage]:
     yield tcl("tcl-redis-8.10", "tests/tcl/run --suite redis-8.10")
     for suite in "redis-8.2", "valkey":
         yield tcl(f"tcl-{suite}-long", f"tests/tcl/run --long --suite {suite}")
-    yield tcl("tcl-cluster", "tests/tcl/run --cluster", about=SLOTS, width=2)
+    yield tcl("tcl-cluster", f"tests/tcl/run --cluster {plan.amount('--short', '')}", about=SLOTS)
+    # The files of these keep up to ten servers and their loads busy.
     for number, part in parts(4):
-        yield tcl(f"tcl-replication-{number}", f"tests/tcl/run --replication {part}", about=REPLICATION, width=2)
+        yield serving(f"tcl-cluster-{number}", f"tests/tcl/run --cluster {part}", width=ALONE, about="cluster_suite")
+    for suite in "redis-8.2", "valkey":
+        for number, part in parts(3):
+            command = f"tests/tcl/run --replication --suite {suite} {part}"
+            about = "actors/replication/ replication_suite"
+            yield serving(f"tcl-replication-{suite}-{number}", command, width=ALONE, about=about)
     yield tcl("tcl-contradictions", "tests/tcl/run redis-8.2.3 --suite valkey --contradictions")
     # Each excluded test costs a run of its whole file.
     stale = "tests/tcl/run --stale " + plan.amount(f"--part {plan.turn % 30 + 1}/30", "")
