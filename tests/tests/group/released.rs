@@ -212,8 +212,8 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
 }
 
 #[test]
-#[ignore = "needs the binary of an earlier release"]
-fn beside_the_previous_release_no_migration_begins_to_a_target_that_has_keys() {
+#[ignore = "needs the binary of 0.3.0"]
+fn beside_release_0_3_no_migration_begins_to_a_target_that_has_keys() {
     let mut cluster = Deployment::of_previous_release(2, "--cluster-enabled yes --cluster-groups 2");
     cluster.move_to(OURS, &[0, 1]);
     let slot = HashSlot::of_key(b"f").index();

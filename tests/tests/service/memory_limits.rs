@@ -1,6 +1,5 @@
 //! Memory and buffer limits, with clients that misbehave.
 
-use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, connect_raw, info_number, peak_megabytes, start, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;

@@ -59,6 +59,10 @@ fn configuration_page() -> String {
             ConfigSupport::NoMeaning(reason) => ignored += &item(&names, reason),
         }
     }
+    ignored += &item(
+        "search-workers, search-fork-gc-*, ts-num-threads, ...",
+        "Settings that tune the threads, tables or garbage collector of Redis's modules are skipped with a warning.",
+    );
     format!(
         "{}.SH DESCRIPTION\n{}.SH DIRECTIVES\n{working}\
          .SH REFUSED DIRECTIVES\nA value other than the default stops the start.\n{refused}\
