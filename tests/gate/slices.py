@@ -163,7 +163,7 @@ def clients(_: Plan) -> Iterator[Stage]:
     libraries = "tests/clients/frameworks/search/run --with-model"
     with_model = ("build", "client-libraries", "embedding-model")
     yield serving("search-libraries", libraries, needs=with_model, network=Network.HOST, about="/search")
-    console = "CONSOLE_TESTS=all tests/console/run"
+    console = "tests/console/run"
     yield serving("console", console, needs=("build", "client-libraries", "console-tools"), about="/console", width=2)
     yield with_clients("monitoring", f"{PYTEST} tests/monitoring", about="monitoring /metrics /http /info/")
 

@@ -5,6 +5,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
+# An input starts only within this share of the time in which its stage may start: 34 of 40 minutes.
+_INPUT_SHARE = 0.85
+
 
 class Lane(Enum):
     """The value is how many stages of a lane run side by side."""
@@ -59,7 +62,7 @@ def with_inputs(stages: Iterable[Stage], known: dict[str, Stage]) -> list[Stage]
     """Puts each input before the first stage that needs it, and leaves it time to finish before that one is late."""
     chosen: dict[str, Stage] = {}
     for stage in stages:
-        inputs = (replace(known[name], latest_start=stage.latest_start * 0.85) for name in stage.needs)
+        inputs = (replace(known[name], latest_start=stage.latest_start * _INPUT_SHARE) for name in stage.needs)
         for it in [*with_inputs(inputs, known), stage]:
             chosen.setdefault(it.name, it)
     return list(chosen.values())
