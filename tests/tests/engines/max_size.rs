@@ -87,8 +87,19 @@ fn volatile_lfu_keeps_frequent_keys_whether_expiring_keys_are_common_or_rare() {
         ask_ok(&mut client, "CONFIG SET engine-max-size 4000000");
         wait_until("the eviction", || info_number(&mut client, "engine_data_bytes") <= 4_000_000);
         let replies = for_each(&mut client, used, |number| format!("EXISTS used:{number}"));
-        assert!(replies.iter().filter(|reply| *reply == "0").count() < 4, "beside {lasting} keys without an expiry");
+        assert_eq!(replies, vec!["1"; used], "beside {lasting} keys without an expiry");
     }
+}
+
+#[test]
+fn frequent_keys_stay_whatever_their_hash_while_idle_keys_are_left() {
+    let (_server, mut client) = start_engine(&["--maxmemory-policy", "allkeys-lfu", "--lfu-log-factor", "0"]);
+    fill(&mut client, 200, 4000);
+    for_each(&mut client, 1000, |number| format!("STRLEN key:{}", number % 100));
+    checkpoint(&mut client);
+    ask_ok(&mut client, "CONFIG SET engine-max-size 440000");
+    wait_until("the eviction", || info_number(&mut client, "evicted_keys") > 90);
+    assert_filled(&mut client, 100, 4000);
 }
 
 #[test]

@@ -4,7 +4,7 @@
 
 use super::{Space, Tier};
 use crate::database::Database;
-use simurgh_engines::{Error, KeyRange, View};
+use simurgh_engines::{Error, KeyRange, Records, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::{damaged, keys};
 use simurgh_protocol::knobs::Knob;
@@ -113,10 +113,15 @@ impl Drop for DueKeys {
 
 impl Space {
     /// Keys from a random hash on, with about `bytes_max` of heads. This may block.
+    ///
+    /// The lowest hashes follow the highest. Otherwise the highest would be in more samples, with fewer rivals, and
+    /// eviction would take their hot keys.
     pub fn sample(&self, view: &dyn View, hash: u64, bytes_max: usize) -> Result<Vec<SampledKey>, Error> {
-        let mut records = view.salvage(&keys::heads(self.id, &(hash..=u64::MAX)), bytes_max)?.records;
-        if records.is_empty() {
-            records = view.salvage(&keys::heads(self.id, &(0..=hash)), bytes_max)?.records;
+        let Records { mut records, rest } = view.salvage(&keys::heads(self.id, &(hash..=u64::MAX)), bytes_max)?;
+        if let (None, Some(last_hash)) = (rest, hash.checked_sub(1)) {
+            let bytes: usize = records.iter().map(|record| record.key.len() + record.value.len()).sum();
+            let lowest = keys::heads(self.id, &(0..=last_hash));
+            records.extend(view.salvage(&lowest, bytes_max.saturating_sub(bytes))?.records);
         }
         records
             .iter()
