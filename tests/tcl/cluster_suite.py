@@ -109,11 +109,23 @@ def files(suite: str, is_short: bool) -> list[str]:
     return [FOLDER + name for name in (SHORT if is_short else TESTS).get(suite, [])]
 
 
-def prepare(tests: pathlib.Path, suite: str) -> None:
+def _replace(path: pathlib.Path, old: str, new: str) -> None:
+    code = path.read_text()
+    assert old in code, f"{path} no longer has `{old}`"
+    path.write_text(code.replace(old, new))
+
+
+def prepare(tests: pathlib.Path, suite: str, is_part: bool) -> None:
+    if suite == "valkey":
+        # The primary sleeps for 2 s, which is just when a handover gives up by default. This allows Valkey's 5 s.
+        start = "can't talk with the master.\nstart_cluster 5 5 {"
+        _replace(tests / f"{FOLDER}manual-failover.tcl", start, start + "overrides {group-timeout-ms 2500} ")
+        if is_part:
+            # The writes go one at a time. All of them would take a slow machine a quarter of an hour.
+            _replace(tests / f"{FOLDER}resharding.tcl", "set numops 200000", "set numops 20000")
     if suite == "redis-8.2":
         # Redis's nodes agree on a secret by gossip, and the start of a cluster waits for that.
-        support = tests / "support/cluster_util.tcl"
-        support.write_text(support.read_text().replace("[R $j debug internal_secret]", "{}"))
+        _replace(tests / "support/cluster_util.tcl", "[R $j debug internal_secret]", "{}")
 
 
 def score(suite: str, file: str, passed: list[str], others: int) -> tuple[int, int]:
