@@ -113,7 +113,8 @@ def mistakes(plan: Plan) -> Iterator[Stage]:
         search = f"{SIMULATOR} mutants 0..{plan.amount(400, 5000)} --scenario {scenario}"
         yield simulating(f"{scenario}-mistakes", search, about="/mistakes /judge")
     planted = partial(serving, needs=("build-planted",), width=ALONE, about="/stress/")
-    yield planted("stress-finds-faults", "tests/stress/planted --no-build")
+    rare = plan.amount("", "tests/stress/planted --no-build --seconds 7200 write-after-kill\n")
+    yield planted("stress-finds-faults", f"{rare}tests/stress/planted --no-build")
 
 
 def suites(plan: Plan) -> Iterator[Stage]:
