@@ -244,10 +244,10 @@ mod tests {
     fn a_change_within_the_size_class_stays_in_place() {
         let mut block = block(&[1; 60]);
         let base = block.base;
-        block.splice(10..30, 10, ListpackHeader(54)).fill(2);
-        block.splice(54..54, 10, ListpackHeader(64)).fill(3);
+        block.splice(10..30, 14, ListpackHeader(58)).fill(2);
+        block.splice(58..58, 6, ListpackHeader(64)).fill(3);
         assert_eq!((block.base, block.bytes()), (base, 64));
-        assert_eq!(block.as_slice()[4..], [&[1; 6][..], &[2; 10], &[1; 34], &[3; 10]].concat());
+        assert_eq!(block.as_slice()[4..], [&[1; 6][..], &[2; 14], &[1; 34], &[3; 6]].concat());
     }
 
     #[test]
