@@ -105,7 +105,7 @@ impl TurnsSoFar {
     }
 }
 
-#[cfg(test)]
+#[cfg(all(test, not(madsim)))]
 mod tests {
     use super::*;
 

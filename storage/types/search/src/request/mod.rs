@@ -134,7 +134,7 @@ impl Request {
         self.selection().is_some() || matches!(*self.plan, Plan::Get(..))
     }
 
-    /// Whether several nodes must first add up their [statistics](Self::statistics).
+    /// Whether several nodes must first add up their statistics.
     #[must_use]
     pub fn needs_statistics(&self) -> bool {
         self.selection().is_some_and(Selection::needs_statistics)
