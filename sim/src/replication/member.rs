@@ -85,9 +85,9 @@ impl GroupMember {
         is_kept && self.persistence.append_only
     }
 
-    /// Without an append-only file, a node goes on if its last checkpoint fails. The signal is then sent again.
+    /// A node goes on if its last checkpoint fails and no append-only file has a base. The signal is then sent again.
     async fn terminate(&self, process: &mut Process) -> Option<io::Result<()>> {
-        let may_refuse = self.world.options.adds(Feature::FailingEngine) && !self.persistence.append_only;
+        let may_refuse = self.world.options.adds(Feature::FailingEngine);
         loop {
             self.node.machine.terminate();
             if !may_refuse {
