@@ -3,7 +3,7 @@
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::mistakes::{NodeMistake as Node, ReplicationMistake, SearchMistake};
+use simurgh_protocol::mistakes::{EngineMistake, NodeMistake as Node, ReplicationMistake, SearchMistake};
 
 use crate::disk::DiskFaults;
 use crate::features::Feature;
@@ -46,6 +46,7 @@ pub fn apply(options: &mut TimelineOptions) {
         }
         Scenario::Group(_) => return options.course = Course::Group,
         Scenario::Cluster(_) | Scenario::Mishaps => return options.course = Course::Cluster,
+        Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) => return options.course = Course::Swarm,
         Scenario::Engine(_) => return options.course = crate::engine::draw_course(options.seed),
         Scenario::Swarm => return options.course = Course::Swarm,
         Scenario::Replication(mistake) => {

@@ -10,6 +10,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use simurgh_kernel::{core, time};
+use simurgh_protocol::mistakes::EngineMistake;
 use simurgh_storage::Shard;
 use simurgh_storage::cold::audit_space;
 use simurgh_system::Node;
@@ -18,6 +19,7 @@ use super::disk::{SharedFaults, without_faults};
 use crate::features::Feature;
 use crate::options::Course;
 use crate::random::SeededRandom;
+use crate::scenario::Scenario;
 use crate::swarm::contents::Contents;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
@@ -26,8 +28,13 @@ use crate::world::{Finding, SimWorld};
 pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     let mut random = SeededRandom::of(world.options.seed, "churn");
     let is_swarm = world.options.course == Course::Swarm;
+    let read_rates: &[u64] = match world.options.scenario {
+        // It shows only if several reads of one key fail in a row.
+        Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) => &[2, 3],
+        _ => &[0, 0, 10, 100],
+    };
     // A replica stops at a failed read, and exact workloads take no error for an answer.
-    let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(&[0, 0, 10, 100]) } else { 0 };
+    let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(read_rates) } else { 0 };
     let added_one_in = if world.options.adds(Feature::FailingEngine) { 5 } else { 0 };
     let batches_one_in = if is_swarm { *random.pick(&[0, 0, 3, 10]) } else { added_one_in };
     let pause_ms_max = *random.pick(if is_swarm { &[4, 20, 100] } else { &[50, 200, 1000] });

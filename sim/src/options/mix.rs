@@ -38,6 +38,8 @@ impl TimelineOptions {
 
     pub(super) fn mix(&mut self) {
         if self.scenario == Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) {
+            // Reads fail only on the lone node of a swarm.
+            self.nodes = 1;
             self.added.push(Feature::FailingEngine);
         }
         if !self.scenario.is_mixed() {
