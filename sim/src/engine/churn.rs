@@ -29,7 +29,7 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     let mut random = SeededRandom::of(world.options.seed, "churn");
     let is_swarm = world.options.course == Course::Swarm;
     let read_rates: &[u64] = match world.options.scenario {
-        // It shows only if several reads of one key fail in a row.
+        // This mistake shows only if several reads of one key fail in a row.
         Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) => &[2, 3],
         _ => &[0, 0, 10, 100],
     };
