@@ -16,6 +16,8 @@ class Plan:
     seed: int = FIXED_SEED
     # Grows with each commit. It chooses the first round, and the sample of a stage that takes one.
     turn: int = 0
+    # Every slice runs, as before a release.
+    is_complete: bool = False
 
     def amount(self, usual: Amount, campaign: Amount) -> Amount:
         return campaign if self.is_campaign else usual
@@ -32,7 +34,7 @@ class Plan:
             "CARGO_TERM_PROGRESS_WHEN": "never",
             # In its namespace a stage is root, so pytest would otherwise want the real root's temporary folder.
             "LOGNAME": getpass.getuser(),
-            "ENGINES_BUILD": self.amount("debug", "release"),
+            "ENGINES_BUILD": "release" if self.is_campaign or self.is_complete else "debug",
             "RUST_BACKTRACE": "0",
             "PROPTEST_RNG_SEED": str(self.seed),
             "PROGRESS_SEED": str(self.seed),
