@@ -1,4 +1,7 @@
-"""Selects the tests of `run --cluster`, and prepares a copy of a suite for them. No test's body is changed."""
+"""Selects the tests of `run --cluster`, and prepares a copy of a suite for them.
+
+No assertion is changed. One cluster gets a longer `group-timeout-ms`, and a slice reshards with a tenth of the writes.
+"""
 
 import pathlib
 import re
