@@ -148,6 +148,8 @@ def comparisons(plan: Plan) -> Iterator[Stage]:
     compare = f"target/debug/differential --seed {plan.seed} --commands {plan.amount(30_000, 5_000_000)} --dialect"
     for dialect in "valkey-9.1", "redis-8.8", "redis-8.2-on-8.8", "redis-bloom-2.8", "redis-stack":
         yield with_harness(f"differential-{dialect}", f"{compare} {dialect}", about=f"{COMMANDS} storage/types/")
+    uses = f"tests/uses/run --regressions --seed {plan.seed} --seeds {plan.amount(12, 2000)} --jobs 6"
+    yield serving("uses", uses, width=2, about="tests/uses/ actors/node/ actors/store/ actors/scripting/")
     newest = partial(serving, needs=("build", "build-tests", "redis-8.10"))
     yield newest("differential-redis-8.10", f"{compare} redis-8.10")
     yield newest("server-redis-8.10", named_tests("redis_8_10"))

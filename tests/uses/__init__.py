@@ -1,0 +1,1 @@
+"""A differential test of whole uses. docs/contributors/uses.md describes it."""
