@@ -196,5 +196,10 @@ fn a_new_cluster_takes_a_write_without_keys_as_soon_as_it_names_its_primary() {
         node.server.launch().unwrap();
     }
     wait_until("the cluster is formed", || nodes[0].ask("CLUSTER INFO").contains("cluster_state:ok"));
+    let [mut transaction, mut script] = [(); 2].map(|()| connect(&nodes[0].server));
+    ["MULTI", "FLUSHALL", "EXEC"].into_iter().for_each(|request| send(&mut transaction, request));
+    send(&mut script, "EVAL return(redis.call(ARGV[1])) 0 FLUSHALL");
     assert_eq!(nodes[0].ask("FT.CREATE i SCHEMA text TEXT"), "OK");
+    assert_eq!([(); 3].map(|()| read(&mut transaction)), ["OK", "QUEUED", "OK"]);
+    assert_eq!(read(&mut script), "OK");
 }

@@ -201,9 +201,10 @@ impl<'a> Router<'a> {
             add_keys(command, &args, &mut keys);
         }
         if keys.is_empty() {
-            let must_wait = (args.is(0, "CLUSTER") && RouteWait::is_starting(client))
-                || (flags.contains(CommandFlags::WRITE) && RouteWait::awaits_own_election(client));
-            return if must_wait && !client.queues(command) { Err(CommandError::ClusterDown) } else { Ok(()) };
+            let may_write = flags.contains(CommandFlags::WRITE) || command.has(CommandTraits::RUNS_SCRIPT);
+            let must_wait = (args.is(0, "CLUSTER") && !client.queues(command) && RouteWait::is_starting(client))
+                || (may_write && RouteWait::awaits_own_election(client));
+            return if must_wait { Err(CommandError::ClusterDown) } else { Ok(()) };
         }
         if self.is_plainly_served(&keys) {
             return Ok(());
