@@ -1,6 +1,7 @@
 //! A node's role and its place in the stream, for the simulator's judges. They read it between any two steps of the node.
 
 use crate::node::Node;
+use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::peers::UpstreamStage;
 
 /// A node's state of replication.
@@ -24,6 +25,8 @@ pub struct NodeStatus {
     pub is_loading: bool,
     /// Whether a stop has begun.
     pub is_stopping: bool,
+    /// The append-only file is on, and has its base.
+    pub has_aof: bool,
 }
 
 impl Node {
@@ -45,6 +48,7 @@ impl Node {
             is_failing_over: peers.role().is_failing_over(),
             is_loading: store.shows_as_loading(),
             is_stopping: store.shutdown.is_asked(),
+            has_aof: store.log.stage() == AofStage::On,
         }
     }
 }

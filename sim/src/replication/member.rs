@@ -87,10 +87,15 @@ impl GroupMember {
 
     /// A node goes on if its last checkpoint fails and no append-only file has a base. The signal is then sent again.
     async fn terminate(&self, process: &mut Process) -> Option<io::Result<()>> {
-        let may_refuse = self.world.options.adds(Feature::FailingEngine);
         loop {
+            // A full sync may take the base away while the node stops.
+            let keeps_base = self
+                .node
+                .server()
+                .map(|server| server.status())
+                .is_some_and(|it| it.has_aof && (!it.is_replica || it.is_link_up));
             self.node.machine.terminate();
-            if !may_refuse {
+            if keeps_base || !self.world.options.adds(Feature::FailingEngine) {
                 return process.output().await;
             }
             if let Ok(outcome) = time::timeout(STOP_PATIENCE, process.output()).await {
