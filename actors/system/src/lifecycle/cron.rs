@@ -22,8 +22,10 @@ use std::time::Duration;
 
 /// Keys or hash fields to expire before the shard is released.
 const EXPIRE_STEP: usize = 64;
-/// Steps for one shard in one round, times `active-expire-effort`; more are due again at the next.
-const EXPIRE_STEPS: usize = 64;
+/// Each shard gets so many steps in a round, even after the round's time is up.
+const EXPIRE_STEPS_MIN: usize = 16;
+/// The time of all rounds in a second, times `active-expire-effort`.
+const EXPIRE_NS_PER_SECOND: u64 = 500_000_000;
 /// Steps for the producers' records of one shard in one second.
 const PRODUCER_STEPS: usize = 1024;
 
@@ -154,15 +156,23 @@ pub(super) fn may_expire(node: &Node) -> bool {
         && !node.configuration.current().config.import_mode
 }
 
-/// Removes expired keys from every shard.
+/// Removes expired keys from every shard. Time bounds a round, so its pace does not depend on the number of shards.
 async fn expire(node: &Arc<Node>, local_cursor: &mut Option<LocalKey>) {
     if !may_expire(node) {
         return;
     }
     node.expire_local_keys(local_cursor).await;
-    let steps = EXPIRE_STEPS * node.configuration.current().config.active_expire_effort as usize;
-    let step = |node: &Node, held: &mut ShardHold<'_>, index: usize| may_expire(node) && expire_step(node, held, index);
-    let nanos = Chore { kind: ChoreKind::Expiry, steps, step }.sweep(node).await;
+    let live = node.configuration.current();
+    let round_ns =
+        EXPIRE_NS_PER_SECOND * u64::from(live.config.active_expire_effort) / u64::from(live.config.hz.max(1));
+    let (end_ns, mut shard, mut steps) = (time::monotonic_ns() + round_ns, 0, 0);
+    let step = move |node: &Node, held: &mut ShardHold<'_>, index: usize| {
+        steps = if std::mem::replace(&mut shard, index) == index { steps + 1 } else { 1 };
+        may_expire(node)
+            && expire_step(node, held, index)
+            && (steps < EXPIRE_STEPS_MIN || time::monotonic_ns() < end_ns)
+    };
+    let nanos = Chore { kind: ChoreKind::Expiry, steps: usize::MAX, step }.sweep(node).await;
     node.stats.note_latency(&node.configuration, "expire-cycle", nanos);
 }
 
