@@ -8,6 +8,8 @@
 
 use std::io::{self, Write};
 
+use simurgh_kernel::core;
+use simurgh_kernel::disk::PlainDisk;
 use simurgh_protocol::config::LineError;
 use simurgh_system::Preflight;
 
@@ -19,7 +21,10 @@ use simurgh_tools::sources::{Sources, shown};
 pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool> {
     let (mut loaded, mut errors) = load_all(sources);
     let found = match preflight::enter_and_check(&mut loaded.settings) {
-        Ok((_, found)) => found,
+        Ok((folder, mut found)) => {
+            core::run(found.check_data(&PlainDisk::new(folder), &loaded.settings))?;
+            found
+        }
         Err(error) => {
             errors.push(error);
             Preflight::default()

@@ -47,8 +47,9 @@ fn a_connection_waits_from_the_signal_until_the_next_server_has_its_data() {
     let mut client = TestClient::connect(site.address).unwrap();
     send(&mut client, "GET key");
     assert!(is_silent(&mut client));
-    site.write("failing", "read -1 dump.rdb");
+    site.write("failing", "");
     assert!(site.end().success());
+    site.write("failing", "read -1 dump.rdb");
     site.spawn(OPTIONS);
     wait_until("the load", || site.read("output").contains("the disk hangs"));
     assert!(is_silent(&mut client));

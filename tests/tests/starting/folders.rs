@@ -88,7 +88,7 @@ fn an_increment_replaced_by_plain_records_loads_with_a_warning() {
 
 #[test]
 fn a_snapshot_newer_than_the_append_only_file_is_named_and_kept() {
-    let mut server = start_program("ours", &["--save", "3600 1"]);
+    let mut server = start_program("ours", &["--save", "3600 1", "--appendonly", "yes"]);
     run(&server, "SET key old");
     restart(&mut server);
     assert!(!server.has_logged("was not loaded"), "its own snapshot needs no warning");

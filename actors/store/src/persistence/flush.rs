@@ -2,7 +2,7 @@
 //!
 //! The snapshotter may be busy with a rewrite or a full sync for minutes, so the client writes this small file itself.
 
-use super::loading::{RecoveryError, disk_error};
+use super::loading::disk_error;
 use super::{SnapshotJob, Store, keyless_snapshot, write_new};
 use crate::stream::log::AofStage;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -49,11 +49,15 @@ impl Store {
             self.checkpoint().await;
             return;
         }
-        let _alone = self.persistence.replacing_snapshot.lock().await;
+        let mut last = self.persistence.last_snapshots.lock().await;
         let Some(snapshot) = self.persistence.state().unsaved_flush.take() else { return };
         let name = self.configuration.current().config.names.db_file_name.clone();
         let temporary = flush_file_name(&name);
-        if let Err(error) = self.replace_file(&name, &temporary, snapshot).await {
+        let replaced = async {
+            write_new(self.disk.as_ref(), &temporary, snapshot).await?;
+            last.replace(self, &temporary, &name).await.map_err(disk_error(&name))
+        };
+        if let Err(error) = replaced.await {
             tracing::error!(
                 "FLUSHALL could not be saved, so a crash may bring the keys back: {error}. Check the data folder's space and \
                  permissions, then run BGSAVE"
@@ -61,11 +65,5 @@ impl Store {
             // The file may not exist.
             let _ = self.disk.unlink(&temporary).await;
         }
-    }
-
-    async fn replace_file(&self, name: &str, temporary: &str, bytes: Vec<u8>) -> Result<(), RecoveryError> {
-        write_new(self.disk.as_ref(), temporary, bytes).await?;
-        self.disk.rename(temporary, name).await.map_err(disk_error(name))?;
-        self.disk.sync_directory("").await.map_err(disk_error(name))
     }
 }

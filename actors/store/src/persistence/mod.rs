@@ -14,6 +14,7 @@ pub mod engine;
 mod flush;
 mod group_commit;
 pub mod kept;
+pub mod last_snapshot;
 pub mod loading;
 pub mod log_writer;
 mod manifest_file;
@@ -136,7 +137,7 @@ pub struct Persistence {
     /// begins meanwhile, so a reload holds it too until it has the shards.
     stopping: simurgh_kernel::sync::Mutex<()>,
     /// Held while the file that `dbfilename` names is replaced, so that an older state never follows a newer one.
-    replacing_snapshot: simurgh_kernel::sync::Mutex<()>,
+    last_snapshots: simurgh_kernel::sync::Mutex<last_snapshot::LastSnapshots>,
 }
 
 impl std::fmt::Debug for Persistence {

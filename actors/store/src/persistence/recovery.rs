@@ -11,14 +11,17 @@
 
 mod adopt;
 mod resume;
+mod rival;
 mod strays;
 mod unused;
 
 pub use crate::persistence::loading::RecoveryError;
 pub(crate) use crate::persistence::loading::disk_error;
 pub use resume::ClosedAof;
+pub use rival::check_choice;
 pub(crate) use strays::Strays;
 
+use crate::persistence::last_snapshot;
 use crate::persistence::loading::StreamOrigin;
 use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions};
 use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifest, install_manifest, write_new};
@@ -85,6 +88,11 @@ pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<Reco
     let strays = Strays::find(disk, &place, &manifest).await?;
     let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.names.dir).trim_end_matches('/'), place.folder);
     strays.check(&manifest, folder)?;
+    let is_member = store.loading.is_member.load(Ordering::Relaxed);
+    // A member's data is that of its group.
+    if !is_member {
+        check_choice(disk, &live.settings).await?;
+    }
     let source = BaseSource::find(disk, &place, snapshot, &mut manifest).await?;
     let path_of = |name: &str| source.path(&place, name);
     let total = bytes_of(disk, manifest.data_files(), path_of).await?;
@@ -103,21 +111,19 @@ pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<Reco
     if let (Some(end), Some(last)) = (&end, manifest.data_files().last()) {
         cut(disk, &path_of(&last.name), end).await?;
     }
+    if matches!(source, BaseSource::Snapshot(_)) {
+        last_snapshot::forget(store).await.map_err(disk_error(""))?;
+    }
     source.adopt(disk, &place, &mut manifest, whole).await?;
     if end.is_some_and(|end| end.has_timestamps) {
         store.log.continue_timestamps();
     }
     let recovered = open(store, manifest.clone(), &place, LoadedEnd { sealer, end, origin }).await?;
     // This may rename the snapshot, which the next start still needs until `open` has made the manifest durable.
-    unused::beside_log(
-        disk,
-        &place,
-        snapshot,
-        &manifest,
-        sealer.map(|sealer| (sealer.position(), recovered.stream.lineage)),
-        store.loading.is_member.load(Ordering::Relaxed),
-    )
-    .await?;
+    let end = sealer.map(|sealer| (sealer.position(), recovered.stream.lineage));
+    unused::beside_log(disk, &place, snapshot, &manifest, end, is_member).await?;
+    last_snapshot::accept(store).await.map_err(disk_error(snapshot))?;
+    last_snapshot::supersede(store).await;
     Ok(recovered)
 }
 
@@ -173,6 +179,7 @@ pub async fn load_snapshot(
     if store.loading.is_loading.load(Ordering::Acquire) {
         unused::beside_snapshot(store.disk.as_ref(), &AofLocation::of(store), length.map(|_| path.as_str())).await;
     }
+    last_snapshot::accept(store).await.map_err(disk_error(&path))?;
     let Some(length) = length else { return Ok(None) };
     tracing::info!(file = %path, bytes = length, "reading");
     store.loading.total_bytes.store(length, Ordering::Relaxed);

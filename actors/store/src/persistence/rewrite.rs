@@ -16,10 +16,10 @@ use super::manifest_file::{
     AofLocation, ManifestInstalled, announce_manifest, current_manifest, install_manifest, manifest_unsynced,
 };
 use super::output::failed;
-use super::{PendingSnapshot, SnapshotError, SnapshotOutcome, SnapshotTarget};
+use super::{PendingSnapshot, SnapshotError, SnapshotOutcome, SnapshotTarget, last_snapshot};
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
-use crate::stream::log::{AofEvent, NextIncrement, Promise};
+use crate::stream::log::{AofEvent, AofStage, NextIncrement, Promise};
 use simurgh_cluster::group::stall_ms;
 use simurgh_kernel::time;
 use simurgh_protocol::{planted, sometimes};
@@ -40,6 +40,9 @@ pub(super) async fn rewrite(
     let outcome = rebase(store, &place, begun, checkpoint, &mut created).await;
     let Err(error) = &outcome else {
         forget_history(store, &place).await;
+        if store.log.stage() == AofStage::Starting {
+            last_snapshot::supersede(store).await;
+        }
         return outcome;
     };
     sometimes!(RewriteCancelled if matches!(error, SnapshotError::Cancelled));
@@ -114,6 +117,9 @@ async fn rebase(
     base.whole = Some(whole);
     if is_by_primary {
         await_commit(store, begun).await?;
+    }
+    if first_increment.is_some() {
+        last_snapshot::forget(store).await.map_err(|error| failed(&place.folder, error))?;
     }
     announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
     give_name(store, place, &base.name, created).await?;

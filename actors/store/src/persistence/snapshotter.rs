@@ -198,11 +198,11 @@ async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut All
         return Err(failed(name, std::io::Error::other("the checkpoint before it has failed")));
     }
     let written = write(store, &SnapshotTarget::File(temporary.clone()), begun, held).await;
-    let _alone = store.persistence.replacing_snapshot.lock().await;
+    let mut last = store.persistence.last_snapshots.lock().await;
     let plan = &begun.active.plan;
     let renamed = match written {
         Ok(_) if plan.is_cancelled() => Err(SnapshotError::Cancelled),
-        Ok(_) => store.disk.rename(&temporary, name).await.map_err(|error| failed(name, error)),
+        Ok(_) => last.replace(store, &temporary, name).await.map_err(|error| failed(name, error)),
         Err(error) => Err(error),
     };
     if renamed.is_err() {
@@ -210,7 +210,6 @@ async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut All
         let _ = store.disk.unlink(&temporary).await;
         return renamed;
     }
-    store.disk.sync_directory("").await.map_err(|error| failed(name, error))?;
     testify(|| DiskFact::Replaced(name.clone()));
     // A FLUSHALL after the cut cancels the plan under this lock.
     store.persistence.state().unsaved_flush.take_if(|_| !plan.is_cancelled());

@@ -1,11 +1,14 @@
 //! The checks of a node's settings that change nothing. The start and `simurgh check-config` both run them.
 
 use super::StartError;
+use simurgh_cluster::group::STATE_FILE;
+use simurgh_kernel::disk::Disk;
 use simurgh_kernel::probe;
 use simurgh_node::access::tls::LoadedTls;
 use simurgh_node::listening::BindError;
 use simurgh_node::listening::probe::AddressFindings;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::persistence::recovery::{RecoveryError, check_choice};
 use std::ffi::OsStr;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
@@ -67,6 +70,15 @@ impl Preflight {
         let loads_snapshot = !is_append_only || folder_failure == Some(io::ErrorKind::NotFound);
         if loads_snapshot && failure(probe::writable_file(file)) == Some(io::ErrorKind::IsADirectory) {
             self.errors.push(format!("{} is a folder. Move it away, or set another dbfilename", file.display()));
+        }
+    }
+
+    /// For `check-config`: whether the start would refuse to choose between two sets of data. A node of a group has only its group's.
+    pub async fn check_data(&mut self, disk: &dyn Disk, settings: &ConfigValues) {
+        if disk.length(STATE_FILE).await.is_err()
+            && let Err(error @ RecoveryError::TwoDataSets { .. }) = check_choice(disk, settings).await
+        {
+            self.errors.push(error.to_string());
         }
     }
 

@@ -33,6 +33,11 @@ pub enum RecoveryError {
          or copied in part. Put the whole file there, or accept the loss with `simurgh check-aof --fix` on its folder"
     )]
     Short { path: String, bytes: u64 },
+    #[error(
+        "{snapshot} and {log} may hold different data: {why}. To start on {snapshot}, move {log} away. To start on {log}, move \
+         {snapshot} away, or set `appendonly yes`"
+    )]
+    TwoDataSets { snapshot: String, log: String, why: &'static str },
     #[error("{folder}: {error}")]
     Engine { folder: String, error: simurgh_engines::Error },
     #[error(

@@ -11,7 +11,7 @@ use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
+use simurgh_storage::aof::manifest::{Manifest, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::lineage::{Lineage, ReplicationId};
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
@@ -39,13 +39,18 @@ pub(super) async fn beside_log(
     end: Option<(u64, Lineage)>,
     is_member: bool,
 ) -> Result<(), RecoveryError> {
-    let AofLocation { folder, prefix } = place;
+    let folder = &place.folder;
     warn_of_other_logs(disk, place).await?;
     planted!(StaleLogWins, return Ok(()));
+    // A snapshot that was put back may be of the same history, and still the only copy of keys that were deleted since.
+    let is_put_back = super::rival::doubt(disk, place, snapshot, manifest).await.is_some();
+    let end = end.filter(|_| !is_put_back);
     let kept = match uncontained(disk, snapshot, manifest, end, is_member).await {
         Ok(Some(whole)) => keep(disk, snapshot, whole).await?,
         Ok(None) => {
-            tracing::info!("{snapshot} is not needed: {folder}/{} has all its data", manifest_name(prefix));
+            tracing::info!(
+                "{folder} has the writes up to {snapshot} and since. To go back to that snapshot, stop and move {folder} away"
+            );
             return Ok(());
         }
         Err(error) if [io::ErrorKind::NotFound, io::ErrorKind::IsADirectory].contains(&error.kind()) => return Ok(()),

@@ -1,0 +1,56 @@
+//! Finds a snapshot that may be the data that a person wants, although there is an append-only file.
+//!
+//! Our default is `appendonly yes`, and Redis's is `no`. So where nobody has set it, Redis would load the snapshot and we the other file.
+
+use super::{RecoveryError, length_of, read_manifest};
+use crate::persistence::AofLocation;
+use crate::persistence::last_snapshot::Fingerprint;
+use simurgh_kernel::disk::Disk;
+use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigValues};
+use simurgh_storage::aof::manifest::Manifest;
+use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
+
+/// Refuses a start that would have to guess between the two. Changes nothing on the disk.
+pub async fn check_choice(disk: &dyn Disk, settings: &ConfigValues) -> Result<(), RecoveryError> {
+    if *settings.origin(ConfigKey::AppendOnly) != ConfigSource::Default {
+        return Ok(());
+    }
+    let config = settings.config();
+    let (place, snapshot) = (AofLocation::in_config(&config), config.names.db_file_name.clone());
+    let manifest = read_manifest(disk, &place).await?;
+    let log = match manifest.data_files().next() {
+        Some(_) => place.folder.clone(),
+        None if length_of(disk, &place.prefix).await?.is_some() => place.prefix.clone(),
+        None => return Ok(()),
+    };
+    let doubt = doubt(disk, &place, &snapshot, &manifest).await;
+    doubt.map_or(Ok(()), |why| Err(RecoveryError::TwoDataSets { snapshot, log, why }))
+}
+
+/// Why the files of `manifest` may not supersede the snapshot. One that cannot be read is left to `unused.rs`.
+pub(super) async fn doubt(
+    disk: &dyn Disk,
+    place: &AofLocation,
+    snapshot: &str,
+    manifest: &Manifest,
+) -> Option<&'static str> {
+    let found = Fingerprint::of(disk, snapshot).await.ok().filter(|found| *found != Fingerprint::NONE)?;
+    let noted = Fingerprint::noted(disk, snapshot).await;
+    if noted == Some(found) {
+        return None;
+    }
+    if let Some(base) = manifest.base().filter(|_| noted.is_none())
+        && (base.is_engine() || Fingerprint::of(disk, &place.path(&base.name)).await.is_ok_and(|base| base == found))
+    {
+        return None;
+    }
+    let Some(lineage) = manifest.lineage else {
+        return Some("the server that has written the append-only file may have run without it since");
+    };
+    // An older release, which keeps no note, may have run since.
+    let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await.ok()?);
+    let is_later = found.position >= noted?.position
+        && front.position.is_some()
+        && front.stream.zip(front.offset).is_some_and(|(id, offset)| lineage.contains(&id, offset));
+    (!is_later).then_some("the snapshot was put there, or was saved while appendonly was off")
+}
