@@ -128,15 +128,18 @@ enum EvictionOrder {
 /// How many keys are drawn in place of a victim that is hidden.
 const HIDDEN_DRAWS_MAX: usize = 64;
 
-/// The key that is to go.
-struct Victim {
+/// The key that is to go next.
+#[derive(Debug)]
+pub struct Victim {
     database: usize,
     key: Vec<u8>,
+    /// How much it deserves to go. The ranks of different shards can be compared.
+    pub rank: u64,
 }
 
 impl Victim {
-    fn new((database, entry): (usize, EntryRef<'_>)) -> Self {
-        Self { database, key: entry.key().to_vec() }
+    fn new((database, entry): (usize, EntryRef<'_>), rank: u64) -> Self {
+        Self { database, key: entry.key().to_vec(), rank }
     }
 }
 
@@ -177,18 +180,44 @@ pub struct Eviction<'a> {
 }
 
 impl Eviction<'_> {
-    /// Removes one key of the shard, recording it and telling its watchers: the bytes it gave back, or `None` if no key may go.
-    pub fn evict_one(&self, shard: &mut Shard, random: &mut Random, effects: &mut Effects) -> Option<usize> {
+    /// The best key that a sample finds in the shard, or `None` if no key may go.
+    pub fn nominate(&self, shard: &mut Shard, random: &mut Random) -> Option<Victim> {
         let victim = match (self.policy, self.policy.order()) {
             (EvictionPolicy::NoEviction, _) => None,
-            (_, EvictionOrder::None) => self.draw(shard, random).map(Victim::new),
-            (_, EvictionOrder::Expiry) => soonest(shard),
+            // All keys are equally likely to go if fuller shards give up more.
+            (_, EvictionOrder::None) => {
+                self.draw(shard, random).map(|drawn| Victim::new(drawn, self.keys_of(shard) as u64))
+            }
+            (_, EvictionOrder::Expiry) => soonest(shard, self.now_ms),
             (_, EvictionOrder::Idle | EvictionOrder::Frequency) => self.choose(shard, random),
         }?;
-        let others =
-            std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten().map(Victim::new);
-        let victim = [victim].into_iter().chain(others).find(|victim| !shard.hidden.has_key(&victim.key))?;
+        let rank = victim.rank;
+        let others = std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten();
+        let mut victims = [victim].into_iter().chain(others.map(|drawn| Victim::new(drawn, rank)));
+        victims.find(|victim| !shard.hidden.has_key(&victim.key))
+    }
+
+    /// The lowest rank that is about as good as `rank`. Samples are no more exact, and a stricter bound would cost more of them.
+    #[must_use]
+    pub fn near(&self, rank: u64) -> u64 {
+        match self.policy.order() {
+            EvictionOrder::Idle | EvictionOrder::None => rank - rank / 3,
+            EvictionOrder::Frequency => rank,
+            EvictionOrder::Expiry => rank.saturating_sub((u64::MAX - rank) / 8),
+        }
+    }
+
+    /// Removes the key, recording it and telling its watchers. Returns the bytes that it gave back.
+    pub fn evict_victim(&self, shard: &mut Shard, victim: &Victim, effects: &mut Effects) -> Option<usize> {
+        // It is the best of the pool, if it is from there.
+        shard.eviction_pool.candidates.pop();
         self.evict(shard, victim.database, &self.hasher.key(&victim.key), effects)
+    }
+
+    /// How many keys of the shard may go.
+    #[must_use]
+    pub fn keys_of(&self, shard: &Shard) -> usize {
+        shard.used_databases().map(|(_, database)| self.population(database)).sum()
     }
 
     /// Removes this key in the same way, if it is in memory.
@@ -243,18 +272,18 @@ impl Eviction<'_> {
         }
     }
 
-    /// Draws some keys into the pool and takes its best one that is still as it was.
+    /// Draws some keys into the pool and names its best one that is still as it was.
     fn choose(&self, shard: &mut Shard, random: &mut Random) -> Option<Victim> {
         let mut pool = std::mem::take(&mut shard.eviction_pool);
         if pool.policy != self.policy {
             pool = Pool { policy: self.policy, candidates: Vec::new() };
         }
         self.fill(&mut pool, shard, random);
-        let mut chosen = self.take_best(&mut pool, shard);
+        let mut chosen = self.find_best(&mut pool, shard);
         if chosen.is_none() {
             // All candidates were stale and may have displaced valid ones, so draw again.
             self.fill(&mut pool, shard, random);
-            chosen = self.take_best(&mut pool, shard);
+            chosen = self.find_best(&mut pool, shard);
         }
         shard.eviction_pool = pool;
         chosen
@@ -285,16 +314,21 @@ impl Eviction<'_> {
         }
     }
 
-    /// Takes candidates out of the pool, best first, until one is still as it was.
-    fn take_best(&self, pool: &mut Pool, shard: &Shard) -> Option<Victim> {
-        std::iter::from_fn(|| pool.candidates.pop()).find_map(|(_, candidate)| self.find_unchanged(shard, candidate))
+    /// Drops the best candidates until one is still as it was.
+    fn find_best(&self, pool: &mut Pool, shard: &Shard) -> Option<Victim> {
+        loop {
+            match self.find_unchanged(shard, *pool.candidates.last()?) {
+                None => pool.candidates.pop(),
+                victim => return victim,
+            };
+        }
     }
 
-    fn find_unchanged(&self, shard: &Shard, candidate: Candidate) -> Option<Victim> {
+    fn find_unchanged(&self, shard: &Shard, (rank, candidate): (u64, Candidate)) -> Option<Victim> {
         let mut found = None;
         shard.database(candidate.database).table(candidate.hash)?.scan_hash(candidate.hash, |entry| {
             if self.candidate(candidate.database, entry) == candidate {
-                found = Some(Victim::new((candidate.database, entry)));
+                found = Some(Victim::new((candidate.database, entry), rank));
             }
         });
         found
@@ -312,7 +346,7 @@ impl Eviction<'_> {
 
     /// A database's number and a rank in it. Each key that may go is as likely as any other.
     fn draw_rank(&self, shard: &Shard, random: &mut Random) -> Option<(usize, usize)> {
-        let total: usize = shard.used_databases().map(|(_, database)| self.population(database)).sum();
+        let total = self.keys_of(shard);
         let mut rank = (total > 0).then(|| random.below(total))?;
         let is_drawn = |(_, database): &(usize, &Database)| {
             rank.checked_sub(self.population(database)).map(|rest| rank = rest).is_none()
@@ -350,10 +384,10 @@ impl Eviction<'_> {
 }
 
 /// The key of the shard that expires first.
-fn soonest(shard: &Shard) -> Option<Victim> {
+fn soonest(shard: &Shard, now_ms: i64) -> Option<Victim> {
     let (_, database) = shard.databases.next_key_expiry()?;
-    let (_, key) = shard.database(database).next_to_expire()?;
-    Some(Victim { database, key })
+    let (at_ms, key) = shard.database(database).next_to_expire()?;
+    Some(Victim { database, key, rank: u64::MAX - at_ms.max(now_ms).abs_diff(now_ms) })
 }
 
 #[cfg(test)]

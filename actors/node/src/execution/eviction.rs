@@ -1,7 +1,8 @@
 //! Evicts keys to make room for the next command.
 //!
 //! Eviction runs before a command takes its shards. It visits the idle shards in turn and holds each for one key, or for one
-//! step of the gauge. If most shards with keys to evict are busy, a command that needs memory waits for them.
+//! step of the gauge. It spares a shard whose keys are hotter than those of the others (`recent_ranks.rs`).
+//! If most shards with keys to evict are busy, a command that needs memory waits for them.
 //! `maxmemory-eviction-tenacity` limits the time of a pass; the next command or the timer continues it. As in Redis,
 //! commands are refused only when no key can be evicted.
 
@@ -13,13 +14,14 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
-use simurgh_storage::Random;
-use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use simurgh_storage::eviction::{Eviction, EvictionPolicy, Victim};
+use simurgh_storage::{Random, Shard};
 use simurgh_store::configuration::Live;
 use simurgh_store::persistence::engine::StorageEngine;
 use simurgh_store::shards::ShardHold;
 use simurgh_store::shards::chores::ChoreKind;
 use simurgh_store::shards::gauge::Stock;
+use simurgh_store::shards::recent_ranks::VISITS;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
@@ -29,6 +31,8 @@ const QUEUED_STEPS: usize = 4;
 /// A step frees at least this much, so that not every write to a full cache begins a pass.
 const AHEAD_BYTES_PER_MEBIBYTE: usize = 256;
 const AHEAD_BYTES_MAX: usize = 4 << 10;
+/// After so many spared shards in a row the next one evicts, because other cores may keep the standard high.
+const SPARED_MAX: usize = 4 * VISITS;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 /// The simulator's clock stands still during a pass, so there each step counts as this long.
@@ -139,10 +143,18 @@ fn evict(node: &Node, live: &Live, search: Search) -> Room {
     run_pass(node, live, |pass| pass.evict_from_next(search))
 }
 
-/// For a request that has found no room and then waited for its shards. Their holder may have freed memory.
+/// For a request that has found no room and then waited for its shards. Their holder may have freed memory, or added keys to evict.
 #[cold]
-pub(super) fn room_after_wait(node: &Node) -> Room {
-    if must_evict(node, &node.configuration.current()) { Room::None } else { Room::Enough }
+pub(super) fn room_after_wait(node: &Node, waits: u8) -> Room {
+    let live = node.configuration.current();
+    if !must_evict(node, &live) {
+        return Room::Enough;
+    }
+    let has_keys = |pass: Pass<'_>| {
+        (0..node.store.layout.shards).any(|index| node.store.memory.has_stock(index, pass.least_stock))
+    };
+    // The keys of a slot that is arriving count as stock, and no search finds them. So the searches are bounded.
+    if waits < u8::MAX && Pass::begin(node, &live).is_some_and(has_keys) { Room::Unknown } else { Room::None }
 }
 
 /// The further shards that a request asks for with [`Room::Awaited`]. If one shard made all the room, it would lose its best keys too.
@@ -201,13 +213,16 @@ fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut Pass<'_>) -> Con
     let mut steps = 0;
     let room = loop {
         let outcome = step(&mut pass);
-        steps += 1;
         if gauge.used() <= max {
             break Room::Enough;
         }
         if let Break(room) = outcome {
             break room;
         }
+        if pass.spared > 0 {
+            continue;
+        }
+        steps += 1;
         if steps % clock_step == 0 && time::monotonic_ns() + steps as u64 * STEP_NS > end_ns {
             break Room::Enough;
         }
@@ -234,6 +249,8 @@ struct Pass<'a> {
     random: Random,
     /// By how many the busy shards that it has passed over exceed those that it has evicted from.
     skipped: usize,
+    /// The shards that it has spared since its last eviction.
+    spared: usize,
 }
 
 impl<'a> Pass<'a> {
@@ -244,7 +261,8 @@ impl<'a> Pass<'a> {
             return None;
         }
         let (terms, random) = node.store.eviction_terms(live, policy);
-        Some(Self { node, live, terms, least_stock: least_stock(policy), random, skipped: 0 })
+        node.store.memory.recent_ranks.begin_pass(terms.now_ms);
+        Some(Self { node, live, terms, least_stock: least_stock(policy), random, skipped: 0, spared: 0 })
     }
 
     /// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
@@ -285,24 +303,47 @@ impl<'a> Pass<'a> {
         Break(Room::Awaited(*awaited as u16))
     }
 
-    /// Evicts one key from the held shard `index`, or one step of the gauge. Returns false if it finds no key.
+    /// Evicts one key from the held shard `index`, or one step of the gauge, unless it spares the shard. Returns false if it finds no key.
     fn evict_from(&mut self, held: &mut ShardHold<'_>, index: usize) -> bool {
-        let node = self.node;
-        let gauge = &node.store.memory;
         if Stock::of(held.get(index)) < self.least_stock {
-            gauge.publish(held.get(index));
+            self.node.store.memory.publish(held.get(index));
             return false;
         }
         let _guard = AbortOnUnwind::new();
+        let Some(first) = self.terms.nominate(held.get(index), &mut self.random) else { return false };
+        let least_rank = self.least_rank(&first, held.get(index));
+        if first.rank < least_rank {
+            self.spared += 1;
+            return true;
+        }
+        self.spared = 0;
+        self.evict_step(held, index, first, least_rank)
+    }
+
+    /// The rank from which the keys of a shard go, if `best` is its best candidate.
+    fn least_rank(&self, best: &Victim, shard: &Shard) -> u64 {
+        let store = &self.node.store;
+        if store.layout.shards == 1 {
+            return 0;
+        }
+        let standard = store.memory.recent_ranks.standard_after(best.rank, self.terms.keys_of(shard));
+        self.terms.near(if self.spared < SPARED_MAX { standard } else { best.rank })
+    }
+
+    fn evict_step(&mut self, held: &mut ShardHold<'_>, index: usize, first: Victim, least_rank: u64) -> bool {
+        let node = self.node;
+        let gauge = &node.store.memory;
         let max = self.live.config.max_memory_bytes as usize;
         let ahead = ((max >> 20) * AHEAD_BYTES_PER_MEBIBYTE).min(AHEAD_BYTES_MAX);
         let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max)).max(ahead);
         let has_evicted = node.change_in_background(self.live, held, index, |shard, effects| {
             let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
-            while (keys == 0 || freed < wanted)
-                && let Some(bytes) = self.terms.evict_one(shard, &mut self.random, effects)
-            {
+            let mut next = Some(first);
+            while let Some(bytes) = next.take().and_then(|victim| self.terms.evict_victim(shard, &victim, effects)) {
                 (keys, freed) = (keys + 1, freed + bytes);
+                if freed < wanted {
+                    next = self.terms.nominate(shard, &mut self.random).filter(|victim| victim.rank >= least_rank);
+                }
             }
             node.stats.note_latency(&node.configuration, "eviction-del", time::monotonic_ns() - began_ns);
             if keys > 0 {

@@ -64,7 +64,7 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
         client.incoming.waits = client.incoming.waits.saturating_add(1);
     }
     if client.batch.room == Room::None {
-        client.batch.room = room_after_wait(&client.node);
+        client.batch.room = room_after_wait(&client.node, client.incoming.waits);
     }
     let shared = client.shared.clone();
     let shards = held.set_with_gate();

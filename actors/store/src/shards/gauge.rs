@@ -21,6 +21,7 @@ use crate::shards::ShardLocks;
 use crate::shards::grace::Grace;
 use crate::shards::large_replies::LargeReplies;
 use crate::shards::reading::MemoryReading;
+use crate::shards::recent_ranks::RecentRanks;
 use crate::shards::transient::{TransientMemory, TransientUsage};
 use crate::stats::allocator::Allocator;
 use simurgh_kernel::lock::Lock;
@@ -113,6 +114,7 @@ pub struct Gauge {
     is_primed: AtomicBool,
     /// The next shard to evict from.
     pub next_shard: AtomicUsize,
+    pub recent_ranks: RecentRanks,
     draws: AtomicU64,
     /// Passes of eviction so far: each draws from a generator of its own.
     pub(crate) passes: AtomicU64,
@@ -152,6 +154,7 @@ impl Gauge {
             read_at_ns: AtomicU64::new(0),
             is_primed: AtomicBool::new(false),
             next_shard: AtomicUsize::new(0),
+            recent_ranks: RecentRanks::default(),
             draws: AtomicU64::new(0),
             passes: AtomicU64::new(0),
             allocator,

@@ -12,6 +12,7 @@ pub mod grace;
 pub mod large_replies;
 pub mod placement;
 pub mod reading;
+pub mod recent_ranks;
 pub mod stint;
 pub mod transient;
 

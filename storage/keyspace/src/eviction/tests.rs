@@ -39,7 +39,7 @@ impl EvictionFixture {
         };
         for _ in 0..count {
             let before = self.shard.bytes();
-            let Some(freed) = eviction.evict_one(&mut self.shard, &mut self.random, &mut self.effects) else { break };
+            let Some(freed) = evict_one(&eviction, &mut self.shard, &mut self.random, &mut self.effects) else { break };
             assert_eq!(self.shard.bytes() + freed, before);
             assert!(freed > 0);
         }
@@ -207,9 +207,14 @@ fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
         hasher: &world.layout.hasher,
         events: Class::EVICTED,
     };
-    eviction.evict_one(&mut world.shard, &mut world.random, &mut world.effects).unwrap();
+    evict_one(&eviction, &mut world.shard, &mut world.random, &mut world.effects).unwrap();
     assert_eq!(crate::fixture::records(&world.effects), [format!("DEL {last}")]);
     let told: Vec<&str> = world.effects.events.iter().map(|event| event.name).collect();
     assert_eq!(told, ["evicted"]);
     assert!(flag.is_set());
+}
+
+fn evict_one(eviction: &Eviction<'_>, shard: &mut Shard, random: &mut Random, effects: &mut Effects) -> Option<usize> {
+    let victim = eviction.nominate(shard, random)?;
+    eviction.evict_victim(shard, &victim, effects)
 }
