@@ -9,6 +9,17 @@ pub const SHARED_BYTES_MIN: usize = 128 * 1024;
 /// Stored strings of at least this many bytes are sent from their own buffers.
 pub const SHARED_VALUE_MIN: usize = 16 * 1024;
 
+/// This many bytes are moved in about two milliseconds.
+const MOVED_BYTES_MAX: usize = 8 << 20;
+
+/// Whether the unsent bytes should move to the front of their buffer. Moving them for every piece would take quadratic time, and
+/// moving half of a huge reply would stop the core for long.
+#[must_use]
+#[inline]
+pub fn is_worth_moving(sent: usize, unsent: usize) -> bool {
+    sent > unsent && (unsent <= MOVED_BYTES_MAX || sent / 16 > unsent)
+}
+
 /// A range of a shared buffer. A change copies the buffer first if another holder still uses it.
 #[derive(Clone, Debug)]
 pub struct SharedBytes {
@@ -33,6 +44,18 @@ impl SharedBytes {
     pub fn advance(&mut self, count: usize) {
         assert!(count <= self.range.len(), "only bytes of the range are dropped");
         self.range.start += count;
+    }
+
+    /// Frees the bytes before the range, if they are many and nobody else holds the buffer.
+    pub fn free_front(&mut self) {
+        if self.range.start >= SHARED_BYTES_MIN
+            && is_worth_moving(self.range.start, self.range.len())
+            && let Some(buffer) = Arc::get_mut(&mut self.buffer)
+        {
+            buffer.drain(..self.range.start);
+            buffer.shrink_to_fit();
+            self.range = 0..self.range.len();
+        }
     }
 
     /// A part of the bytes, in the same buffer.

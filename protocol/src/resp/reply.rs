@@ -4,7 +4,6 @@
 //! ends are removed from error and status lines, so that one reply can never become two (CVE-2025-67733).
 //! `budget.rs` bounds the buffer.
 
-use crate::shared_bytes::SharedBytes;
 use std::collections::VecDeque;
 
 mod attachments;
@@ -34,9 +33,10 @@ pub struct Reply {
     /// Where the first write was left out.
     stopped_at: Option<usize>,
     growth: Option<std::sync::Arc<dyn GrowthWatch>>,
-    /// Large strings that are sent from their own buffers, each with the offset in `out` that it precedes.
-    attachments: VecDeque<(usize, SharedBytes)>,
+    attachments: VecDeque<attachments::Attachment>,
     attached_bytes: usize,
+    /// The memory of the chunks among the attachments.
+    chunk_bytes: usize,
     takes_attachments: bool,
 }
 
@@ -58,6 +58,7 @@ impl Reply {
             growth: None,
             attachments: VecDeque::new(),
             attached_bytes: 0,
+            chunk_bytes: 0,
             takes_attachments: false,
         }
     }

@@ -2,12 +2,25 @@
 //!
 //! The buffer holds the bulk string's header and line end, and the attachment belongs between them. Offsets and
 //! [`Reply::len`] count the buffer alone, so an offset at a reply's boundary is never that of an attachment.
+//!
+//! Output that waits for a slow reader leaves the buffer in the same way, as *chunks* before its first byte.
 
 use super::{Reply, write_header};
 use crate::shared_bytes::SharedBytes;
+use std::collections::VecDeque;
 
 /// The most attachments in one vectored write.
 const ATTACHMENTS_PER_WRITE: usize = 8;
+
+/// Bytes that are sent from their own buffer.
+#[derive(Debug)]
+pub(super) struct Attachment {
+    /// The offset in the reply's buffer that they precede.
+    at: usize,
+    bytes: SharedBytes,
+    /// They are the end of a chunk, whose memory goes with them.
+    ends_chunk: bool,
+}
 
 impl Reply {
     /// Allows attachments. The owner must then use [`Reply::slices`], or [`Reply::attachment_at`] with [`Reply::bytes`].
@@ -25,7 +38,7 @@ impl Reply {
         }
         write_header(&mut self.out, b'$', bytes.len());
         self.attached_bytes += bytes.len();
-        self.attachments.push_back((self.out.len(), bytes));
+        self.attachments.push_back(Attachment { at: self.out.len(), bytes, ends_chunk: false });
         self.out.extend_from_slice(b"\r\n");
     }
 
@@ -36,8 +49,8 @@ impl Reply {
         if self.attached_bytes == 0 {
             return None;
         }
-        let index = self.attachments.binary_search_by_key(&offset, |(at, _)| *at).ok()?;
-        Some(&self.attachments[index].1)
+        let index = self.attachments.binary_search_by_key(&offset, |it| it.at).ok()?;
+        Some(&self.attachments[index].bytes)
     }
 
     /// The unsent bytes of all attachments.
@@ -50,7 +63,7 @@ impl Reply {
     /// The attached bytes of the replies from `offset` on.
     #[must_use]
     pub fn attached_after(&self, offset: usize) -> usize {
-        self.attachments.iter().rev().take_while(|(at, _)| *at > offset).map(|(_, bytes)| bytes.len()).sum()
+        self.attachments.iter().rev().take_while(|it| it.at > offset).map(|it| it.bytes.len()).sum()
     }
 
     /// The bytes of the replies from `offset` on, attachments included.
@@ -62,42 +75,77 @@ impl Reply {
     #[cold]
     pub(super) fn drop_attachments_after(&mut self, offset: usize) {
         self.attached_bytes -= self.attached_after(offset);
-        self.attachments.truncate(self.attachments.partition_point(|(at, _)| *at <= offset));
+        self.attachments.truncate(self.attachments.partition_point(|it| it.at <= offset));
     }
 
     /// The output from offset `sent` to `end`, as far as one vectored write takes it. Unused slices are empty.
     #[must_use]
     pub fn slices(&self, sent: usize, end: usize) -> [&[u8]; 2 * ATTACHMENTS_PER_WRITE + 1] {
         let mut slices = [&[][..]; 2 * ATTACHMENTS_PER_WRITE + 1];
-        let mut attachments = self.attachments.iter().take_while(|(at, _)| *at < end);
+        let mut attachments = self.attachments.iter().take_while(|it| it.at < end);
         let (mut from, mut next) = (sent, 0);
-        for (at, bytes) in attachments.by_ref().take(ATTACHMENTS_PER_WRITE) {
+        for Attachment { at, bytes, .. } in attachments.by_ref().take(ATTACHMENTS_PER_WRITE) {
             (slices[next], slices[next + 1]) = (&self.out[from..*at], bytes);
             (from, next) = (*at, next + 2);
         }
-        slices[next] = &self.out[from..attachments.next().map_or(end, |(at, _)| *at)];
+        slices[next] = &self.out[from..attachments.next().map_or(end, |it| it.at)];
         slices
     }
 
     /// Notes that `count` bytes of [`Reply::slices`] were written. Returns how many of them were the buffer's.
     pub fn consume_slices(&mut self, sent: usize, mut count: usize) -> usize {
-        while let Some((at, bytes)) = self.attachments.front_mut() {
+        while let Some(Attachment { at, bytes, ends_chunk }) = self.attachments.front_mut() {
             let attached = count.saturating_sub(*at - sent).min(bytes.len());
             bytes.advance(attached);
             self.attached_bytes -= attached;
             count -= attached;
+            if *ends_chunk {
+                self.chunk_bytes -= bytes.capacity();
+            }
             if !bytes.is_empty() {
-                break;
+                if *ends_chunk {
+                    bytes.free_front();
+                    self.chunk_bytes += bytes.capacity();
+                }
+                return count;
             }
             self.attachments.pop_front();
         }
+        self.attachments = VecDeque::new();
         count
+    }
+
+    /// Removes the first `end` bytes from the buffer, which must have more. Those from `sent` on become a chunk, without a copy.
+    pub fn seal(&mut self, mut sent: usize, end: usize) {
+        let rest = self.out[end..].to_vec();
+        let mut chunk = std::mem::replace(&mut self.out, rest);
+        chunk.truncate(end);
+        chunk.shrink_to_fit();
+        let chunk = SharedBytes::from(chunk);
+        let mut later = self.attachments.split_off(self.attachments.partition_point(|it| it.at == 0));
+        self.attached_bytes += end - sent;
+        loop {
+            let string = later.pop_front_if(|it| it.at < end);
+            let (to, ends_chunk) = string.as_ref().map_or((end, true), |it| (it.at, false));
+            if sent < to {
+                self.chunk_bytes += if ends_chunk { chunk.capacity() } else { 0 };
+                self.attachments.push_back(Attachment { at: 0, bytes: chunk.slice(sent..to), ends_chunk });
+            }
+            let Some(string) = string else { break };
+            sent = to;
+            self.attachments.push_back(Attachment { at: 0, ..string });
+        }
+        self.attachments.extend(later.into_iter().map(|it| Attachment { at: it.at - end, ..it }));
+        // More memory is no progress: the watch must not take a stalled reader for an active one.
+        if self.growth.as_ref().is_some_and(|watch| watch.bytes() > self.out.capacity() + self.chunk_bytes) {
+            self.note_progress();
+        }
     }
 
     /// Removes the first `sent` bytes from the buffer.
     pub fn drop_sent(&mut self, sent: usize) {
         self.out.drain(..sent);
-        self.attachments.iter_mut().for_each(|(at, _)| *at -= sent);
+        self.attachments.iter_mut().for_each(|it| it.at -= sent);
     }
 }
 
@@ -118,10 +166,10 @@ mod tests {
     }
 
     #[test]
-    fn writes_of_any_size_send_the_same_bytes_as_copying() {
+    fn writes_and_chunks_of_any_size_send_the_same_bytes_as_copying() {
         let mut copied = Reply::default();
         write(&mut copied);
-        for size in 1..40 {
+        for (size, sealed) in (1..40).flat_map(|size| (0..20).map(move |sealed| (size, sealed))) {
             let (mut reply, mut wire, mut sent) = (Reply::default(), Vec::new(), 0);
             reply.allow_attachments();
             write(&mut reply);
@@ -132,11 +180,14 @@ mod tests {
                 let count = size.min(offered.len());
                 wire.extend_from_slice(&offered[..count]);
                 sent += reply.consume_slices(sent, count);
-                if sent > 7 {
+                if sealed > 0 && sent + sealed <= reply.len() {
+                    reply.seal(sent, sent + sealed - 1);
+                    sent = 0;
+                } else if sent > 7 {
                     reply.drop_sent(std::mem::take(&mut sent));
                 }
             }
-            assert_eq!((&wire[..], reply.attached_bytes()), (copied.bytes(), 0));
+            assert_eq!((&wire[..], reply.attached_bytes(), reply.chunk_bytes), (copied.bytes(), 0, 0));
         }
     }
 }

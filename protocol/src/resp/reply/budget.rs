@@ -56,6 +56,7 @@ impl Reply {
 
     #[inline]
     fn note_capacity(&self, capacity: usize) {
+        let capacity = capacity + self.chunk_bytes;
         let bytes = if capacity >= WATCHED_BYTES_MIN { capacity } else { 0 };
         if let Some(watch) = self.growth.as_ref().filter(|watch| bytes > 0 || watch.bytes() > 0) {
             watch.clone().note(bytes);
