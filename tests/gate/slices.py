@@ -61,7 +61,7 @@ def parts(count: int) -> Iterator[tuple[int, str]]:
 # Each folder of `tests/tests` but `progress`, and the paths that it is about.
 SERVER_FOLDERS = {
     "service access cli compatibility": "actors/ protocol/ storage/keyspace/ tests/src/ Cargo.",
-    "concurrency meetings plugins": "actors/node/ actors/kernel/ actors/scripting/",
+    "concurrency meetings plugins pools": "actors/node/ actors/kernel/ actors/scripting/",
     "persistence starting upgrade": f"{FILES} /upgrade/ /handover/",
     "engines": ENGINES,
     "replication": f"{REPLICATION} storage/types/ /follow",

@@ -33,6 +33,7 @@ mod group;
 mod meetings;
 mod persistence;
 mod plugins;
+mod pools;
 mod progress;
 mod replication;
 mod service;

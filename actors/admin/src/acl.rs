@@ -5,7 +5,7 @@ use simurgh_cluster::group::Order;
 use simurgh_group::changed_users;
 use simurgh_kernel::{process, random};
 use simurgh_node::client::Client;
-use simurgh_node::client::blocking::BlockingCall;
+use simurgh_node::client::blocking::call_blocking;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, Command, CommandSpec, Lookup, ServerCommand, check_arity, top_level};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
@@ -205,7 +205,7 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
             CommandError::Owned(format!("ERR Error loading ACLs, opening file '{}': {error}", path.display()))
         })
     };
-    BlockingCall::start(client, Command::Server(ServerCommand::AclLoad), read, |client, text| {
+    call_blocking(client, Command::Server(ServerCommand::AclLoad), read, |client, text| {
         let text = text?;
         change_users(client, &[], |settings| {
             let loaded = settings.load_users(&text);
@@ -224,7 +224,7 @@ pub fn save(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
             CommandError::Owned(format!("ERR There was an error trying to save the ACLs: {error}"))
         })
     };
-    BlockingCall::start(client, Command::Server(ServerCommand::AclSave), write, |client, written| {
+    call_blocking(client, Command::Server(ServerCommand::AclSave), write, |client, written| {
         written.map(|()| client.reply.ok())
     })
 }

@@ -3,16 +3,16 @@
 //! CONFIG SET is atomic. It computes and validates all changes first, then applies their effects and replaces the
 //! configuration.
 
-use super::durability::may_wait;
+use super::durability::wait_while;
 use super::persistence::begin;
 use simurgh_group::{check_directives, conflict_with_group, move_sentinel_port};
-use simurgh_kernel::process;
+use simurgh_kernel::{probe, process};
 use simurgh_node::Node;
 use simurgh_node::access::tls::LoadedTls;
 use simurgh_node::client::Client;
-use simurgh_node::client::blocking::BlockingCall;
-use simurgh_node::client::durability::AofWait;
-use simurgh_node::client::wait::Wait;
+use simurgh_node::client::blocking::call_blocking;
+use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::client::wait::GivenUp;
 use simurgh_node::listening::{BindError, ListenAddresses};
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::replies::help as write_help;
@@ -26,9 +26,13 @@ use simurgh_store::persistence::SnapshotJob;
 use simurgh_store::shards::hold_all;
 use simurgh_store::stream::BacklogLimits;
 use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
+use std::ffi::OsStr;
+use std::io::ErrorKind;
+use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::sync::Arc;
 
+const AOF_FAILED: &str = "Unable to turn on AOF. Check server logs.";
 const SECRET_IS_FIXED: &str =
     "the group-secret of a node of a group changes only with a restart, or by a swap with group-second-secret";
 
@@ -51,23 +55,41 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     let alone = node.configuration.changing.lock();
     let is_local = client.shared.address.remote.is_local();
     let change = node.configuration.current().settings.change(&words, is_local).map_err(refusal)?;
-    if BlockingCall::can_defer(client) && change.named.iter().all(|key| is_about_sockets(*key)) {
+    if !client.rules.is_nested && change.named.iter().all(|key| is_about_sockets(*key)) {
         drop(alone);
         return set_sockets(client, words.iter().map(|word| word.to_vec()).collect());
     }
-    let (changed, effects) = (change.changed.clone(), effects_of(&change));
-    PreparedChange::of(change).and_then(|prepared| prepared.apply(&node)).map_err(refusal)?;
-    for (effect, _) in effects {
-        perform(client, effect, &node.configuration.current().config, shards);
-    }
+    check_aof(&node, &change).map_err(refusal)?;
+    let switches_aof = change.changed.contains(&ConfigKey::AppendOnly);
+    let undo = switches_aof.then(|| words_of(&node.configuration.current().settings, &change.changed));
+    put_in_force(&node, change).map_err(refusal)?;
     client.refresh();
-    // Other changes could not be taken back with it; with those, a failed start is retried in the background.
-    if changed == [ConfigKey::AppendOnly] && client.live().config.append_only && may_wait(client) {
-        client.pending.wait = Some(Wait::Aof(AofWait::Opened));
-    } else {
-        client.reply.ok();
+    match undo {
+        Some(undo) if client.live().config.append_only => {
+            start_aof(client, shards);
+            if !client.rules.is_nested {
+                return LateReply::confirm(client, GivenUp::Never, confirm_aof(node.clone(), undo));
+            }
+        }
+        Some(_) => stop_aof(client, shards),
+        None => {}
     }
+    client.reply.ok();
     Ok(())
+}
+
+/// Applies a change with all its effects, except the start and the end of the append-only file.
+fn put_in_force(node: &Arc<Node>, change: ConfigChange) -> Result<(), SetError> {
+    let effects = effects_of(&change);
+    PreparedChange::of(change)?.apply(node)?;
+    effects.into_iter().for_each(|(effect, _)| perform(node, effect, &node.configuration.current().config));
+    Ok(())
+}
+
+/// The arguments of a CONFIG SET that gives `keys` these values.
+fn words_of(settings: &ConfigValues, keys: &[ConfigKey]) -> Vec<Vec<u8>> {
+    let names: Vec<&[u8]> = keys.iter().map(|key| key.row().name.as_bytes()).collect();
+    settings.get(&names).into_iter().flat_map(|(name, value)| [name.to_vec(), value.to_vec()]).collect()
 }
 
 fn refusal(error: SetError) -> CommandError {
@@ -90,7 +112,7 @@ fn set_sockets(client: &mut Client, words: Vec<Vec<u8>>) -> Result<(), CommandEr
     let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     let change = before.settings.change(&borrowed, client.shared.address.remote.is_local()).map_err(refusal)?;
     let prepare = move || PreparedChange::of(change);
-    BlockingCall::start(client, Command::Server(ServerCommand::ConfigSet), prepare, move |client, prepared| {
+    call_blocking(client, Command::Server(ServerCommand::ConfigSet), prepare, move |client, prepared| {
         let node = client.node.clone();
         let alone = node.configuration.changing.lock();
         if !Arc::ptr_eq(&before, &node.configuration.current()) {
@@ -213,11 +235,9 @@ fn cannot_listen(key: ConfigKey, error: &BindError) -> SetError {
 }
 
 /// The part of an effect that follows once the new configuration is in force.
-fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &mut dyn Shards) {
-    let (node, log) = (&client.node, &client.node.store.log);
+fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
+    let log = &node.store.log;
     match effect {
-        ConfigEffect::SwitchAof if config.append_only => start_aof(client, shards),
-        ConfigEffect::SwitchAof => stop_aof(client, shards),
         ConfigEffect::SetFsync if node.store.commitment.is_in_group() => log.set_group_durability(config),
         ConfigEffect::SetFsync if log.mode() != FsyncMode::Off => log.set_mode(mode_of(config)),
         ConfigEffect::SetTimestamps => log.set_timestamps(config.aof_tells_time),
@@ -226,7 +246,7 @@ fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &
             node.store.stream.set_limits(BacklogLimits::of(config));
         }
         ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
-        ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
+        ConfigEffect::SwitchAof | ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
     }
 }
 
@@ -248,8 +268,32 @@ fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
     client.node.store.disable_aof();
 }
 
-/// Takes `CONFIG SET appendonly yes` back if the file could not be created.
-pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
+/// Refuses `appendonly yes` if the file is known to fail. A start that waits for a snapshot or a transaction has only this check.
+fn check_aof(node: &Node, change: &ConfigChange) -> Result<(), SetError> {
+    if !change.named.contains(&ConfigKey::AppendOnly) || !change.settings.on(ConfigKey::AppendOnly) {
+        return Ok(());
+    }
+    let names = change.settings.config().names;
+    let data_folder = Path::new(OsStr::from_bytes(&names.dir));
+    let folder = data_folder.join(&names.append_dir_name);
+    let probed = match probe::writable_folder(&folder) {
+        Err(error) if error.kind() == ErrorKind::NotFound => probe::writable_folder(data_folder),
+        probed => probed,
+    };
+    let cause = match probed {
+        Err(error) if error.kind() != ErrorKind::Unsupported => error.to_string(),
+        _ if node.store.log.stage() == AofStage::Failed => {
+            "its last rewrite has failed, and BGREWRITEAOF tries again".to_owned()
+        }
+        _ => return Ok(()),
+    };
+    tracing::warn!("The append-only file in {} cannot be written: {cause}", folder.display());
+    Err(SetError::failed(ConfigKey::AppendOnly, AOF_FAILED))
+}
+
+/// Waits until the file is created. If it cannot be, `undo` takes the whole CONFIG SET back.
+async fn confirm_aof(node: Arc<Node>, undo: Vec<Vec<u8>>) -> Result<(), CommandError> {
+    wait_while(node.clone(), &[AofStage::Opening]).await;
     let has_failed = || node.store.log.stage() == AofStage::Failed && !node.store.log.is_stalled();
     if !has_failed() {
         return Ok(());
@@ -259,10 +303,11 @@ pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
     if !has_failed() {
         return Ok(());
     }
-    let words: [&[u8]; 2] = [b"appendonly", b"no"];
-    node.configuration.replace(node.configuration.current().settings.change(&words, true)?.settings);
+    let undo: Vec<&[u8]> = undo.iter().map(Vec::as_slice).collect();
+    let change = node.configuration.current().settings.change(&undo, true);
+    change.and_then(|change| put_in_force(&node, change)).map_err(refusal)?;
     node.store.disable_aof();
-    Err(SetError::failed(ConfigKey::AppendOnly, "Unable to turn on AOF. Check server logs."))
+    Err(refusal(SetError::failed(ConfigKey::AppendOnly, AOF_FAILED)))
 }
 
 /// CONFIG REWRITE: the file brought up to date, in one step.
@@ -272,7 +317,7 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
     };
     let node = client.node.clone();
     let write = move || rewrite_file(&node, Path::new(&path));
-    BlockingCall::start(client, Command::Server(ServerCommand::ConfigRewrite), write, |client, written| {
+    call_blocking(client, Command::Server(ServerCommand::ConfigRewrite), write, |client, written| {
         written.map(|()| client.reply.ok())
     })
 }

@@ -5,7 +5,8 @@ mod inspect;
 
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::Wait;
+use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::client::wait::{GivenUp, Wait};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::config::memory_of;
 use simurgh_protocol::number::{parse_f64, parse_i64};
@@ -243,8 +244,14 @@ fn load_anew(client: &mut Client, source: Reload) -> Result<(), CommandError> {
     if client.session.transaction.is_some() || client.rules.is_nested {
         return Err(CommandError::Text("ERR DEBUG RELOAD is not allowed between MULTI and EXEC"));
     }
-    client.pending.wait = Some(Wait::Reload(source));
-    Ok(())
+    let store = client.node.store.clone();
+    LateReply::confirm(client, GivenUp::Never, async move {
+        simurgh_store::persistence::reload::reload(&store, source).await.map_err(|error| {
+            let what = if source == Reload::Log { "AOF files" } else { "RDB dump" };
+            tracing::warn!(%error, "DEBUG: the {what} could not be loaded; the keys stay as they were");
+            CommandError::Owned(format!("ERR Error trying to load the {what}: {error}"))
+        })
+    })
 }
 
 const TYPES: CommandError = CommandError::Text(

@@ -8,13 +8,14 @@
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
-use simurgh_node::client::durability::{Acknowledged, AofWait, Durability, WAITAOF_OFF};
-use simurgh_node::client::wait::Wait;
-use simurgh_node::registry::shared::ClientShared;
+use simurgh_node::client::durability::{Acknowledged, Durability, WAITAOF_OFF};
+use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::client::wait::{Close, GivenUp};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::stream::log::{AofStage, DurabilityLevel};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -44,16 +45,16 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
         4 if args.is(2, "NEXT") => Durability { next: mode_named(args, 3)?, ..client.session.durability },
         _ => return Err(CommandError::Syntax),
     };
-    if chosen.needs_aof() && client.node.store.log.stage().lacks_base() && may_wait(client) {
-        client.pending.wait = Some(Wait::Aof(AofWait::Choice(chosen)));
-        return Ok(());
+    if chosen.needs_aof() && client.node.store.log.stage().lacks_base() && !client.rules.is_nested {
+        let base = wait_while(client.node.clone(), &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]);
+        return LateReply::start(client, GivenUp::WhenKilled, base, move |client, ()| choose(client, chosen));
     }
     choose(client, chosen)
 }
 
 fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
     if chosen.in_force() == Some(DurabilityLevel::Quorum) {
-        client.shared.has_chosen_quorum.store(true, std::sync::atomic::Ordering::Relaxed);
+        client.shared.has_chosen_quorum.store(true, Relaxed);
     }
     if chosen.in_force() == Some(DurabilityLevel::Quorum) && !client.node.store.commitment.is_in_group() {
         return Err(CommandError::Text("ERR durability quorum needs a group, and this server is in none"));
@@ -69,42 +70,11 @@ fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Waits and replies, or sets the client's next wait.
-pub async fn wait_for_aof(wait: AofWait, client: &mut Client) {
-    let (node, shared) = (client.node.clone(), client.shared.clone());
-    match wait {
-        AofWait::Position(wanted) => {
-            let position = client.session.durability.last_change;
-            wait_for(client, Acknowledged { position, ..wanted });
-        }
-        AofWait::Opened => {
-            wait_while(&node, &shared, &[AofStage::Opening]).await;
-            match super::config::confirm_aof(&node).await {
-                Ok(()) => client.reply.ok(),
-                Err(error) => client.reply.error(error),
-            }
-        }
-        AofWait::Choice(chosen) => {
-            wait_while(&node, &shared, &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]).await;
-            if let Err(error) = choose(client, chosen) {
-                error.reply(&mut client.reply);
-            }
-        }
-    }
-}
-
-async fn wait_while(node: &Node, client: &ClientShared, states: &[AofStage]) {
-    while states.contains(&node.store.log.stage())
-        && !client.close_asap.load(Relaxed)
-        && !node.store.shutdown.is_asked()
-    {
+/// Waits until the append-only file has left these stages, or the node stops.
+pub(super) async fn wait_while(node: Arc<Node>, stages: &[AofStage]) {
+    while stages.contains(&node.store.log.stage()) && !node.store.shutdown.is_asked() {
         time::sleep(Duration::from_millis(1)).await;
     }
-}
-
-/// Whether the running command may leave its reply to an [`AofWait`].
-pub(super) fn may_wait(client: &Client) -> bool {
-    !client.rules.is_nested && !client.output.mode.is_silent()
 }
 
 pub(super) fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {
@@ -121,23 +91,29 @@ pub(super) fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, Com
 }
 
 /// Answers at once if the condition holds or blocking is not allowed. Otherwise the connection waits.
-fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
+fn wait_for(client: &mut Client, mut wanted: Acknowledged) -> Result<(), CommandError> {
     // Writes of this hold get their position when it ends.
     let lacks_position = client.effects.has_records();
     if lacks_position {
         (wanted.position, wanted.offset) = (u64::MAX, u64::MAX);
     } else {
+        wanted.position = client.session.durability.last_change;
         wanted.offset = client.node.store.stream.head().last_write;
     }
     if wanted.is_met(&client.node) || client.rules.is_nested {
-        if !wanted.is_silent {
-            wanted.reply(&client.node, &mut client.reply);
-        }
-    } else if lacks_position {
-        client.pending.wait = Some(Wait::Aof(AofWait::Position(wanted)));
-    } else {
-        client.pending.wait = Some(Wait::Acknowledged(wanted));
+        return wanted.reply(&client.node, &mut client.reply);
     }
+    if lacks_position {
+        return LateReply::after_commit(client, move |client| wait_for(client, wanted));
+    }
+    let (node, shared) = (client.node.clone(), client.shared.clone());
+    LateReply::block_until(client, async move { wanted.reached(&node, &shared).await }, move |client| {
+        // Like any blocked client, this one should look for the primary again.
+        if wanted.is_outdated(&client.node) {
+            client.pending.close.get_or_insert(Close::AfterReply);
+        }
+        wanted.reply(&client.node, &mut client.reply)
+    })
 }
 
 fn primary_epoch(client: &Client, refusal: &'static str) -> Result<u64, CommandError> {
@@ -151,12 +127,7 @@ pub fn wait(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         primary_epoch(client, "ERR WAIT cannot be used with replica instances. Writes to a replica stay local.")?;
     let replicas = parse_i64(args.at(1)).ok_or(CommandError::NotAnInteger)?;
     let deadline_ns = deadline(args, 2)?;
-    let (position, is_silent) = (client.session.durability.last_change, client.output.mode.is_silent());
-    wait_for(
-        client,
-        Acknowledged { is_aof: false, local: false, replicas, position, offset: 0, epoch, deadline_ns, is_silent },
-    );
-    Ok(())
+    wait_for(client, Acknowledged { is_aof: false, local: false, replicas, position: 0, offset: 0, epoch, deadline_ns })
 }
 
 /// WAITAOF numlocal numreplicas timeout.
@@ -173,10 +144,8 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     if local > 0 && client.node.store.log.stage() == AofStage::Off {
         return Err(WAITAOF_OFF);
     }
-    let (position, is_silent) = (client.session.durability.last_change, client.output.mode.is_silent());
     wait_for(
         client,
-        Acknowledged { is_aof: true, local: local > 0, replicas, position, offset: 0, epoch, deadline_ns, is_silent },
-    );
-    Ok(())
+        Acknowledged { is_aof: true, local: local > 0, replicas, position: 0, offset: 0, epoch, deadline_ns },
+    )
 }

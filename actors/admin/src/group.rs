@@ -1,13 +1,12 @@
 //! GROUP: shows and changes the node's group.
 
+use crate::order_reply::OrderReply;
 use simurgh_cluster::group::{GroupView, Order, UserChanges, users_fit};
 use simurgh_group::{PreparedGroup, own_users};
 use simurgh_kernel::core;
 use simurgh_kernel::net::Address;
 use simurgh_kernel::sync::oneshot;
 use simurgh_node::client::Client;
-use simurgh_node::client::blocking::BlockingCall;
-use simurgh_node::client::wait::{OrderReply, OrderWait, Wait};
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -25,10 +24,10 @@ fn view(client: &Client) -> Result<Arc<GroupView>, CommandError> {
 }
 
 fn check_may_wait(client: &Client) -> Result<(), CommandError> {
-    if BlockingCall::can_defer(client) {
+    if !client.rules.is_nested {
         return Ok(());
     }
-    Err(CommandError::Text("ERR this waits for the group, so it is not allowed in a transaction or without a reply"))
+    Err(CommandError::Text("ERR this waits for the group, so it is not allowed in a transaction"))
 }
 
 /// Gives the group an order. The client gets OK, or `count`, once it is done.
@@ -40,9 +39,8 @@ pub(super) fn give_order(client: &mut Client, order: Order, count: Option<usize>
 pub(super) fn order_with_reply(client: &mut Client, order: Order, reply: OrderReply) -> Result<(), CommandError> {
     view(client)?;
     check_may_wait(client)?;
-    client.pending.order = Some(Box::new(OrderWait { outcome: client.node.group.order(order), reply }));
-    client.pending.wait = Some(Wait::Order);
-    Ok(())
+    let outcome = client.node.group.order(order);
+    reply.after(client, outcome)
 }
 
 /// The same for a task that has further steps. It goes on if the client leaves.
@@ -54,9 +52,7 @@ pub(super) fn order_by_task(
     check_may_wait(client)?;
     let (answer, outcome) = oneshot::channel();
     core::spawn(async move { drop(answer.send(task.await)) });
-    client.pending.order = Some(Box::new(OrderWait { outcome, reply }));
-    client.pending.wait = Some(Wait::Order);
-    Ok(())
+    reply.after(client, outcome)
 }
 
 /// Gives an order, and holds writes back until the order is done, also if the client leaves. All shards are held.
@@ -72,9 +68,7 @@ pub(super) fn order_behind_fence(client: &mut Client, order: Order, fence: Write
             let _ = answer.send(done);
         }
     });
-    client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
-    client.pending.wait = Some(Wait::Order);
-    Ok(())
+    OrderReply::Ok.after(client, outcome)
 }
 
 /// The same for an order that makes a primary close its clients. This client stays, unless an earlier reply may wait for a quorum.
@@ -88,9 +82,7 @@ fn order_across_roles(client: &mut Client, order: Order) -> Result<(), CommandEr
             node.store.replication.role_actor.tell(RoleMessage::Answer(answer, done));
         }
     });
-    client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
-    client.pending.wait = Some(Wait::Order);
-    Ok(())
+    OrderReply::Ok.after(client, outcome)
 }
 
 fn name_at(args: &Args<'_>, index: usize) -> Option<String> {
@@ -143,9 +135,7 @@ pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -
     let prepared = PreparedGroup::new(&node).map_err(|error| CommandError::Owned(format!("ERR {error}")))?;
     let (answer, outcome) = oneshot::channel();
     prepared.start_with(&node, order, answer);
-    client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
-    client.pending.wait = Some(Wait::Order);
-    Ok(())
+    OrderReply::Ok.after(client, outcome)
 }
 
 /// GROUP RECOVER \[FORCE\].

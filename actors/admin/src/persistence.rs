@@ -3,7 +3,8 @@
 
 use simurgh_kernel::sync::oneshot;
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::Wait;
+use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome, Store};
@@ -74,9 +75,9 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
 pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
     check_save(&node.store)?;
-    client.pending.snapshot = Some(begin(client, shards, SnapshotJob::Save).ok_or(REWRITING)?);
-    client.pending.wait = Some(Wait::Snapshot);
-    Ok(())
+    let ended = begin(client, shards, SnapshotJob::Save).ok_or(REWRITING)?;
+    let saved = async { ended.await.ok().and_then(Result::ok).ok_or(CommandError::Text("ERR")) };
+    LateReply::confirm(client, GivenUp::WhenKilled, saved)
 }
 
 /// LASTSAVE: when the last snapshot was finished.

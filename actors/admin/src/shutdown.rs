@@ -1,9 +1,13 @@
 //! SHUTDOWN: stops the node after syncing all acknowledged writes and, if required, saving a snapshot.
 
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::Wait;
+use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use std::sync::atomic::Ordering::Relaxed;
+
+const FAILED: CommandError = CommandError::Text("ERR Errors trying to SHUTDOWN. Check logs.");
 
 /// SHUTDOWN \[NOSAVE | SAVE\] \[NOW\] \[FORCE\] \[ABORT\], with Valkey's \[SAFE\] and \[FAILOVER\].
 ///
@@ -44,9 +48,28 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     if safe && !force && client.node.is_primary_with_slots() {
         tracing::warn!("SHUTDOWN SAFE is refused, because this node is a primary with slots. Make a failover first");
-        return Err(CommandError::Text("ERR Errors trying to SHUTDOWN. Check logs."));
+        return Err(FAILED);
     }
     let saves = save || (!nosave && !client.live().config.save_points.is_empty());
-    client.pending.wait = Some(Wait::Shutdown { saves, forced: force, is_now: now && !failover });
-    Ok(())
+    LateReply::after_commit(client, move |client| stop(client, saves, force, now && !failover))
+}
+
+fn stop(client: &mut Client, saves: bool, is_forced: bool, is_now: bool) -> Result<(), CommandError> {
+    let (node, shared) = (client.node.clone(), client.shared.clone());
+    shared.note_paused(true);
+    shared.outlasts_role.store(client.awaited_of_group().is_none(), Relaxed);
+    let stopping = async move {
+        let stops = node.store.prepare_stop(saves, is_forced, is_now).await;
+        shared.outlasts_role.store(false, Relaxed);
+        shared.note_paused(false);
+        if !stops {
+            return Err(FAILED);
+        }
+        node.store.shutdown.ask();
+        // SHUTDOWN is answered by closing the connection, so the stop must not wait for this client.
+        node.forget_client(&shared);
+        node.store.shutdown.finished().await;
+        Ok(())
+    };
+    LateReply::start(client, GivenUp::Never, stopping, |_, outcome| outcome)
 }

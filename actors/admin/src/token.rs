@@ -4,45 +4,46 @@ use super::durability::deadline;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::{TokenWait, Wait};
-use simurgh_node::registry::shared::ClientShared;
+use simurgh_node::client::late_reply::LateReply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::stream::ancestry::parse_place;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Arc;
 use std::time::Duration;
 
-/// How often a wait checks for a full sync, a promotion, and the end of its connection.
+/// How often a wait checks for a full sync, a promotion, and a stop.
 const TICK_NS: u64 = 20_000_000;
+
+/// The place in the change stream that CLIENT AWAIT waits for.
+#[derive(Clone, Copy)]
+struct TokenWait {
+    id: ReplicationId,
+    offset: u64,
+    deadline_ns: Option<u64>,
+}
 
 /// CLIENT TOKEN.
 pub fn token(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if client.effects.has_records() && !client.output.mode.is_silent() {
-        client.pending.wait = Some(Wait::Token);
-    } else {
-        reply_token(client);
-    }
-    Ok(())
+    if client.effects.has_records() { LateReply::after_commit(client, reply_token) } else { reply_token(client) }
 }
 
 /// The client's writes must be committed.
-pub fn reply_token(client: &mut Client) {
+fn reply_token(client: &mut Client) -> Result<(), CommandError> {
     let (id, offset) = client.node.store.stream.token(&client.node.store.log);
     client.reply.bulk(format!("{id}:{offset}").as_bytes());
+    Ok(())
 }
 
 /// CLIENT AWAIT token timeout.
 pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (id, offset) =
         parse_token(args.at(2)).ok_or(CommandError::Text("ERR this is not a token from CLIENT TOKEN"))?;
-    let wanted = TokenWait { id, offset, deadline_ns: deadline(args, 3)?, is_silent: client.output.mode.is_silent() };
+    let wanted = TokenWait { id, offset, deadline_ns: deadline(args, 3)? };
     if is_decided(&wanted, &client.node) {
         return reply(&wanted, client);
     }
-    client.pending.token = Some(Box::new(wanted));
-    client.pending.wait = Some(Wait::Applied);
-    Ok(())
+    LateReply::block_until(client, decided(wanted, client.node.clone()), move |client| reply(&wanted, client))
 }
 
 fn parse_token(token: &[u8]) -> Option<(ReplicationId, u64)> {
@@ -58,20 +59,19 @@ fn is_decided(wanted: &TokenWait, node: &Node) -> bool {
     !node.store.replication.is_replica() || is_met(wanted, node)
 }
 
-/// Waits until the outcome is known, the timeout passes, or the client is gone.
-pub async fn decided(wanted: &TokenWait, node: &Node, client: &ClientShared) {
+/// Waits until the outcome is known, the timeout passes, or the node stops.
+async fn decided(wanted: TokenWait, node: Arc<Node>) {
     loop {
         let applied = node.store.replication.applied.notified();
         let left_ns = wanted.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns());
-        if is_decided(wanted, node) || left_ns == 0 || client.close_asap.load(Relaxed) || node.store.shutdown.is_asked()
-        {
+        if is_decided(&wanted, &node) || left_ns == 0 || node.store.shutdown.is_asked() {
             return;
         }
         let _ = time::timeout(Duration::from_nanos(left_ns.min(TICK_NS)), applied).await;
     }
 }
 
-pub fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {
+fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {
     let is_replica = client.node.store.replication.is_replica();
     if is_met(wanted, &client.node) {
         client.reply.ok();

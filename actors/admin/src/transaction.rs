@@ -4,11 +4,11 @@
 //! transaction is atomic over any keys, and its records are logged between MULTI and EXEC.
 
 use super::group::order_with_reply;
+use crate::order_reply::OrderReply;
 use simurgh_cluster::group::Order;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
-use simurgh_node::client::wait::OrderReply;
 use simurgh_node::execution::residence::Residence;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::{Args, CommandError, planted};
@@ -90,6 +90,7 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let Some(transaction) = client.session.transaction.take() else {
         return Err(CommandError::Text("ERR EXEC without MULTI"));
     };
+    client.read_clock();
     let failed = watch_failed(client, shards);
     end_watch(client, shards);
     if transaction.is_aborted {
@@ -132,7 +133,8 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     client.rules = outer_rules;
     match client.pending.map_changes.take() {
         Some(gathered) => {
-            order_with_reply(client, Order::Change(gathered.0), OrderReply::Written(client.reply.len() - mark))
+            let written = if client.output.mode.is_silent() { 0 } else { client.reply.len() - mark };
+            order_with_reply(client, Order::Change(gathered.0), OrderReply::Written(written))
         }
         None => Ok(()),
     }

@@ -1,4 +1,4 @@
-//! The threads that run long computations. There is no limit to their number, so no computation waits for another.
+//! The threads that run long computations. The callers bound their number, so no computation waits here for another.
 //!
 //! Starting a thread costs about 100 µs, which is a third of the shortest such computation. So a thread waits a moment for the next one.
 

@@ -18,6 +18,7 @@ pub mod access;
 pub mod client;
 pub mod execution;
 pub mod listening;
+pub mod long_jobs;
 mod node;
 pub mod observers;
 pub mod peer_pool;

@@ -4,6 +4,7 @@ use crate::access::audit::AuditTrail;
 use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
 use crate::listening::Listening;
+use crate::long_jobs::LongJobs;
 use crate::observers::Observers;
 use crate::peer_pool::PeerPool;
 use crate::readers::Readers;
@@ -21,6 +22,7 @@ use simurgh_store::scripting::Scripting;
 use simurgh_store::shards::census::LastVisits;
 use simurgh_store::shards::chores::QueuedChores;
 use simurgh_store::shards::crowd::Crowd;
+use simurgh_store::shards::owed_turns::OwedTurns;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::atomic::Ordering::Relaxed;
@@ -43,11 +45,13 @@ pub struct Node {
     pub last_visits: LastVisits,
     pub(crate) chores: QueuedChores,
     pub(crate) crowd: Crowd,
+    pub(crate) owed_turns: OwedTurns,
     pub debug: DebugSwitches,
     pub group: GroupHandle,
     pub slots: SlotTable,
     pub peers: PeerPool,
     pub readers: Readers,
+    pub long_jobs: LongJobs,
     pub tls: NodeTls,
     pub audit: Option<Arc<AuditTrail>>,
     acl_log: Lock<AclLog>,
@@ -86,11 +90,13 @@ impl Node {
             stats: store.stats.clone(),
             peers: PeerPool::new(process.cores),
             readers: Readers::new(process.cores),
+            long_jobs: LongJobs::new(process.cores),
             process,
             cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),
             chores: QueuedChores::new(store.layout.shards),
             crowd: Crowd::default(),
+            owed_turns: OwedTurns::default(),
             debug: DebugSwitches::default(),
             group: GroupHandle::default(),
             slots: SlotTable::new(store.layout.hasher.is_for_cluster()),

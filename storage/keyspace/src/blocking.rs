@@ -191,9 +191,19 @@ impl Waiter {
     }
 
     /// Its client is asked to try again by itself, since a key has changed; others stay behind it until it has. Said with the key's
-    /// shard held.
-    pub fn ask_back(&self) {
-        self.is_asked_back.store(true, Ordering::Relaxed);
+    /// shard held. Returns false if it has been asked already.
+    pub fn ask_back(&self) -> bool {
+        !self.is_asked_back.swap(true, Ordering::Relaxed)
+    }
+
+    #[must_use]
+    pub fn is_asked_back(&self) -> bool {
+        self.is_asked_back.load(Ordering::Relaxed)
+    }
+
+    /// Its keys, for serving the commands that have stayed behind it.
+    pub fn ready_keys(&self) -> impl Iterator<Item = ReadyKey> {
+        self.keys.iter().map(|key| ReadyKey { database: self.terms.database, key: key.clone() })
     }
 
     /// Whether its client was asked to try again and has not done so; from now on it counts as done.

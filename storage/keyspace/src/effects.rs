@@ -16,8 +16,10 @@ use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::shared_bytes::{RequestBuffer, SharedBytes};
 use std::collections::VecDeque;
 
-/// A larger buffer is not reused, or one large value would cost a connection that much memory for good.
-const KEPT_BYTES: usize = 4 << 20;
+/// A larger buffer is not reused, because hundreds of clients may be in the middle of a pipeline.
+const KEPT_BYTES: usize = 256 << 10;
+/// An idle client keeps room for so many runs.
+const KEPT_RUNS: usize = 4;
 
 /// A run of records that belong to one database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -446,6 +448,29 @@ impl Effects {
         }
         self.runs.clear();
         self.records = 0;
+    }
+
+    /// Takes the buffer of the records and frees the other lists, for a client that has nothing to do. All effects are committed.
+    #[inline]
+    pub fn take_buffers(&mut self) -> Vec<u8> {
+        debug_assert!(!self.has_records());
+        if self.events.capacity() | self.touched.capacity() | self.ready.capacity() != 0
+            || self.runs.capacity() > KEPT_RUNS
+        {
+            std::hint::cold_path();
+            self.events.shrink_to_fit();
+            self.touched.shrink_to_fit();
+            self.ready.shrink_to_fit();
+            self.runs.shrink_to(KEPT_RUNS);
+        }
+        std::mem::take(&mut self.bytes)
+    }
+
+    /// Undoes [`Effects::take_buffers`], with the buffer of any client.
+    #[inline]
+    pub fn lend_buffer(&mut self, empty: Vec<u8>) {
+        debug_assert!(!self.has_records() && empty.is_empty());
+        self.bytes = empty;
     }
 }
 

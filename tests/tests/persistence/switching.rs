@@ -19,8 +19,10 @@ fn a_file_that_cannot_be_created_is_an_error_and_the_old_one_gets_no_gap() {
 fn a_failed_start_holds_no_reply_and_is_tried_again() {
     let mut fixture = DiskFixture::switched_off();
     fixture.disk("open 13");
-    fixture.run(&["CONFIG SET appendonly yes appendfsync write"]);
+    // Only a start that is delayed can fail behind an OK.
+    fixture.run(&["MULTI", "CONFIG SET appendonly yes appendfsync write", "EXEC"]);
     fixture.await_info("aof_last_bgrewrite_status:err");
+    assert!(fixture.ask("CONFIG SET appendonly yes").contains("Unable to turn on AOF"));
     fixture.run(&["CONFIG SET appendfsync always", "APPEND key er"]);
     let mut waiter = fixture.send(&["WAITAOF 1 0 0"]);
     assert!(is_silent(&mut waiter));
@@ -34,9 +36,14 @@ fn a_failed_start_holds_no_reply_and_is_tried_again() {
 fn replies_do_not_hang_when_the_very_first_file_cannot_be_created() {
     let mut fixture = DiskFixture::with(&["--appendonly", "no"]);
     fixture.disk("open 13");
-    let mut client =
-        fixture.send(&["CONFIG SET appendonly yes appendfsync no", "CLIENT DURABILITY always", "SET key value"]);
-    assert_eq!(read(&mut client), "OK");
+    let mut client = fixture.send(&[
+        "MULTI",
+        "CONFIG SET appendonly yes appendfsync no",
+        "EXEC",
+        "CLIENT DURABILITY always",
+        "SET key value",
+    ]);
+    assert_eq!([(); 3].map(|()| read(&mut client)), ["OK", "QUEUED", "OK"]);
     assert!(read(&mut client).starts_with("ERR the append-only file has no base yet"));
     assert_eq!(read(&mut client), "OK");
     assert_eq!(fixture.ask("GET key"), "value");

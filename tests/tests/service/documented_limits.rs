@@ -34,7 +34,7 @@ const TESTS: &[(&str, &str)] = &[
     ("flushed databases", "a_stalled_full_sync_evicts_nothing_but_new_data_still_does"),
     ("the copy that a full sync", "a_half_loaded_copy_evicts_nothing_before_or_after_a_promotion"),
     ("values that wait to be freed", "transient_memory_cannot_raise_the_rest_until_too_much_waits_to_be_freed"),
-    ("the fixed part of Lua states", "the_lua_states_of_many_threads_leave_a_small_cache_its_room"),
+    ("Lua states", "the_lua_states_of_many_threads_leave_a_small_cache_its_room"),
     ("latency histograms", "latency_histograms_are_shared_by_threads_and_are_not_used_memory"),
     ("memory of one run", "a_script_may_take_as_much_memory_as_configured"),
     ("its reply", "scripts_beyond_a_limit_are_stopped"),

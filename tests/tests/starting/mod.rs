@@ -11,4 +11,5 @@ mod rdb_files;
 mod released;
 mod restore;
 mod seed;
+mod two_sets;
 mod verdicts;

@@ -3,10 +3,10 @@
 use super::slots::parse_ranges;
 use super::{change_map, map_of, view};
 use crate::group::{order_by_task, order_with_reply};
+use crate::order_reply::OrderReply;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, GroupView, MapChange, Migration, MigrationState, Order, cluster_id};
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::OrderReply;
 use simurgh_protocol::Reply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_replication::check_vacancy;
@@ -239,16 +239,22 @@ fn import(client: &mut Client, view: &GroupView, args: &Args<'_>) -> Result<(), 
     let slots = parse_ranges(args, 3..args.len())?;
     let changes = vec![MapChange::BeginMigration { slots: slots.clone(), to: view.own_id }];
     if view.version.notes_acceptance() {
-        order_with_reply(client, Order::Change(changes), OrderReply::Migration(slots))
+        order_with_reply(client, Order::Change(changes), name_reply(slots))
     } else {
-        begin_if_vacant(client, view, changes, OrderReply::Migration(slots))
+        begin_if_vacant(client, view, changes, name_reply(slots))
     }
 }
 
 /// The name of the newest migration of these slots to this node's group.
-pub fn newest_name(view: &GroupView, slots: &SlotSet) -> Option<String> {
+fn newest_name(view: &GroupView, slots: &SlotSet) -> Option<String> {
     listed(view, |migration| migration.to == view.id && migration.slots == *slots)
         .into_iter()
         .next()
         .map(|(_, name, _)| name)
+}
+
+fn name_reply(slots: SlotSet) -> OrderReply {
+    OrderReply::Found(Box::new(move |client| {
+        client.node.group.view().and_then(|view| newest_name(&view, &slots)).unwrap_or_default()
+    }))
 }

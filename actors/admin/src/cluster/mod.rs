@@ -69,7 +69,7 @@ fn change_map(client: &mut Client, changes: Vec<MapChange>) -> Result<(), Comman
         client.reply.ok();
         return Ok(());
     }
-    if client.origin() != Origin::Transaction || client.output.mode.is_silent() {
+    if client.origin() != Origin::Transaction {
         return give_order(client, Order::Change(changes), None);
     }
     let earlier = client.pending.map_changes.take().map(|gathered| gathered.0).unwrap_or_default();

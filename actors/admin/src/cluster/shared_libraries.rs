@@ -4,9 +4,9 @@
 
 use super::{map_of, view};
 use crate::group::order_with_reply;
+use crate::order_reply::OrderReply;
 use simurgh_cluster::group::{MapChange, Order, SharedTexts};
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::OrderReply;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_store::scripting::functions::{Collision, Libraries, LoadRules, register};

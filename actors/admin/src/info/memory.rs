@@ -45,7 +45,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("mem_total_replication_buffers", stream);
     lines.field("mem_replica_full_sync_buffer", 0);
     lines.field("mem_clients_slaves", for_replicas);
-    lines.field("mem_clients_normal", node.clients.counts.buffer_bytes.load(Relaxed));
+    lines.field("mem_clients_normal", node.clients.counts.memory_bytes.load(Relaxed));
     lines.field("mem_cluster_links", 0);
     lines.field("mem_aof_buffer", node.store.log.queued_bytes());
     lines.field("mem_latency_histograms", exempt.histogram_bytes);

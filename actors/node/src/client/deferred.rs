@@ -42,6 +42,11 @@ impl std::fmt::Debug for DeferredRead {
 }
 
 impl DeferredRead {
+    /// Whether the running command has a reply of its own to wait for. One in a transaction has not, because EXEC has one reply.
+    pub fn is_possible(client: &Client) -> bool {
+        !client.rules.is_nested && !client.output.mode.is_silent()
+    }
+
     /// The handler's first run. The command must not be nested in a transaction or script.
     pub fn start(client: &mut Client, work: impl Future<Output = Conclusion> + Send + 'static) {
         Self::begin(client, Box::pin(work), false);

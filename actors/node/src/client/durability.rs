@@ -100,18 +100,7 @@ impl Client {
     }
 }
 
-/// A reply that depends on the append-only file, and is finished once the client holds no shard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AofWait {
-    /// WAITAOF waits for the position of the writes in its own hold.
-    Position(Acknowledged),
-    /// `CONFIG SET appendonly yes` waits until the increment is created.
-    Opened,
-    /// CLIENT DURABILITY waits for the first base.
-    Choice(Durability),
-}
-
-/// How often a wait looks again: for the disk, and for the end of its connection or role.
+/// How often a wait looks again: for the disk, and for the end of its role.
 const LOOK_OFTEN_MS: i64 = 1;
 
 const LOOK_RARELY_MS: i64 = 20;
@@ -133,8 +122,6 @@ pub struct Acknowledged {
     pub epoch: u64,
     /// `None` waits for ever.
     pub deadline_ns: Option<u64>,
-    /// CLIENT REPLY suppresses the reply.
-    pub is_silent: bool,
 }
 
 impl Acknowledged {
@@ -173,7 +160,7 @@ impl Acknowledged {
         node.store.replication.epoch() != self.epoch
     }
 
-    /// Waits until the condition holds, the timeout passes, or the client is gone.
+    /// Waits until the condition holds, the timeout passes, or the node stops.
     pub async fn reached(&self, node: &Node, client: &ClientShared) {
         if self.replicas > 0 {
             node.store.request_acks(self.offset);
@@ -182,8 +169,7 @@ impl Acknowledged {
             let acknowledged = node.store.replication.acknowledged.notified();
             let left =
                 self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns()).div_ceil(1_000_000) as i64;
-            let is_gone = client.close_asap.load(Relaxed) || node.store.shutdown.is_asked();
-            if self.is_met(node) || left <= 0 || is_gone {
+            if self.is_met(node) || left <= 0 || node.store.shutdown.is_asked() {
                 return;
             }
             if self.local {
@@ -195,18 +181,19 @@ impl Acknowledged {
     }
 
     /// Replies with the current acknowledgement counts.
-    pub fn reply(&self, node: &Node, reply: &mut Reply) {
+    pub fn reply(&self, node: &Node, reply: &mut Reply) -> Result<(), CommandError> {
         let replicas = self.replicas_reached(node);
         if self.is_outdated(node) {
-            return reply.error(ROLE_CHANGED);
+            return Err(CommandError::Text(ROLE_CHANGED));
         }
         if self.is_futile(node) {
-            return WAITAOF_OFF.reply(reply);
+            return Err(WAITAOF_OFF);
         }
         if self.is_aof {
             reply.array(2);
             reply.integer(i64::from(self.is_on_disk(node)));
         }
         reply.integer(replicas);
+        Ok(())
     }
 }

@@ -407,3 +407,4 @@ impl Incoming {
 mod large;
 mod plugins;
 mod renamed;
+mod waiting;

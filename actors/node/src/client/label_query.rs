@@ -4,7 +4,6 @@
 //! [`DeferredRead`].
 
 use crate::client::Client;
-use crate::client::blocking::BlockingCall;
 use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::node::Node;
 use crate::readers::ReadWork;
@@ -25,7 +24,7 @@ pub fn run_label_query(
     query: LabelQuery,
 ) -> Result<(), CommandError> {
     let selection = select(client, args, shards, &query)?;
-    if !selection.is_long() || !BlockingCall::can_defer(client) {
+    if !selection.is_long() || !DeferredRead::is_possible(client) {
         return answer(&query, selection, &mut client.reply);
     }
     defer(client, query, selection, shards.last_position());

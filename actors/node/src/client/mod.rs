@@ -31,6 +31,7 @@ pub mod durability;
 pub mod identity;
 pub mod incoming;
 pub mod label_query;
+pub mod late_reply;
 pub mod output;
 pub mod reply_mode;
 pub mod rules;

@@ -8,6 +8,7 @@ use crate::client::reply_mode::ReplyMode;
 use crate::registry::limits::clients_max;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::shared_bytes::is_worth_moving;
 use simurgh_protocol::{Reply, planted, sometimes};
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::{AofLog, Promise};
@@ -21,10 +22,8 @@ use std::task::{Context, Poll, Waker, ready};
 /// This many bytes fit into any empty socket buffer.
 const LAST_BYTES_MAX: usize = 4096;
 
-/// A slow reader keeps a reply buffer of up to this size, however little of it is in use.
-const SLOW_READER_KEPT: usize = 256 * 1024;
-/// This many unsent bytes are moved in about two milliseconds.
-const MOVED_BYTES_MAX: usize = 8 << 20;
+/// Waiting output becomes a chunk from this size on.
+const CHUNK_BYTES_MIN: usize = 32 * 1024;
 /// The position of a hold whose embargo is not settled; no promise is ever kept that far.
 const UNSETTLED: u64 = u64::MAX;
 
@@ -58,6 +57,13 @@ pub(crate) struct LentReplies {
 }
 
 impl OutputState {
+    /// So many bytes have left the front of the buffer, among them all that were sent.
+    #[inline]
+    fn forget_front(&mut self, bytes: usize) {
+        self.holds.iter_mut().for_each(|hold| hold.start = hold.start.saturating_sub(bytes));
+        self.sent = 0;
+    }
+
     /// Whether the last reply waits behind so many uncommitted bytes that the client should send no more for now.
     #[inline]
     pub fn outruns_group(&self, log: &AofLog) -> bool {
@@ -95,12 +101,6 @@ fn output_pause(client: &Client) -> usize {
         .max(clients as usize)
 }
 
-/// Whether the unsent bytes should move to the front of their buffer. Moving them for every piece would take quadratic time, and
-/// moving half of a huge reply would stop the core for long.
-fn is_worth_moving(sent: usize, unsent: usize) -> bool {
-    sent > unsent && (unsent <= MOVED_BYTES_MAX || sent / 16 > unsent)
-}
-
 impl Client {
     /// Whether replies are to be sent before more are made.
     pub fn is_output_due(&self) -> bool {
@@ -131,7 +131,7 @@ impl Client {
         let of_all = if self.shared.no_evict.load(Relaxed) { 0 } else { of_all };
         let bytes = [hard_bytes, of_all].into_iter().filter(|bytes| *bytes > 0).min().unwrap_or(u64::MAX);
         let end = usize::try_from(bytes).unwrap_or(usize::MAX).saturating_add(self.output.sent + OUTPUT_UNCOUNTED);
-        self.reply.give_up_at(end);
+        self.reply.give_up_at(end.saturating_sub(self.reply.attached_bytes()));
     }
 
     /// Bytes of replies that have not been sent.
@@ -201,17 +201,17 @@ impl Client {
 
     /// The message at byte `start` waits for its embargo.
     pub(crate) fn hold_message(&mut self, start: usize, embargo: &Arc<Embargo>) {
-        let Some(promise) = embargo.promise_with(self.promise()) else { return };
         planted!(EarlyPush, return);
+        let promise = embargo.promise_with(self.promise());
         if let Some(position) = embargo.position() {
-            return self.hold_from(start, position, promise);
+            return promise.into_iter().for_each(|promise| self.hold_from(start, position, promise));
         }
         let last = self.output.holds.back().and_then(|hold| hold.embargo.as_ref());
         if last.is_none_or(|last| !Arc::ptr_eq(last, embargo)) {
             self.add_hold(ReplyHold {
                 start,
                 position: UNSETTLED,
-                promise,
+                promise: promise.unwrap_or(Promise::Attempted),
                 embargo: Some(embargo.clone()),
                 has_waker: false,
             });
@@ -247,10 +247,10 @@ impl Client {
 
     fn end_of_safe_output(&mut self) -> usize {
         while let Some(hold) = self.output.holds.front() {
-            if let Some(position) = hold.embargo.as_ref().and_then(|embargo| embargo.position()) {
-                let (start, promise) = (hold.start, hold.promise);
+            if let Some(embargo) = hold.embargo.as_ref().filter(|embargo| embargo.position().is_some()) {
+                let (start, embargo) = (hold.start, embargo.clone());
                 self.output.holds.pop_front();
-                self.hold_from(start, position, promise);
+                self.hold_message(start, &embargo);
             } else if self.is_kept(hold.promise, hold.position) {
                 self.output.holds.pop_front();
             } else {
@@ -320,19 +320,18 @@ impl Client {
         } else {
             return;
         }
-        for hold in &mut self.output.holds {
-            hold.start = hold.start.saturating_sub(self.output.sent);
-        }
-        self.output.sent = 0;
+        self.output.forget_front(self.output.sent);
     }
 
-    /// The socket is full: gives back the memory of what has been sent, which counts towards `maxmemory`.
+    /// The socket is full: the next `sendable` bytes leave the buffer as a chunk, which has no empty room and is freed once it is sent.
     #[cold]
-    pub fn free_sent_output(&mut self) {
-        let buffer = self.reply.buffer();
-        if buffer.capacity() > (buffer.len() * 2).max(SLOW_READER_KEPT) {
-            buffer.shrink_to_fit();
-            self.reply.note_progress();
+    pub fn seal_output(&mut self, sendable: usize) {
+        // A chunk precedes a byte of the buffer, so the last one stays.
+        let end = self.output.sent + sendable - 1;
+        let has_much_room = self.reply.buffer().capacity() > 4 * CHUNK_BYTES_MIN;
+        if (end >= Knob::OutputStep.or(CHUNK_BYTES_MIN) || has_much_room) && end >= self.reply.len() / 2 {
+            self.reply.seal(self.output.sent, end);
+            self.output.forget_front(end);
         }
     }
 }

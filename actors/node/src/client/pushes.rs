@@ -15,7 +15,7 @@ use simurgh_store::stream::log::FsyncMode;
 use std::sync::Arc;
 
 /// After a burst, a client keeps room for at most this many pushes.
-const PUSHES_KEPT: usize = 32;
+const PUSHES_KEPT: usize = 4;
 
 /// A client's pushes on their way from the inbox to the replies.
 #[derive(Debug, Default)]
@@ -114,7 +114,9 @@ impl Client {
 
     /// This client as the source of a message. `Client::settle_messages` must follow.
     pub fn publisher(&mut self) -> Publisher {
-        if self.output.pushes.embargo.is_none() && self.node.store.log.mode() != FsyncMode::Off {
+        // A script may write to further shards behind its message, so that waits for the script's end in any mode.
+        let must_wait = self.node.store.log.mode() != FsyncMode::Off || self.script.in_turns;
+        if self.output.pushes.embargo.is_none() && must_wait {
             self.output.pushes.embargo = Some(Embargo::new(self.promise()));
         }
         Publisher { client: self.shared.id, embargo: self.output.pushes.embargo.clone() }
@@ -151,7 +153,7 @@ impl Client {
 
     #[cold]
     fn append_own_pushes(&mut self) {
-        self.reply.buffer().append(&mut self.output.pushes.aside);
+        self.reply.buffer().append(&mut std::mem::take(&mut self.output.pushes.aside));
         if self.output.pushes.are_expected {
             self.output.pushes.are_expected = false;
             self.take_pushes();

@@ -106,6 +106,8 @@ pub struct BatchState {
     pub contention: Contention,
     pub room: Room,
     pub venue: Venue,
+    /// The last script or long command has taken a place (`long_jobs.rs`). It outlasts the batch.
+    pub has_had_place: bool,
 }
 
 /// Where the next request runs (`execution/long_command.rs`).
@@ -171,6 +173,17 @@ pub struct Outbox {
     pub changed_keys: Vec<Changed>,
     /// Values to be freed on another thread; empty between commands.
     pub discarded: Vec<Discarded>,
+}
+
+impl Outbox {
+    /// Frees the room of the lists, which are empty between two batches.
+    #[inline]
+    pub fn free_buffers(&mut self) {
+        if self.served.capacity() | self.changed_keys.capacity() != 0 {
+            self.served.shrink_to_fit();
+            self.changed_keys.shrink_to_fit();
+        }
+    }
 }
 
 /// A reply for a blocked client, held until its log position is known.

@@ -1,21 +1,16 @@
 //! The reasons for which a client's next request has to wait.
 
-use crate::client::blocking::BlockingCall;
 use crate::client::deferred::DeferredRead;
-use crate::client::durability::{Acknowledged, AofWait};
+use crate::client::late_reply::LateReply;
 use crate::client::state::RouteState;
+use crate::long_jobs::JobKind;
 use crate::readers::ReadTurn;
-use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, MapChange};
-use simurgh_kernel::sync::oneshot;
 use simurgh_storage::ViewRead;
 use simurgh_storage::blocking::{Waiter, WaiterState};
-use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::walk::Walk;
-use simurgh_store::control::group::OrderOutcome;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::persistence::engine::Loads;
-use simurgh_store::persistence::{Reload, SnapshotOutcome};
 use simurgh_store::shards::census::{Census, CensusDetail};
 use simurgh_store::stream::throttle::WriterWait;
 use std::sync::Arc;
@@ -30,36 +25,28 @@ pub enum Close {
     Now,
 }
 
+/// When a wait ends without its result, and the connection closes. Each value includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum GivenUp {
+    /// The work must not stop halfway.
+    Never,
+    /// By CLIENT KILL, a limit or a stop.
+    WhenKilled,
+    /// The earlier replies are sent meanwhile. A client that has only closed its sending side still gets its answer.
+    WhenOutputFails,
+    /// For a wait that may last long. Its client may have gone, and must not pop a job afterwards.
+    WhenInputEnds,
+}
+
 /// Asynchronous work that the connection must finish before the next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
     /// DEBUG SLEEP: blocks the whole core, as in Redis.
     Sleep(Duration),
-    /// DEBUG RELOAD, DEBUG LOADAOF: the keyspace is loaded from the disk.
-    Reload(Reload),
-    /// CONFIG REWRITE, ACL LOAD and the like: a call on another thread.
-    Blocking,
-    /// SAVE: the snapshot's end.
-    Snapshot,
+    /// SAVE, WAIT and the like: a [`LateReply`].
+    Reply(GivenUp),
     /// FLUSHALL: the empty snapshot. The reply is written already, and leaves afterwards.
     Flush,
-    /// WAIT, WAITAOF: the acknowledgements of the disk or of replicas.
-    Acknowledged(Acknowledged),
-    /// CLIENT TOKEN: the commit of the writes in its own hold.
-    Token,
-    /// CLIENT AWAIT: the stream from the primary.
-    Applied,
-    /// A reply that depends on the append-only file.
-    Aof(AofWait),
-    /// SHUTDOWN: the node stops.
-    Shutdown {
-        /// Save a snapshot first.
-        saves: bool,
-        /// Stop even if saving fails.
-        forced: bool,
-        /// Without waiting for replicas.
-        is_now: bool,
-    },
     /// PSYNC, SYNC: the connection serves a replica until it ends.
     Replicate,
     /// Sentinel's EXEC that promotes this replica: the primary's FAILOVER. The EXEC runs afterwards.
@@ -76,8 +63,8 @@ pub enum Wait {
     Indexes(IndexWait),
     /// VSIM: the search of its view, which also ends the request.
     View,
-    /// GROUP, and changes of users in a group: the group's answer.
-    Order,
+    /// A script or a long command: a free place on its core. The request runs afterwards.
+    Place(JobKind),
     /// DEBUG PANIC-CONNECTION: panics in the connection's task.
     Panic,
 }
@@ -95,12 +82,7 @@ pub struct Pending {
     pub has_flushed: bool,
     /// What a later request of that hold waits for.
     pub after_flush: Option<Wait>,
-    /// The end of the snapshot that SAVE waits for.
-    pub snapshot: Option<oneshot::Receiver<SnapshotOutcome>>,
-    /// The call of [`Wait::Blocking`].
-    pub blocking_call: Option<Box<BlockingCall>>,
-    pub token: Option<Box<TokenWait>>,
-    pub order: Option<Box<OrderWait>>,
+    pub late: Option<Box<LateReply>>,
     /// The changes of the cluster that the running EXEC has gathered, and the map that they will make.
     pub map_changes: Option<Box<(Vec<MapChange>, ClusterMap)>>,
     /// The result of [`Wait::Census`], until its request ends.
@@ -129,35 +111,6 @@ pub struct PendingView {
     pub(crate) turn: Option<ReadTurn>,
     /// What an earlier write of the same hold has to wait for.
     pub(crate) next_wait: Option<Wait>,
-}
-
-/// The answer that [`Wait::Order`] waits for.
-#[derive(Debug)]
-pub struct OrderWait {
-    pub outcome: oneshot::Receiver<OrderOutcome>,
-    pub reply: OrderReply,
-}
-
-/// The reply to an order that has succeeded.
-#[derive(Debug)]
-pub enum OrderReply {
-    Ok,
-    Count(usize),
-    Text(Vec<u8>),
-    /// The name of the migration that has begun for these slots.
-    Migration(SlotSet),
-    /// The last so many bytes of the replies. An error takes their place.
-    Written(usize),
-}
-
-/// The place in the change stream that CLIENT AWAIT waits for.
-#[derive(Debug)]
-pub struct TokenWait {
-    pub id: ReplicationId,
-    pub offset: u64,
-    pub deadline_ns: Option<u64>,
-    /// CLIENT REPLY suppresses the reply.
-    pub is_silent: bool,
 }
 
 /// The state of a blocking command.

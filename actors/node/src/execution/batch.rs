@@ -3,12 +3,15 @@
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::{Lack, Room, ScriptAttempt, Venue};
+use crate::client::wait::Wait;
 use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
 use crate::execution::long_command::run_on_worker;
+use crate::execution::owed_turns;
 use crate::execution::plain::run_plain;
 use crate::execution::script::turns::run_in_turns;
 use crate::execution::walk::walk_through_hold;
 use crate::execution::wide_hold::shards_to_ask_for;
+use crate::long_jobs::JobKind;
 use crate::node::Node;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::queued_lock::Entered;
@@ -111,6 +114,9 @@ pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
         return run_in_fibers(client, held);
     }
     if client.batch.venue == Venue::Due {
+        if !finds_place(&mut client, JobKind::Command) {
+            return Some(client);
+        }
         run_on_worker(client, held);
         return None;
     }
@@ -127,7 +133,7 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
     let limited_since = client.batch.limited_since;
     while let Some(next) = client.incoming.peek().filter(|next| client.needs_fiber(next)) {
         let needed = client.shards_wanted(next);
-        if !held.set_with_gate().covers(needed) {
+        if !held.set_with_gate().covers(needed) || !finds_place(&mut client, JobKind::Script) {
             break;
         }
         let requests_left = client.incoming.waiting().len();
@@ -138,6 +144,19 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
         }
     }
     Some(client)
+}
+
+/// Whether a job of this kind may begin. If not, the client gives up its shards and waits. One whose last job was long also lets the
+/// waiters go first, or a pipeline would keep its place for ever.
+#[inline]
+fn finds_place(client: &mut Client, kind: JobKind) -> bool {
+    let lane = client.node.long_jobs.lane(&client.shared, kind);
+    let must_wait = (std::mem::take(&mut client.batch.has_had_place) && lane.has_waiters()) || lane.is_full();
+    if must_wait {
+        client.pending.wait = Some(Wait::Place(kind));
+        (client.batch.room, client.batch.limited_since) = (Room::Unknown, None);
+    }
+    !must_wait
 }
 
 /// Whether full memory could refuse the client's next request, or a command within it.
@@ -174,6 +193,10 @@ impl Client {
         }
         self.batch.ticks = time::ticks();
         self.batch.clock_ticks = self.batch.ticks;
+        // A refusal must not rest on what was found before a pause or another wait.
+        if self.batch.room == Room::None {
+            self.batch.room = Room::Unknown;
+        }
         self.limit_replies();
         self.output.end = self.reply.len()
             + if self.session.authenticated { Knob::OutputStep.or(OUTPUT_STEP) } else { OUTPUT_STEP_UNAUTHENTICATED };
@@ -229,7 +252,13 @@ impl Client {
             self.prefetch(incoming.ahead(), held);
         }
         while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_gate())) {
-            if next.plain.is_some() && self.batch.venue == Venue::Here && run_plain(self, incoming, held) {
+            if self.node.owed_turns.any() {
+                if let Err(lacking) = owed_turns::serve_before(self, incoming, next, held) {
+                    incoming.widen_next(lacking);
+                    self.session.transaction.iter_mut().for_each(|transaction| transaction.widen(lacking));
+                    break;
+                }
+            } else if next.plain.is_some() && self.batch.venue == Venue::Here && run_plain(self, incoming, held) {
                 continue;
             }
             let next = &incoming.waiting()[0];

@@ -3,7 +3,7 @@
 //! A blocked command is queued in the shards of its keys, while its connection keeps reading and sending. A writer runs
 //! the blocked commands before it releases the shards, so no other command comes between. Their effects follow the
 //! write in the log, and their replies carry that position. A blocked command gets further shards only if they are
-//! idle. Otherwise its own client retries, and another client may come first.
+//! idle. Otherwise its own client retries, and `owed_turns.rs` keeps later requests behind it.
 //!
 //! A wait ends exactly once: the first change from `Waiting` decides how. The steps that follow a command and need its shards
 //! are in `run_waiting`. Those that need its client are in `answer_wait`.
@@ -20,7 +20,7 @@ use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
-use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
+use simurgh_storage::blocking::{BlockRequest, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::control::pause::Paused;
 use simurgh_store::shards::placement::place;
@@ -63,7 +63,7 @@ impl Client {
 
     /// Handles [`Client::wait_alarm`]. Returns the waiter to dequeue if the wait has timed out.
     pub fn end_or_retry_wait(&mut self) -> Option<Arc<Waiter>> {
-        // A connection whose retry waits for a pause reads nothing, so it would not notice that its client has left.
+        // A retry that waits for a pause would not time out.
         let may_retry = !self.is_retry_held_back();
         let wait = self.pending.blocked.as_mut()?;
         // Another client may have moved the retry since the alarm was set, so only the clock tells a timeout.
@@ -137,13 +137,12 @@ impl Client {
         if waiter.retry_ns().is_some() && writes(&waiter) && self.check_disk().and(self.check_role()).is_err() {
             return waiter.set_retry_ns(Some(time::monotonic_in(HELD_BACK_RETRY_MS)));
         }
-        waiter.take_asked_back();
+        self.node.owed_turns.settle(&waiter);
         if let Some(served) = self.run_waiting(&waiter, held) {
             self.answer_served(served);
         }
         // The waiters behind this one were held back for its retry, so serve them whatever its result.
-        let database = waiter.terms.database;
-        self.effects.ready.extend(waiter.keys.iter().map(|key| ReadyKey { database, key: key.clone() }));
+        self.effects.ready.extend(waiter.ready_keys());
         self.commit_request(held, None);
     }
 
@@ -177,11 +176,14 @@ impl Client {
         if !has_shards {
             sometimes!(RetryOfWaiter);
             planted!(ForgottenRetry, return false);
-            waiter.ask_back();
+            self.node.owed_turns.owe(waiter);
             self.tell(waiter, ConnectionMessage::Retry);
             return false;
         }
         if let Some(command) = self.run_waiting(waiter, held) {
+            if self.node.owed_turns.settle(waiter) {
+                self.effects.ready.extend(waiter.ready_keys());
+            }
             self.outbox.served.push(Served { client: waiter.terms.client, command });
         }
         true
@@ -363,7 +365,7 @@ impl Node {
     pub async fn forget_waiter(&self, waiter: &Waiter) {
         let mut held = hold_set(&self.store.shards, shards_of_keys(self, waiter)).await;
         leave_queues(self, waiter, &mut HeldShards(&mut held));
-        if waiter.take_asked_back() {
+        if self.owed_turns.settle(waiter) {
             self.tell_next(waiter, &mut HeldShards(&mut held));
         }
     }
@@ -380,7 +382,7 @@ impl Node {
     pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
         let key = self.store.layout.hasher.key(key);
         if let Some(first) = shard.next_waiter(database, &key, &mut WaitCursor::default()) {
-            first.ask_back();
+            self.owed_turns.owe(&first);
             if let Some(shared) = self.clients.get(first.terms.client) {
                 shared.inbox.send(ConnectionMessage::Retry);
             }

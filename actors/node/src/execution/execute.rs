@@ -228,6 +228,9 @@ impl Client {
         // The time of EXEC or a script includes that of its commands.
         self.batch.ticks = started;
         self.settle_script_errors(command);
+        if let Some(late) = &mut self.pending.late {
+            late.owner.command = Some(command);
+        }
         if let Err(error) = &result {
             self.reply.truncate(mark);
             error.reply(&mut self.reply);

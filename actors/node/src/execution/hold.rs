@@ -105,9 +105,10 @@ impl Client {
         }
     }
 
-    /// Within a batch the time never goes back.
+    /// Each script and transaction does this with its shards held, so that TIME grows in the order in which they run. Within a batch
+    /// the time never goes back.
     #[cold]
-    pub(super) fn read_clock(&mut self) {
+    pub fn read_clock(&mut self) {
         self.batch.now_us = self.batch.now_us.max(time::wall_us());
         self.batch.now_ms = self.batch.now_us.div_euclid(1000);
         self.batch.clock_ticks = time::ticks();

@@ -15,6 +15,7 @@ use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
 use crate::client::transaction::Transaction;
+use crate::long_jobs::JobKind;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::{blocking, fiber, time};
 use simurgh_protocol::command::{Command, CommandTraits, Lookup};
@@ -104,6 +105,8 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     let needed = client.incoming.peek().map(|next| client.shards_wanted(next));
     let detached = held.detach_part(needed.unwrap_or_default());
     let shards = detached.set();
+    let place = node.long_jobs.lane(&client.shared, JobKind::Command).take_place();
+    client.batch.has_had_place = true;
     let work = move || {
         let _guard = AbortOnUnwind::new();
         let node = client.node.clone();
@@ -119,6 +122,7 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     core::spawn(core::abort_on_panic(async move {
         node.store.shards.note_long(shards);
         let (client, detached) = blocking::compute(work).await;
+        drop(place);
         // Releasing runs the queued clients. A script among them needs a thread that outlives it.
         drop(node.store.shards.attach(detached));
         client.shared.clone().inbox.give_back(client);

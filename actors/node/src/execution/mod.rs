@@ -33,6 +33,7 @@ mod hot_keys;
 mod local_expiry;
 mod long_command;
 mod mixed_group;
+mod owed_turns;
 mod partners;
 mod permission;
 mod plain;

@@ -70,12 +70,9 @@ impl RouteWait {
         state_of(&client.node)
     }
 
-    /// Waits until the state is no longer `seen`, or until the patience ends.
-    pub async fn perform(client: &mut Client, seen: RouteState) {
-        let node = client.node.clone();
-        let patience = Duration::from_millis(client.live().config.group_timeout_ms) * timeouts_to_wait(&node);
-        if time::timeout(patience, node.group.until(|| state_of(&node) != seen)).await.is_err() {
-            client.session.awaited_in_vain = Some(seen);
-        }
+    /// Waits until the state is no longer `seen`. Returns false if the patience ends first.
+    pub async fn until_changed(node: &Node, seen: RouteState) -> bool {
+        let timeout = Duration::from_millis(node.configuration.current().config.group_timeout_ms);
+        time::timeout(timeout * timeouts_to_wait(node), node.group.until(|| state_of(node) != seen)).await.is_ok()
     }
 }

@@ -59,6 +59,6 @@ impl Slide {
             held.remove(released);
         }
         self.seen_position = self.seen_position.max(position);
-        Some(())
+        (!node.owed_turns.any()).then_some(())
     }
 }

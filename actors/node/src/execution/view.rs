@@ -10,7 +10,6 @@
 use super::accounting::Sizes;
 use super::execute::{HandlerCall, Outcome};
 use crate::client::Client;
-use crate::client::blocking::BlockingCall;
 use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::client::incoming::{Incoming, LentIncoming, Prepared};
 use crate::client::wait::{PendingView, Wait};
@@ -27,7 +26,7 @@ use simurgh_storage::{Shards, ViewRead, effort};
 pub(super) fn may_take_view(client: &Client, command: DataCommand) -> bool {
     effort::offers_view(command)
         && client.node.store.layout.shards > 1
-        && BlockingCall::can_defer(client)
+        && DeferredRead::is_possible(client)
         && !client.session.is_monitor
 }
 

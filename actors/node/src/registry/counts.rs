@@ -17,8 +17,8 @@ pub struct ClientCounts {
     pub input_max: AtomicU64,
     /// The same for output.
     pub output_max: AtomicU64,
-    /// The buffers of all clients at the timer's last tick, in bytes.
-    pub buffer_bytes: AtomicU64,
+    /// The memory of all clients at the timer's last tick.
+    pub memory_bytes: AtomicU64,
 }
 
 /// The totals in which one client counts.

@@ -144,6 +144,11 @@ impl Inbox {
         Some(std::mem::take(&mut state.messages))
     }
 
+    /// Lets the next message wake the connection, without taking those that wait.
+    pub fn wake_at_next(&self, waker: &Waker) {
+        self.state.lock().waker = Some(waker.clone());
+    }
+
     /// Swaps the queued pushes with the empty `into`, whose capacity is reused.
     pub fn take_pushes(&self, into: &mut Vec<Push>) {
         let mut state = self.state.lock();

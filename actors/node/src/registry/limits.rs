@@ -114,19 +114,23 @@ impl Clients {
         if max > 0 && self.memory.load(Relaxed) > max {
             self.evict_clients(max);
         }
-        let (mut input_max, mut output_max, mut buffer_bytes) = (0, 0, 0);
+        let (mut input_max, mut output_max, mut memory_bytes) = (0, 0, 0);
         for shared in self.all() {
             let buffers =
                 [&shared.query_buffer, &shared.query_buffer_free, &shared.multi_memory, &shared.output_capacity];
-            buffer_bytes += buffers.iter().map(|bytes| bytes.load(Relaxed)).sum::<u64>();
+            let pushed = shared.inbox.pushed();
+            if !shared.is_replica.load(Relaxed) {
+                memory_bytes += buffers.iter().map(|bytes| bytes.load(Relaxed)).sum::<u64>();
+                memory_bytes += (shared.memory_beside() + pushed) as u64;
+            }
             input_max = shared.query_buffer.load(Relaxed).max(input_max);
             output_max = shared.output.load(Relaxed).max(output_max);
-            let is_waiting = shared.output.load(Relaxed) > 0 || shared.inbox.pushed() > 0;
+            let is_waiting = shared.output.load(Relaxed) > 0 || pushed > 0;
             if is_waiting && !shared.close_asap.load(Relaxed) && !self.may_stay(live, &shared) {
                 shared.kill();
             }
         }
-        self.counts.buffer_bytes.store(buffer_bytes, Relaxed);
+        self.counts.memory_bytes.store(memory_bytes, Relaxed);
         self.counts.input_max.store(input_max, Relaxed);
         self.counts.output_max.store(output_max, Relaxed);
     }

@@ -48,7 +48,7 @@ const LIBRARIES_PER_STALE: usize = 16;
 /// An engine publishes its memory when that has changed by this many bytes.
 const PUBLISHED_BYTES_STEP: u64 = 16 << 10;
 
-/// So much of each engine neither evicts keys nor causes `OOM`. A machine with many cores would otherwise have little of a small cache left.
+/// So much of each engine for functions neither evicts keys nor causes `OOM`. A machine with many cores would otherwise have little of a small cache left.
 const FIXED_BYTES_MAX: u64 = 512 << 10;
 /// An engine for scripts is dropped after so many rounds without a run. It keeps nothing that cannot be made again.
 const IDLE_ROUNDS_MAX: u32 = 10;
@@ -94,7 +94,9 @@ impl Owned {
         let figure = if self.which == Engines::Scripts { &memory.of_scripts } else { &memory.of_functions };
         // The additions wrap to subtract.
         figure.fetch_add(bytes.wrapping_sub(before), Relaxed);
-        memory.fixed.fetch_add(bytes.min(FIXED_BYTES_MAX).wrapping_sub(before.min(FIXED_BYTES_MAX)), Relaxed);
+        // What scripts leave is garbage, which evicting keys would not reduce.
+        let fixed_max = if self.which == Engines::Scripts { u64::MAX } else { FIXED_BYTES_MAX };
+        memory.fixed.fetch_add(bytes.min(fixed_max).wrapping_sub(before.min(fixed_max)), Relaxed);
     }
 
     /// A round of the timer. Returns false if the engine is to be dropped.

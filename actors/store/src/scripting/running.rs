@@ -5,7 +5,7 @@
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, ShardSet, planted};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 const BUSY_EVAL: &str = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
@@ -51,6 +51,8 @@ pub struct LongScript {
     /// The call, for a function.
     pub call: Option<FunctionCall>,
     pub started_ns: u64,
+    /// For how long it has waited while others ran.
+    pub excused_ns: AtomicU64,
     pub slow_after_ns: u64,
     /// The shards that it holds, and the gate.
     pub held: Lock<ShardSet>,
@@ -63,6 +65,16 @@ pub struct LongScript {
 impl LongScript {
     fn kind(&self) -> ScriptKind {
         if self.call.is_some() { ScriptKind::Function } else { ScriptKind::Eval }
+    }
+
+    /// The time since `began_ns` was not the script's own.
+    pub fn excuse_since(&self, began_ns: u64) {
+        self.excused_ns.fetch_add(time::monotonic_ns().saturating_sub(began_ns), Ordering::Relaxed);
+    }
+
+    /// For how long the script itself has run.
+    pub fn own_ns(&self) -> u64 {
+        time::monotonic_ns().saturating_sub(self.started_ns + self.excused_ns.load(Ordering::Relaxed))
     }
 
     /// The shards that it holds.
@@ -131,7 +143,7 @@ impl LongScripts {
 
     /// Marks the script as slow if it has passed its threshold. Returns whether it is slow.
     pub fn look(&self, script: &LongScript) -> bool {
-        if !script.is_slow() && time::monotonic_ns().saturating_sub(script.started_ns) <= script.slow_after_ns {
+        if !script.is_slow() && script.own_ns() <= script.slow_after_ns {
             return false;
         }
         let scripts = self.scripts();
@@ -230,6 +242,7 @@ mod tests {
             client: 1,
             call: None,
             started_ns: 0,
+            excused_ns: AtomicU64::new(0),
             slow_after_ns: 0,
             held: Lock::new(ShardSet::one(2)),
             fate: OnceLock::new(),

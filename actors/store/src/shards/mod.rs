@@ -10,6 +10,7 @@ pub mod crowd;
 pub mod gauge;
 pub mod grace;
 pub mod large_replies;
+pub mod owed_turns;
 pub mod placement;
 pub mod reading;
 pub mod recent_ranks;

@@ -14,14 +14,25 @@ const READ_ROOM: usize = 16 * 1024;
 const READ_ROOM_UNAUTHENTICATED: usize = 1024;
 /// A client that fills its buffer gets so many times that room. Each read costs a system call, and so does the write of its replies.
 const WIDENING: usize = 3;
-/// Buffers of requests and replies up to this size are kept for the core's next connection.
+/// Buffers of requests, records and replies up to this size are kept for the core's next connection.
 const POOLED_BYTES_MAX: usize = 256 * 1024;
+/// A core mostly needs one set. Further ones must be this small, because they count against `maxmemory`.
+const FURTHER_BYTES_MAX: usize = 32 * 1024;
 /// How many of each a core keeps.
 const POOLED: usize = 16;
+/// Reply buffers above this are given back once they are empty.
+const REPLY_KEPT: usize = 64 * 1024;
+/// The same for a client that has no request under way.
+const LISTENER_REPLY_KEPT: usize = 128;
+/// Room for so many holds is kept, because each logged write needs one.
+const HOLDS_KEPT: usize = 4;
+/// A blocked client with up to so much input gets a buffer of exactly that size. More would be copied too often.
+const PACKED_BYTES_MAX: usize = 4096;
 
 /// The buffers of an active connection.
 struct Buffers {
     incoming: LentIncoming,
+    records: Vec<u8>,
     replies: Vec<u8>,
 }
 
@@ -46,11 +57,27 @@ pub(crate) fn widen_buffer(client: &mut Client) {
     }
 }
 
-/// Undoes [`widen_buffer`], because a client may keep its buffer for long while it waits for a key or for the rest of a request.
+/// Shrinks the buffer of a client that has input left. It may wait long for a key, or for the rest of a request.
+#[cold]
 fn narrow_buffer(client: &mut Client) {
-    let (room, incoming) = (read_room(client), &mut *client.incoming);
-    if incoming.buffer.capacity() == WIDENING * room && incoming.buffer.len() + incoming.wanted_room() <= room {
+    let (room, is_waiting) = (read_room(client), client.is_waiting());
+    let incoming = &mut *client.incoming;
+    if is_waiting {
+        incoming.pack(PACKED_BYTES_MAX);
+    }
+    if incoming.buffer.len() + incoming.wanted_room() <= room {
         incoming.buffer.shrink_to(room);
+    }
+}
+
+/// All replies have been sent. A client that only listens sends no request after which its buffer would go back to the pool.
+#[inline]
+pub(crate) fn trim_sent_output(client: &mut Client) {
+    let kept_bytes = if client.incoming.is_lent() && !client.is_waiting() { REPLY_KEPT } else { LISTENER_REPLY_KEPT };
+    if client.reply.capacity() > kept_bytes && !client.node.debug.keeps_reply_buffers.load(Relaxed) {
+        *client.reply.buffer() = Vec::new();
+        client.reply.note_progress();
+        client.output.holds.shrink_to(HOLDS_KEPT);
     }
 }
 
@@ -60,6 +87,7 @@ pub(crate) fn lend_buffers(client: &mut Client) {
     match pooled {
         Some(buffers) => {
             client.incoming = buffers.incoming;
+            client.effects.lend_buffer(buffers.records);
             if client.reply.capacity() == 0 {
                 *client.reply.buffer() = buffers.replies;
             }
@@ -74,20 +102,27 @@ pub(crate) fn take_buffers_back(client: &mut Client) {
     if !client.incoming.is_lent() {
         return client.publish_input();
     }
-    if !client.incoming.is_at_rest() {
+    let records = client.effects.take_buffers();
+    client.outbox.free_buffers();
+    if !client.incoming.is_at_rest() && !client.incoming.release_if_done() {
         narrow_buffer(client);
+        if client.reply.is_empty() {
+            trim_sent_output(client);
+        }
+        client.publish_output();
         return client.publish_input();
     }
     let is_given_back = !client.node.debug.keeps_reply_buffers.load(Relaxed);
     let are_free = client.reply.is_empty() && is_given_back;
     planted!(MixedReplies, let are_free = true);
     let replies = if are_free { std::mem::take(client.reply.buffer()) } else { Vec::new() };
-    let buffers = Buffers { incoming: std::mem::take(&mut client.incoming), replies };
+    let buffers = Buffers { incoming: std::mem::take(&mut client.incoming), records, replies };
     client.publish_input();
-    let bytes = buffers.incoming.memory() + buffers.replies.capacity();
+    client.shared.output_capacity.store(client.reply.capacity() as u64, Relaxed);
+    let bytes = buffers.incoming.memory() + buffers.records.capacity() + buffers.replies.capacity();
     if buffers.incoming.buffer.capacity() >= Knob::ReadRoom.or(READ_ROOM) && bytes <= POOLED_BYTES_MAX {
         POOL.with_borrow_mut(|pool| {
-            if pool.len() < POOLED {
+            if pool.is_empty() || (pool.len() < POOLED && bytes <= FURTHER_BYTES_MAX) {
                 pool.push(buffers);
             }
         });

@@ -28,6 +28,7 @@ use simurgh_node::{Node, Registered};
 use simurgh_protocol::sometimes;
 use simurgh_replication::{ReplicaConnection, adopt_replica};
 use simurgh_storage::blocking::Waiter;
+use simurgh_store::control::pause::WriteFence;
 use simurgh_store::shards::{HeldShards, hold_set};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -37,13 +38,11 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use turn::ConnectionTurn;
 
-/// Input that is taken from a waiting client before its limits are looked at.
-const BLOCKED_INPUT_MAX: usize = 64 * 1024;
-/// Larger ones are not kept from one request to the next.
+/// Larger buffers are not kept from one request to the next.
 const BUFFERS_KEPT: usize = 64 * 1024;
 
-/// Serves one connection until it ends.
-pub(crate) async fn serve(
+/// Starts the task that serves a connection until it ends.
+pub(crate) fn serve(
     node: Arc<Node>,
     shared: Arc<ClientShared>,
     stream: NetStream,
@@ -51,11 +50,11 @@ pub(crate) async fn serve(
 ) {
     let mut client = Box::new(Client::new(node, shared, simurgh_admin::dispatch));
     client.identify(certificate);
-    serve_client(client, stream).await;
+    serve_client(client, stream);
 }
 
 /// Serves a client that has its user. After an upgrade it may already have requests and replies.
-pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
+pub(crate) fn serve_client(mut client: Box<Client>, stream: NetStream) {
     client.reply.allow_attachments();
     let (node, shared, has_more) = (client.node.clone(), client.shared.clone(), !client.incoming.is_at_rest());
     let connection = Connection {
@@ -82,8 +81,8 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         sample: None,
     };
     let registered = Registered { node: connection.node.clone(), shared: connection.shared.clone() };
-    // Boxed, or the task would keep room for the connection twice.
-    Box::pin(connection.serve_here(registered)).await;
+    // In a task of its own, the connection keeps no memory of the steps that have admitted it.
+    core::spawn(Box::new(connection).serve_here(registered));
 }
 
 /// Ends the watches of a client that has gone, and its wait for a key.
@@ -185,9 +184,8 @@ enum Executed {
 }
 
 impl Connection {
-    /// Serves until the connection ends or moves. `registered` is dropped before the socket closes, so a peer that sees the close
-    /// finds the client unlisted.
-    async fn serve_here(mut self, registered: Registered) {
+    /// Serves until the connection ends or moves.
+    async fn serve_here(mut self: Box<Self>, registered: Registered) {
         let mut end = LoopEnd::Switch;
         while end == LoopEnd::Switch {
             end = self.run::<false>().await;
@@ -197,7 +195,15 @@ impl Connection {
         }
         if let LoopEnd::Move(core) = end {
             self.move_to(core, registered);
-        } else if let Some(collector) = self.departure.take() {
+        } else {
+            Box::pin(self.leave(registered)).await;
+        }
+    }
+
+    /// Closes the socket, or gives it to an upgrade or a link. `registered` is dropped first, so a peer that sees the close finds the
+    /// client unlisted.
+    async fn leave(mut self, registered: Registered) {
+        if let Some(collector) = self.departure.take() {
             if let Some(detached) = Box::pin(self.depart()).await {
                 // If the upgrade has stopped waiting, this closes the socket.
                 let _ = collector.send(detached);
@@ -255,7 +261,7 @@ impl Connection {
                 }
             }
             if let Some(waiter) = self.ended_wait.take() {
-                self.node.forget_waiter(&waiter).await;
+                Box::pin(self.node.forget_waiter(&waiter)).await;
             }
             // Wait for a queued client to return, because its watches must be ended.
             if self.is_killed && self.client.is_some() {
@@ -278,9 +284,14 @@ impl Connection {
         }
     }
 
-    /// Whether execution has stopped for output or a pause, and will go on by itself.
+    /// Whether execution has stopped for output or an upgrade, and will go on by itself.
     fn has_requests_to_run(&self) -> bool {
-        (self.has_more || self.pause.is_some()) && self.client.as_ref().is_some_and(|client| !client.is_waiting())
+        (self.has_more || self.awaits_upgrade()) && self.client.as_ref().is_some_and(|client| !client.is_waiting())
+    }
+
+    /// An upgrade's pause is brief, and the next process reads the socket.
+    fn awaits_upgrade(&self) -> bool {
+        self.pause.is_some() && self.node.store.pause.has_fence(WriteFence::Upgrade)
     }
 
     /// The peer has closed its sending side and may still read. It gets the replies so far, but no command waits for it:
@@ -292,6 +303,7 @@ impl Connection {
         }
         client.pending.close.get_or_insert(Close::AfterReply);
         client.incoming.discard();
+        self.shared.note_paused(false);
         if let Some(waiter) = client.abandon_wait() {
             self.node.forget_waiter(&waiter).await;
         }
@@ -360,7 +372,9 @@ impl Connection {
             return Poll::Ready(ConnectionEvent::Resume);
         }
         if let Some(pause) = &mut self.pause {
-            ready!(pause.as_mut().poll(cx));
+            if pause.as_mut().poll(cx).is_pending() {
+                return if self.awaits_upgrade() { Poll::Pending } else { self.poll_read_while_waiting(cx) };
+            }
             self.pause = None;
             self.shared.note_paused(false);
             return Poll::Ready(ConnectionEvent::Resume);
@@ -440,14 +454,7 @@ impl Connection {
         }
     }
 
-    async fn perform_wait(&mut self) {
-        if let Some(wait) = self.client.as_mut().and_then(|client| client.pending.wait.take()) {
-            self.shared.awaits_server.store(true, Relaxed);
-            self.perform(wait).await;
-        }
-    }
-
-    /// Waits for the end of a pause, while still receiving messages and sending replies.
+    /// Waits for the end of a pause, while still sending replies and watching for the end of the connection.
     fn wait_for_end_of_pause(&mut self) {
         if self.pause.is_none() {
             let node = self.node.clone();

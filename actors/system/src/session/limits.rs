@@ -26,6 +26,8 @@ use std::time::Duration;
 
 /// Without a limit, a client's memory is recounted only after it changes by this much.
 const COUNTED_STEP: u64 = 64 * 1024;
+/// More empty room in a reply buffer is given back as soon as the reply has to wait, so it must not close the client.
+const COUNTED_ROOM_MAX: usize = 64 * 1024;
 /// Input that is not measured when it comes, but when nothing is left to execute.
 const INPUT_UNMEASURED: usize = 64 * 1024;
 /// How much of the buffer a log line shows.
@@ -75,7 +77,8 @@ pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
 /// Memory of a client's buffers.
 #[inline(always)]
 fn buffers_of(client: &Client) -> u64 {
-    (client.incoming.memory() + client.reply.capacity() + client.transaction_memory()) as u64
+    let replies = client.reply.capacity().min(client.reply.len() + client.reply.attached_bytes() + COUNTED_ROOM_MAX);
+    (client.incoming.memory() + replies + client.transaction_memory()) as u64
 }
 
 /// Memory of a client: itself, its buffers and what belongs to it.
@@ -86,7 +89,7 @@ fn memory_of(client: &Client, buffers: u64) -> u64 {
 
 /// Updates the client's share of the total client memory.
 #[inline(always)]
-fn measure(node: &Node, client: &Client) {
+pub(crate) fn measure(node: &Node, client: &Client) {
     let shared = &client.shared;
     if shared.close_asap.load(Relaxed) {
         return;

@@ -147,7 +147,7 @@ pub(crate) async fn admit_relayed(
         Some(shared) => cores[core].spawn(async move {
             let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
             node.stats.total_connections_received.add(1);
-            serve(node, shared, stream, certificate).await;
+            serve(node, shared, stream, certificate);
         }),
         None => turn_away(&node, &remote, incoming.open().ok(), FULL).await,
     }
@@ -169,7 +169,7 @@ async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedS
     while is_loading_briefly(&node) && time::monotonic_ns() < deadline_ns {
         time::sleep(Duration::from_millis(1)).await;
     }
-    serve(node, shared, stream, certificate).await;
+    serve(node, shared, stream, certificate);
 }
 
 /// Performs the TLS handshake. Protected mode is applied after it, so that the client can read the reason.

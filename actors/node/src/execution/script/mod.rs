@@ -33,6 +33,9 @@ pub fn run_script(
         client.script.attempt = ScriptAttempt::Abandoned(Lack::Gate);
         return Ok(());
     }
+    if !client.rules.is_nested {
+        client.read_clock();
+    }
     let call = match callable {
         Callable::Script { .. } => None,
         Callable::Function { name, request, .. } => Some(FunctionCall::new(name, request)),

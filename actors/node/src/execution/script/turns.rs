@@ -7,11 +7,13 @@
 //! MIGRATE runs in a fiber too, so that it keeps its shards while it waits for its target.
 
 use crate::client::Client;
+use crate::long_jobs::{JobKind, JobPlace};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
+use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_store::scripting::running::LongScript;
 use simurgh_store::shards::{ShardHold, ShardJob};
@@ -57,14 +59,27 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>, needed
             Some(client)
         }
         Turn::Suspended(fiber) => {
-            core::spawn(go_on(node, shared, fiber, WAITING_HOLD.take()));
+            let place = place_of(&node, &shared);
+            core::spawn(go_on(node, shared, fiber, WAITING_HOLD.take(), place));
             None
         }
     }
 }
 
+/// The place of a suspended script. A slow one has none, because it may never end. Neither has MIGRATE, which only waits.
+fn place_of(node: &Node, client: &ClientShared) -> Option<JobPlace> {
+    let script = node.scripting.running.of(client.id)?;
+    (!script.is_slow()).then(|| node.long_jobs.lane(client, JobKind::Script).take_place())
+}
+
 /// Resumes a script until it ends, then returns the client to its connection.
-async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>, mut held: ShardSet) {
+async fn go_on(
+    node: Arc<Node>,
+    shared: Arc<ClientShared>,
+    mut fiber: Fiber<Ended>,
+    mut held: ShardSet,
+    mut place: Option<JobPlace>,
+) {
     let mut noted = ShardSet::EMPTY;
     loop {
         if !noted.covers(held) {
@@ -72,9 +87,13 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
             node.store.shards.note_long(held);
         }
         fiber.ready().await;
+        // In the simulator the slice's own time passes during the rest.
+        let rests_from_ns = time::monotonic_ns() + if rehearsal::is_on() { SLICE.as_nanos() as u64 } else { 0 };
         core::rest_after(SLICE).await;
         if let Some(script) = node.scripting.running.of(shared.id) {
+            script.excuse_since(rests_from_ns);
             if node.scripting.running.look(&script) {
+                place = None;
                 turn_away(&node, &script);
             }
             let stays_suspended = node.store.shutdown.is_asked() && script.has_written();
@@ -90,8 +109,10 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
             Turn::Suspended(next) => {
                 fiber = next;
                 held = WAITING_HOLD.take();
+                place = place.or_else(|| place_of(&node, &shared));
             }
-            Turn::Ended((client, detached)) => {
+            Turn::Ended((mut client, detached)) => {
+                client.batch.has_had_place = place.take().is_some();
                 drop(node.store.shards.attach(detached));
                 return shared.inbox.give_back(client);
             }

@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-/// A script that waits for a shard still becomes slow, and notices a stop.
+/// A script that waits for a shard still notices a slow script and a stop.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Lets an engine yield the core and learn that its script is killed.
@@ -81,10 +81,14 @@ impl ScriptWatchdog {
 
     /// Yields the core until the shards that the script has asked for have come, or its running time is to be checked.
     pub fn wait_for_shards(&self) {
-        self.register();
+        let (long, began_ns) = (self.register(), time::monotonic_ns());
         note_wait(self.held.get());
         let store = self.node.store.clone();
         fiber::wait_for(async move { time::timeout(CHECK_INTERVAL, store.shards.until_overtaken()).await });
+        // Behind a slow script the wait counts, so that the clients of this one's shards get BUSY too.
+        if !self.node.scripting.running.is_busy() {
+            long.excuse_since(began_ns);
+        }
     }
 
     fn register(&self) -> &LongScript {
@@ -93,6 +97,7 @@ impl ScriptWatchdog {
                 client: self.client,
                 call: self.call.take(),
                 started_ns: self.started_ns,
+                excused_ns: 0.into(),
                 slow_after_ns: self.slow_after_ns,
                 held: Lock::new(self.held.get()),
                 fate: if self.has_written.get() { ScriptFate::Writes.into() } else { OnceLock::new() },

@@ -71,6 +71,7 @@ impl NodeImage {
         // A process that was killed may have left these.
         let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
         discard_sync_files(&store).await;
+        simurgh_store::persistence::last_snapshot::inherit(&store).await;
         let running = starting.run(supervisor, (file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
         store.finish_base().await;
@@ -131,7 +132,7 @@ impl PausedNode {
             for (client, socket) in clients {
                 self.running.cores[client.shared.core()].spawn(async move {
                     match socket.open() {
-                        Ok(stream) => serve_client(client, stream).await,
+                        Ok(stream) => serve_client(client, stream),
                         Err(_) => client.node.forget_client(&client.shared),
                     }
                 });

@@ -1,6 +1,7 @@
 //! Moves a connection to another core, between two batches. The client notices nothing.
 
 use super::{Connection, Registered, leave_shards};
+use simurgh_kernel::core;
 use simurgh_protocol::sometimes;
 use std::pin::Pin;
 
@@ -33,7 +34,7 @@ impl Connection {
             match self.stream.move_here().await {
                 Ok(stream) => {
                     self.stream = stream;
-                    Box::pin(self.serve_here(registered)).await;
+                    core::spawn(Box::new(self).serve_here(registered));
                 }
                 Err(error) => {
                     tracing::warn!(%error, "a connection is closed, because its new thread cannot take it");

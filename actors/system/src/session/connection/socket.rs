@@ -1,7 +1,7 @@
 //! A connection's reads and writes, and the limits on how much it reads ahead.
 
-use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
-use crate::session::buffers::{lend_buffers, read_room, take_buffers_back, widen_buffer};
+use super::{Connection, ConnectionEvent};
+use crate::session::buffers::{lend_buffers, read_room, take_buffers_back, trim_sent_output, widen_buffer};
 use crate::session::limits;
 use simurgh_kernel::net::AsyncWrite;
 use simurgh_kernel::{core, time};
@@ -13,6 +13,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+/// Input that is taken from a blocked client before its limits are looked at.
+const BLOCKED_INPUT_MAX: usize = 64 * 1024;
 /// The room that an announced argument gets before any of it has arrived. From there the buffer doubles as it fills.
 const READ_ROOM_MAX: usize = 1 << 20;
 /// An argument gets all its room once the rest is at most this many times what has arrived, because each growth may copy.
@@ -27,10 +29,8 @@ const DISCARDED_BYTES: usize = 16 * 1024;
 const LARGE_WRITE: usize = 1 << 20;
 /// A connection also yields after this much input. The runtime counts reads and not bytes, so one turn could take a hundred megabytes.
 const TURN_BYTES_MAX: usize = 1 << 20;
-/// Reply buffers above this are given back once they are empty.
-const REPLY_KEPT: usize = 64 * 1024;
-/// The same for a client that has no request under way.
-const LISTENER_REPLY_KEPT: usize = 1024;
+/// A longer write may end a reply that took long to read, so `timeout` counts from there.
+const QUICK_WRITE: usize = 4096;
 
 /// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
 /// nothing were read meanwhile, both would wait for each other. One read can double the input, so this stays well below the limit
@@ -77,7 +77,7 @@ impl Connection {
             }
             match client.poll_send(&mut self.stream, cx, sendable.min(LARGE_WRITE)) {
                 Poll::Pending => {
-                    client.free_sent_output();
+                    client.seal_output(sendable);
                     return if limits::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
                 }
                 Poll::Ready(Ok(count)) if count > 0 => {
@@ -85,12 +85,11 @@ impl Connection {
                     self.shared.net_output.store(self.out_total, Relaxed);
                     self.node.stats.total_net_output_bytes.add(count as u64);
                     self.node.stats.total_writes_processed.add(1);
-                    // A client that only listens sends no request after which its buffer would go back to the pool.
-                    let kept_bytes = if client.incoming.is_lent() { REPLY_KEPT } else { LISTENER_REPLY_KEPT };
-                    let is_idle = client.reply.is_empty() && client.reply.capacity() > kept_bytes;
-                    if is_idle && !self.node.debug.keeps_reply_buffers.load(Relaxed) {
-                        *client.reply.buffer() = Vec::new();
-                        client.reply.note_progress();
+                    if count > QUICK_WRITE || !client.reply.is_empty() {
+                        self.shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
+                    }
+                    if client.reply.is_empty() {
+                        trim_sent_output(client);
                     }
                     client.publish_output();
                     if client.reply.is_empty() && client.output.holds.is_empty() {
@@ -127,6 +126,18 @@ impl Connection {
             return Poll::Ready(ConnectionEvent::ReadEnough);
         }
         self.poll_receive(cx)
+    }
+
+    /// Reads on while a request waits, because the end of the connection lies behind all its input.
+    #[cold]
+    pub(super) fn poll_read_while_waiting(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
+        let client = self.client.as_mut().expect("the caller has looked");
+        limits::measure(&self.node, client);
+        // At the limit of the query buffer the client would be closed.
+        if client.incoming.unparsed().len() as u64 >= client.live().config.client_query_buffer_bytes_max / 4 {
+            return Poll::Pending;
+        }
+        self.poll_read(cx)
     }
 
     /// Drops the input of a connection that closes after its replies. Its client may read none before it has sent its whole pipeline.
@@ -170,7 +181,9 @@ impl Connection {
         if client.pending.close.is_some() {
             return self.poll_discard(cx);
         }
-        if self.node.store.is_congested() || client.output.outruns_group(&self.node.store.log) {
+        let is_congested = self.node.store.is_congested() || client.output.outruns_group(&self.node.store.log);
+        if is_congested && !self.shared.waits() {
+            take_buffers_back(client);
             return self.poll_again_soon(cx);
         }
         if client.must_pause() && client.incoming.pending_bytes() as u64 >= paused_input_max(&client.live().config) {

@@ -1,0 +1,122 @@
+//! Commands that have had their effect and answer later, such as SAVE and WAIT. Only their own client waits.
+//!
+//! The handler hands over a future, and the connection awaits it. Every such reply is written by [`LateCommand::conclude`], which obeys
+//! CLIENT REPLY and counts errors.
+
+use super::Client;
+use super::deferred::{Conclusion, Work};
+use super::durability::UNBLOCKED;
+use super::wait::{GivenUp, Wait};
+use crate::registry::inbox::WaitEnd;
+use simurgh_kernel::lock::Lock;
+use simurgh_protocol::CommandError;
+use simurgh_protocol::command::Command;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::Poll;
+
+/// The work of [`Wait::Reply`].
+pub struct LateReply {
+    /// The lock only lets the client be shared between threads.
+    work: Lock<Option<Work>>,
+    pub(crate) owner: LateCommand,
+}
+
+/// The command that a late reply belongs to.
+#[derive(Clone, Copy, Debug)]
+pub struct LateCommand {
+    /// It is filled in when its handler returns.
+    pub(crate) command: Option<Command>,
+    is_silent: bool,
+}
+
+impl std::fmt::Debug for LateReply {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.owner.fmt(formatter)
+    }
+}
+
+impl LateReply {
+    /// Awaits `work` once the hold has ended, and then calls `answer`, which replies, fails, or starts another late reply. The command
+    /// must not be nested in a transaction or script.
+    pub fn start<T: Send + 'static>(
+        client: &mut Client,
+        given_up: GivenUp,
+        work: impl Future<Output = T> + Send + 'static,
+        answer: impl FnOnce(&mut Client, T) -> Result<(), CommandError> + Send + 'static,
+    ) -> Result<(), CommandError> {
+        // An `async` block would keep room for `work` twice.
+        let work = Box::pin(work);
+        let work: Work = Box::pin(async move {
+            let result = work.await;
+            Box::new(move |client: &mut Client| answer(client, result)) as Conclusion
+        });
+        let owner = LateCommand { command: None, is_silent: client.output.mode.is_silent() };
+        client.pending.late = Some(Box::new(Self { work: Lock::new(Some(work)), owner }));
+        client.pending.wait = Some(Wait::Reply(given_up));
+        Ok(())
+    }
+
+    /// Calls `answer` as soon as the writes of this hold have their position.
+    pub fn after_commit(
+        client: &mut Client,
+        answer: impl FnOnce(&mut Client) -> Result<(), CommandError> + Send + 'static,
+    ) -> Result<(), CommandError> {
+        Self::start(client, GivenUp::Never, async {}, |client, ()| answer(client))
+    }
+
+    /// Answers with OK, or with the error of `work`.
+    pub fn confirm(
+        client: &mut Client,
+        given_up: GivenUp,
+        work: impl Future<Output = Result<(), CommandError>> + Send + 'static,
+    ) -> Result<(), CommandError> {
+        Self::start(client, given_up, work, |client, outcome| outcome.map(|()| client.reply.ok()))
+    }
+
+    /// The client counts as blocked until `over`, which may take for ever. CLIENT UNBLOCK ends the wait too.
+    pub fn block_until(
+        client: &mut Client,
+        over: impl Future<Output = ()> + Send + 'static,
+        answer: impl FnOnce(&mut Client) -> Result<(), CommandError> + Send + 'static,
+    ) -> Result<(), CommandError> {
+        let (mut over, mut interruption) = (Box::pin(over), client.shared.allow_interruption());
+        client.shared.note_paused(true);
+        let ending = poll_fn(move |cx| {
+            if over.as_mut().poll(cx).is_pending() {
+                return Pin::new(&mut interruption).poll(cx).map(Result::ok);
+            }
+            interruption.close();
+            Poll::Ready(interruption.try_recv().ok())
+        });
+        Self::start(client, GivenUp::WhenInputEnds, ending, |client, ending| {
+            client.shared.note_paused(false);
+            if ending == Some(WaitEnd::Error) { Err(CommandError::Text(UNBLOCKED)) } else { answer(client) }
+        })
+    }
+
+    /// What the connection awaits, and whom it gives the result.
+    pub fn take(client: &mut Client) -> Option<(Work, LateCommand)> {
+        let late = client.pending.late.take()?;
+        let work = late.work.lock().take()?;
+        Some((work, late.owner))
+    }
+}
+
+impl LateCommand {
+    /// Writes the reply.
+    pub fn conclude(self, client: &mut Client, conclusion: Conclusion) {
+        let mark = client.reply.len();
+        if let Err(error) = conclusion(client) {
+            client.node.stats.count_error(format!("-{error}").as_bytes());
+            self.command.into_iter().for_each(|command| client.node.stats.commands.failed(command));
+            error.reply(&mut client.reply);
+        }
+        if self.is_silent {
+            client.reply.truncate(mark);
+        }
+        if let Some(next) = &mut client.pending.late {
+            next.owner = self;
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The server never chooses between a snapshot and an append-only file in silence, and overwrites only its own snapshot.
+
+use super::operator::*;
+use simurgh_tests::kit::{ask, connect, failing_tool, start, wait_for_info};
+use simurgh_tests::server::Server;
+
+const BOTH_WAYS: [&str; 2] = ["To start on dump.rdb, move appendonlydir away", "set `appendonly yes`"];
+
+/// A running server, and its snapshot from before the key `order` was deleted.
+fn with_backup(options: &[&str]) -> (Server, Files) {
+    let server = start(&[&["--save", "3600 1"], options].concat());
+    run(&server, "SET order paid\nSAVE");
+    let backup = one_file("dump.rdb", &std::fs::read(at(&server, "dump.rdb")).unwrap());
+    run(&server, "DEL order\nSAVE");
+    (server, backup)
+}
+
+fn kept_snapshots(server: &Server) -> Vec<Vec<u8>> {
+    let files = files_in(server.folder()).into_iter();
+    files.filter(|(path, _)| path.to_string_lossy().starts_with("dump.rdb.kept-")).map(|(_, bytes)| bytes).collect()
+}
+
+#[test]
+fn a_snapshot_that_was_put_back_is_refused_with_both_ways_on() {
+    let (mut server, backup) = with_backup(&[]);
+    server.terminate().unwrap();
+    put(&server, &backup);
+    assert_says(&refusal(&mut server), &BOTH_WAYS);
+    assert_says(
+        &failing_tool(&["check-config", "--dir", &at(&server, ""), "--port", "0", "--unixsocket", "s"]),
+        &BOTH_WAYS,
+    );
+
+    let on_log = started_on("ours", &LOG_ON, &files_in(server.folder()));
+    assert_eq!(run(&on_log, "SAVE\nGET order"), "Nil");
+    assert_eq!(kept_snapshots(&on_log), Vec::from_iter(backup.into_values()));
+
+    std::fs::remove_dir_all(server.aof_folder()).unwrap();
+    server.launch().unwrap();
+    assert_eq!(run(&server, "GET order"), "paid");
+}
+
+#[test]
+fn a_snapshot_that_was_put_back_before_the_stop_is_kept() {
+    for (options, last) in [(&[][..], "PING"), (&LOG_OFF, "PING"), (&LOG_OFF, "FLUSHALL")] {
+        let (mut server, backup) = with_backup(options);
+        put(&server, &backup);
+        run(&server, &format!("CONFIG SET save \"3600 1\"\n{last}"));
+        restart(&mut server);
+        restart(&mut server);
+        assert_eq!(kept_snapshots(&server), Vec::from_iter(backup.into_values()));
+    }
+}
+
+#[test]
+fn an_abandoned_append_only_file_is_refused() {
+    let (mut server, backup) = with_backup(&[]);
+    run(&server, "CONFIG SET appendonly no\nSET order new");
+    server.terminate().unwrap();
+    assert_says(&refusal(&mut server), &BOTH_WAYS);
+
+    let mut foreign = prepared("ours", &[], &backup);
+    put(&foreign, &one_file("appendonly.aof", &records("SET order old")));
+    assert_says(&refusal(&mut foreign), &["move appendonly.aof away"]);
+}
+
+#[test]
+fn the_servers_own_snapshot_never_stops_a_start() {
+    let (mut server, _) = with_backup(&[]);
+    for (round, steps) in
+        ["PING", "PING", "PING", "CONFIG SET appendonly no\nSAVE\nCONFIG SET appendonly yes"].iter().enumerate()
+    {
+        run(&server, steps);
+        wait_for_info(&mut connect(&server), "aof_rewrite_in_progress", "0");
+        assert_eq!(run(&server, "INCR n"), (round + 1).to_string());
+        server.kill();
+        server.launch().unwrap();
+    }
+}
+
+#[test]
+fn appendonly_is_not_confirmed_if_its_file_cannot_be_created() {
+    let server = start(&["--appendonly", "no", "--appendfsync", "no"]);
+    let mut client = connect(&server);
+    let request = "CONFIG SET appendonly yes appendfsync always";
+    put(&server, &one_file("appendonlydir", b""));
+    let replies = ["MULTI", request, "EXEC"].map(|request| ask(&mut client, request));
+    assert_says(&replies[2], &["Unable to turn on AOF"]);
+
+    // Only the attempt shows this fault, so the change is taken back.
+    std::fs::remove_file(server.aof_folder()).unwrap();
+    std::fs::create_dir_all(at(&server, MANIFEST)).unwrap();
+    assert_says(&ask(&mut client, request), &["Unable to turn on AOF"]);
+    assert_says(&ask(&mut client, "CONFIG GET append*"), &["appendonly no", "appendfsync no"]);
+}
