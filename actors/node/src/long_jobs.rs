@@ -20,6 +20,20 @@ pub enum JobKind {
     Command,
 }
 
+/// What a client may expect for its next job.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Standing {
+    #[default]
+    Usual,
+    /// Its last job was long. It lets the waiters go first, or a pipeline would keep its place for ever.
+    HasHadPlace,
+    HasWaited,
+    /// Another client has taken the place while this one waited for its shards. It may have one beyond the usual number.
+    Overtaken,
+    /// Its input has ended, and it waits no more.
+    Leaving,
+}
+
 /// The lanes of all cores.
 #[derive(Debug)]
 pub struct LongJobs(Box<[[Arc<JobLane>; 2]]>);
@@ -50,15 +64,25 @@ impl LongJobs {
 }
 
 impl JobLane {
+    /// Whether a job may begin. If not, its client must await [`JobLane::until_free`].
     #[inline]
-    pub(crate) fn is_full(&self) -> bool {
-        self.taken.load(SeqCst) >= PLACES
+    pub(crate) fn admits(&self, standing: &mut Standing) -> bool {
+        let taken = self.taken.load(SeqCst);
+        let (is_admitted, after_refusal) = match standing {
+            Standing::Usual => (taken < PLACES, Standing::HasWaited),
+            Standing::HasHadPlace => (taken < PLACES && self.front.try_lock().is_ok(), Standing::HasWaited),
+            Standing::HasWaited => (taken < PLACES, Standing::Overtaken),
+            Standing::Overtaken => (taken <= PLACES, Standing::Overtaken),
+            Standing::Leaving => return true,
+        };
+        *standing = if is_admitted { Standing::Usual } else { after_refusal };
+        is_admitted
     }
 
     /// Waits behind the earlier waiters until a place is free. The place is not reserved, because the job may wait long for its shards.
     pub async fn until_free(&self) {
         let _front = self.front.lock().await;
-        while self.is_full() {
+        while self.taken.load(SeqCst) >= PLACES {
             self.freed.notified().await;
         }
     }
@@ -67,10 +91,6 @@ impl JobLane {
     pub(crate) fn take_place(self: &Arc<Self>) -> JobPlace {
         self.taken.fetch_add(1, SeqCst);
         JobPlace(self.clone())
-    }
-
-    pub(crate) fn has_waiters(&self) -> bool {
-        self.front.try_lock().is_err()
     }
 }
 

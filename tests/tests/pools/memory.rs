@@ -42,7 +42,7 @@ fn an_idle_or_blocked_connection_keeps_nothing_of_its_earlier_requests() {
     const CONNECTIONS: u64 = 150;
     // The allocator's figure is not exact, and a blocked client may keep its later requests.
     const SLACK_BYTES: u64 = 2500;
-    for last in [&[][..], &["BRPOP jobs 0"], &["BRPOP jobs 0", "PING"], &["WAIT 1 0"]] {
+    for last in [&[][..], &["BRPOP jobs 0"], &["BRPOP jobs 0", "PING"], &["WAIT 1 0", "PING"]] {
         let server = start(&["--threads", "1", "--notify-keyspace-events", "KEA"]);
         let (mut observer, _first) = (connect(&server), used_connection(&server, last));
         let before = counted_memory(&mut observer);

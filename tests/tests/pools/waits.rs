@@ -1,6 +1,6 @@
 //! Every wait notices the end of its connection, obeys CLIENT REPLY, and counts its errors.
 
-use super::fixture::cache;
+use super::fixture::{cache, send_script};
 use simurgh_tests::kit::*;
 use std::io::{Read, Write};
 use std::time::Duration;
@@ -67,4 +67,32 @@ fn reading_a_reply_is_no_idleness() {
         std::thread::sleep(Duration::from_millis(10));
         !is_idle()
     });
+}
+
+test_ours_and!(["redis-8.2"], a_client_in_wait_gets_its_messages);
+
+fn a_client_in_wait_gets_its_messages(program: &str) {
+    let server = start_program(program, &[]);
+    let (mut publisher, mut waiter) = (connect(&server), connect_resp3(&server));
+    ask(&mut waiter, "SUBSCRIBE news");
+    send(&mut waiter, "WAIT 1 0");
+    wait_for_info(&mut publisher, "blocked_clients", "1");
+    ask(&mut publisher, "PUBLISH news late");
+    assert_eq!(read(&mut waiter), "message news late");
+}
+
+#[test]
+fn a_script_waits_for_a_place_only_while_its_client_stays() {
+    let server = cache("--threads 1 --shards 256 --busy-reply-threshold 0");
+    let mut operator = connect(&server);
+    // Without keys a script would take all shards. Several keys make sure that two lie in different ones.
+    let _endless = ["a", "b", "c", "d"].map(|key| send_script(&server, "while true do end", key));
+    let mut workers = Vec::new();
+    wait_until("scripts wait", || {
+        workers.push(send_script(&server, "return 1", &format!("jobs:{}", workers.len())));
+        workers.len() >= 4 && workers.iter_mut().rev().take(4).all(is_silent)
+    });
+    let before = info_number(&mut operator, "connected_clients");
+    workers.truncate(workers.len() - 4);
+    wait_until("one has run and gone", || info_number(&mut operator, "connected_clients") < before);
 }

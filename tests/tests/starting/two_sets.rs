@@ -53,6 +53,25 @@ fn a_snapshot_that_was_put_back_before_the_stop_is_kept() {
 }
 
 #[test]
+fn a_snapshot_that_may_have_been_put_back_is_kept_with_a_warning() {
+    let (mut server, backup) = with_backup(&[]);
+    server.terminate().unwrap();
+    std::fs::remove_file(at(&server, "dump.rdb.last")).unwrap();
+    put(&server, &backup);
+    server.launch().unwrap();
+    assert_eq!(kept_snapshots(&server), Vec::from_iter(backup.into_values()));
+
+    // Only its time shows that this is a copy of the server's last snapshot.
+    run(&server, "SET order new\nSAVE\nDEL order");
+    server.kill();
+    let file = std::fs::File::options().write(true).open(at(&server, "dump.rdb")).unwrap();
+    file.set_modified(std::time::UNIX_EPOCH).unwrap();
+    server.launch().unwrap();
+    assert_says(&server.log(), &["dump.rdb was not loaded"]);
+    assert_eq!(kept_snapshots(&server).len(), 2);
+}
+
+#[test]
 fn an_abandoned_append_only_file_is_refused() {
     let (mut server, backup) = with_backup(&[]);
     run(&server, "CONFIG SET appendonly no\nSET order new");
@@ -76,6 +95,7 @@ fn the_servers_own_snapshot_never_stops_a_start() {
         server.kill();
         server.launch().unwrap();
     }
+    assert!(kept_snapshots(&server).is_empty());
 }
 
 #[test]

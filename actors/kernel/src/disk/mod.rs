@@ -63,6 +63,11 @@ pub trait Disk: Send + std::marker::Sync {
     /// A file's length.
     fn length<'a>(&'a self, path: &'a str) -> Operation<'a, u64>;
 
+    /// When a file was last written, in nanoseconds of Unix time, or 0 if this disk cannot tell.
+    fn modified_ns<'a>(&'a self, _path: &'a str) -> Operation<'a, u64> {
+        Box::pin(std::future::ready(Ok(0)))
+    }
+
     /// The room that is left on the file system of a directory, if this disk can tell.
     fn free_bytes<'a>(&'a self, _directory: &'a str) -> Operation<'a, u64> {
         Box::pin(std::future::ready(Err(io::ErrorKind::Unsupported.into())))

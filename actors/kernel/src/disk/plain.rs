@@ -137,6 +137,13 @@ impl Disk for PlainDisk {
         self.aside(path, |path| fs::metadata(path).map(|found| found.len()))
     }
 
+    fn modified_ns<'a>(&'a self, path: &'a str) -> Operation<'a, u64> {
+        self.aside(path, |path| {
+            let since_1970 = fs::metadata(path)?.modified()?.duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+            Ok(u64::try_from(since_1970.as_nanos()).unwrap_or(u64::MAX))
+        })
+    }
+
     fn free_bytes<'a>(&'a self, directory: &'a str) -> Operation<'a, u64> {
         self.aside(directory, |path| {
             let space = rustix::fs::statvfs(path)?;

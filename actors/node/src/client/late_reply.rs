@@ -1,6 +1,6 @@
 //! Commands that have had their effect and answer later, such as SAVE and WAIT. Only their own client waits.
 //!
-//! The handler hands over a future, and the connection awaits it. Every such reply is written by [`LateCommand::conclude`], which obeys
+//! The handler hands over a future, and the connection awaits it. Every such reply is written by [`LateReply::conclude`], which obeys
 //! CLIENT REPLY and counts errors.
 
 use super::Client;
@@ -19,12 +19,6 @@ use std::task::Poll;
 pub struct LateReply {
     /// The lock only lets the client be shared between threads.
     work: Lock<Option<Work>>,
-    pub(crate) owner: LateCommand,
-}
-
-/// The command that a late reply belongs to.
-#[derive(Clone, Copy, Debug)]
-pub struct LateCommand {
     /// It is filled in when its handler returns.
     pub(crate) command: Option<Command>,
     is_silent: bool,
@@ -32,7 +26,7 @@ pub struct LateCommand {
 
 impl std::fmt::Debug for LateReply {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.owner.fmt(formatter)
+        self.command.fmt(formatter)
     }
 }
 
@@ -51,8 +45,8 @@ impl LateReply {
             let result = work.await;
             Box::new(move |client: &mut Client| answer(client, result)) as Conclusion
         });
-        let owner = LateCommand { command: None, is_silent: client.output.mode.is_silent() };
-        client.pending.late = Some(Box::new(Self { work: Lock::new(Some(work)), owner }));
+        let is_silent = client.output.mode.is_silent();
+        client.pending.late = Some(Box::new(Self { work: Lock::new(Some(work)), command: None, is_silent }));
         client.pending.wait = Some(Wait::Reply(given_up));
         Ok(())
     }
@@ -95,28 +89,25 @@ impl LateReply {
         })
     }
 
-    /// What the connection awaits, and whom it gives the result.
-    pub fn take(client: &mut Client) -> Option<(Work, LateCommand)> {
-        let late = client.pending.late.take()?;
-        let work = late.work.lock().take()?;
-        Some((work, late.owner))
+    /// What the connection awaits.
+    pub fn take_work(client: &Client) -> Option<Work> {
+        client.pending.late.as_ref()?.work.lock().take()
     }
-}
 
-impl LateCommand {
     /// Writes the reply.
-    pub fn conclude(self, client: &mut Client, conclusion: Conclusion) {
+    pub fn conclude(client: &mut Client, conclusion: Conclusion) {
+        let Some(late) = client.pending.late.take() else { return };
         let mark = client.reply.len();
         if let Err(error) = conclusion(client) {
             client.node.stats.count_error(format!("-{error}").as_bytes());
-            self.command.into_iter().for_each(|command| client.node.stats.commands.failed(command));
+            late.command.into_iter().for_each(|command| client.node.stats.commands.failed(command));
             error.reply(&mut client.reply);
         }
-        if self.is_silent {
+        if late.is_silent {
             client.reply.truncate(mark);
         }
         if let Some(next) = &mut client.pending.late {
-            next.owner = self;
+            (next.command, next.is_silent) = (late.command, late.is_silent);
         }
     }
 }

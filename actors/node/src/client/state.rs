@@ -4,6 +4,7 @@ use crate::client::caching::CachingState;
 use crate::client::durability::Durability;
 use crate::client::identity::ClientIdentity;
 use crate::client::transaction::{Transaction, WatchedKeys};
+use crate::long_jobs::Standing;
 use crate::observers::tracking::Changed;
 use crate::registry::inbox::ServedCommand;
 use simurgh_cluster::SlotSet;
@@ -106,8 +107,8 @@ pub struct BatchState {
     pub contention: Contention,
     pub room: Room,
     pub venue: Venue,
-    /// The last script or long command has taken a place (`long_jobs.rs`). It outlasts the batch.
-    pub has_had_place: bool,
+    /// It outlasts the batch.
+    pub standing: Standing,
 }
 
 /// Where the next request runs (`execution/long_command.rs`).

@@ -34,7 +34,7 @@ pub enum GivenUp {
     WhenKilled,
     /// The earlier replies are sent meanwhile. A client that has only closed its sending side still gets its answer.
     WhenOutputFails,
-    /// For a wait that may last long. Its client may have gone, and must not pop a job afterwards.
+    /// For a wait that may last long. Pushes are sent too. Its client may have gone, and must not pop a job afterwards.
     WhenInputEnds,
 }
 
@@ -99,6 +99,14 @@ pub struct Pending {
     pub throttled: Option<WriterWait>,
     /// KEYS or SCAN has further steps to take.
     pub walking: Option<Box<Walking>>,
+}
+
+impl Pending {
+    /// Whether the last request has run and waits for its reply, so that the next one has not begun.
+    #[inline]
+    pub fn is_answer_due(&self) -> bool {
+        self.blocked.is_some() || self.late.is_some()
+    }
 }
 
 /// The view that the next request has taken.

@@ -146,12 +146,10 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
     Some(client)
 }
 
-/// Whether a job of this kind may begin. If not, the client gives up its shards and waits. One whose last job was long also lets the
-/// waiters go first, or a pipeline would keep its place for ever.
+/// Whether a job of this kind may begin. If not, the client gives up its shards and waits.
 #[inline]
 fn finds_place(client: &mut Client, kind: JobKind) -> bool {
-    let lane = client.node.long_jobs.lane(&client.shared, kind);
-    let must_wait = (std::mem::take(&mut client.batch.has_had_place) && lane.has_waiters()) || lane.is_full();
+    let must_wait = !client.node.long_jobs.lane(&client.shared, kind).admits(&mut client.batch.standing);
     if must_wait {
         client.pending.wait = Some(Wait::Place(kind));
         (client.batch.room, client.batch.limited_since) = (Room::Unknown, None);

@@ -31,6 +31,8 @@ const QUEUED_STEPS: usize = 4;
 /// A step frees at least this much, so that not every write to a full cache begins a pass.
 const AHEAD_BYTES_PER_MEBIBYTE: usize = 256;
 const AHEAD_BYTES_MAX: usize = 4 << 10;
+/// A step takes at most one in so many keys of a shard. Further samples would find the same keys, while other shards have colder ones.
+const STEP_SHARE: usize = 32;
 /// After so many spared shards in a row the next one evicts, because other cores may keep the standard high.
 const SPARED_MAX: usize = 4 * VISITS;
 /// Keys evicted between two clock readings.
@@ -338,10 +340,10 @@ impl<'a> Pass<'a> {
         let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max)).max(ahead);
         let has_evicted = node.change_in_background(self.live, held, index, |shard, effects| {
             let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
-            let mut next = Some(first);
+            let (mut next, keys_max) = (Some(first), (self.terms.keys_of(shard) / STEP_SHARE) as u64);
             while let Some(bytes) = next.take().and_then(|victim| self.terms.evict_victim(shard, &victim, effects)) {
                 (keys, freed) = (keys + 1, freed + bytes);
-                if freed < wanted {
+                if freed < wanted && keys < keys_max {
                     next = self.terms.nominate(shard, &mut self.random).filter(|victim| victim.rank >= least_rank);
                 }
             }

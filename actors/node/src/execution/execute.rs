@@ -229,7 +229,7 @@ impl Client {
         self.batch.ticks = started;
         self.settle_script_errors(command);
         if let Some(late) = &mut self.pending.late {
-            late.owner.command = Some(command);
+            late.command = Some(command);
         }
         if let Err(error) = &result {
             self.reply.truncate(mark);

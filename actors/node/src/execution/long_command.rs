@@ -15,7 +15,7 @@ use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
 use crate::client::transaction::Transaction;
-use crate::long_jobs::JobKind;
+use crate::long_jobs::{JobKind, Standing};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::{blocking, fiber, time};
 use simurgh_protocol::command::{Command, CommandTraits, Lookup};
@@ -106,7 +106,7 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     let detached = held.detach_part(needed.unwrap_or_default());
     let shards = detached.set();
     let place = node.long_jobs.lane(&client.shared, JobKind::Command).take_place();
-    client.batch.has_had_place = true;
+    client.batch.standing = Standing::HasHadPlace;
     let work = move || {
         let _guard = AbortOnUnwind::new();
         let node = client.node.clone();

@@ -17,6 +17,9 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
 
+/// About what a wait takes: its command, its places in queues, and its timer.
+const WAIT_BYTES: usize = 700;
+
 /// Texts that a client has set.
 #[derive(Clone, Debug, Default)]
 pub struct ClientTexts {
@@ -220,6 +223,7 @@ impl ClientShared {
             + self.subscriptions.memory()
             + self.tracking.memory()
             + watched
+            + if self.waits() { WAIT_BYTES } else { 0 }
     }
 
     /// The texts that the client has set.

@@ -9,6 +9,7 @@ use crate::stream::log::AofStage;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -38,12 +39,39 @@ impl Fingerprint {
         ends.absorb(&disk.read_range(path, bytes.saturating_sub(FRONT_BYTES as u64), FRONT_BYTES).await?);
         Ok(Self { bytes, sum: ends.sum, position: RdbAuxFields::read(&front).position.unwrap_or(0) })
     }
+}
 
-    /// What the note of `snapshot` says, if there is a whole one.
-    pub async fn noted(disk: &dyn Disk, snapshot: &str) -> Option<Self> {
-        let note = String::from_utf8(disk.read_range(&note_name(snapshot), 0, FRONT_BYTES).await.ok()?).ok()?;
-        let mut numbers = note.strip_suffix('\n')?.split(' ').map(|digits| digits.parse().ok());
-        Some(Self { bytes: numbers.next()??, sum: numbers.next()??, position: numbers.next()?? })
+/// The content of `dump.rdb.last`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Note {
+    pub snapshot: Fingerprint,
+    /// Tells the file itself from a copy that was put back.
+    pub modified_ns: u64,
+    /// The id in the manifest. With another one, the note is not about this append-only file.
+    pub log: Option<ReplicationId>,
+}
+
+impl Note {
+    /// The note of the snapshot `name`, if there is a whole one.
+    pub async fn read(disk: &dyn Disk, name: &str) -> Option<Self> {
+        let line = String::from_utf8(disk.read_range(&note_name(name), 0, FRONT_BYTES).await.ok()?).ok()?;
+        let (numbers, log) = line.strip_suffix('\n')?.rsplit_once(' ')?;
+        let numbers: Option<Vec<u64>> = numbers.split(' ').map(|digits| digits.parse().ok()).collect();
+        let [bytes, sum, position, modified_ns] = numbers?.try_into().ok()?;
+        Some(Self {
+            snapshot: Fingerprint { bytes, sum, position },
+            modified_ns,
+            log: ReplicationId::parse(log.as_bytes()),
+        })
+    }
+
+    fn line(&self) -> String {
+        let Fingerprint { bytes, sum, position } = self.snapshot;
+        format!(
+            "{bytes} {sum} {position} {} {}\n",
+            self.modified_ns,
+            self.log.as_ref().map_or("-", ReplicationId::as_str)
+        )
     }
 }
 
@@ -73,7 +101,7 @@ impl LastSnapshots {
         self.0.insert(name.to_owned(), written);
         disk.sync_directory("").await?;
         if store.engine.is_some() || store.log.stage() == AofStage::On {
-            self.write_note(disk, name).await;
+            self.write_note(store, name, id_in_manifest(store)).await;
         }
         Ok(())
     }
@@ -81,7 +109,7 @@ impl LastSnapshots {
     async fn keep_stranger(&self, disk: &dyn Disk, name: &str) -> io::Result<()> {
         let ending = match Fingerprint::of(disk, name).await {
             Ok(found) if found == Fingerprint::NONE || self.0.get(name) == Some(&found) => return Ok(()),
-            Ok(found) if Fingerprint::noted(disk, name).await == Some(found) => return Ok(()),
+            Ok(found) if Note::read(disk, name).await.is_some_and(|note| note.snapshot == found) => return Ok(()),
             Ok(found) => format!("{:016x}", found.sum),
             // A bad sector in the old snapshot must not prevent a new one.
             Err(_) => match disk.length(name).await {
@@ -99,15 +127,19 @@ impl LastSnapshots {
     }
 
     /// Without a note, a start keeps a copy of a doubtful snapshot and warns. So a failure stops nothing.
-    async fn write_note(&self, disk: &dyn Disk, name: &str) {
-        let Some(known @ Fingerprint { bytes, sum, position }) = self.0.get(name) else { return };
-        if Fingerprint::noted(disk, name).await != Some(*known)
-            && let Err(error) =
-                write_new(disk, &note_name(name), format!("{bytes} {sum} {position}\n").into_bytes()).await
+    async fn write_note(&self, store: &Store, name: &str, log: Option<ReplicationId>) {
+        let (Some(&snapshot), disk) = (self.0.get(name), store.disk.as_ref()) else { return };
+        let note = Note { snapshot, modified_ns: disk.modified_ns(name).await.unwrap_or(0), log };
+        if Note::read(disk, name).await != Some(note)
+            && let Err(error) = write_new(disk, &note_name(name), note.line().into_bytes()).await
         {
             tracing::debug!("{error}");
         }
     }
+}
+
+pub(super) fn id_in_manifest(store: &Store) -> Option<ReplicationId> {
+    Some(store.persistence.state().manifest.as_ref()?.lineage?.id)
 }
 
 async fn delete_note(disk: &dyn Disk, snapshot: &str) -> io::Result<()> {
@@ -127,7 +159,7 @@ pub(super) async fn accept(store: &Store) -> io::Result<()> {
 
 /// After an upgrade. Without a note, the snapshot is taken for that of the process before.
 pub async fn inherit(store: &Store) {
-    let has_note = Fingerprint::noted(store.disk.as_ref(), &snapshot_name(store)).await.is_some();
+    let has_note = Note::read(store.disk.as_ref(), &snapshot_name(store)).await.is_some();
     if !has_note || !store.configuration.current().config.append_only {
         // A file that cannot be read stays a stranger.
         let _ = accept(store).await;
@@ -137,13 +169,13 @@ pub async fn inherit(store: &Store) {
 /// An append-only file is about to get its first base.
 pub(super) async fn forget(store: &Store) -> io::Result<()> {
     let (mut known, name) = (store.persistence.last_snapshots.lock().await, snapshot_name(store));
-    if let Some(noted) = Fingerprint::noted(store.disk.as_ref(), &name).await {
-        known.0.entry(name.clone()).or_insert(noted);
+    if let Some(note) = Note::read(store.disk.as_ref(), &name).await {
+        known.0.entry(name.clone()).or_insert(note.snapshot);
     }
     delete_note(store.disk.as_ref(), &name).await
 }
 
-/// The append-only file now has all data, and so supersedes the snapshot.
-pub(super) async fn supersede(store: &Store) {
-    store.persistence.last_snapshots.lock().await.write_note(store.disk.as_ref(), &snapshot_name(store)).await;
+/// The append-only file with the id `log` now has all data, and so supersedes the snapshot.
+pub(super) async fn supersede(store: &Store, log: Option<ReplicationId>) {
+    store.persistence.last_snapshots.lock().await.write_note(store, &snapshot_name(store), log).await;
 }

@@ -123,7 +123,7 @@ pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<Reco
     let end = sealer.map(|sealer| (sealer.position(), recovered.stream.lineage));
     unused::beside_log(disk, &place, snapshot, &manifest, end, is_member).await?;
     last_snapshot::accept(store).await.map_err(disk_error(snapshot))?;
-    last_snapshot::supersede(store).await;
+    last_snapshot::supersede(store, Some(recovered.stream.lineage.id)).await;
     Ok(recovered)
 }
 

@@ -41,7 +41,7 @@ pub(super) async fn rewrite(
     let Err(error) = &outcome else {
         forget_history(store, &place).await;
         if store.log.stage() == AofStage::Starting {
-            last_snapshot::supersede(store).await;
+            last_snapshot::supersede(store, last_snapshot::id_in_manifest(store)).await;
         }
         return outcome;
     };

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering::Relaxed};
 /// So many visits are compared.
 pub const VISITS: usize = 32;
 /// A shard may be one place further from the best visit for so many of its keys.
-const KEYS_PER_PLACE: usize = 8;
+const KEYS_PER_PLACE: usize = 16;
 
 /// The ranks of the best candidates at the latest visits.
 #[derive(Debug, Default)]

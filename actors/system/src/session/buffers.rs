@@ -26,8 +26,6 @@ const REPLY_KEPT: usize = 64 * 1024;
 const LISTENER_REPLY_KEPT: usize = 128;
 /// Room for so many holds is kept, because each logged write needs one.
 const HOLDS_KEPT: usize = 4;
-/// A blocked client with up to so much input gets a buffer of exactly that size. More would be copied too often.
-const PACKED_BYTES_MAX: usize = 4096;
 
 /// The buffers of an active connection.
 struct Buffers {
@@ -60,10 +58,10 @@ pub(crate) fn widen_buffer(client: &mut Client) {
 /// Shrinks the buffer of a client that has input left. It may wait long for a key, or for the rest of a request.
 #[cold]
 fn narrow_buffer(client: &mut Client) {
-    let (room, is_waiting) = (read_room(client), client.is_waiting());
+    let (room, is_waiting) = (read_room(client), client.pending.is_answer_due());
     let incoming = &mut *client.incoming;
     if is_waiting {
-        incoming.pack(PACKED_BYTES_MAX);
+        incoming.pack();
     }
     if incoming.buffer.len() + incoming.wanted_room() <= room {
         incoming.buffer.shrink_to(room);
@@ -73,7 +71,8 @@ fn narrow_buffer(client: &mut Client) {
 /// All replies have been sent. A client that only listens sends no request after which its buffer would go back to the pool.
 #[inline]
 pub(crate) fn trim_sent_output(client: &mut Client) {
-    let kept_bytes = if client.incoming.is_lent() && !client.is_waiting() { REPLY_KEPT } else { LISTENER_REPLY_KEPT };
+    let kept_bytes =
+        if client.incoming.is_lent() && !client.pending.is_answer_due() { REPLY_KEPT } else { LISTENER_REPLY_KEPT };
     if client.reply.capacity() > kept_bytes && !client.node.debug.keeps_reply_buffers.load(Relaxed) {
         *client.reply.buffer() = Vec::new();
         client.reply.note_progress();

@@ -38,6 +38,8 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 use turn::ConnectionTurn;
 
+/// About what the runtime keeps for a task and its socket.
+const TASK_BYTES: usize = 800;
 /// Larger buffers are not kept from one request to the next.
 const BUFFERS_KEPT: usize = 64 * 1024;
 
@@ -56,6 +58,7 @@ pub(crate) fn serve(
 /// Serves a client that has its user. After an upgrade it may already have requests and replies.
 pub(crate) fn serve_client(mut client: Box<Client>, stream: NetStream) {
     client.reply.allow_attachments();
+    client.shared.fixed_memory.fetch_add(size_of::<Connection>() + TASK_BYTES, Relaxed);
     let (node, shared, has_more) = (client.node.clone(), client.shared.clone(), !client.incoming.is_at_rest());
     let connection = Connection {
         node,

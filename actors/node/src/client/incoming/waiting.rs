@@ -2,6 +2,9 @@
 
 use super::{Incoming, SourceBuffer};
 
+/// So much may be copied after every read.
+const PACKED_BYTES: usize = 16 * 1024;
+
 impl Incoming {
     /// Releases a batch whose last request has begun to wait. Returns whether no input is left.
     #[cold]
@@ -12,9 +15,9 @@ impl Incoming {
         self.is_at_rest()
     }
 
-    /// Keeps nothing but the bytes that have not run, if those are at most `bytes_max`. They are parsed again, so the next request must
-    /// not have begun.
-    pub fn pack(&mut self, bytes_max: usize) {
+    /// Keeps nothing but the bytes that have not run, unless that would copy much to free little. They are parsed again, so the
+    /// next request must not have begun.
+    pub fn pack(&mut self) {
         let (in_large, start) = match self.peek() {
             None => (&[][..], self.start),
             Some(next) if next.source == SourceBuffer::Read => (&[][..], next.request.start),
@@ -22,7 +25,7 @@ impl Incoming {
             // The place of its own bytes is not known.
             Some(_) => return,
         };
-        if self.error.is_none() && in_large.len() + self.buffer.len() - start <= bytes_max {
+        if self.error.is_none() && in_large.len() + self.buffer.len() - start <= PACKED_BYTES.max(self.memory() / 4) {
             *self = Self { buffer: [in_large, &self.buffer[start..]].concat(), ..Self::default() };
         }
     }

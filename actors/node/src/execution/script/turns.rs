@@ -7,7 +7,7 @@
 //! MIGRATE runs in a fiber too, so that it keeps its shards while it waits for its target.
 
 use crate::client::Client;
-use crate::long_jobs::{JobKind, JobPlace};
+use crate::long_jobs::{JobKind, JobPlace, Standing};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::{self, AbortOnUnwind};
@@ -112,7 +112,8 @@ async fn go_on(
                 place = place.or_else(|| place_of(&node, &shared));
             }
             Turn::Ended((mut client, detached)) => {
-                client.batch.has_had_place = place.take().is_some();
+                client.batch.standing = Standing::HasHadPlace;
+                drop(place);
                 drop(node.store.shards.attach(detached));
                 return shared.inbox.give_back(client);
             }

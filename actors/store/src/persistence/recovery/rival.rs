@@ -4,7 +4,7 @@
 
 use super::{RecoveryError, length_of, read_manifest};
 use crate::persistence::AofLocation;
-use crate::persistence::last_snapshot::Fingerprint;
+use crate::persistence::last_snapshot::{Fingerprint, Note};
 use simurgh_kernel::disk::Disk;
 use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigValues};
 use simurgh_storage::aof::manifest::Manifest;
@@ -27,19 +27,15 @@ pub async fn check_choice(disk: &dyn Disk, settings: &ConfigValues) -> Result<()
     doubt.map_or(Ok(()), |why| Err(RecoveryError::TwoDataSets { snapshot, log, why }))
 }
 
-/// Why the files of `manifest` may not supersede the snapshot. One that cannot be read is left to `unused.rs`.
-pub(super) async fn doubt(
-    disk: &dyn Disk,
-    place: &AofLocation,
-    snapshot: &str,
-    manifest: &Manifest,
-) -> Option<&'static str> {
+/// Why the files of `manifest` may not supersede the snapshot. Where that is not known, the start goes on, and the snapshot
+/// is left to `unused.rs`.
+async fn doubt(disk: &dyn Disk, place: &AofLocation, snapshot: &str, manifest: &Manifest) -> Option<&'static str> {
     let found = Fingerprint::of(disk, snapshot).await.ok().filter(|found| *found != Fingerprint::NONE)?;
-    let noted = Fingerprint::noted(disk, snapshot).await;
-    if noted == Some(found) {
+    let note = Note::read(disk, snapshot).await;
+    if note.is_some_and(|note| note.snapshot == found) {
         return None;
     }
-    if let Some(base) = manifest.base().filter(|_| noted.is_none())
+    if let Some(base) = manifest.base().filter(|_| note.is_none())
         && (base.is_engine() || Fingerprint::of(disk, &place.path(&base.name)).await.is_ok_and(|base| base == found))
     {
         return None;
@@ -47,9 +43,11 @@ pub(super) async fn doubt(
     let Some(lineage) = manifest.lineage else {
         return Some("the server that has written the append-only file may have run without it since");
     };
-    // An older release, which keeps no note, may have run since.
+    // An older release, which keeps no note, may have run since. Its last snapshot is at the end of the log, unless it has crashed.
+    let noted = note.filter(|note| note.log == Some(lineage.id))?.snapshot;
+    let stopped_at = manifest.increments().last().and_then(|last| last.end_offset);
     let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await.ok()?);
-    let is_later = found.position >= noted?.position
+    let is_later = found.position >= stopped_at.unwrap_or(noted.position)
         && front.position.is_some()
         && front.stream.zip(front.offset).is_some_and(|(id, offset)| lineage.contains(&id, offset));
     (!is_later).then_some("the snapshot was put there, or was saved while appendonly was off")

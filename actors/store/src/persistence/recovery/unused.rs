@@ -1,11 +1,12 @@
 //! Data in the data folder that a start does not load. `appendonly` decides what is loaded, as in Redis; the rest gets a warning.
 //!
-//! The next save overwrites the snapshot, so one that the append-only file is not known to contain is also copied. Times cannot
+//! The next save overwrites the snapshot, so one that the append-only file is not known to contain is also copied. Age cannot
 //! tell: a snapshot that an operator has just brought from another server is older than the empty append-only file beside it.
 
 use super::{RecoveryError, copy_file, disk_error, length_of};
 use crate::persistence::AofLocation;
 use crate::persistence::engine::ENGINE_FOLDER;
+use crate::persistence::last_snapshot::{Fingerprint, Note};
 use crate::persistence::loading::PIECE;
 use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
@@ -42,9 +43,6 @@ pub(super) async fn beside_log(
     let folder = &place.folder;
     warn_of_other_logs(disk, place).await?;
     planted!(StaleLogWins, return Ok(()));
-    // A snapshot that was put back may be of the same history, and still the only copy of keys that were deleted since.
-    let is_put_back = super::rival::doubt(disk, place, snapshot, manifest).await.is_some();
-    let end = end.filter(|_| !is_put_back);
     let kept = match uncontained(disk, snapshot, manifest, end, is_member).await {
         Ok(Some(whole)) => keep(disk, snapshot, whole).await?,
         Ok(None) => {
@@ -94,7 +92,7 @@ async fn warn_of_other_logs(
     Ok(())
 }
 
-/// Length and sum of the snapshot, unless it was taken from the loaded files or is their base.
+/// Length and sum of the snapshot, unless the loaded files supersede it or have the same data.
 async fn uncontained(
     disk: &dyn Disk,
     snapshot: &str,
@@ -103,16 +101,26 @@ async fn uncontained(
     is_member: bool,
 ) -> io::Result<Option<FileChecksum>> {
     let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await?);
-    if let (Some(id), Some(offset), Some((position, lineage))) = (&front.stream, front.offset, end)
-        && manifest.lineage.iter().chain([&lineage]).any(|lineage| lineage.contains(id, offset))
-        && front.position.is_some_and(|taken_at| taken_at <= position)
-    {
-        return Ok(None);
+    let (found, note) = (Fingerprint::of(disk, snapshot).await?, Note::read(disk, snapshot).await);
+    if let Some((position, lineage)) = end.filter(|(position, _)| found.position <= *position) {
+        let mut lineages = manifest.lineage.iter().chain([&lineage]);
+        let is_of_log = front.stream.zip(front.offset).filter(|_| front.position.is_some());
+        let is_of_log = is_of_log.is_some_and(|(id, offset)| lineages.any(|it| it.contains(&id, offset)));
+        // An earlier snapshot that was put back may be the only copy of keys that were deleted since.
+        let modified_ns = disk.modified_ns(snapshot).await?;
+        let is_untouched = note.is_some_and(|note| {
+            (note.snapshot, note.modified_ns) == (found, modified_ns)
+                && (is_of_log || note.log == manifest.lineage.map(|it| it.id))
+        });
+        if is_untouched || (is_of_log && (found.position == position || (is_member && note.is_none()))) {
+            return Ok(None);
+        }
     }
     // A group's log replaces whatever one of its nodes has saved, and a lineage names only the last of its epochs. Any id reads
     // as that of some group, so this holds only on a member.
     let group_of = |id: ReplicationId| EpochStart::parse(id.as_str()).map(|start| start.group);
-    if let Some(group) = front.stream.and_then(group_of).filter(|_| is_member)
+    if let Some(group) =
+        front.stream.and_then(group_of).filter(|_| is_member && note.is_none_or(|it| it.snapshot == found))
         && end.and_then(|(_, lineage)| group_of(lineage.before?.0)) == Some(group)
     {
         return Ok(None);

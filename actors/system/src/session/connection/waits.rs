@@ -9,6 +9,7 @@ use simurgh_node::client::wait::{Close, GivenUp, Wait};
 use simurgh_node::execution::residence::Residence;
 use simurgh_node::execution::route_wait::RouteWait;
 use simurgh_node::execution::view;
+use simurgh_node::long_jobs::Standing;
 use simurgh_replication::switch_over;
 use simurgh_store::shards::census::{Census, CensusDetail};
 use std::future::poll_fn;
@@ -57,7 +58,10 @@ impl Connection {
             }
             Wait::Place(kind) => {
                 let lane = node.long_jobs.lane(&self.shared, kind);
-                self.attend(pin!(lane.until_free()), GivenUp::WhenOutputFails).await?;
+                // The requests of a client that has left run at once. Later they could pop a job that was pushed after it left.
+                if self.attend(pin!(lane.until_free()), GivenUp::WhenInputEnds).await.is_none() {
+                    self.waiting_client().batch.standing = Standing::Leaving;
+                }
             }
         }
         Some(())
@@ -68,10 +72,9 @@ impl Connection {
     }
 
     async fn answer_late(&mut self, given_up: GivenUp) -> Option<()> {
-        let (mut work, command) = LateReply::take(self.waiting_client())?;
-        take_buffers_back(self.waiting_client());
+        let mut work = LateReply::take_work(self.waiting_client())?;
         let conclusion = self.attend(work.as_mut(), given_up).await?;
-        command.conclude(self.waiting_client(), conclusion);
+        LateReply::conclude(self.waiting_client(), conclusion);
         Some(())
     }
 
@@ -107,6 +110,9 @@ impl Connection {
     /// Sends and receives without executing, as far as `given_up` allows.
     fn poll_given_up(&mut self, cx: &mut Context<'_>, given_up: GivenUp) -> Poll<()> {
         self.shared.inbox.wake_at_next(cx.waker());
+        if given_up == GivenUp::WhenInputEnds {
+            self.waiting_client().take_pushes();
+        }
         if (given_up >= GivenUp::WhenKilled && self.shared.close_asap.load(Relaxed))
             || (given_up >= GivenUp::WhenOutputFails && self.poll_write(cx) == Poll::Ready(Err(())))
         {
@@ -114,6 +120,7 @@ impl Connection {
             return Poll::Ready(());
         }
         if given_up < GivenUp::WhenInputEnds {
+            take_buffers_back(self.waiting_client());
             return Poll::Pending;
         }
         while !self.at_end {
