@@ -114,7 +114,7 @@ pub async fn abort_on_panic<F: Future>(future: F) -> F::Output {
 }
 
 /// Aborts the process when dropped by an unwinding panic; costs nothing otherwise. For essential code that runs inside a
-/// task which is not essential itself, such as a shard's command on a connection's task.
+/// task which is not essential itself, such as a write of the log on a core. A hold of shards does this by itself.
 #[derive(Debug, Default)]
 #[must_use = "the guard protects only the scope it lives in"]
 pub struct AbortOnUnwind {}

@@ -37,6 +37,9 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 /// Work that needs one or several locks, each of which guards a state `S`.
 pub trait Job<S: Send>: Send {
+    /// Whether a panic during a hold ends the process before the locks are released.
+    const ABORTS_ON_PANIC: bool = false;
+
     /// Runs the job with all its locks held. The job itself must notify its sender.
     ///
     /// The calling thread goes on for as long as released locks make further jobs ready. A job ends that chain by

@@ -8,7 +8,6 @@ use super::parse_ahead::BatchLookups;
 use crate::primary_link::check_epoch;
 use crate::role::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
@@ -114,7 +113,6 @@ impl StreamApplier {
             return Ok(0);
         }
         rarely!(BatchPutOff, return Ok(0));
-        let _guard = AbortOnUnwind::new();
         session.begin_hold();
         let mut later =
             commands.iter().zip(&lookups.commands).map(|((args, raw), &lookup)| PrimaryCommand { args, raw, lookup });

@@ -7,7 +7,7 @@ use crate::urgent_hold::hold_for_group;
 use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_node::Node;
 use simurgh_protocol::planted;
@@ -53,7 +53,6 @@ impl DutyKeeper {
             }
             held = hold_for_group(node).await;
         }
-        let _guard = AbortOnUnwind::new();
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, successor }) => {
                 if !node.store.commitment.leads(MemberClaim { group, epoch, node: id }) {

@@ -10,7 +10,7 @@ use crate::primary_link::check_epoch;
 use crate::role::close_clients;
 use crate::role::retry_waits;
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
@@ -144,7 +144,6 @@ pub(super) async fn replace_data(
     let (id, offset) = origin.map_or_else(|| (fresh_id(), 0), |origin| (origin.id, origin.offset));
     let mut held = hold_all(&store.shards).await;
     check_epoch(node, epoch)?;
-    let _guard = AbortOnUnwind::new();
     if store.commitment.is_in_group() {
         // Replies that wait have seen writes that the group has not kept.
         if store.stream.head().file_position > store.log.kept(Promise::Quorum) {

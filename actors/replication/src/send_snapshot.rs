@@ -8,7 +8,7 @@ use super::replica_link::ReplicaLink;
 use super::version_probe::knows_command;
 use super::{LinkError, unless};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::mpsc;
@@ -264,7 +264,7 @@ impl<'a> ReplicaLink<'a> {
 
     /// Begins a snapshot, and releases the shards.
     fn cut(&mut self, mut held: ShardHold<'a>, target: SnapshotTarget) -> Result<Arc<SyncSnapshot>, LinkError> {
-        let (node, _guard) = (self.node, AbortOnUnwind::new());
+        let node = self.node;
         // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
         let is_empty = (0..node.store.layout.shards).all(|index| held.get(index).keys() == 0)
             && node.store.scripting.libraries().all().next().is_none()

@@ -8,7 +8,6 @@ use crate::documents::visit_keys;
 use crate::keeper::{Kept, OldDocuments};
 use crate::quota::Quota;
 use crate::slices::Pace;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
@@ -128,7 +127,6 @@ fn not_built(member: &Member) -> CommandError {
 /// Takes a version with a keeper. The clock is read while nothing can change.
 async fn keep_version(store: &Store, keeper: Arc<dyn Keeper>) -> (VersionOffer, i64) {
     let mut held = hold_all(&store.shards).await;
-    let _guard = AbortOnUnwind::new();
     (store.indexes.keep_version(&keeper, &mut HeldShards(&mut held)), time::wall_ms())
 }
 

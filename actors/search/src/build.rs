@@ -3,7 +3,7 @@
 //! The feed runs during the walk. A key's copies are queued with its shard held, so its newest copy is applied last.
 
 use crate::documents::visit_keys;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::make_room;
@@ -188,7 +188,7 @@ pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
 
 /// Queues all keys of one index at once. All shards are held.
 pub(crate) fn run_in_hold(store: &Store, member: &Member, shards: &mut dyn Shards) -> Result<(), LoadError> {
-    let (_guard, mut walk) = (AbortOnUnwind::new(), Walk::new([member.clone()].into()));
+    let mut walk = Walk::new([member.clone()].into());
     store.indexes.cover(shards);
     while walk.place.slot < SLOTS {
         let shard = shards.shard(store.layout.shard_of_slot(walk.place.slot));

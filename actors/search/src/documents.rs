@@ -1,7 +1,6 @@
 //! Visits keys shard by shard. Cold keys are read first, with no shard held.
 
 use crate::words::OwnedWords;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_storage::cold::Need;
 use simurgh_storage::feed::INDEXED_DATABASE;
@@ -49,7 +48,6 @@ async fn visit_some<E>(
     while let Some(index) = rest.first().map(shard_of) {
         let own = rest.split_off(..rest.partition_point(|place| shard_of(place) == index)).unwrap_or_default();
         let shard = stint.hold(index).await.get(index);
-        let _guard = AbortOnUnwind::new();
         ready.clear();
         for &place in own {
             if is_ready(shard.database(INDEXED_DATABASE), &keys[place]) { ready.push(place) } else { left.push(place) }

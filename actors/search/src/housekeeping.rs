@@ -3,7 +3,6 @@
 use crate::access::Failure;
 use crate::cluster;
 use crate::in_hold::{Doomed, index_of};
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_storage::feed::INDEXED_DATABASE;
@@ -64,7 +63,7 @@ async fn drop_temporary(node: &Arc<Node>, member: &Member) {
 }
 
 fn drop_here(node: &Node, member: &Member, held: &mut ShardHold<'_>) -> Result<(), Failure> {
-    let (_guard, store, live) = (AbortOnUnwind::new(), &node.store, node.configuration.current());
+    let (store, live) = (&node.store, node.configuration.current());
     let change = store.indexes.roster().catalog.apply(&[b"FT.DROPINDEX", member.definition.name()])?;
     let index = index_of(store, member, &mut HeldShards(held))?;
     let doomed = Doomed::of(store, &index, None);

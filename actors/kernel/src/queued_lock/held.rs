@@ -3,6 +3,7 @@
 use super::lane::Lanes;
 use super::occupancy::Visits;
 use super::{Job, QueuedLocks, members};
+use crate::core::AbortOnUnwind;
 use crate::rehearsal::may_be_preempted;
 use simurgh_protocol::ShardSet;
 
@@ -214,6 +215,9 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
 impl<S: Send, J: Job<S> + ?Sized> Drop for Held<'_, S, J> {
     #[inline(always)]
     fn drop(&mut self) {
+        if J::ABORTS_ON_PANIC {
+            drop(AbortOnUnwind::new());
+        }
         self.let_go();
     }
 }

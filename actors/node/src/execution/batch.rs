@@ -13,7 +13,6 @@ use crate::execution::walk::walk_through_hold;
 use crate::execution::wide_hold::shards_to_ask_for;
 use crate::long_jobs::JobKind;
 use crate::node::Node;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::queued_lock::Entered;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
@@ -120,7 +119,6 @@ pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
         run_on_worker(client, held);
         return None;
     }
-    let _guard = AbortOnUnwind::new();
     client.run_held(held);
     if client.pending.walking.is_some() {
         walk_through_hold(&mut client, held);

@@ -4,7 +4,7 @@
 //! turn, and an endless script does not stop the timer.
 
 use crate::node::Node;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::time;
 use simurgh_store::shards::ShardHold;
 use simurgh_store::shards::chores::ChoreKind;
@@ -46,7 +46,6 @@ impl<Step: FnMut(&Node, &mut ShardHold<'_>, usize) -> bool + Clone + Send + 'sta
             self.queue(node, index);
             return false;
         };
-        let _guard = AbortOnUnwind::new();
         (self.step)(node, &mut held, index)
     }
 
@@ -61,11 +60,9 @@ impl<Step: FnMut(&Node, &mut ShardHold<'_>, usize) -> bool + Clone + Send + 'sta
         let mut stint = Stint::new(&node.store.shards);
         for _ in 0..self.steps {
             let held = stint.hold(index).await;
-            let guard = AbortOnUnwind::new();
             if node.store.shutdown.is_asked() || !(self.step)(&node, held, index) {
                 break;
             }
-            drop(guard);
             if !stint.goes_on() {
                 core::yield_now().await;
             }

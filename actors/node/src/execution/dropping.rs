@@ -3,7 +3,6 @@
 
 use crate::execution::chore::Chore;
 use crate::node::Node;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_storage::Shard;
@@ -90,7 +89,6 @@ fn dropping_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
 
 /// Drops a few entries of a held shard. Returns whether it found any.
 fn drop_from(store: &Arc<Store>, live: &Live, shard: &mut Shard) -> bool {
-    let _guard = AbortOnUnwind::new();
     let is_lfu = live.config.max_memory_policy.is_lfu();
     let policy = if is_lfu { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru };
     let (terms, mut random) = store.eviction_terms(live, policy);
@@ -115,7 +113,6 @@ pub(super) async fn drop_everything(store: &Arc<Store>) {
     }
     for index in 0..store.layout.shards {
         let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
-        let _guard = AbortOnUnwind::new();
         held.get(index).drop_all(&mut Vec::new());
         store.memory.publish(held.get(index));
     }

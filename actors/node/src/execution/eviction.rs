@@ -10,7 +10,7 @@ use crate::client::state::Room;
 use crate::execution::chore::Chore;
 use crate::execution::dropping::drop_keys;
 use crate::node::Node;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
@@ -311,7 +311,6 @@ impl<'a> Pass<'a> {
             self.node.store.memory.publish(held.get(index));
             return false;
         }
-        let _guard = AbortOnUnwind::new();
         let Some(first) = self.terms.nominate(held.get(index), &mut self.random) else { return false };
         let least_rank = self.least_rank(&first, held.get(index));
         if first.rank < least_rank {

@@ -4,7 +4,7 @@
 
 use crate::execution::chore::Chore;
 use crate::node::Node;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::time;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, CommandFlags, KeyFlags, Lookup, keys, lookup};
@@ -122,7 +122,7 @@ impl Node {
             if at > time::wall_ms() {
                 return false;
             }
-            let (_guard, live) = (AbortOnUnwind::new(), self.configuration.current());
+            let live = self.configuration.current();
             self.change_in_background(&live, held, index, |shard, effects| {
                 remove_expired(shard, effects, live.storage.events, local.database, &key);
             });

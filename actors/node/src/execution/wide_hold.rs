@@ -13,7 +13,6 @@
 use crate::client::Client;
 use crate::client::state::Venue;
 use crate::node::Node;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
@@ -71,7 +70,6 @@ impl Client {
             && !node.scripting.running.is_busy()
             && let Some(held) = &mut shards.try_hold_one(key.shard())
         {
-            let _guard = AbortOnUnwind::new();
             self.run_held(held);
         }
     }
@@ -84,7 +82,6 @@ impl Client {
         let is_calm = self.batch.contention.begin_batch() && waiting_count <= Knob::WholeBatch.or(usize::MAX);
         if is_calm && self.may_hold_widely(node) {
             if let Some(held) = &mut node.store.shards.try_hold(self.shards_of_batch()) {
-                let _guard = AbortOnUnwind::new();
                 self.batch.limited_since = Some(self.batch.ticks);
                 return self.run_held(held);
             }

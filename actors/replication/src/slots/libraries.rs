@@ -1,7 +1,6 @@
 //! Makes a primary's function libraries those that the cluster shares. Its replicas get them by the change stream.
 
 use simurgh_cluster::group::SharedTexts;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_node::Node;
 use simurgh_store::scripting::Scripting;
 use simurgh_store::scripting::functions::{Collision, LibraryError, LoadRules, register};
@@ -20,7 +19,6 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     // A new library may have a function that a deleted one had.
     due.sort_by_key(|(_, wanted)| wanted.is_some());
     let (mut held, live) = (hold_all(&node.store.shards).await, node.configuration.current());
-    let _guard = AbortOnUnwind::new();
     for (name, wanted) in due {
         let (outcome, record): (_, &[&[u8]]) = match wanted {
             Some(source) => (load(&node.scripting, source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),

@@ -4,7 +4,7 @@
 
 use simurgh_cluster::group::{MapChange, Order};
 use simurgh_cluster::{HashSlot, SlotSet};
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -75,12 +75,11 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
                 time::sleep(LOOK).await;
                 continue;
             }
-            let (guard, mut discarded) = (AbortOnUnwind::new(), Vec::new());
+            let mut discarded = Vec::new();
             let live = node.configuration.current();
             let removed = node.change_in_background(&live, held, index, |shard, effects| {
                 shard.remove_from_slot(slot, effects, &mut discarded)
             });
-            drop(guard);
             if !discarded.is_empty() {
                 store.discard(discarded);
             }

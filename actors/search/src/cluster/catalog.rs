@@ -7,7 +7,7 @@ use super::gathering::{ask_primary, join, primary_of};
 use crate::access::{Access, Failure};
 use crate::words::OwnedWords;
 use simurgh_cluster::group::{CATALOG_CONFLICT, GroupId, MapChange, Order, SharedCatalog, order_patience_ms};
-use simurgh_kernel::core::{self, AbortOnUnwind, abort_on_panic};
+use simurgh_kernel::core::{self, abort_on_panic};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
@@ -197,7 +197,6 @@ async fn follow(node: &Node) -> bool {
     {
         return false;
     }
-    let _guard = AbortOnUnwind::new();
     indexes.change_catalog(catalog, &mut HeldShards(&mut held));
     node.change_in_background(&live, &mut held, 0, |_, effects| {
         effects.change();

@@ -4,7 +4,6 @@ use super::SnapshotJob;
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::{AofEvent, AofStage, FsyncMode, mode_of};
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -44,7 +43,6 @@ impl Store {
                     self.cancel_snapshot(SnapshotJob::Save);
                     self.cancel_snapshot(SnapshotJob::FullSync);
                     let mut held = hold_all(&self.shards).await;
-                    let _guard = AbortOnUnwind::new();
                     has_tried = self.log.stage().lacks_base()
                         && self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Rewrite).is_some();
                 }

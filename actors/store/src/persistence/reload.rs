@@ -41,8 +41,6 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     if store.is_unloaded() {
         return Err(RecoveryError::Unloaded);
     }
-    // Dropped before the shards are: after a panic no other client sees a half-changed table.
-    let _guard = core::AbortOnUnwind::new();
     let _copy = store.memory.transient.add_copy();
     store.stream.void_mirror();
     match source {

@@ -11,7 +11,7 @@ use crate::shards::stint::Stint;
 use crate::shards::{HeldShards, ShardHold, hold_all};
 use crate::stream::log::AofEvent;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
@@ -68,7 +68,6 @@ impl Actor for Snapshotter {
             let _ = perform(store, begun, None).await;
         } else if let Some(job) = due(store) {
             let mut held = hold_all(&store.shards).await;
-            let _guard = AbortOnUnwind::new();
             if !store.shutdown.is_asked() && !store.has_data_only_in_files() {
                 store.begin_snapshot(&mut HeldShards(&mut held), job);
             }
@@ -312,7 +311,6 @@ impl<'a, 'h> SnapshotVisitor<'a, 'h> {
             Some(held) => with(held.get(index), &mut self.tour),
             None => {
                 let held = self.stint.hold(index).await;
-                let _guard = AbortOnUnwind::new();
                 with(held.get(index), &mut self.tour)
             }
         }

@@ -63,11 +63,10 @@ pub async fn unload(store: &Arc<Store>, mut held: ShardHold<'_>) {
     if store.log.stage() != AofStage::On {
         return;
     }
-    let guard = core::AbortOnUnwind::new();
     store.commitment.set_copy(CopyState::Unknown);
     store.replication.is_unloaded.store(true, Release);
     replace(store, &mut held, Shard::all(&store.layout));
-    drop((guard, held));
+    drop(held);
     while store.stats.lazyfree_pending.load(Relaxed) > 0 {
         time::sleep(LOOK).await;
     }
@@ -78,7 +77,6 @@ pub async fn unload(store: &Arc<Store>, mut held: ShardHold<'_>) {
 
 /// Takes back what [`load_files`] has read to the end.
 pub fn put_back(store: &Arc<Store>, held: &mut ShardHold<'_>, loaded: LoadedData) {
-    let _guard = core::AbortOnUnwind::new();
     if store.replication.is_unloaded.swap(false, AcqRel) {
         sometimes!(LoadedAgain);
         planted!(StaysUnloaded, return);

@@ -41,6 +41,8 @@ pub trait ShardJob: Any + Send + std::fmt::Debug {
 }
 
 impl Job<Shard> for dyn ShardJob {
+    const ABORTS_ON_PANIC: bool = true;
+
     fn run(self: Box<Self>, held: &mut ShardHold<'_>) {
         self.run_queued(held);
     }
@@ -159,5 +161,28 @@ impl Shards for NoShards {
 
     fn shard(&mut self, index: usize) -> &mut Shard {
         panic!("shard {index} is used by a command whose row says that it needs none")
+    }
+}
+
+#[cfg(all(test, not(madsim)))]
+#[allow(clippy::disallowed_methods, reason = "the test needs a process that may end")]
+mod tests {
+    use super::*;
+    use simurgh_kernel::queued_lock::Tuning;
+    use simurgh_storage::{KeyHasher, Layout};
+    use std::process::Command;
+
+    #[test]
+    fn a_panic_with_a_shard_held_ends_the_process() {
+        if std::env::var_os("PANICS_IN_HOLD").is_some() {
+            let layout = Layout { shards: 1, databases: 1, hasher: KeyHasher::new(1), tier: None };
+            let shards = ShardLocks::new(Shard::all(&layout), Tuning { spins: 0, wide: 2 });
+            let _held = shards.try_hold_one(0);
+            panic!("half a change");
+        }
+        let mut child = Command::new("sh");
+        child.args(["-c", "ulimit -c 0; exec \"$0\" a_panic_with_a_shard_held"]).arg(std::env::current_exe().unwrap());
+        let status = child.env("PANICS_IN_HOLD", "1").output().unwrap().status;
+        assert_eq!(status.code(), None, "a signal ends it, and not the test's failure");
     }
 }

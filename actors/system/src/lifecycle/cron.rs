@@ -4,7 +4,6 @@ use crate::lifecycle::balance::Balancer;
 use crate::lifecycle::page_size::PageSize;
 use crate::lifecycle::prefix_count::PrefixCount;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::execution::chore::Chore;
@@ -196,7 +195,6 @@ pub(super) fn expire_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -
     if node.store.replication.is_replica() || node.store.pause.is_active() {
         return false;
     }
-    let _guard = AbortOnUnwind::new();
     let live = node.configuration.current();
     let (now_ms, hasher, events) = (time::wall_ms(), &node.store.layout.hasher, live.storage.events);
     node.change_in_background(&live, held, index, |shard, effects| {
@@ -216,7 +214,6 @@ async fn expire_producers(node: &Arc<Node>) {
 }
 
 pub(super) fn expire_producers_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
-    let _guard = AbortOnUnwind::new();
     let (shard, step) = (held.get(index), Knob::ExpiryStep.or(EXPIRE_STEP));
     let is_more_due = simurgh_storage::expire_producers(shard, &node.store.layout.hasher, time::wall_ms(), step);
     node.store.memory.publish(shard);

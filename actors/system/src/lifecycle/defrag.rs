@@ -2,7 +2,6 @@
 //!
 //! It holds one shard for `active-defrag-cycle-us`, and then rests so that it takes its share of one processor.
 
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
@@ -98,7 +97,6 @@ fn work_on(
     cursor: &mut DefragCursor,
     relocation: &mut Relocation,
 ) -> (bool, u64) {
-    let _guard = AbortOnUnwind::new();
     let (began_ns, elements) = (time::monotonic_ns(), settings.number(ConfigKey::ActiveDefragMaxScanFields));
     let ns_max = settings.number::<u64>(ConfigKey::ActiveDefragCycleUs) * 1000;
     // From the thread's cache, a copy would get the place that the one before it has just left.

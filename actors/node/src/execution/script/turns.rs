@@ -10,7 +10,7 @@ use crate::client::Client;
 use crate::long_jobs::{JobKind, JobPlace, Standing};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
 use simurgh_kernel::{rehearsal, time};
@@ -45,7 +45,6 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>, needed
         let mut client = client;
         let node = client.node.clone();
         let mut held = node.store.shards.attach(detached);
-        let _guard = AbortOnUnwind::new();
         client.script.in_turns = true;
         client.run_held(&mut held);
         client.script.in_turns = false;

@@ -17,7 +17,7 @@ use crate::persistence::{
 };
 use crate::shards::stint::Stint;
 use crate::stream::log::{AofEvent, mode_of};
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::sync::{MutexGuard, oneshot};
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
@@ -107,7 +107,6 @@ impl<'a> Checkpoint<'a> {
     }
 
     fn collect_step(&mut self, shard: &mut Shard) -> bool {
-        let _guard = AbortOnUnwind::new();
         let mut changes = Vec::new();
         let is_done = shard.collect_changes(Knob::CheckpointBytes.or(STEP_BYTES), &mut changes);
         self.changes.push(changes);
@@ -145,7 +144,6 @@ impl<'a> Checkpoint<'a> {
         let mut stint = Stint::new(&self.store.shards);
         for index in 0..self.store.layout.shards {
             let held = stint.hold(index).await;
-            let _guard = AbortOnUnwind::new();
             lists.push(held.get(index).end_checkpoint(is_installed));
             if !stint.goes_on() {
                 lists.clear();

@@ -6,7 +6,7 @@ use super::{StorageEngine, checkpoint};
 use crate::persistence::{SnapshotJob, Store};
 use crate::shards::{HeldShards, hold_all};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{blocking, time};
 use std::sync::Arc;
@@ -65,7 +65,6 @@ impl Actor for Checkpointer {
             state.measure_at_ns = 0;
         } else if may_begin(&store) && engine.is_checkpoint_due(&store) {
             let mut held = hold_all(&store.shards).await;
-            let _guard = AbortOnUnwind::new();
             if may_begin(&store) {
                 engine.begin_checkpoint(&store, &mut HeldShards(&mut held));
             }
@@ -154,9 +153,8 @@ impl Store {
             if self.shutdown.connections_gone.load(Acquire) {
                 return false;
             }
-            let guard = AbortOnUnwind::new();
             let ended = self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Rewrite);
-            drop((guard, held));
+            drop(held);
             match ended {
                 Some(ended) => return matches!(ended.await, Ok(Ok(()))),
                 None => time::sleep(Duration::from_millis(1)).await,

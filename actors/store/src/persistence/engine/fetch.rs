@@ -8,7 +8,7 @@ use crate::shards::ShardHold;
 use crate::shards::stint::Stint;
 use simurgh_engines::View;
 use simurgh_kernel::blocking;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::core;
 use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{Fetch, Fetched, LoadError, Need};
@@ -118,7 +118,7 @@ async fn fetch_by(
     let mut stint = Stint::new(&store.shards);
     for (&index, of_shard) in &by_shard {
         let held = stint.hold(index).await;
-        let (_guard, shard) = (AbortOnUnwind::new(), held.get(index));
+        let shard = held.get(index);
         for &place in of_shard {
             let WantedKey { home, key, need } = &wanted[place];
             let Some(number) = home.number_in(shard).filter(|number| !shard.database(*number).is_resident(key, *need))
@@ -144,7 +144,6 @@ async fn fetch_by(
             continue;
         }
         let held = stint.hold(index).await;
-        let _guard = AbortOnUnwind::new();
         while let Some(next) = fetched.next_if(is_here) {
             outcome = outcome.and(held.get(index).install(next));
         }

@@ -6,7 +6,6 @@ use super::{KeyHome, Loads, StorageEngine, WantedKey};
 use crate::persistence::Store;
 use crate::shards::stint::Stint;
 use simurgh_kernel::blocking;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Key;
@@ -78,7 +77,7 @@ pub async fn fetch_pages(store: &Store, engine: &StorageEngine, wanted: &[Wanted
             let WantedPages { database, key, request, is_due } = search.wanted;
             let index = store.layout.shard_of(key);
             let held = stint.hold(index).await;
-            let (_guard, shard) = (AbortOnUnwind::new(), held.get(index));
+            let shard = held.get(index);
             if shard.database(*database).with_pages(key, |_, _| ()).is_none() {
                 continue;
             }

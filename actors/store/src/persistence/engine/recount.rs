@@ -3,7 +3,6 @@
 use super::StorageEngine;
 use crate::persistence::Store;
 use crate::shards::stint::Stint;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{blocking, time};
 use simurgh_storage::residence::UNREAD_KEYS_MAX;
 use std::sync::Arc;
@@ -72,7 +71,6 @@ pub(super) async fn recount(store: &Store, engine: &StorageEngine) {
     let _ = blocking::read(move || keys.iter().try_for_each(|key| key.read(&tier, &*view))).await;
     for index in shards {
         let held = stint.hold(index).await;
-        let _guard = AbortOnUnwind::new();
         let _ = held.get(index).settle_read_keys();
     }
 }

@@ -4,7 +4,6 @@ use super::mirror::{RecordMirror, RecordQueue};
 use super::record::{number, record, settings_record};
 use super::{HandoverError, HandoverRecord, NodeImage};
 use crate::lifecycle::stop::Running;
-use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::time;
@@ -127,7 +126,6 @@ impl Running {
                 None => time::sleep(50 * MOMENT).await,
             }
         };
-        let _guard = AbortOnUnwind::new();
         let (store, changes) = (self.node.store.clone(), Arc::new(RecordQueue::default()));
         let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
         store.stream.begin_recording(&store.log);
