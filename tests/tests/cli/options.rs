@@ -168,3 +168,10 @@ fn a_timeout_ends_the_wait_for_a_silent_server() {
     assert_eq!(done.code, Some(1));
     assert_has(&done.errors, "no reply from");
 }
+
+#[test]
+fn a_pipe_sends_nothing_if_its_database_cannot_be_selected() {
+    let server = start(&["--requirepass", "secret"]);
+    assert_has(&ours(&server, "CLI -n 3 --pipe", "AUTH secret\nSET k v\n").errors, "refused SELECT");
+    assert_eq!(ours(&server, "CLI -a secret dbsize", "").output, "0\n");
+}

@@ -1,6 +1,7 @@
 //! `--pipe`: sends standard input without waiting for replies, and counts them.
 
 use super::connection::Connection;
+use super::handshake::expect_success;
 use super::runner::Runner;
 use super::{screen, without_byte_order_mark};
 use crate::remote::within;
@@ -40,6 +41,11 @@ pub async fn pipe(runner: &mut Runner<'_>, timeout: Option<Duration>) -> Result<
     runner.session.connection().await?;
     if runner.session.kind.is_replica {
         runner.session.move_to_primary().await?;
+    }
+    // A server that waits for a password has refused the first SELECT, and an AUTH in the input would not repeat it.
+    if let database @ 1.. = runner.session.handshake.database {
+        let connection = runner.session.connection().await?;
+        expect_success(&connection.ask(&["SELECT", &database.to_string()]).await?, "SELECT", connection)?;
     }
     let mut tally = Tally::default();
     let result = transfer(runner, timeout, &mut tally).await;
