@@ -43,12 +43,12 @@ async fn doubt(disk: &dyn Disk, place: &AofLocation, snapshot: &str, manifest: &
     let Some(lineage) = manifest.lineage else {
         return Some("the server that has written the append-only file may have run without it since");
     };
-    // An older release, which keeps no note, may have run since. Its last snapshot is at the end of the log, unless it has crashed.
-    let noted = note.filter(|note| note.log == Some(lineage.id))?.snapshot;
+    // An older release, which keeps no note, may have saved since. That snapshot is at the end of the log, unless the release has
+    // crashed. A start after a crash changes the log's id.
+    let (note, front) = (note?, RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await.ok()?));
     let stopped_at = manifest.increments().last().and_then(|last| last.end_offset);
-    let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await.ok()?);
-    let is_later = found.position >= stopped_at.unwrap_or(noted.position)
-        && front.position.is_some()
-        && front.stream.zip(front.offset).is_some_and(|(id, offset)| lineage.contains(&id, offset));
+    let is_of_log = front.stream.zip(front.offset).is_some_and(|(id, offset)| lineage.contains(&id, offset));
+    let is_later = front.position >= Some(note.snapshot.position)
+        && (note.log != Some(lineage.id) || (is_of_log && front.position >= stopped_at));
     (!is_later).then_some("the snapshot was put there, or was saved while appendonly was off")
 }
