@@ -19,7 +19,7 @@ const POOLED_BYTES_MAX: usize = 256 * 1024;
 /// A core mostly needs one set. Further ones must be this small, because they count against `maxmemory`.
 const FURTHER_BYTES_MAX: usize = 32 * 1024;
 /// How many of each a core keeps.
-const POOLED: usize = 16;
+const POOLED: usize = 4;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
 /// The same for a client that has no request under way.
