@@ -11,6 +11,7 @@ pub mod glob;
 pub mod knobs;
 pub mod long_double;
 pub mod marks;
+pub mod meter;
 pub mod mistakes;
 pub mod number;
 pub mod quoted;

@@ -38,6 +38,5 @@ pub mod string;
 pub mod suggestions;
 pub mod vectors;
 pub mod walk;
-mod work_budget;
 
 pub use sketches::{bloom, count_min, cuckoo, tdigest, top_k};

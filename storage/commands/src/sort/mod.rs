@@ -13,18 +13,22 @@ mod pattern;
 mod tests;
 
 use crate::context::Context;
-use crate::work_budget::WorkBudget;
 use lookup::PatternValues;
 use options::SortOptions;
 use pattern::SortPattern;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::command::Origin;
+use simurgh_protocol::meter::Meter;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::Collection;
 use simurgh_values::list::{List, ListEnd, ListLimit};
 use simurgh_values::packed::listpack::Item;
 use simurgh_values::primitives::key_hash::Key;
 use std::ops::Range;
+
+/// SORT may always copy so many bytes, however small `maxmemory` is.
+const COPIED_BYTES_MIN: usize = 1 << 20;
+const COPIES_TOO_MUCH: CommandError = CommandError::Text("OOM the command would copy more than 'maxmemory'");
 
 /// `SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]`: the elements, or how many
 /// were stored.
@@ -116,12 +120,12 @@ fn store(
     elements: &[Vec<u8>],
     options: &SortOptions<'_>,
 ) -> Result<(), CommandError> {
-    let mut budget = WorkBudget::of(cx);
+    let mut copies = meter_of_copies(cx);
     let mut found = Vec::new();
     let mut values = PatternValues::new(&options.get, elements);
     for _ in elements.iter().flat_map(|_| &options.get) {
         let value = values.with_next(cx, |value, _| value.unwrap_or_default().to_vec());
-        budget.take(size_of::<Vec<u8>>() + value.len())?;
+        copies.take(size_of::<Vec<u8>>() + value.len()).map_err(|_| COPIES_TOO_MUCH)?;
         found.push(value);
     }
     let stored = if options.get.is_empty() { elements } else { &found };
@@ -154,5 +158,13 @@ fn log_outcome(cx: &mut Context<'_>, destination: &Key<'_>, stored: &[Vec<u8>]) 
         let words: Vec<&[u8]> =
             [b"RPUSH", destination.bytes].into_iter().chain(stored.iter().map(Vec::as_slice)).collect();
         cx.log_instead(&words);
+    }
+}
+
+/// Bounds the copied bytes by `maxmemory`, because a short pattern can name one value many times.
+fn meter_of_copies(cx: &Context<'_>) -> Meter {
+    match usize::try_from(cx.settings.memory_max) {
+        Ok(most @ 1..) if !cx.is_repeating() => Meter::new(most.max(COPIED_BYTES_MIN)),
+        _ => Meter::UNLIMITED,
     }
 }

@@ -3,8 +3,8 @@
 use super::lookup::PatternValues;
 use super::options::SortOptions;
 use super::pattern::SortPattern;
+use super::{COPIES_TOO_MUCH, meter_of_copies};
 use crate::context::Context;
-use crate::work_budget::WorkBudget;
 use simurgh_protocol::CommandError;
 use std::cmp::Ordering;
 
@@ -18,11 +18,14 @@ pub(super) fn sort(
         (true, None) if options.store.is_none() => Ok(collated(elements, options.is_descending)),
         (true, None) => Ok(by_text(elements, options.is_descending)),
         (true, Some(pattern)) => {
-            let mut budget = WorkBudget::of(cx);
+            let mut copies = meter_of_copies(cx);
+            let mut outcome = Ok(());
             let weights = weights(cx, pattern, &elements, |text| {
-                text.filter(|text| budget.take(text.len()).is_ok()).map(<[u8]>::to_vec)
+                let text = text?;
+                outcome = outcome.and_then(|()| copies.take(text.len()));
+                outcome.is_ok().then(|| text.to_vec())
             });
-            budget.take(0)?;
+            outcome.map_err(|_| COPIES_TOO_MUCH)?;
             // Missing weights sort first.
             Ok(ordered(weights, elements, options.is_descending, Option::cmp))
         }

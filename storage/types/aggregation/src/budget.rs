@@ -1,23 +1,14 @@
 //! The work and the memory that a running pipeline may use.
 
 use crate::error::{Error, Result};
+use simurgh_protocol::meter::{Meter, Work};
 
 /// Reading or copying this many bytes counts as one unit of work.
 pub(crate) const BYTES_PER_UNIT: usize = 64;
 
-/// Is told of each amount of work, and returns false to stop the pipeline. A unit takes some tens of nanoseconds.
-pub type Work<'a> = &'a mut dyn FnMut(usize) -> bool;
-
-/// The bytes that a pipeline keeps, and their limit.
-#[derive(Debug)]
-pub(crate) struct Memory {
-    pub(crate) used: usize,
-    pub(crate) limit: usize,
-}
-
 /// What the steps charge during one call.
 pub(crate) struct Budget<'a> {
-    pub(crate) memory: &'a mut Memory,
+    pub(crate) memory: &'a mut Meter,
     pub(crate) work: Work<'a>,
 }
 
@@ -28,19 +19,15 @@ impl Budget<'_> {
 
     /// Fails if `bytes` more would pass the limit.
     pub(crate) fn check(&self, bytes: usize) -> Result<()> {
-        if self.memory.used.saturating_add(bytes) > self.memory.limit {
-            return Err(Error::Memory(self.memory.limit));
-        }
-        Ok(())
+        self.memory.check(bytes).map_err(|_| Error::Memory(self.memory.limit()))
     }
 
     pub(crate) fn keep(&mut self, bytes: usize) -> Result<()> {
-        self.check(bytes)?;
-        self.memory.used = self.memory.used.saturating_add(bytes);
+        self.memory.take(bytes).map_err(|_| Error::Memory(self.memory.limit()))?;
         self.spend(1 + bytes / BYTES_PER_UNIT)
     }
 
     pub(crate) fn release(&mut self, bytes: usize) {
-        self.memory.used = self.memory.used.saturating_sub(bytes);
+        self.memory.give_back(bytes);
     }
 }

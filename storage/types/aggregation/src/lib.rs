@@ -59,7 +59,6 @@ mod steps;
 mod tests;
 mod value;
 
-pub use budget::Work;
 pub use error::{Error, Result};
 pub use expression::{Expression, Lookup, MATCHED_TERMS, Parameters};
 pub use pipeline::{Input, Pipeline, Run};

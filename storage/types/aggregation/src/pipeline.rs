@@ -2,11 +2,12 @@
 
 use std::mem;
 
-use crate::budget::{Budget, Memory, Work};
+use crate::budget::Budget;
 use crate::error::Result;
 use crate::rows::{Layout, Rows};
 use crate::steps::Step;
 use crate::value::{Text, Value};
+use simurgh_protocol::meter::{Meter, Work};
 
 /// Moving this many values counts as one unit of work.
 const COLUMNS_PER_UNIT: usize = 8;
@@ -67,7 +68,7 @@ impl Pipeline {
             input_columns: self.input_columns.clone(),
             steps,
             row: vec![Value::Missing; self.width],
-            memory: Memory { used: 0, limit: memory_limit },
+            memory: Meter::new(memory_limit),
             rows: Rows::new(self.layout.clone()),
         }
     }
@@ -80,7 +81,7 @@ pub struct Run {
     steps: Vec<Step>,
     /// The row that is on its way.
     row: Vec<Value>,
-    memory: Memory,
+    memory: Meter,
     rows: Rows,
 }
 
@@ -107,7 +108,7 @@ impl Run {
     /// The bytes that it keeps now.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.memory.used
+        self.memory.used()
     }
 
     /// Ends the input, and passes the sorted rows and the groups through the remaining steps.
@@ -119,7 +120,7 @@ impl Run {
                 self.rows.total = grouping.len();
             }
             // No later step has seen a row if this one holds them back. So all bytes so far are its own.
-            let held = budget.memory.used;
+            let held = budget.memory.used();
             let mut receive =
                 |row: &mut [Value], budget: &mut Budget<'_>| feed(&mut self.steps, row, &mut self.rows, budget);
             match step {

@@ -1,6 +1,7 @@
-//! Limits on the work and the memory of one query.
+//! Decides when a query stops, and whether it may finish a partial answer.
 
 use crate::error::{Result, SearchError};
+use simurgh_protocol::meter::{Meter, OverLimit};
 
 /// A step is about 20 ns.
 const STEPS_BETWEEN_QUESTIONS: usize = 4096;
@@ -10,7 +11,7 @@ pub struct Budget<'a> {
     may_go_on: &'a mut dyn FnMut() -> bool,
     clock: Option<&'a dyn Fn() -> u64>,
     must_end: Option<&'a dyn Fn() -> bool>,
-    steps_left: usize,
+    until_question: Meter,
     allows_partial: bool,
     /// Once it has cut a search short, the hits found so far are loaded and sent whatever the answers are. The questions
     /// go on, because the caller lets other work run at each.
@@ -35,15 +36,27 @@ impl From<Stop> for SearchError {
     }
 }
 
+/// Only the meter of its memory ends a query. When its steps run out, [`Budget`] asks the caller.
+impl From<OverLimit> for Stop {
+    fn from(_: OverLimit) -> Self {
+        Self::OutOfMemory
+    }
+}
+
+impl From<OverLimit> for SearchError {
+    fn from(_: OverLimit) -> Self {
+        Self::OutOfMemory
+    }
+}
+
 impl<'a> Budget<'a> {
     /// When `may_go_on` returns false, the phase that runs fails with [`SearchError::Interrupted`].
     pub fn new(may_go_on: &'a mut dyn FnMut() -> bool) -> Self {
-        let steps_left = STEPS_BETWEEN_QUESTIONS;
         Self {
             may_go_on,
             clock: None,
             must_end: None,
-            steps_left,
+            until_question: Meter::new(STEPS_BETWEEN_QUESTIONS),
             allows_partial: false,
             is_overdrawn: false,
             is_late: false,
@@ -71,11 +84,7 @@ impl<'a> Budget<'a> {
 
     #[inline]
     pub(crate) fn spend(&mut self, steps: usize) -> Result<(), Stop> {
-        match self.steps_left.checked_sub(steps) {
-            Some(left) => self.steps_left = left,
-            None => self.ask(steps)?,
-        }
-        Ok(())
+        self.until_question.take(steps).or_else(|OverLimit| self.ask(steps))
     }
 
     #[cold]
@@ -89,7 +98,7 @@ impl<'a> Budget<'a> {
                 return Err(Stop::Interrupted);
             }
         }
-        self.steps_left = STEPS_BETWEEN_QUESTIONS;
+        self.until_question = Meter::new(STEPS_BETWEEN_QUESTIONS);
         Ok(())
     }
 
@@ -123,20 +132,5 @@ impl<'a> Budget<'a> {
 
     pub(crate) fn elapsed_ms(&self) -> f64 {
         self.clock.map_or(0.0, |clock| clock() as f64 / 1e6)
-    }
-}
-
-/// The bytes that a query may still take.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Allowance(pub usize);
-
-impl Allowance {
-    pub fn take(&mut self, bytes: usize) -> Result<(), Stop> {
-        self.0 = self.0.checked_sub(bytes).ok_or(Stop::OutOfMemory)?;
-        Ok(())
-    }
-
-    pub fn give_back(&mut self, bytes: usize) {
-        self.0 = self.0.saturating_add(bytes);
     }
 }

@@ -13,7 +13,7 @@ use simurgh_protocol::number::parse_i64;
 /// For vectors that are multiplied, and for lists and strings that are copied.
 const BYTES_PER_STEP: usize = 256;
 /// For attributes that a filter reads.
-const FILTERED_BYTES_PER_STEP: u64 = 16;
+const FILTERED_BYTES_PER_STEP: usize = 16;
 /// A node that is reached by a link is seldom in the cache, and passes through two heaps.
 const LINKED_NODE_STEPS: usize = 2;
 /// Writing a double as text.
@@ -67,7 +67,7 @@ impl VectorSet {
         let attribute_bytes = self.attribute_bytes / self.len().max(1);
         let filter = query.filter.map_or(0, |filter| filter.work(attribute_bytes).div_ceil(FILTERED_BYTES_PER_STEP));
         let answer = query.count.min(self.len()) * (2 * DOUBLE_STEPS + attribute_bytes / BYTES_PER_STEP);
-        Some(met.saturating_mul(filter as usize).saturating_add(self.projection_steps() + distances + answer))
+        Some(met.saturating_mul(filter).saturating_add(self.projection_steps() + distances + answer))
     }
 
     fn range_steps(&self, args: &Args<'_>) -> Option<usize> {

@@ -5,6 +5,7 @@ use super::syntax::{Expression, Segment, Selector, Slice};
 use super::terms::Term;
 use crate::error::JsonError;
 use crate::value::{Container, Value};
+use simurgh_protocol::meter::Meter;
 
 /// The steps that any request may take. A step is about 20 ns.
 const STEPS_BASE: usize = 1 << 20;
@@ -21,14 +22,14 @@ const RECURSION_MAX: usize = 384;
 
 /// The work that a request may still do. Without a limit, a short path such as `$..*..*..*` could run for days.
 pub(crate) struct Work {
-    steps_left: usize,
+    steps: Meter,
     matches_max: usize,
 }
 
 impl Work {
     /// For a request that adds its documents as it reaches them. Naming a key again must not earn it the whole base again.
     pub fn for_request() -> Self {
-        Self { steps_left: STEPS_BASE, matches_max: MATCHES_MAX }
+        Self { steps: Meter::new(STEPS_BASE), matches_max: MATCHES_MAX }
     }
 
     pub fn for_document(root: Value<'_>) -> Self {
@@ -38,11 +39,11 @@ impl Work {
     }
 
     pub fn unlimited() -> Self {
-        Self { steps_left: usize::MAX, matches_max: usize::MAX }
+        Self { steps: Meter::UNLIMITED, matches_max: usize::MAX }
     }
 
     pub fn steps_left(&self) -> usize {
-        self.steps_left
+        self.steps.left()
     }
 
     pub fn check_matches(&self, count: usize) -> Result<(), JsonError> {
@@ -50,14 +51,12 @@ impl Work {
     }
 
     pub fn allow_for(&mut self, value: Value<'_>) {
-        self.steps_left = self.steps_left.saturating_add(STEPS_PER_DOCUMENT + STEPS_PER_WEIGHT * value.weight());
+        self.steps.raise(STEPS_PER_DOCUMENT + STEPS_PER_WEIGHT * value.weight());
     }
 
     #[inline]
     pub fn spend(&mut self, steps: usize) -> Result<(), JsonError> {
-        let Some(left) = self.steps_left.checked_sub(steps) else { return Err(JsonError::TooMuchWork) };
-        self.steps_left = left;
-        Ok(())
+        self.steps.take(steps).map_err(|_| JsonError::TooMuchWork)
     }
 }
 

@@ -115,7 +115,7 @@ impl<'a> Builder<'a, '_, '_, '_> {
                 terms.append(&mut self.expand(dictionary, place, pattern)?);
                 title = Some(pattern_title(pattern));
             }
-            self.cx.memory.clone().take(terms.len() * size_of::<TermCursor<'_>>())?;
+            self.cx.memory.check(terms.len() * size_of::<TermCursor<'_>>())?;
         }
         let mut cursors = terms.into_iter().map(|term| self.cursor(term, place)).collect::<Result<Vec<_>>>()?;
         if cursors.is_empty() || (title.is_none() && nodes.len() == 1) {

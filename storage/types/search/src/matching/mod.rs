@@ -18,11 +18,12 @@ pub(crate) use matches::Matches;
 pub(crate) use selection::{Found, Outcome, Selection, Sink};
 pub use statistics::{Counts, Statistics};
 
-use crate::budget::{Allowance, Budget, Stop};
+use crate::budget::{Budget, Stop};
 use crate::collections::{Doc, END, Finger};
 use crate::index::{Document, View};
 use condition::Scan;
 use proximity::Proximity;
+use simurgh_protocol::meter::Meter;
 use terms::{Expansion, TermCursor};
 
 type Step<T> = Result<T, Stop>;
@@ -33,7 +34,7 @@ struct Context<'a, 'b, 'c> {
     view: &'a View<'a>,
     documents: Finger<'a, Document>,
     budget: &'b mut Budget<'c>,
-    memory: Allowance,
+    memory: Meter,
 }
 
 impl<'a> Context<'a, '_, '_> {

@@ -4,7 +4,7 @@ use super::build::Builder;
 use super::score::Scoring;
 use super::standard::Standard;
 use super::{Context, Kind, Matcher, Matches, Statistics, Step, profile};
-use crate::budget::{Allowance, Budget, Stop};
+use crate::budget::{Budget, Stop};
 use crate::collections::{Doc, DocSet, DocSetBuilder, END, Finger};
 use crate::error::Result;
 use crate::index::{Document, View};
@@ -13,6 +13,7 @@ use crate::settings::{OnTimeout, Scorer, Settings};
 use crate::tape::Tape;
 use crate::text::shown_term;
 use simurgh_aggregation::Value;
+use simurgh_protocol::meter::Meter;
 use simurgh_vectors::field::{Algorithm, FieldIndex, Hit, rank_of};
 
 /// A walk through a graph meets about so many nodes for each that it keeps in view.
@@ -117,7 +118,7 @@ impl Selection {
             view,
             documents: Finger::new(&view.index.documents),
             budget,
-            memory: Allowance(self.limits.bytes_max),
+            memory: Meter::new(self.limits.bytes_max),
         }
     }
 

@@ -2,11 +2,12 @@
 
 use super::Matches;
 use super::terms::Place;
-use crate::budget::{Allowance, Budget, Stop};
+use crate::budget::{Budget, Stop};
 use crate::collections::{Doc, END};
 use crate::error::SearchError;
 use crate::index::{Term, View};
 use serde::{Deserialize, Serialize};
+use simurgh_protocol::meter::Meter;
 use std::collections::{BTreeMap, BTreeSet};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -71,7 +72,7 @@ impl Counts {
     pub(crate) fn by_key(
         sums: Statistics,
         view: &View<'_>,
-        mut memory: Allowance,
+        mut memory: Meter,
         budget: &mut Budget<'_>,
     ) -> Result<Self, Stop> {
         memory.take(view.documents * size_of::<(u64, u32, Doc)>())?;

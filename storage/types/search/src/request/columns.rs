@@ -2,7 +2,7 @@
 
 use super::highlight::Highlighter;
 use super::options::Options;
-use crate::budget::{Allowance, Budget};
+use crate::budget::Budget;
 use crate::collections::Doc;
 use crate::content::{Content, HashFields};
 use crate::error::{Result, refuse};
@@ -12,6 +12,7 @@ use crate::schema::{Definition, Field, KeyKind, Source};
 use crate::values::{expanded, of_json};
 use simurgh_aggregation::{Format, Value};
 use simurgh_json::Value as JsonValue;
+use simurgh_protocol::meter::Meter;
 use simurgh_vectors::field::Vector;
 use std::sync::Arc;
 
@@ -163,7 +164,7 @@ impl Columns {
         row: RowSource<'_>,
         out: &mut Vec<Value>,
         budget: &mut Budget<'_>,
-        mut memory: Allowance,
+        mut memory: Meter,
     ) -> Result<()> {
         let lookup_steps = if let Some(Content::Hash(fields)) = row.content { fields.iter().count() / 4 } else { 0 };
         for column in &self.columns {
@@ -210,7 +211,7 @@ impl Columns {
         value.unwrap_or_default()
     }
 
-    fn value(&self, column: &Column, row: RowSource<'_>, budget: &mut Budget<'_>, memory: Allowance) -> Result<Value> {
+    fn value(&self, column: &Column, row: RowSource<'_>, budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
         let value = match (row.content, column.source()) {
             (Some(Content::Hash(fields)), Some(source)) => fields
                 .get(&source.text)
@@ -232,7 +233,7 @@ impl Columns {
         }
     }
 
-    fn all(&self, content: &Content, now_ms: i64, budget: &mut Budget<'_>, memory: Allowance) -> Result<Value> {
+    fn all(&self, content: &Content, now_ms: i64, budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
         match content {
             Content::Hash(fields) => self.all_of_hash(fields, now_ms, budget, memory),
             Content::Json(document) if self.shows_all_matches => {
@@ -243,13 +244,7 @@ impl Columns {
     }
 
     /// As in Redis, the fields with the language, the score and the payload are left out.
-    fn all_of_hash(
-        &self,
-        fields: &HashFields,
-        now_ms: i64,
-        budget: &mut Budget<'_>,
-        memory: Allowance,
-    ) -> Result<Value> {
+    fn all_of_hash(&self, fields: &HashFields, now_ms: i64, budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
         let is_special = |name: &[u8]| self.definition.special_fields().any(|source| source.text == name);
         let mut members = Vec::new();
         for found in fields.iter().filter(|field| field.is_live(now_ms) && !is_special(field.name)) {
@@ -262,7 +257,7 @@ impl Columns {
         Ok(Value::Map(members.into()))
     }
 
-    fn of_matches(&self, matches: &[JsonValue<'_>], budget: &mut Budget<'_>, memory: Allowance) -> Result<Value> {
+    fn of_matches(&self, matches: &[JsonValue<'_>], budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
         let Some(first) = matches.first().copied() else { return Ok(Value::Missing) };
         if !self.shows_all_matches {
             return Ok(of_json(first));
@@ -273,7 +268,7 @@ impl Columns {
     }
 
     /// All matches as an array. They may overlap, so their size is checked as they are added.
-    fn shown(&self, matches: &[JsonValue<'_>], budget: &mut Budget<'_>, mut memory: Allowance) -> Result<Value> {
+    fn shown(&self, matches: &[JsonValue<'_>], budget: &mut Budget<'_>, mut memory: Meter) -> Result<Value> {
         let (mut text, mut elements) = (Vec::new(), Vec::new());
         for value in matches {
             let element = if self.format == Format::Expand { expanded(*value) } else { Value::text(&value.to_text()) };

@@ -1,7 +1,7 @@
 //! HIGHLIGHT and SUMMARIZE. They split a hit's text again, so the index keeps no offsets of bytes.
 
 use crate::arguments::{Arguments, unsigned};
-use crate::budget::{Allowance, Budget};
+use crate::budget::Budget;
 use crate::error::Result;
 use crate::query::{Node, NodeKind};
 use crate::schema::Field;
@@ -9,6 +9,7 @@ use crate::text::{
     Language, Pattern, SOUND_MARK, STEM_MARK, StopWords, Tokens, Verdict, fold_into, is_separator, phonetic,
 };
 use simurgh_aggregation::Value;
+use simurgh_protocol::meter::Meter;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -143,7 +144,7 @@ impl Highlighter {
         Self { highlight, summary, terms, patterns, language, stop_words }
     }
 
-    pub fn apply(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>, mut memory: Allowance) -> Result<Value> {
+    pub fn apply(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>, mut memory: Meter) -> Result<Value> {
         let highlight = self.highlight.as_ref().filter(|highlight| is_among(field, &highlight.fields));
         let summary = self.summary.as_ref().filter(|summary| is_among(field, &summary.fields));
         let matches =

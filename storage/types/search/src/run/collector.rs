@@ -11,12 +11,13 @@ use super::key_walk::KeyWalk;
 use super::number_walk::first_by_number;
 use super::part::{Hit, List, Notes};
 use super::ranking::{Best, Order, Rank};
-use crate::budget::{Allowance, Budget, Stop};
+use crate::budget::{Budget, Stop};
 use crate::error::Result;
 use crate::index::{Section, View};
 use crate::matching::{Found, Matches, Outcome, Selection, Sink, Statistics};
 use crate::request::{Columns, Hybrid, RowSource};
 use simurgh_aggregation::Value;
+use simurgh_protocol::meter::Meter;
 use std::collections::VecDeque;
 
 /// Which hits of a search are kept.
@@ -61,7 +62,7 @@ pub(super) struct Collector<'a> {
 }
 
 impl<'a> Collector<'a> {
-    pub fn new(view: &'a View<'a>, now_ms: i64, choice: Choice<'a>, memory: Allowance) -> Self {
+    pub fn new(view: &'a View<'a>, now_ms: i64, choice: Choice<'a>, memory: Meter) -> Self {
         Self { view, now_ms, choice, best: Best::new(choice.order, choice.count, memory), queue: Queue::default() }
     }
 

@@ -5,13 +5,14 @@ use super::hits::Hits;
 use super::lexicon;
 use super::part::{Body, Hit, Part, Warnings};
 use super::ranking::Order;
-use crate::budget::{Allowance, Budget};
+use crate::budget::Budget;
 use crate::collections::DocSet;
 use crate::error::{Result, SearchError, refuse};
 use crate::index::{Figures, Index, Merge, Scope, View};
 use crate::matching::{Counts, Selection, Statistics};
 use crate::request::{Aggregate, Columns, Plan, Request, Search};
 use crate::tape::{Piece, Tape};
+use simurgh_protocol::meter::Meter;
 
 const ALL: usize = usize::MAX;
 const LOOKUP_STEPS: usize = 16;
@@ -27,7 +28,7 @@ impl Request {
             let sums = selection.statistics(&view, budget)?;
             Ok(match scope.merge {
                 Merge::Alone | Merge::Disjoint => Counts::disjoint(sums),
-                Merge::ByKey => Counts::by_key(sums, &view, Allowance(self.bytes_max), budget)?,
+                Merge::ByKey => Counts::by_key(sums, &view, Meter::new(self.bytes_max), budget)?,
             })
         })
     }
@@ -42,7 +43,7 @@ impl Request {
     ) -> Result<Hits, SearchError> {
         let started_ms = budget.elapsed_ms();
         let view = budget.shielded(|budget| self.view(index, scope, budget))?;
-        let memory = Allowance(self.bytes_max);
+        let memory = Meter::new(self.bytes_max);
         let mut finder = Finder {
             view: &view,
             scope,
@@ -73,7 +74,7 @@ struct Finder<'a> {
     view: &'a View<'a>,
     scope: &'a Scope<'a>,
     statistics: Option<&'a Statistics>,
-    memory: Allowance,
+    memory: Meter,
     queues: Vec<Queue>,
     warnings: Warnings,
     profiles: Vec<Tape>,

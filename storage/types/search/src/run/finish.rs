@@ -4,13 +4,14 @@ use super::answer::{Answer, Contents};
 use super::part::{Body, List, Part, Row, Warnings};
 use super::ranking::{Order, spend_for_sort};
 use super::{fusion, lexicon};
-use crate::budget::{Allowance, Budget};
+use crate::budget::{Budget, Stop};
 use crate::collections::Key;
 use crate::error::{Result, SearchError, refusal};
 use crate::matching::Selection;
 use crate::request::{Aggregate, Flow, Plan, Request, Search};
 use crate::settings::Scorer;
 use simurgh_aggregation::{Rows, Run, Value};
+use simurgh_protocol::meter::Meter;
 use std::collections::BTreeMap;
 
 pub(super) fn misfit() -> SearchError {
@@ -37,10 +38,11 @@ impl Request {
             Plan::Get(keys, columns, _) => {
                 let [list] = merge_lists(parts, columns.len(), budget)?;
                 // The reply has a document as often as the request names it.
-                let (documents, mut memory) = (list.documents_by_key(), Allowance(self.bytes_max));
+                let (documents, mut memory) = (list.documents_by_key(), Meter::new(self.bytes_max));
                 keys.iter().filter_map(|key| documents.get(&key[..])).try_for_each(|document| {
                     let bytes = document.bytes();
-                    budget.spend(1 + bytes / 64).and_then(|()| memory.take(bytes))
+                    budget.spend(1 + bytes / 64)?;
+                    memory.take(bytes).map_err(Stop::from)
                 })?;
                 Ok(Contents::List(list))
             }
@@ -66,7 +68,7 @@ impl Request {
         }
         let [mut list] = merge_lists(parts, aggregate.flow.columns.len(), budget)?;
         list.arrange(&aggregate.selection, Order::of_aggregate(aggregate), budget)?;
-        let mut feeder = Feeder::new(&aggregate.flow, self.seed, Allowance(self.bytes_max));
+        let mut feeder = Feeder::new(&aggregate.flow, self.seed, Meter::new(self.bytes_max));
         for mut row in list.rows {
             if feeder.is_satisfied() {
                 break;
@@ -163,8 +165,8 @@ pub(super) struct Feeder {
 }
 
 impl Feeder {
-    pub fn new(flow: &Flow, seed: u64, memory: Allowance) -> Self {
-        Self { run: flow.pipeline.start(seed, memory.0), late: flow.late.clone() }
+    pub fn new(flow: &Flow, seed: u64, memory: Meter) -> Self {
+        Self { run: flow.pipeline.start(seed, memory.left()), late: flow.late.clone() }
     }
 
     pub fn is_satisfied(&self) -> bool {

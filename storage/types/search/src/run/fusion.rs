@@ -4,11 +4,12 @@ use super::answer::Contents;
 use super::finish::Feeder;
 use super::part::{List, Row};
 use super::ranking::Order;
-use crate::budget::{Allowance, Budget};
+use crate::budget::Budget;
 use crate::collections::Key;
 use crate::error::Result;
 use crate::request::{Fusion, Hybrid, Request};
 use simurgh_aggregation::Rows;
+use simurgh_protocol::meter::Meter;
 use std::collections::BTreeMap;
 
 /// The scores that each key has in the two searches.
@@ -57,7 +58,7 @@ fn add_up(fusion: Fusion, searches: [Vec<Row>; 2]) -> Vec<Row> {
 }
 
 fn run(request: &Request, hybrid: &Hybrid, rows: Vec<Row>, scores: &Scores, budget: &mut Budget<'_>) -> Result<Rows> {
-    let mut feeder = Feeder::new(&hybrid.flow, request.seed, Allowance(request.bytes_max));
+    let mut feeder = Feeder::new(&hybrid.flow, request.seed, Meter::new(request.bytes_max));
     for Row { hit, mut values } in rows {
         let [of_text, of_vector] = scores[&hit.key];
         feeder.push(&mut values, &[of_text, of_vector, Some(hit.score), Some(hit.score)], budget)?;

@@ -5,13 +5,14 @@ use super::finish::{Feeder, score_divisor};
 use super::key_walk;
 use super::part::{Body, Hit, Part, Row};
 use super::ranking::{Best, Order};
-use crate::budget::{Allowance, Budget};
+use crate::budget::Budget;
 use crate::collections::{Doc, Finger};
 use crate::content::Content;
 use crate::error::{Result, SearchError};
 use crate::index::{Document, Index, Merge, Scope};
 use crate::request::{Columns, Plan, Request, RowSource, Search};
 use simurgh_aggregation::Value;
+use simurgh_protocol::meter::Meter;
 use std::sync::Arc;
 
 /// What is reused from one hit to the next.
@@ -41,7 +42,7 @@ pub struct Hits {
     /// For the aggregation of the only index.
     feeder: Option<Feeder>,
     is_paged: bool,
-    memory: Allowance,
+    memory: Meter,
 }
 
 impl Hits {
@@ -53,7 +54,7 @@ impl Hits {
         budget: &mut Budget<'_>,
     ) -> Result<Self> {
         let held: usize = queues.iter().map(|queue| queue.hits.len() * size_of::<Hit>()).sum();
-        let memory = Allowance(request.bytes_max.saturating_sub(held));
+        let memory = Meter::new(request.bytes_max.saturating_sub(held));
         let (now_ms, merge) = (scope.now_ms, scope.merge);
         let mut hits = Self {
             request: request.clone(),

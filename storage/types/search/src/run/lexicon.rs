@@ -3,13 +3,14 @@
 use super::finish::misfit;
 use super::part::{Body, Part, Spelled};
 use super::ranking::spend_for_sort;
-use crate::budget::{Allowance, Budget, Stop};
+use crate::budget::{Budget, Stop};
 use crate::collections::Bytes;
 use crate::error::Result;
 use crate::index::{Dictionary, Term, View, occurrences};
 use crate::request::Spelling;
 use crate::schema::{ALL_TEXT, TextMask};
 use crate::text::{LEAST_WORD, Pattern, Verdict};
+use simurgh_protocol::meter::Meter;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
@@ -19,12 +20,7 @@ pub(super) struct Correction {
     pub suggestions: Vec<(Bytes, f64)>,
 }
 
-pub(super) fn tag_values(
-    view: &View<'_>,
-    field: usize,
-    budget: &mut Budget<'_>,
-    mut memory: Allowance,
-) -> Result<Body> {
+pub(super) fn tag_values(view: &View<'_>, field: usize, budget: &mut Budget<'_>, mut memory: Meter) -> Result<Body> {
     let mut tags = Vec::new();
     for (_, term) in view.index.values(field).tags().into_iter().flat_map(Dictionary::terms) {
         let absent =
@@ -50,12 +46,7 @@ pub(super) fn merge_tags(parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Ve
     Ok(all)
 }
 
-pub(super) fn spell(
-    view: &View<'_>,
-    spelling: &Spelling,
-    budget: &mut Budget<'_>,
-    mut memory: Allowance,
-) -> Result<Body> {
+pub(super) fn spell(view: &View<'_>, spelling: &Spelling, budget: &mut Budget<'_>, mut memory: Meter) -> Result<Body> {
     let words = spelling.words.iter().map(|(pattern, fields)| spell_word(view, pattern, *fields, budget, &mut memory));
     Ok(Body::Spelling { documents: view.documents as u64, words: words.collect::<Result<_, Stop>>()? })
 }
@@ -65,7 +56,7 @@ fn spell_word(
     pattern: &Pattern,
     fields: TextMask,
     budget: &mut Budget<'_>,
-    memory: &mut Allowance,
+    memory: &mut Meter,
 ) -> Result<Spelled, Stop> {
     let dictionary = &view.index.text;
     if dictionary.get(&pattern.text).map_or(Ok(0), |term| view.count(term, budget))? > 0 {

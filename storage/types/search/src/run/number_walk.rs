@@ -26,7 +26,7 @@ pub(super) fn first_by_number(
         return Ok(None);
     }
     let (mut docs, mut found, mut last_code) = (DocSetBuilder::new(), 0, 0);
-    let mut visit = |&Coded { code, doc }: &Coded| {
+    let mut visit = |&Coded { code, doc }: &Coded| -> Result<_, Stop> {
         if found >= count && code != last_code {
             return Ok(ControlFlow::Break(true));
         }

@@ -1,10 +1,11 @@
 //! The orders of hits, and the choice of the first ones. Every order ends with the key, so all nodes agree.
 
 use super::part::Hit;
-use crate::budget::{Allowance, Budget, Stop};
+use crate::budget::{Budget, Stop};
 use crate::collections::Key;
 use crate::request::{Aggregate, Search};
 use simurgh_aggregation::Value;
+use simurgh_protocol::meter::Meter;
 use simurgh_vectors::field::rank_of;
 use std::cmp::Ordering;
 
@@ -66,11 +67,11 @@ pub(super) struct Best {
     hits: Vec<Hit>,
     /// Whether the hit at `count - 1` is better than all that were dropped.
     has_bar: bool,
-    memory: Allowance,
+    memory: Meter,
 }
 
 impl Best {
-    pub fn new(order: Order, count: usize, memory: Allowance) -> Self {
+    pub fn new(order: Order, count: usize, memory: Meter) -> Self {
         Self { order, count, hits: Vec::new(), has_bar: false, memory }
     }
 

@@ -52,4 +52,4 @@ pub use best::{Hit, rank_of};
 pub use format::{DIMENSION_MAX, ElementType, Format, Metric, ParameterError, Vector, VectorError};
 pub use hint::{Adoption, HintError, HintWriter};
 pub use index::{Algorithm, EF_CONSTRUCTION_MAX, FieldIndex, Hnsw, M_MAX};
-pub use search::{Filter, Stopped, Work};
+pub use search::{Filter, Stopped};

@@ -8,6 +8,7 @@ use super::row_table::Row;
 use super::store::{Owner, Place};
 use crate::distance::prefetch;
 use crate::graph::{NodeId, Seen};
+use simurgh_protocol::meter::Work;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::ops::Range;
@@ -29,9 +30,6 @@ const REPORTED_STEPS: usize = 1024;
 
 /// Says whether a document may be a hit. It may be asked about one document several times.
 pub type Filter<'a> = &'a dyn Fn(u32) -> bool;
-
-/// Is told the steps since its last call, and returns whether the search may go on.
-pub type Work<'a> = &'a mut dyn FnMut(usize) -> bool;
 
 /// The caller's [`Work`] has stopped a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

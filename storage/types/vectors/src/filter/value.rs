@@ -6,7 +6,7 @@ use std::borrow::Cow;
 /// A longer string is not read as a number.
 pub(super) const NUMBER_BYTES_MAX: usize = 255;
 /// What an item of a list counts as, beside its text.
-const ITEM_WORK: u64 = 4;
+const ITEM_WORK: usize = 4;
 
 /// A boolean is the number 1 or 0.
 #[derive(Clone, Debug)]
@@ -59,10 +59,10 @@ impl Value<'_> {
     }
 
     /// The bytes that an operator may look at.
-    pub fn work(&self) -> u64 {
+    pub fn work(&self) -> usize {
         match self {
             Self::Null | Self::Number(_) => 0,
-            Self::Text(text) => text.len() as u64,
+            Self::Text(text) => text.len(),
             Self::List(items) => items.get().iter().map(|item| ITEM_WORK + item.work()).sum(),
         }
     }
@@ -134,7 +134,7 @@ impl Operator {
         }
     }
 
-    pub fn work(self, left: &Value<'_>, right: &Value<'_>) -> u64 {
+    pub fn work(self, left: &Value<'_>, right: &Value<'_>) -> usize {
         // A text is read as a number once for each number in the list.
         let conversions = match (self, left, right) {
             (Self::In, Value::Text(text), Value::List(items)) => {
@@ -143,7 +143,7 @@ impl Operator {
             }
             _ => 0,
         };
-        left.work() + right.work() + conversions as u64
+        left.work() + right.work() + conversions
     }
 
     pub fn apply(self, left: &Value<'_>, right: &Value<'_>) -> Value<'static> {
