@@ -1,4 +1,4 @@
-//! RESP, the command table, the config table and error texts.
+//! RESP, the command table, the config table, the table of data types and error texts.
 //!
 //! Everything here is pure: bytes come in as slices and leave through buffers that the caller owns. This crate knows nothing
 //! of the keyspace, of actors or of files, so each rule can be tested with a plain function call.
@@ -6,6 +6,7 @@
 pub mod acl;
 pub mod command;
 pub mod config;
+pub mod data_types;
 pub mod errors;
 pub mod glob;
 pub mod knobs;

@@ -7,6 +7,8 @@ use simurgh_protocol::resp::Reply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
+pub(super) use simurgh_protocol::data_types::MODULES as BUILT_IN;
+
 const HELP: &[&str] = &[
     "LIST",
     "    List the modules whose commands are built in.",
@@ -32,21 +34,6 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     replies::help("MODULE", HELP, &mut client.reply);
     Ok(())
 }
-
-/// A module of Redis whose commands are built in. Clients look for its name before they use them.
-pub(super) struct BuiltInModule {
-    pub name: &'static str,
-    /// The version whose replies we give: 20802 is 2.8.2.
-    pub version: i64,
-}
-
-pub(super) const BUILT_IN: &[BuiltInModule] = &[
-    BuiltInModule { name: "bf", version: 20802 },
-    BuiltInModule { name: "ReJSON", version: 80200 },
-    BuiltInModule { name: "search", version: 80200 },
-    BuiltInModule { name: "timeseries", version: 80200 },
-    BuiltInModule { name: "vectorset", version: 1 },
-];
 
 /// MODULE LIST.
 pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {

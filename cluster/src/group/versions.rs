@@ -1,5 +1,6 @@
 //! The versions of the protocol of groups. `docs/decisions/0015-versions-of-a-group.md` says how nodes agree on one.
 
+use simurgh_protocol::data_types::{self, Release};
 use std::fmt;
 
 /// A version of the messages, of the entries of Raft's log, and of the file that stores them.
@@ -17,10 +18,18 @@ impl ProtocolVersion {
         self >= Self::V4
     }
 
-    /// Whether every node can apply and load vector sets, JSON, time series, suggestions and index definitions.
+    /// Whether every node can apply and load all data types, and index definitions.
     #[must_use]
     pub fn has_new_types(self) -> bool {
-        self >= Self::V5
+        data_types::ALL.iter().all(|row| self >= Self::for_types_of(row.since))
+    }
+
+    /// The version from which a group may hold the types that came with a release.
+    fn for_types_of(release: Release) -> Self {
+        match release {
+            Release::V0_1 | Release::V0_3 => Self::V3,
+            Release::V0_4 => Self::V5,
+        }
     }
 }
 

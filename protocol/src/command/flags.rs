@@ -252,9 +252,6 @@ impl Categories {
         (Categories::TIMESERIES, "@timeseries"),
     ];
 
-    /// The commands that Redis has in its module `bf`.
-    pub const SKETCHES: Self = Self::BLOOM.union(Self::CUCKOO).union(Self::CMS).union(Self::TOPK).union(Self::TDIGEST);
-
     /// As `COMMAND INFO` writes them, with the `@`.
     pub fn names(self) -> impl Iterator<Item = &'static str> + Clone {
         Self::NAMES.into_iter().filter(move |(category, _)| self.contains(*category)).map(|(_, name)| name)

@@ -3,6 +3,7 @@
 use super::catalog::Catalog;
 use super::flags::Categories;
 use super::spec::CommandSpec;
+use crate::data_types::DataType;
 use crate::errors::CommandError;
 use crate::glob;
 use crate::resp::{Args, Reply};
@@ -32,16 +33,7 @@ pub fn list(catalog: Catalog<'_>, args: &Args<'_>, reply: &mut Reply) -> Result<
 
 /// The module of Redis that has this command.
 fn module_of(spec: &CommandSpec) -> Option<&'static str> {
-    if spec.categories.intersects(Categories::SKETCHES) {
-        return Some("bf");
-    }
-    match spec.docs.group {
-        "json" => Some("ReJSON"),
-        "search" | "suggestion" => Some("search"),
-        "timeseries" => Some("timeseries"),
-        "vectorset" => Some("vectorset"),
-        _ => None,
-    }
+    Some(DataType::of_command(spec)?.module?.name)
 }
 
 fn names(catalog: Catalog<'_>, wanted: impl Fn(&CommandSpec) -> bool, reply: &mut Reply) {

@@ -7,6 +7,7 @@ use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 use super::spec::{BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};
 use super::table::Command;
 use super::{OtherDatabases, Senders, ValueNeed};
+use crate::data_types::{self, DataType};
 use std::sync::OnceLock;
 
 const NAME_BYTES_MAX: usize = 64;
@@ -14,10 +15,8 @@ const SUMMARY_BYTES_MAX: usize = 1024;
 const TYPE_NAME_BYTES_MAX: usize = 32;
 const KEYS_MAX: i64 = 16;
 
-/// The first parts of the names of built-in commands and of Redis's modules.
-const RESERVED: [&str; 9] = ["bf", "cf", "cms", "topk", "tdigest", "json", "ft", "ts", "plugin"];
-/// The names that TYPE gives to other keys.
-const BUILT_IN_TYPES: [&str; 9] = ["none", "string", "list", "set", "zset", "hash", "stream", "array", "vectorset"];
+/// Built-in types whose names a plug-in may use too. Stored values may have these names, and must still load.
+const SHARED_TYPE_NAMES: [&str; 2] = [data_types::SUGGESTIONS.name, data_types::PLUGIN.name];
 
 static DECLARED: [OnceLock<(PluginDeclaration, &'static CommandSpec)>; PluginCommand::COUNT] =
     [const { OnceLock::new() }; PluginCommand::COUNT];
@@ -65,7 +64,12 @@ pub fn is_plugin_name(name: &[u8]) -> bool {
 pub fn plugin_type_name(name: &[u8]) -> Option<&str> {
     let is_letter = |byte: &u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_' | b'-');
     let is_well_formed = (1..=TYPE_NAME_BYTES_MAX).contains(&name.len()) && name.iter().all(is_letter);
-    std::str::from_utf8(name).ok().filter(|name| is_well_formed && !BUILT_IN_TYPES.contains(name))
+    std::str::from_utf8(name).ok().filter(|name| is_well_formed && !is_reserved_type(name))
+}
+
+/// Whether TYPE gives this name to other keys, or to a missing key.
+fn is_reserved_type(name: &str) -> bool {
+    name == "none" || (DataType::named(name.as_bytes()).is_some() && !SHARED_TYPE_NAMES.contains(&name))
 }
 
 fn check_name(name: &[u8]) -> Result<(), DeclarationError> {
@@ -75,7 +79,8 @@ fn check_name(name: &[u8]) -> Result<(), DeclarationError> {
     if !is_word(&name[..dot]) || !is_word(&name[dot + 1..]) {
         return Err(DeclarationError::Name);
     }
-    let is_reserved = RESERVED.iter().any(|reserved| reserved.as_bytes().eq_ignore_ascii_case(&name[..dot]));
+    let mut prefixes = data_types::ALL.iter().filter_map(|row| row.command_prefix);
+    let is_reserved = prefixes.any(|prefix| prefix.as_bytes().eq_ignore_ascii_case(&name[..dot]));
     if is_reserved { Err(DeclarationError::Reserved) } else { Ok(()) }
 }
 

@@ -4,11 +4,16 @@ use simurgh_extension::{
     Extension, ExtensionType, Frozen, LoadError, PieceReader, PieceWriter, StoredForm, ValueInput, ValueOutput,
     size_class,
 };
+use simurgh_protocol::data_types::{self, DataType};
 
 pub static TYPES: &[&ExtensionType] = &[&BLOB];
 
-static BLOB: ExtensionType =
-    ExtensionType { name: "test-blob", encoding: "raw", form: StoredForm::Module { version: 3 }, load };
+static BLOB: ExtensionType = ExtensionType {
+    row: &DataType { name: "test-blob", ..*data_types::PLUGIN },
+    encoding: "raw",
+    form: StoredForm::Module { version: 3 },
+    load,
+};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Blob(pub Vec<u64>);

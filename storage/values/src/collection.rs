@@ -69,7 +69,7 @@ impl Collection {
             Self::Set(_) => "set",
             Self::SortedSet(_) => "zset",
             Self::Stream(_) => "stream",
-            Self::Extension(value) => value.extension_type().name,
+            Self::Extension(value) => value.extension_type().row.name,
         }
     }
 

@@ -36,7 +36,7 @@ impl ExtensionValue {
     }
 
     pub(crate) fn shown_type(&self) -> &str {
-        self.0.declared_type().unwrap_or(self.extension_type().name)
+        self.0.declared_type().unwrap_or(self.extension_type().row.name)
     }
 
     pub fn encoding_name(&self) -> &'static str {

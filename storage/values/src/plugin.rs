@@ -5,6 +5,7 @@ use simurgh_extension::{
     size_class,
 };
 use simurgh_protocol::command::plugin_type_name;
+use simurgh_protocol::data_types;
 use std::sync::Arc;
 
 /// A change during a snapshot copies the whole value, which this keeps to a few milliseconds.
@@ -14,7 +15,7 @@ const STEP_BYTES: usize = 64 << 10;
 pub static TYPES: &[&ExtensionType] = &[&PLUGIN];
 
 static PLUGIN: ExtensionType =
-    ExtensionType { name: "simurgh-p", encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::PLUGIN, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
 
 /// A plug-in's value.
 #[derive(Clone, Debug)]

@@ -3,7 +3,8 @@
 //! Such a node would stop following at that write. Without a majority of followers, no later write would commit.
 
 use crate::client::Client;
-use simurgh_protocol::command::{Categories, Command, CommandFlags, Origin};
+use simurgh_protocol::command::{Command, CommandFlags, Origin};
+use simurgh_protocol::data_types::{DataType, Release};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::rdb::missing::module_of;
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,9 +13,9 @@ const UPGRADE_FIRST: CommandError = CommandError::Text(
     "ERR some nodes may run an older release that lacks this type. Finish the upgrade of all nodes first. See GROUP STATUS",
 );
 
-const NEW_CATEGORIES: Categories = Categories::JSON.union(Categories::TIMESERIES).union(Categories::SEARCH);
-/// The types of modules that 0.3.0 loads.
-const OLD_MODULE_TYPES: [&str; 6] = ["MBbloom--", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE", "simurgh-p"];
+fn is_new(row: &DataType) -> bool {
+    row.since > Release::OLDEST_PEER
+}
 
 fn writes_new_type(command: Command, args: &Args<'_>) -> bool {
     let spec = command.spec();
@@ -22,9 +23,10 @@ fn writes_new_type(command: Command, args: &Args<'_>) -> bool {
         return false;
     }
     if matches!(spec.name, "restore" | "restore-asking") {
-        return module_of(args.at(3)).is_some_and(|module| !OLD_MODULE_TYPES.contains(&module.to_string().as_str()));
+        return module_of(args.at(3))
+            .is_some_and(|module| DataType::named(module.to_string().as_bytes()).is_none_or(is_new));
     }
-    spec.categories.intersects(NEW_CATEGORIES) || spec.docs.group == "vectorset"
+    DataType::of_command(spec).is_some_and(is_new)
 }
 
 impl Client {

@@ -3,6 +3,7 @@
 use super::document::DocumentSample;
 use crate::remote::RemoteServer;
 use anyhow::Result;
+use simurgh_protocol::data_types::{Comparison, DataType, Elements};
 use simurgh_protocol::resp::decode::Value;
 
 /// Larger hashes and sets are compared by size only: they have no first elements.
@@ -26,45 +27,51 @@ impl KeySample {
         let kind = server.ask(&[b"TYPE", key]).await?;
         let expires = matches!(server.ask(&[b"PTTL", key]).await?, Value::Integer(0..));
         let name = if let Value::Simple(name) = &kind { name.as_slice() } else { b"" };
-        let document = if name == b"ReJSON-RL" { Some(DocumentSample::read(server, key).await?) } else { None };
-        let (measure, read, row_length) = match name {
-            b"string" => ("STRLEN", "GETRANGE 0 65535", None),
-            b"list" => ("LLEN", "LRANGE 0 999", None),
-            b"zset" => ("ZCARD", "ZRANGE 0 999 WITHSCORES", None),
-            b"stream" => ("XLEN", "XRANGE - + COUNT 1000", None),
-            b"array" => ("ARCOUNT", "ARSCAN 0 18446744073709551614 LIMIT 1000", None),
-            // Redis has VRANGE only since 8.4.
-            b"vectorset" => ("VCARD", "VDIM", None),
-            b"TSDB-TYPE" => ("TS.GET", "TS.RANGE - + COUNT 1000", None),
-            b"set" => ("SCARD", "SMEMBERS", Some(1)),
-            b"hash" => ("HLEN", "HGETALL", Some(2)),
-            _ => return Ok(Self { kind, expires, size: Value::Null, elements: Vec::new(), document }),
-        };
-        let mut size = server.exchange(&[measure.as_bytes(), key]).await?;
-        if row_length.is_some() && matches!(size, Value::Integer(size) if size > UNORDERED_MAX) {
-            return Ok(Self { kind, expires, size, elements: Vec::new(), document });
+        let comparison = DataType::named(name).map_or(Comparison::TypeOnly, |row| row.comparison);
+        let mut sample = Self { kind, expires, size: Value::Null, elements: Vec::new(), document: None };
+        match comparison {
+            Comparison::TypeOnly => {}
+            Comparison::Document => sample.document = Some(DocumentSample::read(server, key).await?),
+            Comparison::Replies { measure, read, elements } => {
+                sample.size = server.exchange(&with_key(measure, key)).await?;
+                let is_large = matches!(sample.size, Value::Integer(size) if size > UNORDERED_MAX);
+                if !is_large || !matches!(elements, Elements::Unordered(_)) {
+                    sample.set_elements(server.exchange(&with_key(read, key)).await?, elements);
+                }
+            }
         }
-        let mut words: Vec<&[u8]> = read.split(' ').map(str::as_bytes).collect();
-        words.insert(1, key);
-        let mut elements = match server.exchange(&words).await? {
+        Ok(sample)
+    }
+
+    /// Keeps a reply without what may differ between servers.
+    fn set_elements(&mut self, reply: Value, form: Elements) {
+        self.elements = match reply {
             Value::Array(elements) => elements,
             // The encoding and the cached count of a HyperLogLog are each server's own.
             Value::Bulk(bytes) if let Some(registers) = registers_of(&bytes) => {
-                return Ok(Self { kind, expires, size: Value::Null, elements: vec![Value::Bulk(registers)], document });
+                self.size = Value::Null;
+                vec![Value::Bulk(registers)]
             }
             other => vec![other],
         };
-        if let Some(length) = row_length {
-            // HLEN also counts expired fields that one side has not removed yet.
-            size = Value::Null;
-            let mut rows: Vec<_> = elements.chunks(length).collect();
-            rows.sort_by_key(|row| bytes_of(&row[0]));
-            elements = rows.concat();
-        } else if name == b"zset" {
-            elements.iter_mut().skip(1).step_by(2).for_each(normalize_score);
+        match form {
+            Elements::Ordered => {}
+            Elements::Scored => self.elements.iter_mut().skip(1).step_by(2).for_each(normalize_score),
+            Elements::Unordered(row_length) => {
+                // HLEN also counts expired fields that one side has not removed yet.
+                self.size = Value::Null;
+                let mut rows: Vec<_> = self.elements.chunks(row_length).collect();
+                rows.sort_by_key(|row| bytes_of(&row[0]));
+                self.elements = rows.concat();
+            }
         }
-        Ok(Self { kind, expires, size, elements, document })
     }
+}
+
+fn with_key<'a>(request: &'a str, key: &'a [u8]) -> Vec<&'a [u8]> {
+    let mut words: Vec<&[u8]> = request.split(' ').map(str::as_bytes).collect();
+    words.insert(1, key);
+    words
 }
 
 /// The registers of a HyperLogLog, one in each byte. PFCOUNT is no way to compare: it waits while writes are paused.

@@ -27,7 +27,7 @@ pub fn audit_space(view: &dyn View, space: u64) -> Result<(), Error> {
         let (hash, head) = Head::of_record(&record)?;
         let key = Key { bytes: head.key, hash };
         expected.insert(keys::head(space, &key));
-        if head.type_name == simurgh_series::SERIES.name && view.get(&keys::labels(space, &key))?.is_some() {
+        if head.type_name == simurgh_series::SERIES.row.name && view.get(&keys::labels(space, &key))?.is_some() {
             expected.insert(keys::labels(space, &key));
         }
         expected.extend(head.facts.due_at().map(|at| keys::due(space, at, &key)));

@@ -109,7 +109,7 @@ impl<'a> CheckpointBatch<'a> {
             found => found?.ok_or_else(wrong_counts)?,
         };
         let head = Head::decode(key.bytes, &record)?;
-        *may_have_labels = head.type_name == simurgh_series::SERIES.name;
+        *may_have_labels = head.type_name == simurgh_series::SERIES.row.name;
         self.old_parts.extend(head.parts.map(|parts| (space, parts)));
         if let ValuePlace::Pages(_) = head.place {
             self.garbage.add_old(space, &StoredRoot::decode(head.value).map_err(|_| damaged("the root of a value"))?);

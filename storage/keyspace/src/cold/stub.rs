@@ -3,6 +3,7 @@
 use crate::key_sizes::Bin;
 use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
 use simurgh_formats::engine::head::{Form, Head, InnerExpiry, Parts, TYPE_NAMES};
+use simurgh_protocol::data_types::{DataType, HASH, LIST, SET, SORTED_SET, STREAM, STRING};
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::EntryRef;
 
@@ -10,11 +11,11 @@ const NEVER_WRITTEN: &str = "a snapshot takes a stub's value from the engine";
 
 /// One for each of [`TYPE_NAMES`].
 static TYPES: [ExtensionType; TYPE_NAMES.len()] = {
-    const fn named(index: usize) -> ExtensionType {
+    const fn of(row: &'static DataType) -> ExtensionType {
         let form = StoredForm::Module { version: 0 };
-        ExtensionType { name: TYPE_NAMES[index], encoding: "stub", form, load: |_| unreachable!("{NEVER_WRITTEN}") }
+        ExtensionType { row, encoding: "stub", form, load: |_| unreachable!("{NEVER_WRITTEN}") }
     }
-    [named(0), named(1), named(2), named(3), named(4), named(5)]
+    [of(STRING), of(LIST), of(SET), of(SORTED_SET), of(HASH), of(STREAM)]
 };
 
 /// Parts that no engine has. They stand for a damaged value, so that its key can be deleted, replaced or given an expiry.
@@ -36,7 +37,7 @@ impl Stub {
     /// `None` for a small value. The timer must see the inside of a value whose parts expire, and a plug-in that of its own.
     pub(super) fn for_head(head: &Head<'_>) -> Option<Self> {
         let parts = head.parts.filter(|_| head.facts.inner_expiry == InnerExpiry::None)?;
-        let type_index = TYPE_NAMES.iter().position(|name| *name == head.type_name)?;
+        let type_index = TYPES.iter().position(|stub| stub.row.name == head.type_name)?;
         Some(Self { type_index, rdb_type: head.rdb_type, form: head.form, parts, bin: head.facts.bin })
     }
 
@@ -55,7 +56,7 @@ impl Stub {
     }
 
     pub(super) fn type_name(&self) -> &'static str {
-        TYPE_NAMES[self.type_index]
+        TYPES[self.type_index].row.name
     }
 }
 

@@ -48,7 +48,7 @@ impl UnreadKey {
             let head = Head::decode(&self.key, record)?;
             let is_alone = head.parts.is_none() && !matches!(head.place, ValuePlace::Pages(_));
             // A time series may have a record of its labels too.
-            let before = if is_alone && head.type_name != simurgh_series::SERIES.name {
+            let before = if is_alone && head.type_name != simurgh_series::SERIES.row.name {
                 Before::Text { facts: head.facts, data_bytes: head.data_bytes() }
             } else {
                 Before::Stored

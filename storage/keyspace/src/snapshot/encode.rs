@@ -21,7 +21,7 @@ pub fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
         SnapshotFormat::Rdb if write_in_dialect(out, plan, entry, true) => {}
         SnapshotFormat::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
         SnapshotFormat::Commands => {
-            planted!(MigrationDropsRule if plan.slots.is_some() && entry.type_name() == simurgh_series::SERIES.name, {
+            planted!(MigrationDropsRule if plan.slots.is_some() && entry.type_name() == simurgh_series::SERIES.row.name, {
                 let copy = simurgh_values::entry::Entry::copy_of(entry, entry.key(), 0);
                 command(out, copy.view(), usize::MAX);
                 return copy.free();

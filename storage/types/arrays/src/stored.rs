@@ -11,11 +11,12 @@ use crate::element::Element;
 use crate::slice::SparseLimits;
 use crate::slot::SHORT_MAX;
 use simurgh_extension::{Extension, ExtensionType, Frozen, LoadError, StoredForm, ValueInput, ValueOutput};
+use simurgh_protocol::data_types;
 use std::ops::ControlFlow;
 
 /// The type of arrays.
 pub static ARRAY: ExtensionType = ExtensionType {
-    name: "array",
+    row: data_types::ARRAY,
     encoding: "sliced-array",
     form: StoredForm::Native { rdb_type: 28, rdb_version: 14, skip },
     load,

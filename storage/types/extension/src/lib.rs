@@ -13,11 +13,13 @@ mod stored;
 pub use context::{ClientLimits, Editor, FamilyContext, Reader};
 pub use pages::{Pages, split_up};
 pub use pieces::{PieceReader, PieceWriter, tag};
+pub use simurgh_protocol::data_types;
 pub use size_class::size_class;
 pub use stored::{Frozen, LoadError, ValueInput, ValueOutput};
 
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
+use simurgh_protocol::data_types::DataType;
 use std::any::Any;
 use std::fmt::Debug;
 
@@ -68,8 +70,8 @@ pub type Loader = fn(&mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadErro
 /// What all values of one type share.
 #[derive(Debug)]
 pub struct ExtensionType {
-    /// The reply of TYPE. A module's type has nine letters.
-    pub name: &'static str,
+    /// Its name, and what the rest of the server and the tools must know of it.
+    pub row: &'static DataType,
     /// The reply of OBJECT ENCODING.
     pub encoding: &'static str,
     /// How an RDB file marks such a value.

@@ -5,10 +5,11 @@ use crate::text::TextCursor;
 use simurgh_extension::{
     Extension, ExtensionType, Frozen, LoadError, PieceReader, PieceWriter, StoredForm, ValueInput, ValueOutput,
 };
+use simurgh_protocol::data_types;
 
 /// The type of JSON documents.
 pub static JSON: ExtensionType =
-    ExtensionType { name: "ReJSON-RL", encoding: "raw", form: StoredForm::Module { version: 3 }, load };
+    ExtensionType { row: data_types::JSON, encoding: "raw", form: StoredForm::Module { version: 3 }, load };
 
 /// A text up to this length is written at once, and may be compressed. It is below the length of a piece, so the choice does not
 /// depend on how the document is cut into parts, and equal documents have equal digests.

@@ -5,13 +5,13 @@ use crate::murmur::hash_32;
 use crate::stored::{Piece, frozen, narrow, require};
 use crate::{TooLarge, size_within};
 use simurgh_extension::{
-    Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput, size_class,
+    Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput, data_types, size_class,
 };
 use std::f64::consts::LN_10;
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { name: "CMSk-TYPE", encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::COUNT_MIN, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
 
 const COUNTER_BYTES: usize = size_of::<u32>();
 

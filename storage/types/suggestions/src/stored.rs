@@ -7,10 +7,11 @@ use crate::entry::Entry;
 use simurgh_extension::{
     Extension, ExtensionType, Frozen, LoadError, PieceReader, PieceWriter, StoredForm, ValueInput, ValueOutput,
 };
+use simurgh_protocol::data_types;
 
 /// The type of dictionaries of suggestions.
 pub static SUGGESTIONS: ExtensionType =
-    ExtensionType { name: "trietype0", encoding: "raw", form: StoredForm::Module { version: 1 }, load };
+    ExtensionType { row: data_types::SUGGESTIONS, encoding: "raw", form: StoredForm::Module { version: 1 }, load };
 
 /// A step ends once it has written this much. A longer payload is written in parts of this size.
 const STEP_BYTES: usize = 30 * 1024;

@@ -45,7 +45,7 @@ pub(crate) fn has_module_name(module: ModuleType) -> bool {
 
 fn id_of(extension: &ExtensionType) -> Option<ModuleType> {
     match extension.form {
-        StoredForm::Module { version } => Some(ModuleType::new(extension.name, version)),
+        StoredForm::Module { version } => Some(ModuleType::new(extension.row.name, version)),
         StoredForm::Native { .. } => None,
     }
 }

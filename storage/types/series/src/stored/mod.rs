@@ -17,10 +17,15 @@ use crate::series::Series;
 use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
+use simurgh_protocol::data_types;
 
 /// The type of time series.
-pub static SERIES: ExtensionType =
-    ExtensionType { name: "TSDB-TYPE", encoding: "raw", form: StoredForm::Module { version: 8 }, load: load::load };
+pub static SERIES: ExtensionType = ExtensionType {
+    row: data_types::SERIES,
+    encoding: "raw",
+    form: StoredForm::Module { version: 8 },
+    load: load::load,
+};
 
 /// The flags of the encodings.
 const UNCOMPRESSED: u64 = 1;

@@ -4,11 +4,13 @@ use super::{Bloom, Layer, Shape};
 use crate::chunks::{self, Chunk, ChunkError, Header};
 use crate::size_within;
 use crate::stored::{Piece, frozen, narrow, require};
-use simurgh_extension::{Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput};
+use simurgh_extension::{
+    Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput, data_types,
+};
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { name: "MBbloom--", encoding: "raw", form: StoredForm::Module { version: 4 }, load };
+    ExtensionType { row: data_types::BLOOM, encoding: "raw", form: StoredForm::Module { version: 4 }, load };
 
 /// Each layer halves the error rate, and a double can be halved 1,074 times.
 pub(super) const LAYERS_MAX: usize = 1100;

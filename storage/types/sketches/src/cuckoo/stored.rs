@@ -4,11 +4,13 @@ use super::{Cuckoo, LAYERS_MAX, Layer};
 use crate::chunks::{self, Chunk, ChunkError, Header};
 use crate::size_within;
 use crate::stored::{Piece, frozen, narrow, require};
-use simurgh_extension::{Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput};
+use simurgh_extension::{
+    Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput, data_types,
+};
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { name: "MBbloomCF", encoding: "raw", form: StoredForm::Module { version: 4 }, load };
+    ExtensionType { row: data_types::CUCKOO, encoding: "raw", form: StoredForm::Module { version: 4 }, load };
 
 /// The numbers from which the size of each layer follows.
 struct Geometry {

@@ -2,12 +2,12 @@
 
 use super::{COMPRESSION_MAX, Centroid, TDigest, WEIGHT_MAX, sort};
 use crate::stored::{Piece, frozen, narrow, require};
-use simurgh_extension::{Extension, ExtensionType, Frozen, LoadError, PieceReader, StoredForm, ValueInput};
+use simurgh_extension::{Extension, ExtensionType, Frozen, LoadError, PieceReader, StoredForm, ValueInput, data_types};
 use std::sync::Arc;
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { name: "TDIS-TYPE", encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::TDIGEST, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
 
 pub(super) fn freeze(digest: TDigest) -> Box<dyn Frozen> {
     let count = digest.centroids.len();

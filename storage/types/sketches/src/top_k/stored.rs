@@ -11,12 +11,14 @@
 use super::{Heap, Leader, TopK, TopKSettings, fingerprint};
 use crate::murmur::little_endian;
 use crate::stored::{Piece, frozen, narrow, require};
-use simurgh_extension::{Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput};
+use simurgh_extension::{
+    Extension, ExtensionType, Frozen, LoadError, Pages, PieceReader, StoredForm, ValueInput, data_types,
+};
 use std::ops::Range;
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { name: "TopK-TYPE", encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::TOP_K, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
 
 const RECORD_BYTES: usize = 24;
 const FINGERPRINT: Range<usize> = 0..4;

@@ -18,6 +18,7 @@ use crate::VectorSet;
 use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
+use simurgh_protocol::data_types;
 use xxhash_rust::xxh3::Xxh3;
 
 const HAS_PROJECTION: u64 = 1;
@@ -28,8 +29,12 @@ const NODE_VERSION_SHIFT: u32 = 24;
 /// Redis refuses a node with more room than this.
 const LINKS_MAX: u64 = 16_384;
 
-pub static TYPE: ExtensionType =
-    ExtensionType { name: "vectorset", encoding: "raw", form: StoredForm::Module { version: 0 }, load: load::load };
+pub static TYPE: ExtensionType = ExtensionType {
+    row: data_types::VECTOR_SET,
+    encoding: "raw",
+    form: StoredForm::Module { version: 0 },
+    load: load::load,
+};
 
 impl Extension for VectorSet {
     fn extension_type(&self) -> &'static ExtensionType {

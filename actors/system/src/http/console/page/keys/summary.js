@@ -7,23 +7,20 @@ import { Panel } from "../ui/loading.js";
 import { facts, note } from "../ui/widgets.js";
 /** @import { ViewContext } from "../ui/loading.js" */
 
-const INFO_COMMANDS = new Map([
-  ["array", "ARINFO"],
-  ["MBbloom--", "BF.INFO"],
-  ["MBbloomCF", "CF.INFO"],
-  ["CMSk-TYPE", "CMS.INFO"],
-  ["TopK-TYPE", "TOPK.INFO"],
-  ["TDIS-TYPE", "TDIGEST.INFO"],
-  ["vectorset", "VINFO"],
-]);
+/** The command that describes a value, from the server's table of types. @param {string} type */
+async function summaryCommand(type) {
+  const response = await fetch(new URL("../summaries", import.meta.url));
+  const rows = (await response.text()).split("\n").map((line) => line.split(" "));
+  return response.ok ? rows.find(([name]) => name === type)?.[1] : undefined;
+}
 
 /** @param {ViewContext} context @param {import("./editor.js").KeyEditor} editor */
 export function summaryValue(context, { key, type }) {
-  const command = INFO_COMMANDS.get(type);
   const panel = new Panel(context);
 
   async function describe() {
     const hint = note("Use the terminal to read or change a value of this type.");
+    const command = await summaryCommand(type);
     if (!command) return hint;
     const reply = await context.session.call(command, key);
     const entries = reply instanceof Map ? [...reply] : pairs(reply);

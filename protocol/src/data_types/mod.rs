@@ -1,0 +1,105 @@
+//! What the server and its tools must know of each data type. `rows.rs` has a row for each, and no field has a default.
+
+mod rows;
+
+pub use rows::*;
+
+use crate::command::CommandSpec;
+
+/// The facts about one type of value.
+#[derive(Debug)]
+pub struct DataType {
+    /// The reply of TYPE. A type that is stored as a module's value has nine letters.
+    pub name: &'static str,
+    /// The release that brought it. A group refuses its writes while a node may run an older release.
+    pub since: Release,
+    /// The module in which Redis has it.
+    pub module: Option<&'static Module>,
+    /// The `group`s of its commands in `protocol/commands`.
+    pub command_groups: &'static [&'static str],
+    /// What stands before the dot in the names of its commands. Plug-ins may not use it.
+    pub command_prefix: Option<&'static str>,
+    /// How `simurgh follow` compares a value on two servers.
+    pub comparison: Comparison,
+    /// The command whose names and values the console shows, if it has no view for the type.
+    pub summary_command: Option<&'static str>,
+}
+
+impl DataType {
+    /// The type with this reply of TYPE.
+    #[must_use]
+    pub fn named(name: &[u8]) -> Option<&'static Self> {
+        ALL.iter().copied().find(|row| row.name.as_bytes() == name)
+    }
+
+    /// The type that a command belongs to. A command for any key, such as DEL, has none.
+    #[must_use]
+    pub fn of_command(spec: &CommandSpec) -> Option<&'static Self> {
+        ALL.iter().copied().find(|row| row.command_groups.contains(&spec.docs.group))
+    }
+}
+
+/// The releases that brought types, in order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "each variant is its number")]
+pub enum Release {
+    V0_1,
+    V0_3,
+    V0_4,
+}
+
+impl Release {
+    /// While a group is being upgraded, its primary writes only the types that this release has.
+    pub const OLDEST_PEER: Self = Self::V0_3;
+}
+
+/// A module of Redis whose commands are built in. Clients look for its name before they use them.
+#[derive(Debug)]
+pub struct Module {
+    /// As MODULE LIST gives it.
+    pub name: &'static str,
+    /// The version whose replies we give: 20802 is 2.8.2.
+    pub version: i64,
+}
+
+/// How to read a value in a form that is equal on every server.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Comparison {
+    /// The contents are not compared: only the type, and whether the key expires.
+    TypeOnly,
+    /// As a JSON document.
+    Document,
+    /// By the replies to two requests. The key is inserted after the first word of each.
+    Replies {
+        /// Asks for the size.
+        measure: &'static str,
+        /// Asks for the first elements.
+        read: &'static str,
+        /// The form of the reply to `read`.
+        elements: Elements,
+    },
+}
+
+/// How the elements of equal values may differ between two servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Elements {
+    /// They do not differ.
+    Ordered,
+    /// Every second element is a score, which may have other digits.
+    Scored,
+    /// Rows of this many elements come in any order.
+    Unordered(usize),
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::top_level;
+
+    #[test]
+    fn each_named_group_has_commands() {
+        for group in ALL.iter().flat_map(|row| row.command_groups) {
+            assert!(top_level().iter().any(|spec| spec.docs.group == *group), "{group}");
+        }
+    }
+}

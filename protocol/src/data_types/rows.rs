@@ -1,0 +1,228 @@
+//! The rows of the data types, and of the modules in which Redis has them.
+
+use super::{Comparison, DataType, Elements, Module, Release};
+
+/// Declares a constant for each row, and the list of all, so that the list cannot lack a row.
+macro_rules! rows {
+    ($(#[$about:meta])* $all:ident: [$kind:ty]; $($(#[$doc:meta])* $visibility:vis const $name:ident = $row:expr;)*) => {
+        $($(#[$doc])* $visibility const $name: &$kind = &$row;)*
+
+        $(#[$about])*
+        pub const $all: &[&$kind] = &[$($name),*];
+    };
+}
+
+rows! {
+    /// All modules, in the order of MODULE LIST.
+    MODULES: [Module];
+
+    const BLOOM_MODULE = Module { name: "bf", version: 20802 };
+    const JSON_MODULE = Module { name: "ReJSON", version: 80200 };
+    const SEARCH_MODULE = Module { name: "search", version: 80200 };
+    const SERIES_MODULE = Module { name: "timeseries", version: 80200 };
+    const VECTOR_MODULE = Module { name: "vectorset", version: 1 };
+}
+
+rows! {
+    /// All types.
+    ALL: [DataType];
+
+    /// Strings, which also hold bitmaps and HyperLogLogs.
+    pub const STRING = DataType {
+        name: "string",
+        since: Release::V0_1,
+        module: None,
+        command_groups: &["string", "bitmap", "hyperloglog"],
+        command_prefix: None,
+        comparison: Comparison::Replies { measure: "STRLEN", read: "GETRANGE 0 65535", elements: Elements::Ordered },
+        summary_command: None,
+    };
+
+    /// Lists.
+    pub const LIST = DataType {
+        name: "list",
+        since: Release::V0_1,
+        module: None,
+        command_groups: &["list"],
+        command_prefix: None,
+        comparison: Comparison::Replies { measure: "LLEN", read: "LRANGE 0 999", elements: Elements::Ordered },
+        summary_command: None,
+    };
+
+    /// Sets.
+    pub const SET = DataType {
+        name: "set",
+        since: Release::V0_1,
+        module: None,
+        command_groups: &["set"],
+        command_prefix: None,
+        comparison: Comparison::Replies { measure: "SCARD", read: "SMEMBERS", elements: Elements::Unordered(1) },
+        summary_command: None,
+    };
+
+    /// Sorted sets, which also hold places.
+    pub const SORTED_SET = DataType {
+        name: "zset",
+        since: Release::V0_1,
+        module: None,
+        command_groups: &["sorted-set", "geo"],
+        command_prefix: None,
+        comparison: Comparison::Replies {
+            measure: "ZCARD",
+            read: "ZRANGE 0 999 WITHSCORES",
+            elements: Elements::Scored,
+        },
+        summary_command: None,
+    };
+
+    /// Hashes.
+    pub const HASH = DataType {
+        name: "hash",
+        since: Release::V0_1,
+        module: None,
+        command_groups: &["hash"],
+        command_prefix: None,
+        comparison: Comparison::Replies { measure: "HLEN", read: "HGETALL", elements: Elements::Unordered(2) },
+        summary_command: None,
+    };
+
+    /// Streams.
+    pub const STREAM = DataType {
+        name: "stream",
+        since: Release::V0_1,
+        module: None,
+        command_groups: &["stream"],
+        command_prefix: None,
+        comparison: Comparison::Replies { measure: "XLEN", read: "XRANGE - + COUNT 1000", elements: Elements::Ordered },
+        summary_command: None,
+    };
+
+    /// Arrays.
+    pub const ARRAY = DataType {
+        name: "array",
+        since: Release::V0_3,
+        module: None,
+        command_groups: &["array"],
+        command_prefix: None,
+        comparison: Comparison::Replies {
+            measure: "ARCOUNT",
+            read: "ARSCAN 0 18446744073709551614 LIMIT 1000",
+            elements: Elements::Ordered,
+        },
+        summary_command: Some("ARINFO"),
+    };
+
+    /// Bloom filters.
+    pub const BLOOM = DataType {
+        name: "MBbloom--",
+        since: Release::V0_3,
+        module: Some(BLOOM_MODULE),
+        command_groups: &["bf"],
+        command_prefix: Some("bf"),
+        comparison: Comparison::TypeOnly,
+        summary_command: Some("BF.INFO"),
+    };
+
+    /// Cuckoo filters.
+    pub const CUCKOO = DataType {
+        name: "MBbloomCF",
+        since: Release::V0_3,
+        module: Some(BLOOM_MODULE),
+        command_groups: &["cf"],
+        command_prefix: Some("cf"),
+        comparison: Comparison::TypeOnly,
+        summary_command: Some("CF.INFO"),
+    };
+
+    /// Count-min sketches.
+    pub const COUNT_MIN = DataType {
+        name: "CMSk-TYPE",
+        since: Release::V0_3,
+        module: Some(BLOOM_MODULE),
+        command_groups: &["cms"],
+        command_prefix: Some("cms"),
+        comparison: Comparison::TypeOnly,
+        summary_command: Some("CMS.INFO"),
+    };
+
+    /// Top-k sketches.
+    pub const TOP_K = DataType {
+        name: "TopK-TYPE",
+        since: Release::V0_3,
+        module: Some(BLOOM_MODULE),
+        command_groups: &["topk"],
+        command_prefix: Some("topk"),
+        comparison: Comparison::TypeOnly,
+        summary_command: Some("TOPK.INFO"),
+    };
+
+    /// T-digests.
+    pub const TDIGEST = DataType {
+        name: "TDIS-TYPE",
+        since: Release::V0_3,
+        module: Some(BLOOM_MODULE),
+        command_groups: &["tdigest"],
+        command_prefix: Some("tdigest"),
+        comparison: Comparison::TypeOnly,
+        summary_command: Some("TDIGEST.INFO"),
+    };
+
+    /// The values of all plug-ins. TYPE shows the name that the plug-in has declared.
+    pub const PLUGIN = DataType {
+        name: "simurgh-p",
+        since: Release::V0_3,
+        module: None,
+        command_groups: &[],
+        command_prefix: Some("plugin"),
+        comparison: Comparison::TypeOnly,
+        summary_command: None,
+    };
+
+    /// JSON documents.
+    pub const JSON = DataType {
+        name: "ReJSON-RL",
+        since: Release::V0_4,
+        module: Some(JSON_MODULE),
+        command_groups: &["json"],
+        command_prefix: Some("json"),
+        comparison: Comparison::Document,
+        summary_command: None,
+    };
+
+    /// Dictionaries of suggestions. Indexes are not keys, so their commands take module and release from this row.
+    pub const SUGGESTIONS = DataType {
+        name: "trietype0",
+        since: Release::V0_4,
+        module: Some(SEARCH_MODULE),
+        command_groups: &["suggestion", "search"],
+        command_prefix: Some("ft"),
+        comparison: Comparison::TypeOnly,
+        summary_command: None,
+    };
+
+    /// Time series.
+    pub const SERIES = DataType {
+        name: "TSDB-TYPE",
+        since: Release::V0_4,
+        module: Some(SERIES_MODULE),
+        command_groups: &["timeseries"],
+        command_prefix: Some("ts"),
+        comparison: Comparison::Replies {
+            measure: "TS.GET",
+            read: "TS.RANGE - + COUNT 1000",
+            elements: Elements::Ordered,
+        },
+        summary_command: None,
+    };
+
+    /// Vector sets. Their elements are not compared, because Redis has VRANGE only since 8.4.
+    pub const VECTOR_SET = DataType {
+        name: "vectorset",
+        since: Release::V0_4,
+        module: Some(VECTOR_MODULE),
+        command_groups: &["vectorset"],
+        command_prefix: None,
+        comparison: Comparison::Replies { measure: "VCARD", read: "VDIM", elements: Elements::Ordered },
+        summary_command: Some("VINFO"),
+    };
+}
