@@ -193,7 +193,9 @@ fn load_and_run(
 fn set_overwriting(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>, is_overwriting: bool) {
     each_needed_key(Command::Data(command), args, (cx.database, cx.layout.databases), |_, word, _| {
         let key = if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) };
-        cx.database_of(&key).set_overwriting(is_overwriting);
+        if let Some(cold) = &mut cx.database_of(&key).cold {
+            cold.set_overwriting(is_overwriting);
+        }
     });
 }
 

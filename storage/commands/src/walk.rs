@@ -7,7 +7,7 @@
 use crate::context::Context;
 use crate::scan;
 use simurgh_keyspace::cold::{LoadError, ScanPlace};
-use simurgh_keyspace::database::WalkPlace;
+use simurgh_keyspace::entries::WalkPlace;
 use simurgh_keyspace::shard::{Layout, Shards};
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::glob::Glob;
@@ -127,7 +127,8 @@ impl KeysWalk {
             }
         } else {
             // A table is taken whole, and so no key twice.
-            self.place = database.for_each_from(self.place, limit as usize, |it| see(it.key(), it.expires_at()));
+            self.place =
+                database.entries.for_each_from(self.place, limit as usize, |it| see(it.key(), it.expires_at()));
         }
         if self.place.slot < database.slots().end {
             return WalkProgress::Paused;

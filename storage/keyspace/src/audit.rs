@@ -2,7 +2,8 @@
 //!
 //! Every change keeps these figures up to date by small steps, so a forgotten step would otherwise show only much later.
 
-use crate::database::{Database, GROUP};
+use crate::database::Database;
+use crate::entries::GROUP;
 use crate::expiry_index::ExpiryItem;
 use crate::key_sizes::{KeySizes, bin_of};
 use crate::shard::Shard;
@@ -172,16 +173,16 @@ impl<'a> Recount<'a> {
 
     fn walk(&mut self, coverage: Coverage) -> Result<(), AuditError> {
         let database = self.database;
-        for (group, &keys) in database.groups.iter().enumerate() {
-            let expiring = database.expiring_groups.get(group).copied().unwrap_or(0);
+        for (group, &keys) in database.entries.groups.iter().enumerate() {
+            let expiring = database.expiries.by_group.get(group).copied().unwrap_or(0);
             if coverage == Coverage::Occupied && keys == 0 && expiring == 0 {
                 continue;
             }
             let keys_before = self.keys;
             let mut expiring_found = 0;
-            for (slot, table) in database.tables.range(group * GROUP..(group + 1) * GROUP) {
+            for (slot, table) in database.entries.tables.range(group * GROUP..(group + 1) * GROUP) {
                 let in_slot = if table.bucket_count() == 0 { 0 } else { self.count_table(slot, table)? };
-                let kept = database.expiring.get(slot);
+                let kept = database.expiries.by_table.get(slot);
                 self.require(kept.is_none_or(|kept| *kept as usize == in_slot), Figure::ExpiringBySlot)?;
                 expiring_found += in_slot;
             }
@@ -213,7 +214,7 @@ impl<'a> Recount<'a> {
             return Err(KeyDamage::Repeated);
         }
         if let Some(at) = entry.expires_at() {
-            if !database.expiries.contains(ExpiryItem::new(at, key.hash)) {
+            if !database.expiries.index.contains(ExpiryItem::new(at, key.hash)) {
                 return Err(KeyDamage::UnindexedExpiry);
             }
             self.expiries.push(ExpiryItem::new(at, key.hash));
@@ -221,7 +222,7 @@ impl<'a> Recount<'a> {
         if let Some(collection) = entry.collection() {
             self.count_collection(key.hash, &collection)?;
         }
-        if !database.has_indexed(entry) {
+        if !database.labels.has_indexed(entry) {
             return Err(KeyDamage::UnindexedLabels);
         }
         if let Some(sizes) = &database.prefix_sizes {
@@ -229,7 +230,7 @@ impl<'a> Recount<'a> {
         }
         self.keys += 1;
         self.bytes += entry.memory();
-        self.unwritten += usize::from(entry.snapshot_mark() != database.mark_for(key.hash));
+        self.unwritten += usize::from(entry.snapshot_mark() != database.snapshot.mark_for(&database.entries, key.hash));
         self.sizes.add(bin_of(entry));
         self.work += 1;
         Ok(())
@@ -251,7 +252,7 @@ impl<'a> Recount<'a> {
             return Err(KeyDamage::WrongNextField);
         }
         if let Some(at) = soonest {
-            if !self.database.field_expiries.contains(&(at, hash)) {
+            if !self.database.inner_expiries.fields.contains(&(at, hash)) {
                 return Err(KeyDamage::UnindexedFieldExpiry);
             }
             self.field_expiries.insert((at, hash));
@@ -259,19 +260,27 @@ impl<'a> Recount<'a> {
         Ok(())
     }
 
+    /// Whether a key is in memory, or may be in the engine.
+    fn may_exist(&self, key: &[u8]) -> bool {
+        let key = self.hasher.key(key);
+        self.database.get(&key).is_some() || self.database.cold.as_ref().is_some_and(|cold| !cold.is_known_absent(&key))
+    }
+
     fn compare(&self) -> Result<(), AuditError> {
         let database = self.database;
-        self.require(self.keys == database.len, Figure::Keys)?;
-        self.require(database.has_sound_label_index(self.hasher), Figure::Labels)?;
-        let label_bytes = database.labels.as_ref().map_or(0, |index| index.bytes());
-        self.require(self.bytes + label_bytes == database.bytes, Figure::Bytes)?;
+        self.require(self.keys == database.entries.len, Figure::Keys)?;
+        self.require(database.labels.is_sound(|key| self.may_exist(key)), Figure::Labels)?;
+        self.require(self.bytes + database.labels.bytes() == database.bytes, Figure::Bytes)?;
         self.compare_expiries()?;
-        self.compare_index(&database.field_expiries, &self.field_expiries, Figure::FieldExpiries)?;
-        self.require(database.newest_streams == self.newest_streams, Figure::NewestStreams)?;
+        self.compare_index(&database.inner_expiries.fields, &self.field_expiries, Figure::FieldExpiries)?;
+        self.require(database.inner_expiries.newest_streams == self.newest_streams, Figure::NewestStreams)?;
         self.require(*database.sizes().unwrap_or(&KeySizes::default()) == self.sizes, Figure::KeySizes)?;
         let prefixes = database.prefix_sizes.as_ref();
         self.require(prefixes.is_none_or(|sizes| sizes.equals(&self.prefix_bytes)), Figure::PrefixBytes)?;
-        self.require(self.unwritten == database.cut.as_ref().map_or(0, |cut| cut.left()), Figure::UnwrittenEntries)
+        self.require(
+            self.unwritten == database.snapshot.cut.as_ref().map_or(0, |cut| cut.left()),
+            Figure::UnwrittenEntries,
+        )
     }
 
     /// The walk has found every item of `recounted` in `kept`, so only further items can be wrong.
@@ -286,7 +295,7 @@ impl<'a> Recount<'a> {
     }
 
     fn compare_expiries(&self) -> Result<(), AuditError> {
-        let kept = &self.database.expiries;
+        let kept = &self.database.expiries.index;
         let mut recounted = self.expiries.iter().copied();
         match kept.iter().find(|item| recounted.next() != Some(*item)) {
             Some(item) => Err(self.stale_item(item.bucket, Figure::Expiries)),

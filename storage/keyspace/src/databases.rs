@@ -6,6 +6,7 @@
 use crate::audit::Figure;
 use crate::cold::Tier;
 use crate::database::Database;
+use crate::prefix_sizes::PrefixSizes;
 use simurgh_protocol::acl::PrefixCounters;
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -51,8 +52,8 @@ pub struct Expiries {
 
 impl Expiries {
     pub fn of(database: &Database) -> Self {
-        let key = database.expiries.first().map(|item| item.at);
-        Self { key, field: database.field_expiries.first().map(|(at, _)| *at) }
+        let key = database.expiries.index.first().map(|item| item.at);
+        Self { key, field: database.inner_expiries.fields.first().map(|(at, _)| *at) }
     }
 }
 
@@ -154,7 +155,7 @@ impl Databases {
     fn fresh(&self, number: usize) -> Database {
         let new = if number < DENSE { Database::new } else { Database::sparse };
         let mut fresh = new(self.empty.slots()).over(self.tier.as_ref());
-        fresh.follow_prefixes(&self.prefixes);
+        PrefixSizes::follow(&mut fresh.prefix_sizes, &fresh.entries, &self.prefixes);
         fresh
     }
 
@@ -167,8 +168,10 @@ impl Databases {
             let database =
                 if self.prefixes_counted == self.open_number { Some(&mut self.open) } else { parked.as_mut() };
             if let Some(database) = database {
-                database.follow_prefixes(prefixes);
-                if !database.count_prefixes(&mut budget) {
+                PrefixSizes::follow(&mut database.prefix_sizes, &database.entries, prefixes);
+                if let Some(sizes) = &mut database.prefix_sizes
+                    && !sizes.count(&database.entries, &mut budget)
+                {
                     return false;
                 }
             }
@@ -248,7 +251,7 @@ impl Databases {
     /// Whether any key has an expiry.
     #[inline]
     pub fn has_expiring_keys(&self) -> bool {
-        self.open.expiries.len() > 0 || self.key_expiries.len() > usize::from(self.open_indexed.key.is_some())
+        self.open.expiries.index.len() > 0 || self.key_expiries.len() > usize::from(self.open_indexed.key.is_some())
     }
 
     /// When the first key expires, and in which database.
@@ -268,7 +271,7 @@ impl Databases {
 }
 
 fn is_unused(database: &Database) -> bool {
-    database.is_empty() && database.cut.is_none() && database.cold.as_ref().is_none_or(|cold| cold.is_unused())
+    database.is_empty() && database.snapshot.cut.is_none() && database.cold.as_ref().is_none_or(|cold| cold.is_unused())
 }
 
 fn reindex(index: &mut BTreeSet<(i64, usize)>, number: usize, before: Option<i64>, now: Option<i64>) {

@@ -1,6 +1,7 @@
 //! Walks a shard in small steps, and moves its allocations out of sparsely used pages. That is no change of the data.
 
 use crate::database::Database;
+use crate::entries::Entries;
 use crate::shard::Shard;
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::relocation::{Relocation, RelocationCursor};
@@ -28,12 +29,12 @@ impl DefragCursor {
     }
 }
 
-impl Database {
+impl Entries {
     /// Moves the entries of one step of a scan. Returns false behind the last slot.
-    fn relocate_entries(&mut self, cursor: &mut DefragCursor, relocation: &mut Relocation) -> bool {
+    fn relocate(&mut self, cursor: &mut DefragCursor, relocation: &mut Relocation) -> bool {
         let Some(slot) = self.next_occupied(cursor.slot) else { return false };
         let position = if slot == cursor.slot { cursor.position } else { 0 };
-        let place = self.tables.scan_place(slot - self.slots().start, position);
+        let place = self.tables.scan_place(slot - self.slots.start, position);
         let mut next = 0;
         if self.tables.get(place.index).is_some_and(|table| table.len() > 0) {
             let table = self.tables.get_mut(place.index);
@@ -53,7 +54,9 @@ impl Database {
         cursor.slot = slot + usize::from(cursor.position == 0);
         true
     }
+}
 
+impl Database {
     /// Looks at about `elements` allocations of a collection. Returns where to go on.
     fn relocate_collection(
         &mut self,
@@ -82,14 +85,14 @@ impl Shard {
     /// A database of which a snapshot is being made is passed over.
     pub fn defragment(&mut self, cursor: &mut DefragCursor, elements: u64, relocation: &mut Relocation) -> bool {
         let Some((number, database)) = self.databases.used_from(cursor.database).next() else { return false };
-        let is_passed = database.cut.is_some();
+        let is_passed = database.snapshot.cut.is_some();
         if number != cursor.database || is_passed {
             (cursor.database, cursor.slot, cursor.position, cursor.inside) = (number + usize::from(is_passed), 0, 0, 0);
             cursor.collections.clear();
             return true;
         }
         let Some(bytes) = cursor.collections.last() else {
-            if !self.database_mut(number).relocate_entries(cursor, relocation) {
+            if !self.database_mut(number).entries.relocate(cursor, relocation) {
                 (cursor.database, cursor.slot, cursor.position) = (number + 1, 0, 0);
             }
             return true;

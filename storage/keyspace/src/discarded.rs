@@ -27,7 +27,7 @@ impl Discarded {
     #[must_use]
     pub fn objects(&self) -> usize {
         match self {
-            Self::Database(database) => database.len,
+            Self::Database(database) => database.entries.len,
             Self::Collection(_) => 1,
         }
     }

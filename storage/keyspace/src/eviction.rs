@@ -326,7 +326,7 @@ impl Eviction<'_> {
 
     fn find_unchanged(&self, shard: &Shard, (rank, candidate): (u64, Candidate)) -> Option<Victim> {
         let mut found = None;
-        shard.database(candidate.database).table(candidate.hash)?.scan_hash(candidate.hash, |entry| {
+        shard.database(candidate.database).entries.table(candidate.hash)?.scan_hash(candidate.hash, |entry| {
             if self.candidate(candidate.database, entry) == candidate {
                 found = Some(Victim::new((candidate.database, entry), rank));
             }
@@ -341,7 +341,7 @@ impl Eviction<'_> {
 
     /// How many keys of a database may go.
     fn population(&self, database: &Database) -> usize {
-        if self.policy.is_volatile() { database.expiries.len() } else { database.len }
+        if self.policy.is_volatile() { database.expiries.index.len() } else { database.entries.len }
     }
 
     /// A database's number and a rank in it. Each key that may go is as likely as any other.
@@ -358,7 +358,10 @@ impl Eviction<'_> {
     fn draw<'s>(&self, shard: &'s Shard, random: &mut Random) -> Option<(usize, EntryRef<'s>)> {
         let (number, rank) = self.draw_rank(shard, random)?;
         let database = shard.database(number);
-        Some((number, if self.policy.is_volatile() { database.nth_expiring(rank) } else { database.nth(rank) }?))
+        Some((
+            number,
+            if self.policy.is_volatile() { database.nth_expiring(rank) } else { database.entries.nth(rank) }?,
+        ))
     }
 
     /// Fills the empty `sample` with a drawn key and those behind it, at most `count`. Returns their database.
@@ -374,7 +377,8 @@ impl Eviction<'_> {
         let population = self.population(database);
         while let missing @ 1.. = count.min(population) - sample.len() {
             let before = sample.len();
-            database.sample_from((first + before) % population, self.policy.is_volatile(), missing, sample);
+            let rank = (first + before) % population;
+            database.expiries.sample_from(&database.entries, rank, self.policy.is_volatile(), missing, sample);
             if sample.len() == before {
                 break;
             }
@@ -386,7 +390,8 @@ impl Eviction<'_> {
 /// The key of the shard that expires first.
 fn soonest(shard: &Shard, now_ms: i64) -> Option<Victim> {
     let (_, database) = shard.databases.next_key_expiry()?;
-    let (at_ms, key) = shard.database(database).next_to_expire()?;
+    let Database { expiries, entries, .. } = shard.database(database);
+    let (at_ms, key) = expiries.soonest(entries)?;
     Some(Victim { database, key, rank: u64::MAX - at_ms.max(now_ms).abs_diff(now_ms) })
 }
 

@@ -41,10 +41,14 @@ pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class,
 fn expire_visible(shard: &mut Shard, now_ms: i64, limit: usize, events: Class, effects: &mut Effects) -> bool {
     let mut due = Vec::new();
     for (number, database) in shard.used_databases() {
-        let items =
-            database.expiries.iter().take_while(|item| item.at <= now_ms).take(HIDDEN_PASSED_MAX.saturating_add(limit));
+        let items = database
+            .expiries
+            .index
+            .iter()
+            .take_while(|item| item.at <= now_ms)
+            .take(HIDDEN_PASSED_MAX.saturating_add(limit));
         let visible = items.filter(|item| !shard.hidden.has_hash(item.bucket.partial_hash()));
-        let keys = visible.filter_map(|item| Some((number, database.key_of(item)?.to_vec())));
+        let keys = visible.filter_map(|item| Some((number, database.entries.key_of(item)?.to_vec())));
         due.extend(keys.take(limit - due.len()));
     }
     // Equal items lead to the same key.

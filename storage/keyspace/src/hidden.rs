@@ -65,10 +65,10 @@ impl Shard {
     pub fn nth_visible(&self, database: usize, mut rank: usize) -> Option<EntryRef<'_>> {
         let database = self.database(database);
         if !self.hidden.any() {
-            return database.nth(rank);
+            return database.entries.nth(rank);
         }
         let slots = database.slots().filter(|slot| !self.hidden.has_slot(*slot));
-        for table in slots.flat_map(|slot| database.tables.of_slot(slot - database.slots().start)) {
+        for table in slots.flat_map(|slot| database.entries.tables.of_slot(slot - database.slots().start)) {
             match rank.checked_sub(table.len()) {
                 Some(rest) => rank = rest,
                 None => return table.nth(rank),

@@ -1,10 +1,8 @@
 //! A database's index of the labels of its time series. It has cold series too, and its bytes count as the database's.
 
-use crate::database::Database;
-use simurgh_series::{Filter, Labels, Series};
+use simurgh_series::{Filter, LabelIndex, Labels, Series};
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::EntryRef;
-use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use std::sync::Arc;
 
 /// The labels of an entry, if it is a series that has some.
@@ -12,53 +10,57 @@ pub(crate) fn labels_of(entry: EntryRef<'_>) -> Option<Labels> {
     Series::of(&*entry.collection()?).map(Series::labels).filter(|labels| !labels.is_empty()).cloned()
 }
 
-impl Database {
+/// Has no index while no series has labels. Each change adjusts `bytes`, the database's count of memory.
+#[derive(Default)]
+pub struct SeriesLabels {
+    index: Option<Box<LabelIndex>>,
+}
+
+impl SeriesLabels {
     /// The keys whose labels pass a filter, cold and expired ones included.
     #[must_use]
-    pub fn keys_with_labels(&self, filter: &Filter) -> Vec<Arc<[u8]>> {
-        self.labels.as_ref().map_or_else(Vec::new, |index| index.matches(filter))
-    }
-
-    /// Follows an edit that has changed the labels of the key's series.
-    pub fn relabel(&mut self, key: &Key<'_>) {
-        self.set_labels(key.bytes, &self.get(key).and_then(labels_of).unwrap_or_default());
+    pub fn keys_matching(&self, filter: &Filter) -> Vec<Arc<[u8]>> {
+        self.index.as_ref().map_or_else(Vec::new, |index| index.matches(filter))
     }
 
     /// Enters a collection that has come under this key.
     #[inline]
-    pub(crate) fn index_labels(&mut self, collection: &Collection, key: &[u8]) {
+    pub(crate) fn insert(&mut self, collection: &Collection, key: &[u8], bytes: &mut usize) {
         if let Some(series) = Series::of(collection) {
-            self.set_labels(key, series.labels());
+            self.set(key, series.labels(), bytes);
         }
     }
 
     #[inline]
-    pub(crate) fn unindex_labels(&mut self, key: &[u8]) {
-        if self.labels.is_some() {
-            self.set_labels(key, &Labels::default());
+    pub(crate) fn remove(&mut self, key: &[u8], bytes: &mut usize) {
+        if self.index.is_some() {
+            self.set(key, &Labels::default(), bytes);
         }
     }
 
     #[inline(never)]
-    pub(crate) fn set_labels(&mut self, key: &[u8], labels: &Labels) {
-        if self.labels.is_none() && labels.is_empty() {
+    pub(crate) fn set(&mut self, key: &[u8], labels: &Labels, bytes: &mut usize) {
+        if self.index.is_none() && labels.is_empty() {
             return;
         }
-        let index = self.labels.get_or_insert_default();
+        let index = self.index.get_or_insert_default();
         let before = index.bytes();
         index.set(key, labels);
-        self.bytes = self.bytes + index.bytes() - before;
-        self.labels.take_if(|index| index.bytes() == 0);
+        *bytes = *bytes + index.bytes() - before;
+        self.index.take_if(|index| index.bytes() == 0);
     }
 
     /// For the audit: whether the index has the right labels for an entry.
     pub(crate) fn has_indexed(&self, entry: EntryRef<'_>) -> bool {
-        self.labels.as_ref().and_then(|index| index.get(entry.key())) == labels_of(entry).as_ref()
+        self.index.as_ref().and_then(|index| index.get(entry.key())) == labels_of(entry).as_ref()
     }
 
     /// For the audit: whether the index agrees with itself, and has no key that is known to be gone.
-    pub(crate) fn has_sound_label_index(&self, hasher: &KeyHasher) -> bool {
-        let may_exist = |key: Key<'_>| self.get(&key).is_some() || self.may_be_cold(&key);
-        self.labels.iter().all(|index| index.is_consistent() && index.iter().all(|(key, _)| may_exist(hasher.key(key))))
+    pub(crate) fn is_sound(&self, may_exist: impl Fn(&[u8]) -> bool) -> bool {
+        self.index.iter().all(|index| index.is_consistent() && index.iter().all(|(key, _)| may_exist(key)))
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.index.as_ref().map_or(0, |index| index.bytes())
     }
 }

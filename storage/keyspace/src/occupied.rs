@@ -4,7 +4,8 @@
 //! An [`Occupied`] borrows its database exclusively, and only `take`, which consumes it, changes a table. So its place stays current.
 #![allow(unsafe_code)]
 
-use crate::database::{Database, EntryPosition, GROUP};
+use crate::database::Database;
+use crate::entries::{EntryPosition, GROUP};
 use crate::expiry_index::ExpiryItem;
 use crate::key_sizes::bin_of;
 use simurgh_protocol::config::StringCodec;
@@ -27,7 +28,7 @@ impl Database {
     /// The key's entry, expired or not, to be changed. A cold key is loaded.
     #[inline(always)]
     pub fn occupied(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
-        let spot = self.find(key).or_else(|| self.cold.is_some().then(|| self.find_cold(key)).flatten())?;
+        let spot = self.entries.find(key).or_else(|| self.cold.is_some().then(|| self.find_cold(key)).flatten())?;
         // SAFETY: the spot was just found in this database.
         Some(unsafe { Occupied::at(self, spot, key.hash) })
     }
@@ -36,12 +37,12 @@ impl Database {
     #[inline(never)]
     fn find_cold(&mut self, key: &Key<'_>) -> Option<EntryPosition> {
         self.load_missed(key);
-        self.find(key)
+        self.entries.find(key)
     }
 
     /// The same for a key that is in memory.
     pub(crate) fn resident(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
-        let spot = self.find(key)?;
+        let spot = self.entries.find(key)?;
         // SAFETY: the spot was just found in this database.
         Some(unsafe { Occupied::at(self, spot, key.hash) })
     }
@@ -96,10 +97,10 @@ impl<'a> Occupied<'a> {
             // SAFETY: the place is current, and the lists of cold keys refer to no table.
             cold.note_change(self.hash, unsafe { self.place.view() });
         }
-        if self.database.cut.is_some() {
+        if self.database.snapshot.cut.is_some() {
             std::hint::cold_path();
-            let mark = self.database.mark_for(self.hash);
-            let Some(cut) = &mut self.database.cut else { return };
+            let mark = self.database.snapshot.mark_for(&self.database.entries, self.hash);
+            let Some(cut) = &mut self.database.snapshot.cut else { return };
             // SAFETY: the place is current, `&mut self` gives exclusive access to its table, and a cut refers to no table.
             unsafe { self.place.change(|entry| cut.hand_over(entry, mark)) }
         }
@@ -191,7 +192,7 @@ impl<'a> Occupied<'a> {
 
     fn take_replaced_collection(&mut self) -> Option<Collection> {
         // SAFETY: the place is current, and the index of labels refers to no table.
-        self.database.unindex_labels(unsafe { self.place.view() }.key());
+        self.database.labels.remove(unsafe { self.place.view() }.key(), &mut self.database.bytes);
         self.take_collection()
     }
 
@@ -217,12 +218,10 @@ impl<'a> Occupied<'a> {
     /// Moves the key in the index of expiries.
     fn index_expiry(&mut self, before: Option<i64>, after: Option<i64>) {
         if let Some(at) = before {
-            self.database.expiries.remove(ExpiryItem::new(at, self.hash));
-            self.database.count_expiring(self.slot, false);
+            self.database.expiries.remove(&self.database.entries, self.slot, ExpiryItem::new(at, self.hash));
         }
         if let Some(at) = after {
-            self.database.expiries.insert(ExpiryItem::new(at, self.hash));
-            self.database.count_expiring(self.slot, true);
+            self.database.expiries.insert(&self.database.entries, self.slot, ExpiryItem::new(at, self.hash));
         }
     }
 
@@ -236,13 +235,13 @@ impl<'a> Occupied<'a> {
     /// used again.
     pub fn borrow_collection(&mut self) -> Option<Collection> {
         let collection = self.exchange::<true, _>(Entry::take_collection)?;
-        self.database.unindex_collection(&collection, self.hash);
+        self.database.inner_expiries.remove(&collection, self.hash);
         Some(collection)
     }
 
     /// Puts a collection in place of the value, which is none.
     pub fn put_collection(&mut self, collection: Collection) {
-        self.database.index_collection(&collection, self.hash);
+        self.database.inner_expiries.insert(&collection, self.hash);
         self.exchange::<false, _>(|entry| entry.put_collection(collection));
     }
 
@@ -261,7 +260,7 @@ impl<'a> Occupied<'a> {
     pub fn take(mut self) -> Entry {
         self.hand_over();
         let Self { database, slot, place, hash } = self;
-        let table = database.tables.get_mut(slot);
+        let table = database.entries.tables.get_mut(slot);
         let before = table.bytes();
         // SAFETY: the place is current, and was found in the table of this slot.
         let entry = unsafe { table.remove(place) };
@@ -273,15 +272,14 @@ impl<'a> Occupied<'a> {
             sizes.resize(slot, entry.view().key(), (entry.view().memory(), 0), false);
         }
         database.recount(bin_of(entry.view()), None);
-        database.len -= 1;
-        database.groups[slot / GROUP] -= 1;
+        database.entries.len -= 1;
+        database.entries.groups[slot / GROUP] -= 1;
         if let Some(at) = entry.view().expires_at() {
-            database.expiries.remove(ExpiryItem::new(at, hash));
-            database.count_expiring(slot, false);
+            database.expiries.remove(&database.entries, slot, ExpiryItem::new(at, hash));
         }
         if let Some(collection) = entry.view().collection() {
-            database.unindex_collection(&collection, hash);
-            database.unindex_labels(entry.view().key());
+            database.inner_expiries.remove(&collection, hash);
+            database.labels.remove(entry.view().key(), &mut database.bytes);
         }
         entry
     }

@@ -3,7 +3,7 @@
 //! Each database adds its part to counters that all shards share. A new prefix is counted slot by slot in bounded steps.
 //! Changes count at once in slots that the steps have passed; in the others, a later step finds their result.
 
-use crate::database::Database;
+use crate::entries::Entries;
 use crate::shard::Shard;
 use simurgh_protocol::acl::{PrefixCounter, PrefixCounters};
 use simurgh_values::entry::EntryRef;
@@ -89,44 +89,41 @@ impl PrefixSizes {
             }
         });
     }
-}
 
-impl Database {
-    /// Counts for these counters from now on. Those that it had before keep their figures.
-    pub(crate) fn follow_prefixes(&mut self, counters: &PrefixCounters) {
-        let earlier = self.prefix_sizes.take().into_iter().flat_map(|sizes| sizes.0);
+    /// Counts for these counters from now on. Those that `sizes` had before keep their figures. Without counters it is `None`.
+    pub fn follow(sizes: &mut Option<Box<Self>>, entries: &Entries, counters: &PrefixCounters) {
+        let earlier = sizes.take().into_iter().flat_map(|sizes| sizes.0);
         let mut earlier: BTreeMap<_, _> = earlier.map(|share| (Arc::as_ptr(&share.counter), share)).collect();
-        let counted_slots = if self.len == 0 { ALL_SLOTS } else { 0 };
+        let counted_slots = if entries.len == 0 { ALL_SLOTS } else { 0 };
         for counter in counters.iter() {
             let new = || PrefixShare { counter: counter.clone(), parent: None, counted_slots, bytes: 0, published: 0 };
             let mut share = earlier.remove(&Arc::as_ptr(counter)).unwrap_or_else(new);
-            let sizes = self.prefix_sizes.get_or_insert_default();
+            let sizes = sizes.get_or_insert_default();
             share.parent = sizes.longest(counter.prefix());
             sizes.0.push(share);
         }
     }
 
     /// Counts further slots, and takes their keys off `budget`. Returns whether all slots are counted.
-    pub(crate) fn count_prefixes(&mut self, budget: &mut usize) -> bool {
-        let slots = self.slots().len().max(self.tables.dense_count());
-        let Some(sizes) = &mut self.prefix_sizes else { return true };
-        let Some(first) = sizes.0.iter().map(|share| share.counted_slots).min().filter(|&first| first < slots) else {
+    pub fn count(&mut self, entries: &Entries, budget: &mut usize) -> bool {
+        let slots = entries.slots.len().max(entries.tables.dense_count());
+        let Some(first) = self.0.iter().map(|share| share.counted_slots).min().filter(|&first| first < slots) else {
             return true;
         };
         let mut reached = ALL_SLOTS;
-        for (slot, table) in self.tables.range(first..slots) {
+        for (slot, table) in entries.tables.range(first..slots) {
             if *budget == 0 {
                 reached = slot;
                 break;
             }
             *budget = budget.saturating_sub(table.len());
             table.for_each(|entry| {
-                sizes.for_each_of(entry.key(), |share| {
+                self.for_each_of(entry.key(), |share| {
                     share.bytes += if slot < share.counted_slots { 0 } else { entry.memory() }
                 });
             });
         }
-        for share in &mut sizes.0 {
+        for share in &mut self.0 {
             share.counted_slots = share.counted_slots.max(reached);
             share.publish();
         }

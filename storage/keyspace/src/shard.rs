@@ -194,7 +194,7 @@ impl Shard {
     /// The number of keys without the cold ones.
     #[must_use]
     pub fn resident_keys(&self) -> usize {
-        self.used_databases().map(|(_, database)| database.len).sum()
+        self.used_databases().map(|(_, database)| database.entries.len).sum()
     }
 
     /// Its parts of databases that have keys, with their numbers, in order. Empty databases cost nothing here.
@@ -258,8 +258,10 @@ impl Shard {
         self.hidden.flushes += 1;
         let mut taken = self.keeping_feed(|shard| shard.databases.take(database));
         taken.prefix_sizes = None;
-        taken.collect_changes(usize::MAX, &mut self.flushed_changes);
-        taken.forget_frozen_keys();
+        if let Some(cold) = &mut taken.cold {
+            cold.collect_changes(&taken.entries, usize::MAX, &mut self.flushed_changes);
+            cold.forget_frozen_keys();
+        }
         taken
     }
 

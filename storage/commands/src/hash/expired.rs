@@ -64,7 +64,7 @@ pub(super) fn forget_some_expired(cx: &mut Context<'_>, key: &Key<'_>) {
 /// The hash to be changed, if some field's time may have come.
 fn with_due<'c>(cx: &'c mut Context<'_>, key: &Key<'_>) -> Option<Edit<'c, Hash>> {
     let now_ms = cx.now_ms;
-    if cx.shows_expired() || !cx.database_of(key).has_field_due(now_ms) {
+    if cx.shows_expired() || !cx.database_of(key).inner_expiries.has_field_due(now_ms) {
         return None;
     }
     cx.peek(key)?;

@@ -40,7 +40,7 @@ impl Selection {
         let (database, mut keys, mut lacks_labels) = (cx.database, Vec::new(), false);
         cx.each_shard(|shard| {
             lacks_labels |= shard.database(database).lacks_labels();
-            let matches = shard.database(database).keys_with_labels(query.filter());
+            let matches = shard.database(database).labels.keys_matching(query.filter());
             keys.extend(matches.into_iter().filter(|key| !shard.hidden.has_key(key)));
         });
         if lacks_labels {
@@ -68,7 +68,7 @@ impl Selection {
         }
         let database = cx.shard_of(&key).database(number);
         let Some(entry) = database.get(&key) else {
-            self.cold.extend(database.cold_series(name.clone(), key.hash));
+            self.cold.extend(database.cold.as_ref().and_then(|cold| cold.series(name.clone(), key.hash)));
             return Ok(true);
         };
         let is_alive = entry.expires_at().is_none_or(|at| at > self.now_ms);

@@ -93,27 +93,36 @@ fn an_empty_stream_is_no_damage() {
 #[test]
 fn the_indexes_of_expiries_are_compared_in_both_directions() {
     assert_eq!(
-        found(|database, _| database.expiries = Default::default()),
+        found(|database, _| database.expiries.index = Default::default()),
         of_key("expiring", KeyDamage::UnindexedExpiry)
     );
-    assert_eq!(found(|database, _| database.field_expiries.clear()), of_key("hash", KeyDamage::UnindexedFieldExpiry));
-    let stale = found(|database, hasher| database.expiries.insert(ExpiryItem::new(1, hasher.hash(b"plain"))));
+    assert_eq!(
+        found(|database, _| database.inner_expiries.fields.clear()),
+        of_key("hash", KeyDamage::UnindexedFieldExpiry)
+    );
+    let stale = found(|database, hasher| database.expiries.index.insert(ExpiryItem::new(1, hasher.hash(b"plain"))));
     assert_eq!(stale, of_key("plain", KeyDamage::StaleExpiry));
-    assert_eq!(found(|database, _| database.expiries.insert(ExpiryItem::new(1, 1))), of_database(Figure::Expiries));
-    assert_eq!(found(|database, _| database.field_expiries.extend([(1, 1)])), of_database(Figure::FieldExpiries));
+    assert_eq!(
+        found(|database, _| database.expiries.index.insert(ExpiryItem::new(1, 1))),
+        of_database(Figure::Expiries)
+    );
+    assert_eq!(
+        found(|database, _| database.inner_expiries.fields.extend([(1, 1)])),
+        of_database(Figure::FieldExpiries)
+    );
 }
 
 #[test]
 fn every_sum_of_a_database_is_compared() {
-    assert_eq!(found(|database, _| database.len += 1), of_database(Figure::Keys));
+    assert_eq!(found(|database, _| database.entries.len += 1), of_database(Figure::Keys));
     assert_eq!(found(|database, _| database.bytes += 1), of_database(Figure::Bytes));
-    assert_eq!(found(|database, _| database.groups[0] += 1), of_database(Figure::KeysBySlot));
-    assert_eq!(found(|database, _| database.expiring[0] += 1), of_database(Figure::ExpiringBySlot));
-    assert_eq!(found(|database, _| database.expiring_groups[0] += 1), of_database(Figure::ExpiringBySlot));
+    assert_eq!(found(|database, _| database.entries.groups[0] += 1), of_database(Figure::KeysBySlot));
+    assert_eq!(found(|database, _| database.expiries.by_table[0] += 1), of_database(Figure::ExpiringBySlot));
+    assert_eq!(found(|database, _| database.expiries.by_group[0] += 1), of_database(Figure::ExpiringBySlot));
     assert_eq!(found(|database, _| database.recount(None, Some((0, 0)))), of_database(Figure::KeySizes));
     let prefixes = found(|database, _| database.prefix_sizes.as_mut().unwrap().resize(0, b"plain", (0, 1), false));
     assert_eq!(prefixes, of_database(Figure::PrefixBytes));
-    assert_eq!(found(|database, _| database.snapshot_mark ^= true), of_database(Figure::UnwrittenEntries));
+    assert_eq!(found(|database, _| database.snapshot.mark ^= true), of_database(Figure::UnwrittenEntries));
 }
 
 #[test]

@@ -11,6 +11,7 @@ use super::series::attach_labels;
 use super::values::with_head;
 use super::{ColdKeys, LargeValue, Root, Space, Tier};
 use crate::database::Database;
+use crate::entries::Entries;
 use crate::labels::labels_of;
 use crate::shard::{Layout, Shard, Shards};
 use bytes::Bytes;
@@ -156,6 +157,29 @@ impl ColdKeys {
             self.changed.insert(place, change.key, change.before);
         }
     }
+
+    fn has_uncollected_changes(&self) -> bool {
+        self.frozen.unencoded > 0 || !self.encoded.is_empty()
+    }
+
+    /// Encodes frozen keys until about `bytes_max` are made, and moves all that are encoded to `out`.
+    pub(crate) fn collect_changes(&mut self, entries: &Entries, bytes_max: usize, out: &mut Vec<EncodedChange>) {
+        let mut bytes = 0;
+        while bytes < bytes_max && self.frozen.unencoded > 0 {
+            let mut later = self.frozen.changes.range(self.frozen.encoded_until..);
+            let Some((&place, change)) = later.find(|(_, change)| !change.is_encoded) else { break };
+            let entry = entries.get(&Key { bytes: &change.key, hash: place.0 });
+            bytes += size_of::<EncodedChange>() + self.encode(place, entry);
+            self.frozen.encoded_until = place;
+        }
+        out.append(&mut self.encoded);
+    }
+
+    /// The database leaves its shard, so the checkpoint will not end in it.
+    pub(crate) fn forget_frozen_keys(&mut self) {
+        debug_assert!(!self.has_uncollected_changes(), "a checkpoint gets every key that its cut has frozen");
+        self.frozen = ChangeSet::default();
+    }
 }
 
 impl Database {
@@ -163,31 +187,6 @@ impl Database {
     #[must_use]
     pub fn space(&self) -> Option<&Arc<Space>> {
         self.cold.as_ref()?.space.as_ref()
-    }
-
-    fn has_uncollected_changes(&self) -> bool {
-        self.cold.as_ref().is_some_and(|cold| cold.frozen.unencoded > 0 || !cold.encoded.is_empty())
-    }
-
-    /// Encodes frozen keys until about `bytes_max` are made, and moves all that are encoded to `out`.
-    pub(crate) fn collect_changes(&mut self, bytes_max: usize, out: &mut Vec<EncodedChange>) {
-        let Some(mut cold) = self.cold.take() else { return };
-        let mut bytes = 0;
-        while bytes < bytes_max && cold.frozen.unencoded > 0 {
-            let mut later = cold.frozen.changes.range(cold.frozen.encoded_until..);
-            let Some((&place, change)) = later.find(|(_, change)| !change.is_encoded) else { break };
-            let entry = self.get(&Key { bytes: &change.key, hash: place.0 });
-            bytes += size_of::<EncodedChange>() + cold.encode(place, entry);
-            cold.frozen.encoded_until = place;
-        }
-        out.append(&mut cold.encoded);
-        self.cold = Some(cold);
-    }
-
-    /// The database leaves its shard, so the checkpoint will not end in it.
-    pub(crate) fn forget_frozen_keys(&mut self) {
-        debug_assert!(!self.has_uncollected_changes(), "a checkpoint gets every key that its cut has frozen");
-        self.cold.iter_mut().for_each(|cold| cold.frozen = ChangeSet::default());
     }
 }
 
@@ -258,9 +257,13 @@ impl Shard {
     pub fn collect_changes(&mut self, bytes_max: usize, out: &mut Vec<EncodedChange>) -> bool {
         sometimes!(FlushInCheckpoint if !self.flushed_changes.is_empty());
         out.append(&mut self.flushed_changes);
-        let next = self.databases.used_from(0).find(|(_, database)| database.has_uncollected_changes());
+        let has_changes = |database: &Database| database.cold.as_deref().is_some_and(ColdKeys::has_uncollected_changes);
+        let next = self.databases.used_from(0).find(|(_, database)| has_changes(database));
         let Some((number, _)) = next else { return true };
-        self.database_mut(number).collect_changes(bytes_max, out);
+        let database = self.database_mut(number);
+        if let Some(cold) = &mut database.cold {
+            cold.collect_changes(&database.entries, bytes_max, out);
+        }
         false
     }
 

@@ -1,9 +1,11 @@
 //! Drops clean keys from memory. That is no change: it makes no record or event, and fails no WATCH.
 
+use super::ColdKeys;
 use super::paging::unpaged_memory;
 use super::values::facts_of;
 use crate::database::Database;
 use crate::discarded::Discarded;
+use crate::entries::Entries;
 use crate::labels::labels_of;
 use crate::occupied::Occupied;
 use crate::shard::Shard;
@@ -20,6 +22,35 @@ const LOOKED_AT_MAX: usize = 512;
 /// A dropped collection of more bytes is freed in the background.
 const FREED_IN_PLACE_BYTES_MAX: usize = 64 << 10;
 
+impl ColdKeys {
+    /// Some clean entries from `place` on, with their ranks. The order of hashes makes them a random sample.
+    fn clean_sample<Rank>(
+        &self,
+        entries: &Entries,
+        place: &mut (usize, u64),
+        count: usize,
+        rank: impl Fn(EntryRef<'_>) -> Rank,
+    ) -> Vec<(Rank, Vec<u8>)> {
+        let (mut sample, mut looked) = (Vec::new(), 0);
+        while sample.len() < count && looked < LOOKED_AT_MAX.min(entries.len) {
+            let Some(slot) = entries.next_occupied(place.0).or_else(|| entries.next_occupied(0)) else { break };
+            let position = if slot == place.0 { place.1 } else { 0 };
+            let next = entries.scan(slot, position, |entry| {
+                looked += 1;
+                let is_listed = !(self.changed.is_empty() && self.frozen.is_empty());
+                let is_dirty = is_listed && self.is_dirty(&self.tier.hasher.key(entry.key()));
+                // A collection with many pages in memory gives those up one by one.
+                let has_pages = entry.memory() - unpaged_memory(entry) > FREED_IN_PLACE_BYTES_MAX;
+                if !is_dirty && !has_pages && !self.is_pinned(entry) {
+                    sample.push((rank(entry), entry.key().to_vec()));
+                }
+            });
+            *place = (slot + usize::from(next == 0), next);
+        }
+        sample
+    }
+}
+
 impl Database {
     /// Takes a clean entry out of memory, unless it is pinned. Returns `None` for any other key.
     fn drop_entry(&mut self, key: &Key<'_>) -> Option<Entry> {
@@ -35,35 +66,8 @@ impl Database {
         facts.due_at().into_iter().for_each(|at| _ = space.due_from.fetch_min(at, Relaxed));
         let entry = self.unlisted(|database| database.occupied(key).map(Occupied::take))?;
         // Filters find cold series too.
-        labels_of(entry.view()).iter().for_each(|labels| self.set_labels(key.bytes, labels));
+        labels_of(entry.view()).iter().for_each(|labels| self.labels.set(key.bytes, labels, &mut self.bytes));
         Some(entry)
-    }
-
-    /// Some clean entries from `place` on, with their ranks. The order of hashes makes them a random sample.
-    fn clean_sample<Rank>(
-        &self,
-        place: &mut (usize, u64),
-        count: usize,
-        rank: impl Fn(EntryRef<'_>) -> Rank,
-    ) -> Vec<(Rank, Vec<u8>)> {
-        let Some(cold) = &self.cold else { return Vec::new() };
-        let (mut sample, mut looked) = (Vec::new(), 0);
-        while sample.len() < count && looked < LOOKED_AT_MAX.min(self.len) {
-            let Some(slot) = self.next_occupied(place.0).or_else(|| self.next_occupied(0)) else { break };
-            let position = if slot == place.0 { place.1 } else { 0 };
-            let next = self.scan(slot, position, |entry| {
-                looked += 1;
-                let is_listed = !(cold.changed.is_empty() && cold.frozen.is_empty());
-                let is_dirty = is_listed && cold.is_dirty(&cold.tier.hasher.key(entry.key()));
-                // A collection with many pages in memory gives those up one by one.
-                let has_pages = entry.memory() - unpaged_memory(entry) > FREED_IN_PLACE_BYTES_MAX;
-                if !is_dirty && !has_pages && !cold.is_pinned(entry) {
-                    sample.push((rank(entry), entry.key().to_vec()));
-                }
-            });
-            *place = (slot + usize::from(next == 0), next);
-        }
-        sample
     }
 }
 
@@ -88,7 +92,9 @@ impl Shard {
         let count = samples.max(1) * DROPPED_PER_STEP;
         // Idle times count whole seconds, so in a busy cache most are equal. A large value then stays, because its load is dear.
         let order = |entry: EntryRef<'_>| (std::cmp::Reverse(rank(entry.access())), entry.memory());
-        let mut sample = self.databases.get(number).clean_sample(&mut self.drop_place, count, order);
+        let database = self.databases.get(number);
+        let Some(cold) = &database.cold else { return 0 };
+        let mut sample = cold.clean_sample(&database.entries, &mut self.drop_place, count, order);
         sample.sort_unstable_by_key(|(order, _)| *order);
         let keys = sample.iter().take(sample.len().div_ceil(samples.max(1))).map(|(_, key)| key.as_slice());
         match self.drop_keys(number, keys, discarded) {
@@ -99,7 +105,7 @@ impl Shard {
 
     /// Drops every clean entry. Returns whether the shard has no entry left.
     pub fn drop_all(&mut self, discarded: &mut Vec<Discarded>) -> bool {
-        let used = self.used_databases().filter(|(_, database)| database.len > 0);
+        let used = self.used_databases().filter(|(_, database)| database.entries.len > 0);
         for number in used.map(|(number, _)| number).collect::<Vec<_>>() {
             let (database, mut keys, mut slot) = (self.database(number), Vec::new(), 0);
             while let Some(occupied) = database.next_occupied(slot) {

@@ -96,7 +96,7 @@ impl ExportPart {
         } else {
             vec![range(slots.start, slots.end - 1)]
         };
-        database.cut.iter_mut().for_each(|cut| cut.restrict_to(&changed));
+        database.snapshot.cut.iter_mut().for_each(|cut| cut.restrict_to(&changed));
         Some(Self { database: number as u32, space, ranges, changed, stubs, paged })
     }
 }

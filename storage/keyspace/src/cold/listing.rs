@@ -163,7 +163,7 @@ impl Database {
         }
         Ok(match self.next_occupied(from.slot) {
             Some(slot) if slot == from.slot => {
-                let position = self.scan(slot, from.position, |entry| ListedKey::of_entry(entry, &mut with));
+                let position = self.entries.scan(slot, from.position, |entry| ListedKey::of_entry(entry, &mut with));
                 ScanPlace { slot: slot + usize::from(position == 0), position }
             }
             next => ScanPlace::of_slot(next.unwrap_or(usize::MAX).min(last_slot + 1)),

@@ -106,6 +106,13 @@ impl ColdKeys {
             self.paged.insert(entry.key().into());
         }
     }
+
+    /// The next key in turn that may be in pages.
+    fn next_paged(&mut self) -> Option<Box<[u8]>> {
+        let later = self.paged.range::<[u8], _>((Excluded(&*self.last_paged), Unbounded)).next();
+        self.last_paged = later.or(self.paged.first())?.clone();
+        Some(self.last_paged.clone())
+    }
 }
 
 impl Database {
@@ -202,20 +209,12 @@ impl Database {
         }
     }
 
-    /// The next key in turn that may be in pages.
-    fn next_paged(&mut self) -> Option<Box<[u8]>> {
-        let cold = self.cold.as_mut()?;
-        let later = cold.paged.range::<[u8], _>((Excluded(&*cold.last_paged), Unbounded)).next();
-        cold.last_paged = later.or(cold.paged.first())?.clone();
-        Some(cold.last_paged.clone())
-    }
-
     /// Drops a few pages if a collection's turn has come, which is as likely as its share of memory. With `is_urgent` it always has.
     pub(super) fn drop_some_pages(&mut self, is_urgent: bool, random: &mut Random) -> usize {
         let Some((cold, cuts)) = self.cold.as_ref().zip(self.space().map(|space| space.cuts())) else { return 0 };
         let (hasher, count, all_bytes) = (cold.tier.hasher.clone(), cold.paged.len(), self.content_bytes().max(1));
         for _ in 0..count.min(if is_urgent { ASKED_MAX } else { 1 }) {
-            let Some(bytes) = self.next_paged() else { break };
+            let Some(bytes) = self.cold.as_deref_mut().and_then(ColdKeys::next_paged) else { break };
             let key = hasher.key(&bytes);
             let Some(own_bytes) = self.with_pages(&key, |_, tree| tree.bytes()) else {
                 self.cold.iter_mut().for_each(|cold| _ = cold.paged.remove(&bytes));

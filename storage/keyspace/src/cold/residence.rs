@@ -206,7 +206,7 @@ impl Fetched {
 
 impl ColdKeys {
     /// For a key that is not in memory: true if it is known not to exist, so the engine need not be read.
-    pub(super) fn is_known_absent(&self, key: &Key<'_>) -> bool {
+    pub(crate) fn is_known_absent(&self, key: &Key<'_>) -> bool {
         let is_not_stored = self.len_of_slot_at_most(key.slot()) == 0
             || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes);
         planted!(DeletionForgotten, return is_not_stored);

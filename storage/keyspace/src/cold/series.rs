@@ -1,7 +1,7 @@
 //! Time series that are only on the disk: their labels at a start, and their values for a query by labels.
 
 use super::batch::stored_head;
-use super::{LoadError, Tier, Value};
+use super::{ColdKeys, LoadError, Tier, Value};
 use crate::database::Database;
 use crate::shard::{Layout, Shards};
 use simurgh_engines::{Error, View};
@@ -27,7 +27,8 @@ pub(super) fn attach_labels(
         let found = view.scan(&range, SCAN_BYTES)?;
         for record in &found.records {
             let (key, labels) = labels::decode(&record.value)?;
-            shards.shard(layout.shard_of(&layout.hasher.key(key))).database_mut(number).set_labels(key, &labels);
+            let database = shards.shard(layout.shard_of(&layout.hasher.key(key))).database_mut(number);
+            database.labels.set(key, &labels, &mut database.bytes);
         }
         rest = found.rest;
     }
@@ -49,23 +50,21 @@ impl std::fmt::Debug for ColdSeries {
     }
 }
 
-impl Database {
-    /// Whether a key without an entry may be in the engine.
-    pub(crate) fn may_be_cold(&self, key: &Key<'_>) -> bool {
-        self.cold.as_ref().is_some_and(|cold| !cold.is_known_absent(key))
+impl ColdKeys {
+    /// For a key that the label index has, and that has no entry.
+    #[must_use]
+    pub fn series(&self, key: Arc<[u8]>, hash: u64) -> Option<ColdSeries> {
+        let space = self.space.as_ref()?.id;
+        let tier = self.tier.clone();
+        Some(ColdSeries { view: tier.view(), tier, space, key, hash })
     }
+}
 
+impl Database {
     /// Whether the label index lacks series, because the start has found the engine's records of labels damaged.
     #[must_use]
     pub fn lacks_labels(&self) -> bool {
         self.space().is_some_and(|space| space.lacks_labels.load(Relaxed))
-    }
-
-    /// For a key that the label index has, and that has no entry.
-    #[must_use]
-    pub fn cold_series(&self, key: Arc<[u8]>, hash: u64) -> Option<ColdSeries> {
-        let (tier, space) = (self.cold.as_ref()?.tier.clone(), self.space()?.id);
-        Some(ColdSeries { view: tier.view(), tier, space, key, hash })
     }
 }
 

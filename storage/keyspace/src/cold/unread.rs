@@ -6,7 +6,6 @@
 use super::batch::stored_head;
 use super::changes::Before;
 use super::{ColdKeys, ScanPlace, Tier};
-use crate::database::Database;
 use crate::shard::Shard;
 use simurgh_engines::{Error, View};
 use simurgh_formats::engine::counts::KeyCounts;
@@ -130,12 +129,10 @@ impl ColdKeys {
         }
         Ok(())
     }
-}
 
-impl Database {
     /// Says whether the running command only overwrites its keys.
     pub fn set_overwriting(&mut self, is_overwriting: bool) {
-        self.cold.iter_mut().for_each(|cold| cold.unread.is_overwriting = is_overwriting);
+        self.unread.is_overwriting = is_overwriting;
     }
 }
 

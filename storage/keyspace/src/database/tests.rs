@@ -51,7 +51,7 @@ fn c21_memory_is_counted_exactly() {
         }
         let (mut entries, mut tables) = (0, 0);
         database.for_each(|entry| entries += entry.memory());
-        for (_, table) in database.tables.range(0..SLOTS) {
+        for (_, table) in database.entries.tables.range(0..SLOTS) {
             tables += table.bytes();
         }
         assert_eq!(database.bytes, entries + tables);
@@ -60,7 +60,7 @@ fn c21_memory_is_counted_exactly() {
     database.for_each(|entry| keys.push(entry.key().to_vec()));
     assert_eq!(keys.len(), database.len());
     for rank in 0..keys.len() {
-        assert!(database.nth(rank).is_some());
+        assert!(database.entries.nth(rank).is_some());
     }
     for key in keys {
         database.occupied(&hasher.key(&key)).expect("it was listed").remove();
@@ -85,10 +85,15 @@ fn a_sparse_database_answers_as_a_dense_one_while_it_grows() {
             if round % 4 == 1 {
                 database.occupied(&hasher.key(old.as_bytes())).unwrap().remove();
             }
-            let picks = [database.nth(round / 2), database.nth_expiring(round / 7), database.get(&hasher.key(b"1"))];
+            let picks =
+                [database.entries.nth(round / 2), database.nth_expiring(round / 7), database.get(&hasher.key(b"1"))];
             let slots: Vec<_> =
                 std::iter::successors(database.next_occupied(0), |slot| database.next_occupied(slot + 1)).collect();
-            (picks.map(|entry| entry.map(|entry| entry.key().to_vec())), slots, database.next_to_expire())
+            (
+                picks.map(|entry| entry.map(|entry| entry.key().to_vec())),
+                slots,
+                database.expiries.soonest(&database.entries),
+            )
         });
         assert_eq!(dense, sparse, "round {round}");
         assert!(round > 0 || both[1].bytes() < 2500, "one key takes {} bytes", both[1].bytes());

@@ -3,6 +3,7 @@
 use super::large::{begin, is_large};
 use crate::cold::{ChangedKeys, Stub};
 use crate::database::Database;
+use crate::entries::Entries;
 use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::handover::is_writing;
 use simurgh_values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
@@ -102,38 +103,53 @@ pub(crate) fn covers(plan: &SnapshotPlan, slot: usize) -> bool {
     plan.slots.as_ref().is_none_or(|slots| slots.contains(cluster_slot_at(slot)))
 }
 
-impl Database {
+/// Which entries of a database a snapshot still wants.
+#[derive(Default)]
+pub(crate) struct SnapshotState {
+    /// The mark of entries that a snapshot does not want: all of them while there is none.
+    pub mark: bool,
+    /// The slots whose mark is the opposite, since a snapshot of some slots only. Empty until there was one.
+    turned_slots: Vec<bool>,
+    /// The snapshot that is being made.
+    pub cut: Option<Box<DatabaseCut>>,
+}
+
+impl SnapshotState {
+    /// The mark of the entries with this hash that a snapshot does not want.
+    #[inline]
+    pub(crate) fn mark_for(&self, entries: &Entries, hash: u64) -> bool {
+        self.mark_in(entries.own_slot(hash))
+    }
+
+    /// The same for a slot, counted from the shard's first.
+    #[inline]
+    fn mark_in(&self, slot: usize) -> bool {
+        self.mark ^ self.turned_slots.get(slot).is_some_and(|is_turned| *is_turned)
+    }
+
     /// Everything that is here now, in the slots of the plan, is part of a snapshot.
-    pub(super) fn begin_cut(&mut self, plan: &Arc<SnapshotPlan>, database: u32) {
+    pub(super) fn begin_cut(&mut self, entries: &Entries, plan: &Arc<SnapshotPlan>, database: u32) {
         let keys = if plan.slots.is_some() {
-            self.turn_slots(plan)
+            self.turn_slots(entries, plan)
         } else {
-            self.snapshot_mark = !self.snapshot_mark;
-            self.len
+            self.mark = !self.mark;
+            entries.len
         };
         if keys > 0 {
-            self.cut = Some(Box::new(DatabaseCut::new(plan, database, keys, self.slots().start)));
+            self.cut = Some(Box::new(DatabaseCut::new(plan, database, keys, entries.slots.start)));
         }
     }
 
     /// Turns the mark of the plan's slots over. Returns the number of their keys.
-    fn turn_slots(&mut self, plan: &SnapshotPlan) -> usize {
-        let (slots, mut keys) = (self.slots(), 0);
+    fn turn_slots(&mut self, entries: &Entries, plan: &SnapshotPlan) -> usize {
+        let slots = &entries.slots;
+        let mut keys = 0;
         self.turned_slots.resize(slots.len(), false);
         for slot in slots.clone().filter(|slot| covers(plan, *slot)) {
             self.turned_slots[slot - slots.start] ^= true;
-            keys += self.entries_in_slot(slot);
+            keys += entries.len_of_slot(slot);
         }
         keys
-    }
-
-    /// The plan of a snapshot that still has something to see here.
-    pub(super) fn unseen_plan(&mut self) -> Option<Arc<SnapshotPlan>> {
-        let bytes = self.bytes();
-        self.cut.as_mut().map(|cut| {
-            cut.detached_bytes = bytes;
-            cut.plan.clone()
-        })
     }
 
     pub(super) fn take_handed_over(&mut self, piece: &mut SnapshotPiece) {
@@ -144,24 +160,6 @@ impl Database {
             piece.choose(cut.plan.format, cut.database);
             piece.bytes.extend_from_slice(&handed);
         }
-    }
-
-    /// Takes a step; whether everything has been seen.
-    pub(super) fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
-        self.take_handed_over(piece);
-        let Some(mut cut) = self.cut.take() else { return true };
-        if !self.step_in_open(&mut cut, step, piece) {
-            self.walk(&mut cut, step, piece);
-        }
-        self.end_cut(cut)
-    }
-
-    /// Takes a step with a large collection that has been begun, if there is one here that may be written now. Whether there was.
-    pub(super) fn visit_open(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
-        let Some(mut cut) = self.cut.take() else { return false };
-        let found = self.step_in_open(&mut cut, step, piece);
-        self.end_cut(cut);
-        found
     }
 
     /// Ends the cut if there is nothing left to see or to take; whether there is not.
@@ -175,7 +173,7 @@ impl Database {
     }
 
     /// Goes on with the entries, until there is a large one among them.
-    fn walk(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) {
+    fn walk(&self, entries: &mut Entries, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) {
         let (mut looked, mut looked_bytes) = (0, 0);
         if cut.left > 0 && !cut.plan.is_cancelled() {
             piece.choose(cut.plan.format, cut.database);
@@ -186,7 +184,7 @@ impl Database {
             && piece.bytes.len().max(looked_bytes) < step.bytes
         {
             let slot =
-                self.next_occupied(cut.slot).expect("what has not been seen is in a slot that has not been passed");
+                entries.next_occupied(cut.slot).expect("what has not been seen is in a slot that has not been passed");
             if slot != cut.slot {
                 (cut.slot, cut.position) = (slot, 0);
             }
@@ -194,9 +192,10 @@ impl Database {
                 cut.slot += 1;
                 continue;
             }
-            let own = slot - self.slots().start;
-            let (place, snapshot_mark) = (self.tables.scan_place(own, cut.position), self.mark_in(own));
-            let cursor = self.tables.get_mut(place.index).scan_mut(place.cursor, |entry| {
+            let own = slot - entries.slots.start;
+            let place = entries.tables.scan_place(own, cut.position);
+            let snapshot_mark = self.mark_in(own);
+            let cursor = entries.tables.get_mut(place.index).scan_mut(place.cursor, |entry| {
                 looked += 1;
                 if entry.view().snapshot_mark() == snapshot_mark {
                     return;
@@ -217,6 +216,35 @@ impl Database {
                 cut.slot += 1;
             }
         }
+    }
+}
+
+impl Database {
+    /// The plan of a snapshot that still has something to see here.
+    pub(super) fn unseen_plan(&mut self) -> Option<Arc<SnapshotPlan>> {
+        let bytes = self.bytes();
+        self.snapshot.cut.as_mut().map(|cut| {
+            cut.detached_bytes = bytes;
+            cut.plan.clone()
+        })
+    }
+
+    /// Takes a step; whether everything has been seen.
+    pub(super) fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
+        self.snapshot.take_handed_over(piece);
+        let Some(mut cut) = self.snapshot.cut.take() else { return true };
+        if !self.step_in_open(&mut cut, step, piece) {
+            self.snapshot.walk(&mut self.entries, &mut cut, step, piece);
+        }
+        self.snapshot.end_cut(cut)
+    }
+
+    /// Takes a step with a large collection that has been begun, if there is one here that may be written now. Whether there was.
+    pub(super) fn visit_open(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
+        let Some(mut cut) = self.snapshot.cut.take() else { return false };
+        let found = self.step_in_open(&mut cut, step, piece);
+        self.snapshot.end_cut(cut);
+        found
     }
 
     fn step_in_open(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
@@ -259,7 +287,7 @@ impl Database {
         let Some((plan, is_writing)) = going_on else { return };
         plan.note_move();
         let first = self.slots().start;
-        let open = &mut self.cut.get_or_insert_with(|| Box::new(DatabaseCut::new(&plan, 0, 0, first))).open;
+        let open = &mut self.snapshot.cut.get_or_insert_with(|| Box::new(DatabaseCut::new(&plan, 0, 0, first))).open;
         if is_writing {
             open.push_front(key.bytes.into());
         } else {

@@ -23,7 +23,7 @@ mod file;
 mod large;
 
 pub use cursor::{Stop, Tour};
-pub(crate) use cut::{DatabaseCut, covers};
+pub(crate) use cut::{SnapshotState, covers};
 pub(crate) use encode::{access_of, entry as write_entry};
 pub use file::{DatabaseSizeHint, SnapshotFile, SnapshotHeader};
 pub use simurgh_values::handover::{RdbDialect, SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
@@ -53,7 +53,8 @@ impl Shard {
         assert!(!self.is_in_snapshot(), "one snapshot at a time");
         let used: Vec<usize> = self.used_databases().map(|(number, _)| number).collect();
         for number in used {
-            self.database_mut(number).begin_cut(plan, number as u32);
+            let database = self.database_mut(number);
+            database.snapshot.begin_cut(&database.entries, plan, number as u32);
         }
     }
 
@@ -65,7 +66,7 @@ impl Shard {
 
     /// The first database from `first` on that has a part in the snapshot.
     fn next_cut(&self, first: usize) -> Option<usize> {
-        self.databases.used_from(first).find(|(_, database)| database.cut.is_some()).map(|(number, _)| number)
+        self.databases.used_from(first).find(|(_, database)| database.snapshot.cut.is_some()).map(|(number, _)| number)
     }
 
     /// Calls `with` for each database that has a part in the snapshot, until it returns true. Whether it did.
@@ -103,10 +104,10 @@ impl Shard {
     pub fn take_handed_over(&mut self, piece: &mut SnapshotPiece) {
         debug_assert!(!piece.is_open());
         self.any_cut(|database| {
-            database.take_handed_over(piece);
+            database.snapshot.take_handed_over(piece);
             false
         });
-        self.detached.iter_mut().for_each(|database| database.take_handed_over(piece));
+        self.detached.iter_mut().for_each(|database| database.snapshot.take_handed_over(piece));
     }
 
     /// Returns a flushed database to be freed, or keeps it if a snapshot has yet to write it.

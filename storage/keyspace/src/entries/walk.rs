@@ -1,6 +1,6 @@
 //! Walks and scans of a database's entries, in the order of its slots. `cold/listing.rs` walks cold keys too.
 
-use super::{Database, GROUP};
+use super::{Entries, GROUP};
 use simurgh_values::entry::EntryRef;
 use simurgh_values::tables::slot_table::SlotTable;
 
@@ -15,7 +15,7 @@ pub struct WalkPlace {
     part: usize,
 }
 
-impl Database {
+impl Entries {
     /// Every entry.
     pub fn for_each(&self, with: impl FnMut(EntryRef<'_>)) {
         self.for_each_from(WalkPlace { slot: self.slots.start, part: 0 }, usize::MAX, with);
@@ -62,19 +62,13 @@ impl Database {
         place.position_after(self.tables.get(place.index).map_or(0, |table| table.scan(place.cursor, with)))
     }
 
-    /// The number of keys in `slot`, which the shard owns.
-    #[must_use]
-    pub fn len_of_slot(&self, slot: usize) -> usize {
-        self.entries_in_slot(slot) + self.cold.as_ref().map_or(0, |cold| cold.len_of_slot(slot))
-    }
-
-    /// The same without cold keys.
-    pub(crate) fn entries_in_slot(&self, slot: usize) -> usize {
+    /// The number of entries in `slot`, which the shard owns.
+    pub(crate) fn len_of_slot(&self, slot: usize) -> usize {
         self.tables.of_slot(slot - self.slots.start).iter().map(SlotTable::len).sum()
     }
 
     /// The entries of `slot`, which the shard owns.
-    pub fn entries_of_slot(&self, slot: usize) -> impl Iterator<Item = EntryRef<'_>> {
+    pub fn of_slot(&self, slot: usize) -> impl Iterator<Item = EntryRef<'_>> {
         self.tables.of_slot(slot - self.slots.start).iter().flat_map(SlotTable::iter)
     }
 
