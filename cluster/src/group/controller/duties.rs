@@ -1,0 +1,226 @@
+//! What the node's data must do. That follows from the map, and from what the node has promised or given up.
+
+use super::fitness::Fitness;
+use super::local::LocalNode;
+use super::membership::Membership;
+use super::outbox::Outbox;
+use super::{Assignment, Duty, GroupAction};
+use crate::group::condition::{HANDOVER_TIMEOUTS, Hindrance};
+use crate::group::map::{Reign, majority_of};
+use crate::group::message::Message;
+use crate::group::names::{LogEnd, LogPlace, Members, NodeAddress, NodeId};
+use crate::group::peers::Peer;
+use simurgh_protocol::planted;
+
+/// A switchover on the primary.
+#[derive(Clone, Copy, Debug)]
+struct Handover {
+    epoch: u64,
+    successor: NodeId,
+    /// The election may begin.
+    is_ready: bool,
+    until_ms: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Duties {
+    /// An election, and where the log stood still for it.
+    promise: Option<(u64, LogEnd)>,
+    /// The epoch that this node has given up.
+    resigned: Option<u64>,
+    handover: Option<Handover>,
+    /// What the actor was told last.
+    assignment: Option<Assignment>,
+}
+
+impl Duties {
+    /// What the map asks of this node's data.
+    pub fn duty(&self, local: &LocalNode) -> Duty {
+        let id = local.id();
+        let takes_part = local.run.is_vetted()
+            && !local.run.is_loading()
+            && !local.membership.is_removed()
+            && !local.settings.is_arbiter
+            && !local.lacks_cluster_mode();
+        let Some((map, group)) = local.map().zip(local.membership.record()).filter(|_| takes_part) else {
+            return Duty::Idle;
+        };
+        match (group.election, &group.reign) {
+            (Some(election), _) => Duty::Promise { epoch: election.epoch },
+            (None, Some(reign)) if reign.primary == id => {
+                let is_same_run = reign.run == local.run.id();
+                planted!(LeadsAfterCrash, let is_same_run = true);
+                if !is_same_run || self.resigned == Some(reign.epoch) {
+                    return Duty::Idle;
+                }
+                let successor = self.handover.filter(|handover| handover.epoch == reign.epoch).map(|it| it.successor);
+                Duty::Lead { epoch: reign.epoch, members: reign.members.clone(), successor }
+            }
+            (None, Some(reign)) => map
+                .nodes
+                .get(&reign.primary)
+                .filter(|_| group.nodes.contains(&reign.primary))
+                .map_or(Duty::Idle, |entry| Duty::Follow { epoch: reign.epoch, primary: entry.address.for_clients() }),
+            (None, None) => Duty::Idle,
+        }
+    }
+
+    /// Tells the actor its assignment if that has changed.
+    pub fn assign(&mut self, local: &LocalNode, outbox: &mut Outbox) {
+        let assignment = Assignment { group: local.membership.group(), node: local.id(), duty: self.duty(local) };
+        if self.assignment.as_ref() != Some(&assignment) {
+            self.assignment = Some(assignment.clone());
+            outbox.push(GroupAction::Assign(assignment));
+        }
+    }
+
+    pub fn forget_assignment(&mut self) {
+        self.assignment = None;
+    }
+
+    /// A promise or a resignation holds only for one id in one cluster.
+    pub fn forget_epochs(&mut self) {
+        self.promise = None;
+        self.resigned = None;
+        self.handover = None;
+    }
+
+    /// Ends the node's duty in a group that it has left. Otherwise a primary would serve the slots of its new group for a moment.
+    pub fn leave_former_group(&mut self, membership: &Membership, outbox: &mut Outbox) {
+        let group = membership.group();
+        let has_left = |it: &&mut Assignment| group.is_some() && it.group != group && it.duty != Duty::Idle;
+        if let Some(former) = self.assignment.as_mut().filter(has_left) {
+            former.duty = Duty::Idle;
+            outbox.push(GroupAction::Assign(former.clone()));
+        }
+    }
+
+    /// Resigns if the node leads, and returns the idle assignment.
+    pub fn stand_aside(&mut self, local: &LocalNode) -> Assignment {
+        if let Duty::Lead { epoch, .. } = self.duty(local) {
+            self.resigned = Some(epoch);
+        }
+        let idle = Assignment { group: local.membership.group(), node: local.id(), duty: Duty::Idle };
+        self.assignment.insert(idle).clone()
+    }
+
+    /// A member that could not apply the stream has lost its place in it. It promises nothing, because its log would rank below
+    /// the writes that it has acknowledged.
+    pub fn note_settled(&mut self, local: &LocalNode, epoch: u64, place: Option<LogPlace>) {
+        let end = local.end_of(place);
+        if end >= local.synced_end() && self.promise.is_none_or(|(promised, _)| promised < epoch) {
+            self.promise = Some((epoch, end));
+        }
+    }
+
+    /// For the beacon: the promise in the present election.
+    pub fn promise(&self, local: &LocalNode, duty: &Duty) -> Option<(u64, LogEnd)> {
+        self.promise.filter(|(epoch, _)| *duty == Duty::Promise { epoch: *epoch } && !local.run.is_stopping())
+    }
+
+    /// For the beacon: the epoch that this node gives up, and its successor if it has one.
+    pub fn resignation(&self, local: &LocalNode, duty: &Duty) -> Option<(u64, Option<NodeId>)> {
+        if let Some(handover) = self.handover.filter(|handover| handover.is_ready) {
+            return Some((handover.epoch, Some(handover.successor)));
+        }
+        let stops_leading = local.run.is_stopping() && matches!(duty, Duty::Lead { .. });
+        let ending = local.membership.record().map(|group| group.epoch()).filter(|_| stops_leading);
+        ending.or(self.resigned).map(|epoch| (epoch, None))
+    }
+
+    /// Ends a handover or a reign that cannot go on. Returns the epoch if the node still leads, and has no handover.
+    pub fn review_reign(&mut self, local: &LocalNode, fitness: &Fitness, outbox: &mut Outbox) -> Option<u64> {
+        let Duty::Lead { epoch, members, .. } = self.duty(local) else {
+            self.handover = None;
+            return None;
+        };
+        self.handover =
+            self.handover.filter(|it| it.epoch == epoch).and_then(|it| continue_handover(local, fitness, it));
+        if is_cut_off(local, &members) {
+            self.resigned = Some(epoch);
+            outbox.warn("This node hears no majority of the members, so it stops being the primary".to_owned());
+            return None;
+        }
+        self.handover.is_none().then_some(epoch)
+    }
+
+    pub fn ask_for_handover(&mut self, local: &LocalNode, fitness: &Fitness, outbox: &mut Outbox, successor: NodeId) {
+        let Ok(&Reign { epoch, primary, .. }) = local.membership.reign() else { return };
+        if primary == local.id() {
+            self.begin_handover(local, fitness, outbox, epoch, successor);
+        } else {
+            outbox.send(local, primary, Message::HandOver { epoch, to: successor });
+        }
+    }
+
+    pub fn begin_handover(
+        &mut self,
+        local: &LocalNode,
+        fitness: &Fitness,
+        outbox: &mut Outbox,
+        epoch: u64,
+        successor: NodeId,
+    ) {
+        let Duty::Lead { epoch: led, members, successor: None } = self.duty(local) else { return };
+        if led == epoch && successor != local.id() && members.contains(&successor) {
+            let is_ready = fitness.hindrance().is_some_and(Hindrance::is_stuck);
+            self.handover =
+                Some(Handover { epoch, successor, is_ready, until_ms: local.deadline_ms(HANDOVER_TIMEOUTS) });
+            let name = local.map().map(|map| map.name_of(successor)).unwrap_or_default();
+            outbox.inform(format!("Switchover to {name}: writes wait until it has caught up"));
+        }
+    }
+
+    pub fn note_successor_ready(&mut self, epoch: u64) {
+        if let Some(handover) = self.handover.as_mut().filter(|handover| handover.epoch == epoch) {
+            handover.is_ready = true;
+        }
+    }
+
+    pub fn ready_successor(&self) -> Option<NodeId> {
+        self.handover.filter(|handover| handover.is_ready).map(|handover| handover.successor)
+    }
+}
+
+/// If time runs out, a primary goes on, unless the cause is its own disk or script.
+fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -> Option<Handover> {
+    let is_successor_fit = local.peers.heard.get(&handover.successor).is_some_and(|peer| peer.beacon.can_copy());
+    if local.now_ms < handover.until_ms {
+        return (handover.is_ready || is_successor_fit).then_some(handover);
+    }
+    // A switchover keeps asynchronous writes too, so there it waits until the script is a hindrance.
+    let cannot_finish = (local.data.has_long_script && local.data.safety.waits_for_quorum)
+        || fitness.hindrance().is_some_and(|it| it.is_stuck() || it == Hindrance::LogFails);
+    (cannot_finish && is_successor_fit && !handover.is_ready).then(|| Handover {
+        is_ready: true,
+        until_ms: local.deadline_ms(HANDOVER_TIMEOUTS),
+        ..handover
+    })
+}
+
+/// Nodes that are still copying count too. They become members, and another election would end their copies.
+fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
+    let is_near =
+        |node: &&NodeId| **node == local.id() || local.peers.silent_ms(**node, local.now_ms) <= local.patience_ms();
+    let hears_most = |nodes: &Members| nodes.iter().filter(is_near).count() >= majority_of(nodes.len());
+    let awaits_members = || {
+        let data_nodes = local.map().zip(local.membership.record()).map(|(map, group)| map.data_nodes(group));
+        local.has_majority() && data_nodes.as_ref().is_some_and(hears_most)
+    };
+    !hears_most(members) && !awaits_members() && (!local.settings.may_lead_alone || may_be_replaced_unseen(local))
+}
+
+/// Whether the voters could elect a successor without this node learning of it.
+fn may_be_replaced_unseen(local: &LocalNode) -> bool {
+    let Some(voters) = local.membership.voters() else { return true };
+    let heard: Vec<_> = local.peers.alive(local.now_ms, local.patience_ms()).collect();
+    let is_heard = |address: &NodeAddress| {
+        heard.iter().any(|(_, peer)| peer.beacon.node.address == *address)
+            || local.own_address().as_ref() == Some(address)
+    };
+    let would_tell = |(node, peer): &&(NodeId, &Peer)| {
+        voters.contains(node) && peer.cluster == local.membership.cluster() && peer.beacon.leader.iter().all(is_heard)
+    };
+    let near = heard.iter().filter(would_tell).count() + usize::from(voters.contains(&local.id()));
+    voters.len() - near >= majority_of(voters.len())
+}

@@ -1,0 +1,230 @@
+//! What a node knows about itself and its peers, and what follows directly from that.
+
+use super::addresses::Addresses;
+use super::membership::Membership;
+use super::run::Run;
+use super::{DataStatus, GroupSettings};
+use crate::group::map::{ClusterMap, majority_of};
+use crate::group::names::{LogEnd, LogPlace, NodeAddress, NodeId};
+use crate::group::node_entry::NodeEntry;
+use crate::group::peers::{Peer, PeerTable};
+use crate::group::versions::ProtocolVersion;
+use std::collections::BTreeMap;
+
+/// A primary that hears no majority of its members for this many timeouts steps down, so that its clients look elsewhere.
+const ALONE_TIMEOUTS: u64 = 3;
+
+/// What the other parts decide by. Most of them borrow it only to read.
+pub(super) struct LocalNode {
+    pub settings: GroupSettings,
+    pub data: DataStatus,
+    pub started_ms: u64,
+    pub now_ms: u64,
+    pub ticks: u64,
+    pub membership: Membership,
+    pub run: Run,
+    pub addresses: Addresses,
+    pub peers: PeerTable,
+}
+
+impl LocalNode {
+    pub fn new(settings: GroupSettings, data: DataStatus, membership: Membership, run: Run, now_ms: u64) -> Self {
+        let addresses = Addresses::default();
+        let peers = PeerTable { heard: BTreeMap::new(), memories: BTreeMap::new(), watching_since_ms: now_ms };
+        Self { settings, data, started_ms: now_ms, now_ms, ticks: 0, membership, run, addresses, peers }
+    }
+
+    pub fn begin_event(&mut self, data: DataStatus, now_ms: u64) {
+        if now_ms.saturating_sub(self.now_ms) > self.settings.timeout_ms / 2 {
+            self.peers.watching_since_ms = now_ms;
+        }
+        self.now_ms = now_ms;
+        self.data = data;
+    }
+
+    pub fn configure(&mut self, settings: GroupSettings) {
+        self.settings = GroupSettings { peers: std::mem::take(&mut self.settings.peers), ..settings };
+    }
+
+    pub fn id(&self) -> NodeId {
+        self.membership.id()
+    }
+
+    pub fn map(&self) -> Option<&ClusterMap> {
+        self.membership.map()
+    }
+
+    /// For how long a node keeps its duty while it can take no part in the group.
+    pub fn patience_ms(&self) -> u64 {
+        (ALONE_TIMEOUTS * self.settings.timeout_ms).max(self.settings.failover_ms)
+    }
+
+    pub fn deadline_ms(&self, timeouts: u64) -> u64 {
+        self.now_ms + timeouts * self.settings.timeout_ms
+    }
+
+    pub fn alive(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.peers.alive(self.now_ms, self.settings.timeout_ms)
+    }
+
+    /// Whether the node is silent, as this node or else the leader hears it.
+    pub fn is_down(&self, node: NodeId) -> bool {
+        if node == self.id() || !self.membership.is_contact(node) {
+            return node != self.id() && self.map().is_some_and(|map| map.down.contains(&node));
+        }
+        let is_alive = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.settings.timeout_ms;
+        self.peers.heard.get(&node).filter(is_alive).is_none_or(|peer| peer.beacon.is_stopping)
+    }
+
+    /// Whether this node hears a majority of the voters.
+    pub fn has_majority(&self) -> bool {
+        let Some(voters) = self.membership.voters() else { return false };
+        voters.iter().filter(|node| !self.is_down(**node)).count() >= majority_of(voters.len())
+    }
+
+    /// Whether this node is in cluster mode, and the only node of its map.
+    pub fn is_single(&self) -> bool {
+        let is_only = |nodes: &BTreeMap<NodeId, _>| nodes.keys().eq([&self.id()]);
+        self.settings.is_cluster && !self.membership.is_removed() && self.map().is_some_and(|map| is_only(&map.nodes))
+    }
+
+    pub fn begins_alone(&self) -> bool {
+        self.settings.is_cluster && self.settings.peers.is_empty()
+    }
+
+    /// Without `cluster-enabled` a node would take keys of slots that its group does not own.
+    pub fn lacks_cluster_mode(&self) -> bool {
+        !self.settings.is_cluster && self.map().is_some_and(|map| !map.is_unsharded())
+    }
+
+    pub fn version_in_force(&self) -> ProtocolVersion {
+        self.membership.last_state().map_or(self.settings.versions.oldest, |applied| applied.version)
+    }
+
+    /// A single node talks only to other clusters, which may have older nodes.
+    pub fn spoken_version(&self) -> ProtocolVersion {
+        match () {
+            () if self.is_single() => self.settings.versions.oldest,
+            // No older node reads that file.
+            () if self.membership.nodes_file().is_some() => ProtocolVersion::V4,
+            () => self.version_in_force(),
+        }
+    }
+
+    /// Whether a node keeps its id when it has lost writes. Before version 4 it could not tell the others.
+    pub fn keeps_ids(&self) -> bool {
+        self.settings.is_sharded && self.version_in_force() >= ProtocolVersion::V4
+    }
+
+    /// Whether the group may keep a member that has stopped, because that member lacks nothing and nobody waits for it.
+    pub fn is_idle(&self) -> bool {
+        self.settings.may_lead_alone && self.keeps_ids() && self.data.is_idle
+    }
+
+    /// Data from before the group ranks above no data, and below every epoch.
+    pub fn end_of(&self, place: Option<LogPlace>) -> LogEnd {
+        let own = place.filter(|place| Some(place.group) == self.membership.group());
+        own.map_or(LogEnd { epoch: 0, offset: self.data.has_keys.into() }, |place| place.end)
+    }
+
+    pub fn synced_end(&self) -> LogEnd {
+        if self.run.is_loading() && self.membership.group() == self.membership.identity().group {
+            return self.membership.identity().synced;
+        }
+        self.end_of(self.data.synced)
+    }
+
+    /// What an operator does to add a removed node again.
+    pub fn way_back(&self) -> &'static str {
+        match self.settings.is_cluster {
+            false => "To add it again, start it with an empty folder",
+            true if self.membership.may_have_last_copy(false) => {
+                "It may have the only copy of its keys. To add it again with them, send it GROUP RECOVER FORCE and then \
+                 CLUSTER MEET. To add it without them, start it with an empty folder"
+            }
+            true => "To add it again, send it CLUSTER RESET and then CLUSTER MEET",
+        }
+    }
+
+    pub fn own_address(&self) -> Option<NodeAddress> {
+        self.own_address_with(self.addresses.local_host())
+    }
+
+    /// The announced address, else the one in `group-peers`, else the IP address, else the one in the map.
+    pub fn own_address_with(&self, local_host: Option<&String>) -> Option<NodeAddress> {
+        let settings = &self.settings;
+        let at =
+            |host: &String| NodeAddress { host: host.clone(), port: settings.port, group_port: settings.group_port };
+        let is_search_over = settings.peers.iter().all(|address| self.addresses.run_at(address).is_some())
+            || self.now_ms - self.started_ms >= settings.timeout_ms;
+        let id = self.membership.former_id().unwrap_or(self.id());
+        let stored = self.membership.last_state().and_then(|it| it.map.nodes.get(&id));
+        let stored = stored.map(|entry| &entry.address.host);
+        let found = local_host.filter(|_| is_search_over);
+        let listed = self.addresses.listed_for(self.run.id()).cloned();
+        settings.announced_host.as_ref().map(at).or(listed).or(found.or(stored).map(at))
+    }
+
+    /// A node's own word is newer than the map, which cannot change while a majority has new addresses.
+    pub fn address_of(&self, node: NodeId) -> Option<NodeAddress> {
+        if node == self.id() {
+            return self.own_address();
+        }
+        let heard = self.peers.heard.get(&node).map(|peer| &peer.beacon.node);
+        heard.or_else(|| self.map()?.nodes.get(&node)).map(|entry| entry.address.clone())
+    }
+
+    /// `None` until the node knows its address and its name.
+    pub fn own_entry(&self) -> Option<NodeEntry> {
+        Some(self.entry_at(self.membership.identity().name.clone()?, self.own_address()?))
+    }
+
+    pub fn entry_at(&self, name: String, address: NodeAddress) -> NodeEntry {
+        let settings = &self.settings;
+        NodeEntry {
+            name,
+            address,
+            sentinel_port: settings.sentinel_port,
+            is_arbiter: settings.is_arbiter,
+            announced: settings.announced.clone(),
+        }
+    }
+
+    pub fn choose_name(&mut self) {
+        if self.membership.identity().name.is_none() {
+            // The address of a node that begins alone may be the same on all machines.
+            let usual = if self.begins_alone() {
+                Some(self.id().to_string())
+            } else {
+                self.own_address().map(|own| own.to_string())
+            };
+            self.membership.set_name(self.settings.node_name.clone().or(usual));
+        }
+    }
+
+    pub fn begin_life(&mut self) {
+        let end = if self.data.is_cache { LogEnd::UNKNOWN } else { self.synced_end() };
+        self.run.begin_life(self.membership.identity().version + 1, end);
+    }
+
+    pub fn check_vetting(&mut self) {
+        let Some(map) = self.map().filter(|_| !self.run.is_vetted()) else { return };
+        let has_accepted = |node: &NodeId| {
+            *node == self.id()
+                || !self.membership.is_contact(*node)
+                || self.peers.heard.get(node).is_some_and(|peer| peer.beacon.trusted_runs.contains(&self.run.id()))
+        };
+        if self.now_ms - self.run.began_ms() >= self.settings.timeout_ms || map.nodes.keys().all(has_accepted) {
+            self.run.note_vetted();
+        }
+    }
+
+    /// An operator has chosen this node's copy, whatever it lacks.
+    pub fn accept_own_copy(&mut self) {
+        if self.run.has_lost_writes() {
+            self.run.trust_copy();
+            self.membership.set_synced(self.synced_end());
+            self.membership.ask_for_save();
+        }
+    }
+}

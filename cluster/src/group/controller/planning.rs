@@ -1,0 +1,59 @@
+//! Gives the planner what Raft's leader knows about the nodes and the epochs.
+
+use super::hearsay::{is_silent_alone, overheard};
+use super::local::LocalNode;
+use crate::group::map::GroupRecord;
+use crate::group::names::{GroupId, Members, NodeId};
+use crate::group::peers::Peer;
+use crate::group::planner::{Decision, Planner};
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+pub(super) struct Planning {
+    /// Each group's newest epoch and whether it is an election, and since when that is known.
+    epochs_seen: BTreeMap<GroupId, ((u64, bool), u64)>,
+}
+
+impl Planning {
+    pub fn note_epochs(&mut self, local: &LocalNode) {
+        let seen = |(id, group): (&GroupId, &GroupRecord)| {
+            let stage = (group.epoch(), group.election.is_some());
+            let known = self.epochs_seen.get(id).copied().filter(|(seen, _)| *seen == stage);
+            (*id, known.unwrap_or((stage, local.now_ms)))
+        };
+        if local.membership.is_leader() || local.membership.is_small() {
+            self.epochs_seen = local.map().into_iter().flat_map(|map| &map.groups).map(seen).collect();
+        }
+    }
+
+    pub fn plan(&self, local: &LocalNode, own: &Peer, is_leaving: bool) -> Option<Decision> {
+        let raft = local.membership.raft()?;
+        let applied = &raft.log().applied;
+        let nodes = || applied.map.nodes.keys().copied();
+        let timeout_ms = local.settings.timeout_ms;
+        let has_stopped = |node: &NodeId| local.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
+        let silent_for = |ms: u64| -> Members {
+            let is_silent = |node: &NodeId| is_silent_alone(local, *node, ms) || has_stopped(node);
+            nodes().filter(|node| *node != local.id() && is_silent(node)).collect()
+        };
+        let age_ms = |since_ms: u64| local.now_ms - since_ms.max(local.peers.watching_since_ms);
+        let overheard = overheard(local);
+        let mut planner = Planner {
+            leader: local.id(),
+            applied,
+            alive: local.peers.alive(local.now_ms, timeout_ms).chain([(local.id(), own)]).collect(),
+            lost: silent_for(timeout_ms),
+            failed: silent_for(local.settings.failover_ms),
+            overheard,
+            stopped: nodes().filter(has_stopped).collect(),
+            in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
+            is_leaving,
+            now_ms: local.now_ms,
+            timeout_ms,
+            failover_ms: local.settings.failover_ms,
+            epoch_ages_ms: self.epochs_seen.iter().map(|(id, (_, since_ms))| (*id, age_ms(*since_ms))).collect(),
+        };
+        planner.spare_overheard(|node| local.peers.heard.get(&node).is_some_and(|peer| peer.beacon.may_lead_alone));
+        planner.decide()
+    }
+}

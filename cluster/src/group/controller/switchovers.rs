@@ -1,0 +1,84 @@
+//! The switchovers that this node's clients wait for.
+
+use super::duties::Duties;
+use super::fitness::Fitness;
+use super::local::LocalNode;
+use super::outbox::Outbox;
+use super::requests::{NO_TICKET, REQUESTS_MAX, Requests};
+use crate::group::condition::HANDOVER_TIMEOUTS;
+use crate::group::map::{MapChange, Reign};
+use crate::group::names::NodeId;
+
+/// An order for a switchover gets an error after this many timeouts.
+const SWITCHOVER_TIMEOUTS: u64 = 2 * HANDOVER_TIMEOUTS;
+
+/// A switchover on the node whose client waits for it.
+#[derive(Debug)]
+pub(super) struct OrderedSwitchover {
+    pub ticket: u64,
+    pub primary: NodeId,
+    pub successor: NodeId,
+    /// The operator has named the successor, so no other node will do.
+    pub is_named: bool,
+    /// What to ask for if the primary falls silent.
+    pub election: Option<MapChange>,
+    pub began_ms: u64,
+}
+
+#[derive(Default)]
+pub(super) struct Switchovers {
+    pending: Vec<OrderedSwitchover>,
+}
+
+impl Switchovers {
+    pub fn is_full(&self) -> bool {
+        self.pending.len() >= REQUESTS_MAX
+    }
+
+    pub fn push(&mut self, order: OrderedSwitchover) {
+        self.pending.push(order);
+    }
+
+    pub fn advance(
+        &mut self,
+        local: &LocalNode,
+        fitness: &Fitness,
+        duties: &mut Duties,
+        requests: &mut Requests,
+        outbox: &mut Outbox,
+        is_tick: bool,
+    ) {
+        for mut order in std::mem::take(&mut self.pending) {
+            if let Some(outcome) = outcome_of_switchover(local, duties, &order) {
+                outbox.answer(order.ticket, outcome);
+                continue;
+            }
+            if let Ok(&Reign { epoch, primary, .. }) = local.membership.reign()
+                && local.peers.silent_ms(primary, local.now_ms) > local.settings.timeout_ms
+                && let Some(election) = order.election.take()
+            {
+                requests.queue(local, outbox, NO_TICKET, vec![MapChange::RequireEpoch(epoch), election]);
+                order.began_ms = local.now_ms;
+            }
+            // The message may be lost. A repeat after the end of the handover would begin another.
+            if is_tick && local.now_ms - order.began_ms < local.settings.timeout_ms {
+                duties.ask_for_handover(local, fitness, outbox, order.successor);
+            }
+            self.pending.push(order);
+        }
+    }
+}
+
+/// `None` while it goes on. The primary answers before the election, which closes its clients.
+fn outcome_of_switchover(local: &LocalNode, duties: &Duties, order: &OrderedSwitchover) -> Option<Result<(), String>> {
+    let elected = local.membership.reign().ok().map(|reign| reign.primary).filter(|primary| *primary != order.primary);
+    let favoured = local.membership.record().and_then(|group| group.election?.preferred);
+    let proposed = duties.ready_successor().filter(|_| local.has_majority());
+    let patience_ms = SWITCHOVER_TIMEOUTS * local.settings.timeout_ms;
+    match elected.or(favoured).or(proposed) {
+        Some(node) if node == order.successor || !order.is_named => Some(Ok(())),
+        Some(_) => Some(Err("another change of the primary came first. Try again".to_owned())),
+        None if local.now_ms - order.began_ms < patience_ms => None,
+        None => Some(Err(format!("the primary has not handed over within {patience_ms} ms. See GROUP STATUS"))),
+    }
+}
