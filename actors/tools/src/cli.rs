@@ -2,7 +2,6 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "most code here looks for one type of reply")]
 
 mod catalog;
-mod connection;
 mod editor;
 mod format;
 mod handshake;
@@ -11,7 +10,6 @@ mod history;
 mod options;
 mod pipe;
 mod printer;
-mod reply_buffer;
 mod request;
 mod runner;
 mod scan;
@@ -24,8 +22,8 @@ mod transaction;
 
 pub use options::{CliOrder, arguments};
 
+use crate::connection::{Dialer, Place};
 use anyhow::{Context as _, Result, ensure};
-use connection::{Dialer, Place};
 use handshake::Handshake;
 use options::Task;
 use printer::Printer;

@@ -10,6 +10,7 @@ mod check_rdb;
 mod cli;
 mod cluster;
 mod connect_options;
+mod connection;
 mod continued_backup;
 mod convert;
 pub mod copy_engine;

@@ -1,25 +1,21 @@
-//! A connection to a running server.
+//! A running server that a tool has logged in to, and that must answer in time.
 #![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
 use super::url::{Login, ServerUrl};
-use anyhow::{Context, Result, anyhow, bail, ensure};
+use crate::connection::{Connection, advice_on_silence};
+use anyhow::{Context, Result, anyhow, bail};
 use simurgh_cluster::replication::PayloadFrame;
 use simurgh_kernel::net::tls::TlsClient;
-use simurgh_kernel::net::{NetStream, WriteExt, connect_host};
 use simurgh_kernel::time;
-use simurgh_protocol::resp::decode::{Value, decode};
-use simurgh_protocol::resp::encode_command;
+use simurgh_protocol::resp::decode::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::os::unix::ffi::OsStringExt;
 use std::time::Duration;
 
-const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
-/// For the connection and the handshake. A port without TLS may never answer a handshake.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-const READ_BYTES: usize = 64 << 10;
-/// The longest line before a snapshot.
-const LINE_BYTES_MAX: usize = 4096;
+/// How long a server may stay silent or take no bytes. It is Redis's default for `repl-timeout`.
+pub const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
+const PIECE_BYTES: usize = 64 << 10;
 
 /// A server has answered with an error.
 #[derive(Debug)]
@@ -116,43 +112,14 @@ pub fn fields_of(value: &Value) -> BTreeMap<String, String> {
     items.chunks_exact(2).map(|pair| (text_of(&pair[0]), text_of(&pair[1]))).collect()
 }
 
-/// Connects, and completes the TLS handshake if the URL asks for TLS.
-pub async fn open_stream(url: &ServerUrl, tls: Option<&TlsClient>) -> Result<NetStream> {
-    let address = &url.address;
-    let mut stream = time::timeout(CONNECT_TIMEOUT, connect_host(&address.host, address.port, None))
-        .await
-        .map_err(|_| anyhow!("cannot connect to {address} within {CONNECT_TIMEOUT:?}"))?
-        .with_context(|| format!("cannot connect to {address}"))?;
-    stream.set_nodelay(true)?;
-    if let Some(tls) = tls.filter(|_| url.is_tls) {
-        stream = time::timeout(CONNECT_TIMEOUT, tls.connect(stream, &address.host))
-            .await
-            .map_err(|_| anyhow!("{address} does not answer the TLS handshake. Check that it is the tls-port"))?
-            .map_err(|error| {
-                anyhow!("the TLS handshake with {address} failed: {error}. Check the port and --cacert")
-            })?;
-    }
-    Ok(stream)
-}
-
 /// Fails if `work` with the server at `place` takes longer than `limit`, as it does on a frozen node.
 pub async fn within<T>(limit: Duration, place: &impl Display, work: impl Future<Output = Result<T>>) -> Result<T> {
     time::timeout(limit, work).await.map_err(|_| anyhow!("no reply from {place} within {limit:?}"))?
 }
 
-/// What to check if a server closes a new connection.
-pub fn advice_on_silence(url: &ServerUrl) -> &'static str {
-    if url.is_tls {
-        "If it wants a client certificate, check --cert and --key"
-    } else {
-        "If it wants TLS, use rediss://"
-    }
-}
-
 pub struct RemoteServer {
     pub url: ServerUrl,
-    stream: NetStream,
-    input: Vec<u8>,
+    pub connection: Connection,
 }
 
 impl RemoteServer {
@@ -183,16 +150,15 @@ impl RemoteServer {
         Ok(server)
     }
 
-    async fn open(url: ServerUrl, tls: Option<&TlsClient>) -> Result<Self> {
-        let stream = open_stream(&url, tls).await?;
-        Ok(Self { url, stream, input: Vec::new() })
+    /// Connects without logging in.
+    pub async fn open(url: ServerUrl, tls: Option<&TlsClient>) -> Result<Self> {
+        let connection = Connection::open(&url, tls).await?;
+        Ok(Self { url, connection })
     }
 
     async fn log_in(&mut self, login: Login) -> Result<()> {
-        if !login.user.is_empty() {
-            self.ask(&[&b"AUTH"[..], &login.user, &login.password]).await?;
-        } else if !login.password.is_empty() {
-            self.ask(&[&b"AUTH"[..], &login.password]).await?;
+        if let Some(words) = login.command() {
+            self.ask(&words).await?;
         }
         self.url.login = login;
         Ok(())
@@ -212,52 +178,21 @@ impl RemoteServer {
 
     /// Returns an error reply like any other.
     pub async fn exchange(&mut self, words: &[impl AsRef<[u8]>]) -> Result<Value> {
-        let (mut request, address) = (Vec::new(), self.url.address.clone());
-        encode_command(&mut request, words.iter().map(AsRef::as_ref));
-        let exchange = async {
-            self.stream.write_all(&request).await.with_context(|| format!("cannot send to {address}"))?;
-            self.read().await
-        };
-        let reply = time::timeout(REPLY_TIMEOUT, exchange).await;
-        reply.map_err(|_| anyhow!("no reply from {address} within {REPLY_TIMEOUT:?}"))?
+        within(REPLY_TIMEOUT, &self.url.address, self.connection.ask(words)).await
     }
 
-    /// The next reply or message. Nothing is lost if the future is dropped.
-    pub async fn read(&mut self) -> Result<Value> {
-        let address = &self.url.address;
-        loop {
-            if let Some((reply, length)) =
-                decode(&self.input).ok().with_context(|| format!("{address} does not speak RESP"))?
-            {
-                self.input.drain(..length);
-                return Ok(reply);
-            }
-            self.input.reserve(READ_BYTES);
-            let count =
-                self.stream.read_into(&mut self.input).await.with_context(|| format!("no reply from {address}"))?;
-            ensure!(count > 0, "{address} closed the connection");
-        }
-    }
-
-    /// Sends encoded commands. Their replies are read with [`Self::replies`].
+    /// Sends encoded commands. Each of their replies is read with [`Self::reply`].
     pub async fn send(&mut self, requests: &[u8]) -> Result<()> {
-        let address = &self.url.address;
-        for piece in requests.chunks(READ_BYTES) {
-            let sent = time::timeout(REPLY_TIMEOUT, self.stream.write_all(piece)).await;
-            let sent = sent.map_err(|_| anyhow!("{address} has read nothing for {REPLY_TIMEOUT:?}"))?;
-            sent.with_context(|| format!("cannot send to {address}"))?;
+        for piece in requests.chunks(PIECE_BYTES) {
+            let sent = time::timeout(REPLY_TIMEOUT, self.connection.send_bytes(piece)).await;
+            sent.map_err(|_| anyhow!("{} has read nothing for {REPLY_TIMEOUT:?}", self.url.address))??;
         }
         Ok(())
     }
 
-    /// The next `count` replies, errors among them.
-    pub async fn replies(&mut self, count: usize) -> Result<Vec<Value>> {
-        let mut replies = Vec::with_capacity(count);
-        while replies.len() < count {
-            let reply = time::timeout(REPLY_TIMEOUT, self.read()).await;
-            replies.push(reply.map_err(|_| anyhow!("no reply from {} within {REPLY_TIMEOUT:?}", self.url.address))??);
-        }
-        Ok(replies)
+    /// The next reply or message, which may be an error. Nothing is lost if the future is dropped.
+    pub async fn reply(&mut self) -> Result<Value> {
+        within(REPLY_TIMEOUT, &self.url.address, self.connection.read()).await
     }
 
     /// Fetches a snapshot as a replica does, and passes it to `take` in pieces.
@@ -265,11 +200,16 @@ impl RemoteServer {
         // Without the capability `simurgh`, the server refuses data that an old Redis could not read.
         self.ask(&["REPLCONF", "capa", "eof", "capa", "simurgh", "rdb-only", "1"]).await?;
         self.send(b"*1\r\n$4\r\nSYNC\r\n").await?;
-        let line = self.next_line().await?;
+        let line = loop {
+            match self.connection.take_line()? {
+                Some(line) => break line,
+                None => self.receive().await?,
+            }
+        };
         let refusal = || format!("{} refused SYNC: {}", self.url.address, String::from_utf8_lossy(&line));
         let mut frame = PayloadFrame::parse(&line).ok().with_context(refusal)?;
         loop {
-            take(&frame.take(&mut self.input)).await?;
+            take(&frame.take(self.connection.unread())).await?;
             if frame.is_complete() {
                 return Ok(());
             }
@@ -277,27 +217,8 @@ impl RemoteServer {
         }
     }
 
-    /// Skips empty lines, which a server sends while it prepares a snapshot.
-    async fn next_line(&mut self) -> Result<Vec<u8>> {
-        loop {
-            while let Some(end) = self.input.iter().position(|&byte| byte == b'\n') {
-                let line = self.input.drain(..=end).as_slice().trim_ascii().to_vec();
-                if !line.is_empty() {
-                    return Ok(line);
-                }
-            }
-            ensure!(self.input.len() <= LINE_BYTES_MAX, "{} does not speak RESP", self.url.address);
-            self.receive().await?;
-        }
-    }
-
     async fn receive(&mut self) -> Result<()> {
-        let address = &self.url.address;
-        self.input.reserve(READ_BYTES);
-        let read = time::timeout(REPLY_TIMEOUT, self.stream.read_into(&mut self.input)).await;
-        let read = read.map_err(|_| anyhow!("{address} has sent nothing for {REPLY_TIMEOUT:?}"))?;
-        ensure!(read.with_context(|| format!("no reply from {address}"))? > 0, "{address} closed the connection");
-        Ok(())
+        within(REPLY_TIMEOUT, &self.url.address, self.connection.receive()).await
     }
 
     pub async fn info(&mut self) -> Result<RemoteInfo> {

@@ -20,6 +20,15 @@ impl Login {
         Self { user: encoded(&self.user), password: encoded(&self.password) }
     }
 
+    /// The words of AUTH. `None` without a user and a password.
+    pub fn command(&self) -> Option<Vec<&[u8]>> {
+        match (self.user.is_empty(), self.password.is_empty()) {
+            (true, true) => None,
+            (true, false) => Some(vec![b"AUTH", &self.password]),
+            (false, _) => Some(vec![b"AUTH", &self.user, &self.password]),
+        }
+    }
+
     /// With `%40` turned into `@`, and so on.
     pub fn decoded(&self) -> Self {
         Self { user: percent_decode(&self.user).collect(), password: percent_decode(&self.password).collect() }

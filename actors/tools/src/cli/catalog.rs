@@ -1,8 +1,8 @@
 //! The commands that a server has, for completion, hints and `help`.
 
-use super::connection::Connection;
 use super::screen::harmless;
 use super::syntax::{self, Argument, ArgumentKind};
+use crate::connection::Connection;
 use crate::remote::text_of;
 use crate::reply_fields::{entries, field, items_of, text_in};
 use anyhow::Result;

@@ -1,7 +1,7 @@
 //! The commands that prepare each new connection: the login, the protocol and the database.
 
-use super::connection::Connection;
 use super::screen;
+use crate::connection::Connection;
 use crate::group_view::GroupView;
 use crate::remote::{RemoteInfo, text_of};
 use crate::reply_fields::text_in;
@@ -97,11 +97,8 @@ pub async fn group_view(connection: &mut Connection) -> Result<Option<GroupView>
 }
 
 async fn authenticate(connection: &mut Connection, login: &Login) -> Result<Value> {
-    match (login.user.is_empty(), login.password.is_empty()) {
-        (true, true) => Ok(Value::Null),
-        (true, false) => connection.ask(&[&b"AUTH"[..], &login.password]).await,
-        (false, _) => connection.ask(&[&b"AUTH"[..], &login.user, &login.password]).await,
-    }
+    let Some(words) = login.command() else { return Ok(Value::Null) };
+    connection.ask(&words).await
 }
 
 pub fn expect_success(reply: &Value, command: &str, connection: &Connection) -> Result<()> {

@@ -1,9 +1,9 @@
 //! `--pipe`: sends standard input without waiting for replies, and counts them.
 
-use super::connection::Connection;
 use super::handshake::expect_success;
 use super::runner::Runner;
 use super::{screen, without_byte_order_mark};
+use crate::connection::Connection;
 use crate::remote::within;
 use anyhow::{Context as _, Result};
 use simurgh_kernel::time;

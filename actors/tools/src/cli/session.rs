@@ -4,11 +4,11 @@ mod following;
 
 pub use following::Followed;
 
-use super::connection::{Connection, Dialer, Place};
 use super::handshake::{Handshake, NodeKind, expect_success, group_view};
 use super::subscriptions::Subscriptions;
 use super::transaction::Transaction;
 use super::{is_command, request};
+use crate::connection::{Connection, Dialer, Place};
 use crate::group_view::GroupView;
 use crate::remote::within;
 use crate::url::Login;

@@ -83,8 +83,8 @@ impl Receiver {
 
     async fn check_replies(&mut self) -> Result<()> {
         let keys = std::mem::take(&mut self.awaited);
-        for (key, reply) in keys.iter().zip(self.server.replies(keys.len()).await?) {
-            let Value::Error(text) = reply else { continue };
+        for key in keys {
+            let Value::Error(text) = self.server.reply().await? else { continue };
             if let Some(existing) = self.existing.as_mut().filter(|_| text.starts_with(b"BUSYKEY")) {
                 *existing += 1;
             } else {

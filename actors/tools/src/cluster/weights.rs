@@ -152,9 +152,13 @@ async fn sample(server: &mut RemoteServer, slots: &[HashSlot]) -> Result<Vec<u64
 
 async fn ask_all(server: &mut RemoteServer, requests: &[u8], count: usize) -> Result<Vec<Value>> {
     server.send(requests).await?;
-    let replies = server.replies(count).await?;
-    if let Some(Value::Error(text)) = replies.iter().find(|reply| matches!(reply, Value::Error(_))) {
-        bail!("cannot sample the keys of {}: {}", server.url.address, String::from_utf8_lossy(text));
+    let mut replies = Vec::with_capacity(count);
+    for _ in 0..count {
+        let reply = server.reply().await?;
+        if let Value::Error(text) = &reply {
+            bail!("cannot sample the keys of {}: {}", server.url.address, String::from_utf8_lossy(text));
+        }
+        replies.push(reply);
     }
     Ok(replies)
 }

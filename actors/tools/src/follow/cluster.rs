@@ -7,7 +7,6 @@
 //! | `shard` | the copy of one shard: `link` reads, `snapshot` and `replay` translate, `writer` sends |
 //! | `indexes` | the copy of the search indexes' definitions |
 //! | `compare`, `switch` | the verdict, and the operator's orders |
-//! | `wire`, `together` | connections for bytes; several futures in one task |
 
 mod compare;
 mod indexes;
@@ -20,7 +19,6 @@ mod switch;
 mod target;
 mod together;
 mod topology;
-mod wire;
 mod writer;
 
 use crate::remote::RemoteServer;

@@ -158,7 +158,7 @@ impl ServerPair {
         listener.ask(&["SUBSCRIBE", &channel]).await.context(purpose)?;
         for _ in 0..MARKERS_MAX {
             self.source.ask(&["PUBLISH", &channel, ""]).await.context(purpose)?;
-            if let Ok(message) = time::timeout(Duration::from_secs(1), listener.read()).await {
+            if let Ok(message) = time::timeout(Duration::from_secs(1), listener.reply()).await {
                 message?;
                 let (original, copy) = (self.source.info().await?, self.target.info().await?);
                 self.has_offsets = original.text("master_replid") == copy.text("master_replid");

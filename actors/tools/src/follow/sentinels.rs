@@ -28,7 +28,7 @@ pub async fn is_watched(server: &mut RemoteServer) -> Result<Option<bool>> {
 pub async fn overhear_address(server: &RemoteServer, tls: Option<&TlsClient>) -> Option<HostPort> {
     let mut listener = server.connect_again(tls).await.ok()?;
     listener.ask(&["SUBSCRIBE", HELLO_CHANNEL]).await.ok()?;
-    let Value::Array(message) = time::timeout(HELLO_TIMEOUT, listener.read()).await.ok()?.ok()? else { return None };
+    let Value::Array(message) = time::timeout(HELLO_TIMEOUT, listener.reply()).await.ok()?.ok()? else { return None };
     let greeting = text_of(message.last()?);
     let mut parts = greeting.split(',');
     let is_plain = |host: &&str| host.chars().all(|letter| letter.is_ascii_alphanumeric() || ".:-_".contains(letter));

@@ -1,9 +1,9 @@
 //! Reaches the nodes of a group with one login, and waits for changes.
 
 use crate::group_view::{GroupNode, GroupView};
-use crate::remote::RemoteServer;
+use crate::remote::{RemoteServer, within};
 use crate::url::ServerUrl;
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
@@ -51,14 +51,12 @@ impl GroupAccess {
 
     pub async fn connect(&self, address: &HostPort) -> Result<RemoteServer> {
         let url = ServerUrl { address: address.clone(), ..self.url.clone() };
-        let connected = time::timeout(self.timeout, RemoteServer::connect(url, self.tls.as_deref())).await;
-        connected.map_err(|_| anyhow!("no reply from {address} within {:?}", self.timeout))?
+        within(self.timeout, address, RemoteServer::connect(url, self.tls.as_deref())).await
     }
 
     /// Uses a new connection each time, because a node closes its clients when it stops being the primary.
     pub async fn view(&self, address: &HostPort) -> Result<GroupView> {
-        let asked = time::timeout(VIEW_TIMEOUT, async { view_of(&mut self.connect(address).await?).await }).await;
-        asked.map_err(|_| anyhow!("no reply from {address} within {VIEW_TIMEOUT:?}"))?
+        within(VIEW_TIMEOUT, address, async { view_of(&mut self.connect(address).await?).await }).await
     }
 
     /// Fails if another server answers: from this machine, a node's address may lead elsewhere.

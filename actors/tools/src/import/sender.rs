@@ -74,7 +74,10 @@ impl PrimaryLink {
     /// Adds one reply for each awaited job. After a failure, `replies` has those that came before it.
     async fn read_replies(&mut self, replies: &mut Vec<Value>) -> Result<()> {
         for job in &self.awaited {
-            replies.extend(self.server.replies(1 + usize::from(job.needs_asking())).await?.pop());
+            if job.needs_asking() {
+                self.server.reply().await?;
+            }
+            replies.push(self.server.reply().await?);
         }
         Ok(())
     }

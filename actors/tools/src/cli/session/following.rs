@@ -1,10 +1,10 @@
 //! Moves a session to the node that must run a command: a group's primary, or the owner of a cluster's slot.
 
 use super::{NODE_TIMEOUT, Session};
-use crate::cli::connection::Place;
 use crate::cli::handshake::group_view;
 use crate::cli::transaction::Transaction;
 use crate::cli::{is_command, request};
+use crate::connection::Place;
 use crate::redirect::{SlotRedirect, needs_primary};
 use crate::remote::within;
 use anyhow::{Result, ensure};

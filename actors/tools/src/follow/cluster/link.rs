@@ -2,9 +2,9 @@
 
 use super::source::{SourceShard, StreamPosition};
 use super::time_since;
-use super::wire::{PATIENCE, Wire};
-use anyhow::{Context as _, anyhow};
-use simurgh_cluster::replication::{Greeting, HandshakeStep, PeerError, ReplicaHandshake, ReplicaReport, take_line};
+use crate::remote::{REPLY_TIMEOUT, RemoteServer};
+use anyhow::anyhow;
+use simurgh_cluster::replication::{Greeting, HandshakeStep, PeerError, ReplicaHandshake, ReplicaReport};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::time;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub enum Beginning {
 }
 
 pub struct ShardLink<'a> {
-    pub wire: Wire,
+    pub server: RemoteServer,
     shard: &'a SourceShard,
     silence: Duration,
     acknowledged_ns: u64,
@@ -45,8 +45,8 @@ impl<'a> ShardLink<'a> {
     /// Asks the shard's primary for what the target lacks.
     pub async fn open(shard: &'a SourceShard, tls: Option<&TlsClient>) -> Result<(Self, Beginning), LinkEnd> {
         let (url, applied) = (shard.url(), shard.applied.borrow().clone());
-        let wire = Wire::open(&url, tls).await.map_err(LinkEnd::Lost)?;
-        let mut link = Self { wire, shard, silence: Duration::ZERO, acknowledged_ns: 0 };
+        let server = RemoteServer::open(url.clone(), tls).await.map_err(LinkEnd::Lost)?;
+        let mut link = Self { server, shard, silence: Duration::ZERO, acknowledged_ns: 0 };
         let has_user = !url.login.user.is_empty();
         let handshake = ReplicaHandshake::new(&Greeting {
             user: has_user.then_some(&url.login.user),
@@ -59,11 +59,11 @@ impl<'a> ShardLink<'a> {
     }
 
     async fn shake_hands(&mut self, mut handshake: ReplicaHandshake) -> Result<Beginning, LinkEnd> {
-        let refusal = format!("cannot replicate from {}", self.wire.address);
+        let refusal = format!("cannot replicate from {}", self.server.url.address);
         loop {
-            self.wire.send(handshake.request()).await.map_err(LinkEnd::Lost)?;
+            self.server.send(handshake.request()).await.map_err(LinkEnd::Lost)?;
             let line = loop {
-                match self.take_line()? {
+                match self.server.connection.take_line()? {
                     Some(line) => break line,
                     None => self.receive().await?,
                 }
@@ -84,25 +84,16 @@ impl<'a> ShardLink<'a> {
         }
     }
 
-    /// The next line that has arrived. Empty lines only show that the primary is alive.
-    pub fn take_line(&mut self) -> anyhow::Result<Option<Vec<u8>>> {
-        loop {
-            match take_line(&mut self.wire.input).with_context(|| format!("cannot read from {}", self.wire.address))? {
-                Some(line) if line.is_empty() => {}
-                line => return Ok(line),
-            }
-        }
-    }
-
     /// Waits for more input, for one tick at most.
     pub async fn receive(&mut self) -> Result<(), LinkEnd> {
-        let has_come = self.wire.receive(TICK).await.map_err(LinkEnd::Lost)?;
+        let received = time::timeout(TICK, self.server.connection.receive()).await.ok();
+        let has_come = received.transpose().map_err(LinkEnd::Lost)?.is_some();
         self.silence = if has_come { Duration::ZERO } else { self.silence + TICK };
-        let address = &self.wire.address;
+        let address = &self.server.url.address;
         if self.shard.primary.borrow().url.address != *address {
             Err(LinkEnd::Lost(anyhow!("{address} is no longer the primary")))
-        } else if self.silence >= PATIENCE {
-            Err(LinkEnd::Lost(anyhow!("{address} has been silent for {PATIENCE:?}")))
+        } else if self.silence >= REPLY_TIMEOUT {
+            Err(LinkEnd::Lost(anyhow!("{address} has been silent for {REPLY_TIMEOUT:?}")))
         } else {
             Ok(())
         }
@@ -117,6 +108,6 @@ impl<'a> ShardLink<'a> {
     pub async fn acknowledge(&mut self) -> Result<(), LinkEnd> {
         let applied = self.shard.applied.borrow().as_ref().map(|position| position.offset);
         self.acknowledged_ns = time::monotonic_ns();
-        self.wire.send(&ReplicaReport { applied, ..ReplicaReport::default() }.encode()).await.map_err(LinkEnd::Lost)
+        self.server.send(&ReplicaReport { applied, ..ReplicaReport::default() }.encode()).await.map_err(LinkEnd::Lost)
     }
 }

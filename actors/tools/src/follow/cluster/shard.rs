@@ -62,7 +62,7 @@ impl<'a> ShardCopy<'a> {
                 if let Some((applied, id)) = self.shard.applied.borrow_mut().as_mut().zip(id) {
                     applied.id = id;
                 }
-                self.whole.say(&format!("The slots {} go on from {}.", self.shard.slots, link.wire.address));
+                self.whole.say(&format!("The slots {} go on from {}.", self.shard.slots, link.server.url.address));
             }
         }
         let start_ns = time::monotonic_ns();
@@ -74,17 +74,17 @@ impl<'a> ShardCopy<'a> {
     }
 
     async fn copy_snapshot(&mut self, link: &mut ShardLink<'_>, position: StreamPosition) -> Result<(), LinkEnd> {
-        let address = link.wire.address.clone();
+        let address = link.server.url.address.clone();
         self.begin_snapshot().await?;
         let mut frame = loop {
-            match link.take_line()? {
+            match link.server.connection.take_line()? {
                 Some(line) => break PayloadFrame::parse(&line).map_err(|error| LinkEnd::Lost(error.into()))?,
                 None => self.wait(link).await?,
             }
         };
         let mut copy = SnapshotCopy::default();
         loop {
-            let bytes = frame.take(&mut link.wire.input);
+            let bytes = frame.take(link.server.connection.unread());
             copy.feed(&bytes, frame.is_complete(), self.shard, &mut self.writer).await?;
             if frame.is_complete() {
                 break;
@@ -130,14 +130,15 @@ impl<'a> ShardCopy<'a> {
     /// Reads no more than it has written, so a slow target makes the source's buffer grow and not the tool's.
     async fn copy_stream(&mut self, link: &mut ShardLink<'_>) -> Result<Infallible, LinkEnd> {
         let mut splitter = CommandSplitter::default();
-        let context = format!("cannot read the stream of {}", link.wire.address);
+        let context = format!("cannot read the stream of {}", link.server.url.address);
         loop {
+            let input = link.server.connection.unread();
             let mut consumed = 0;
-            while let Some(batch) = splitter.split(&link.wire.input[consumed..]).with_context(|| context.clone())? {
+            while let Some(batch) = splitter.split(&input[consumed..]).with_context(|| context.clone())? {
                 self.replay.apply(batch, self.shard, &mut self.writer).await?;
                 consumed += batch.bytes.len();
             }
-            link.wire.input.drain(..consumed);
+            input.drain(..consumed);
             self.tell_warnings();
             self.writer.flush().await?;
             if let Some(applied) = self.shard.applied.borrow_mut().as_mut() {

@@ -54,7 +54,7 @@ impl ClusterMove<'_> {
                 self.say(&format!("Cannot {order} now: {error:#}. The copy goes on. To compare again:"));
                 self.say(&format!("{publish} compare"));
             }
-            let Value::Array(message) = listener.read().await? else { bail!("the target sends no messages") };
+            let Value::Array(message) = listener.reply().await? else { bail!("the target sends no messages") };
             order = message.last().map(text_of).unwrap_or_default().to_lowercase();
         }
     }

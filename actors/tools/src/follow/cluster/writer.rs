@@ -2,10 +2,9 @@
 
 use super::target::TargetCluster;
 use super::together::all_of;
-use super::wire::{PATIENCE, Wire};
-use crate::remote::text_of;
+use crate::remote::{RemoteServer, text_of};
 use crate::url::ServerUrl;
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, bail};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
@@ -22,7 +21,7 @@ const SHOWN_BYTES: usize = 128;
 
 /// The connection to one primary.
 struct Pipeline {
-    wire: Wire,
+    server: RemoteServer,
     queued: Vec<u8>,
     /// Where each queued command begins.
     starts: Vec<usize>,
@@ -31,13 +30,8 @@ struct Pipeline {
 
 impl Pipeline {
     async fn open(url: &ServerUrl, tls: Option<&TlsClient>) -> Result<Self> {
-        let mut pipeline =
-            Self { wire: Wire::open(url, tls).await?, queued: Vec::new(), starts: Vec::new(), database: 0 };
-        if !url.login.user.is_empty() {
-            pipeline.push(&[b"AUTH", &url.login.user, &url.login.password]);
-        } else if !url.login.password.is_empty() {
-            pipeline.push(&[b"AUTH", &url.login.password]);
-        }
+        let server = RemoteServer::connect(url.clone(), tls).await?;
+        let mut pipeline = Self { server, queued: Vec::new(), starts: Vec::new(), database: 0 };
         pipeline.push(&[b"CLIENT", b"IMPORT-SOURCE", b"ON"]);
         pipeline.exchange(drop).await?;
         Ok(pipeline)
@@ -56,22 +50,12 @@ impl Pipeline {
 
     /// Sends the queue and hands over each reply. Nothing is sent twice, because a command such as INCR would count twice.
     async fn exchange(&mut self, mut with: impl FnMut(Value)) -> Result<()> {
-        self.wire.send(&self.queued).await?;
-        let (mut answered, mut consumed) = (0, 0);
-        while answered < self.starts.len() {
-            let reply = decode(&self.wire.input[consumed..]);
-            if let Some((reply, length)) =
-                reply.with_context(|| format!("{} does not speak RESP", self.wire.address))?
-            {
-                self.check(answered, &reply)?;
-                with(reply);
-                (answered, consumed) = (answered + 1, consumed + length);
-            } else {
-                self.wire.input.drain(..std::mem::take(&mut consumed));
-                ensure!(self.wire.receive(PATIENCE).await?, "no reply from {} within {PATIENCE:?}", self.wire.address);
-            }
+        self.server.send(&self.queued).await?;
+        for index in 0..self.starts.len() {
+            let reply = self.server.reply().await?;
+            self.check(index, &reply)?;
+            with(reply);
         }
-        self.wire.input.drain(..consumed);
         self.starts.clear();
         self.queued.clear();
         self.queued.shrink_to(2 * QUEUE_BYTES);
@@ -87,7 +71,7 @@ impl Pipeline {
         for (place, reply) in replies.iter().enumerate() {
             if let Value::Error(text) = reply {
                 let command = self.describe(index.min(first + place));
-                bail!("{} refused {command}: {}{}", self.wire.address, text.escape_ascii(), advice_on(text));
+                bail!("{} refused {command}: {}{}", self.server.url.address, text.escape_ascii(), advice_on(text));
             }
         }
         Ok(())
@@ -99,7 +83,7 @@ impl Pipeline {
             return String::new();
         };
         match (text_of(&words[0]), words.get(1)) {
-            (name, Some(Value::Bulk(key))) if name != "AUTH" => format!("{} {}", name.escape_debug(), shown(key)),
+            (name, Some(Value::Bulk(key))) => format!("{} {}", name.escape_debug(), shown(key)),
             (name, _) => name.escape_debug().to_string(),
         }
     }
@@ -209,10 +193,10 @@ impl<'a> TargetWriter<'a> {
                 }
                 pipeline.exchange(|list| lists.push(list)).await?;
                 for (slot, list) in asked.into_iter().zip(&lists) {
-                    let Value::Array(keys) = list else { bail!("{} lists no keys", pipeline.wire.address) };
+                    let Value::Array(keys) = list else { bail!("{} lists no keys", pipeline.server.url.address) };
                     waiting.extend(keys.first().map(|_| slot));
                     for key in keys {
-                        let Value::Bulk(key) = key else { bail!("{} lists no keys", pipeline.wire.address) };
+                        let Value::Bulk(key) = key else { bail!("{} lists no keys", pipeline.server.url.address) };
                         pipeline.push(&[b"UNLINK", key]);
                     }
                 }

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::decode::{Value, decode};
 
-const READ_BYTES: usize = 64 << 10;
+const READ_BYTES: usize = 256 << 10;
 const LINE_BYTES_MAX: usize = 512 << 20;
 
 #[derive(Default)]
@@ -22,13 +22,22 @@ pub struct ReplyBuffer {
 }
 
 impl ReplyBuffer {
-    /// The bytes so far, with room for a read at their end.
-    pub fn room(&mut self) -> &mut Vec<u8> {
+    /// The bytes after the last reply that was taken.
+    pub fn unread(&mut self) -> &mut Vec<u8> {
         self.bytes.drain(..self.start);
         self.next_value -= self.start;
         self.start = 0;
-        self.bytes.reserve(READ_BYTES);
         &mut self.bytes
+    }
+
+    /// The same, with room for a read at their end. The memory of an earlier large reply is given back.
+    pub fn room(&mut self) -> &mut Vec<u8> {
+        let bytes = self.unread();
+        if bytes.len() < READ_BYTES {
+            bytes.shrink_to(2 * READ_BYTES);
+        }
+        bytes.reserve(READ_BYTES);
+        bytes
     }
 
     /// The next reply, if all of it has arrived.

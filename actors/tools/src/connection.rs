@@ -1,11 +1,14 @@
-//! One socket to one node. A reply may take any time, because a command may block.
+//! The RESP client of the tools: one socket to one node. A reply may take any time, because a command may block.
+//! `remote.rs` adds a login and time limits.
 
-use super::reply_buffer::ReplyBuffer;
-use crate::remote::{advice_on_silence, open_stream};
+mod reply_buffer;
+
 use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, anyhow};
+use reply_buffer::ReplyBuffer;
+use simurgh_cluster::replication::take_line;
 use simurgh_kernel::net::tls::TlsClient;
-use simurgh_kernel::net::{AsyncWrite, NetStream, WriteExt, connect_unix};
+use simurgh_kernel::net::{AsyncWrite, NetStream, WriteExt, connect_host, connect_unix};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
@@ -16,6 +19,8 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+/// For the connection and the handshake. A port without TLS may never answer a handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const MOMENT: Duration = Duration::from_millis(1);
 
 /// Where a node listens.
@@ -57,6 +62,34 @@ impl Dialer {
     }
 }
 
+/// Connects, and completes the TLS handshake if the URL asks for TLS.
+async fn open_stream(url: &ServerUrl, tls: Option<&TlsClient>) -> Result<NetStream> {
+    let address = &url.address;
+    let mut stream = time::timeout(CONNECT_TIMEOUT, connect_host(&address.host, address.port, None))
+        .await
+        .map_err(|_| anyhow!("cannot connect to {address} within {CONNECT_TIMEOUT:?}"))?
+        .with_context(|| format!("cannot connect to {address}"))?;
+    stream.set_nodelay(true)?;
+    if let Some(tls) = tls.filter(|_| url.is_tls) {
+        stream = time::timeout(CONNECT_TIMEOUT, tls.connect(stream, &address.host))
+            .await
+            .map_err(|_| anyhow!("{address} does not answer the TLS handshake. Check that it is the tls-port"))?
+            .map_err(|error| {
+                anyhow!("the TLS handshake with {address} failed: {error}. Check the port and --cacert")
+            })?;
+    }
+    Ok(stream)
+}
+
+/// What to check if a server closes a new connection.
+pub fn advice_on_silence(url: &ServerUrl) -> &'static str {
+    if url.is_tls {
+        "If it wants a client certificate, check --cert and --key"
+    } else {
+        "If it wants TLS, use rediss://"
+    }
+}
+
 pub struct Connection {
     place: Place,
     stream: NetStream,
@@ -66,6 +99,11 @@ pub struct Connection {
 }
 
 impl Connection {
+    pub async fn open(url: &ServerUrl, tls: Option<&TlsClient>) -> Result<Self> {
+        let stream = open_stream(url, tls).await?;
+        Ok(Self { place: Place::Host(url.address.clone()), stream, input: ReplyBuffer::default(), advice: None })
+    }
+
     pub fn place(&self) -> &Place {
         &self.place
     }
@@ -102,13 +140,33 @@ impl Connection {
         Poll::Ready(Err(self.advice.map_or_else(|| anyhow!("{reason}"), |advice| anyhow!("{reason}. {advice}"))))
     }
 
+    /// Waits for more bytes.
+    pub async fn receive(&mut self) -> Result<()> {
+        poll_fn(|cx| self.poll_receive(cx)).await
+    }
+
+    /// The bytes after the last reply, for a snapshot or a change stream. The caller removes what it has used.
+    pub fn unread(&mut self) -> &mut Vec<u8> {
+        self.input.unread()
+    }
+
+    /// The next line that has arrived. Skips empty lines, which a primary sends while it prepares a snapshot.
+    pub fn take_line(&mut self) -> Result<Option<Vec<u8>>> {
+        loop {
+            match take_line(self.input.unread()).with_context(|| format!("cannot read from {}", self.place))? {
+                Some(line) if line.is_empty() => {}
+                line => return Ok(line),
+            }
+        }
+    }
+
     /// The next reply or push. Nothing is lost if the future is dropped.
     pub async fn read(&mut self) -> Result<Value> {
         loop {
             if let Some(reply) = self.take_received()? {
                 return Ok(reply);
             }
-            poll_fn(|cx| self.poll_receive(cx)).await?;
+            self.receive().await?;
         }
     }
 
@@ -124,7 +182,7 @@ impl Connection {
     /// Reads what has arrived, if anything has. Fails if the node has closed the connection.
     pub async fn receive_arrived(&mut self) -> Result<()> {
         // Only a turn of the event loop tells which sockets are readable, so the first read waits a moment.
-        let Ok(first) = time::timeout(MOMENT, poll_fn(|cx| self.poll_receive(cx))).await else { return Ok(()) };
+        let Ok(first) = time::timeout(MOMENT, self.receive()).await else { return Ok(()) };
         first?;
         poll_fn(|cx| {
             while self.poll_receive(cx)?.is_ready() {}
