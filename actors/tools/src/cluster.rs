@@ -5,6 +5,7 @@ mod backup;
 pub mod chart;
 pub mod figures;
 mod inventory;
+pub mod listing;
 pub mod manifest;
 mod migrations;
 mod mover;
@@ -20,7 +21,6 @@ mod restore;
 pub mod snapshot_file;
 mod status;
 mod survey;
-pub mod together;
 mod weights;
 
 use super::connect_options::ConnectOptions;

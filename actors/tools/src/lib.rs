@@ -40,6 +40,7 @@ pub mod sources;
 mod splice;
 mod subcommands;
 mod tls_options;
+mod together;
 mod tool;
 mod torn_tail;
 pub mod upgrade_order;

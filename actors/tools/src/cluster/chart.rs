@@ -5,9 +5,9 @@ use crate::group::access::GroupAccess;
 use crate::remote::{Refusal, RemoteServer, text_of, within};
 use crate::reply_fields::{field, items_of};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
-use simurgh_protocol::SlotSet;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
+use simurgh_protocol::{HashSlot, SlotSet};
 use std::time::Duration;
 
 /// A frozen node accepts connections and never answers.
@@ -103,6 +103,12 @@ impl Chart {
         Ok(Self { groups })
     }
 
+    /// Outside a cluster, one primary takes all keys. It has no id.
+    pub fn of_one(address: &HostPort) -> Self {
+        let primary = ChartNode { id: String::new(), address: address.clone(), health: "online".to_owned() };
+        Self { groups: vec![ChartGroup { slots: SlotSet::all(), primary, replicas: Vec::new() }] }
+    }
+
     /// Asks the node on the command line.
     pub async fn fetch(access: &GroupAccess) -> Result<Self> {
         let address = access.entry();
@@ -146,6 +152,14 @@ impl Chart {
 
     pub fn owners(&self) -> impl Iterator<Item = &ChartGroup> {
         self.groups.iter().filter(|group| !group.slots.is_empty())
+    }
+
+    pub fn primaries(&self) -> impl Iterator<Item = (&HostPort, &SlotSet)> {
+        self.groups.iter().map(|group| (&group.primary.address, &group.slots))
+    }
+
+    pub fn primary_of(&self, slot: HashSlot) -> Option<&HostPort> {
+        self.primaries().find(|(_, slots)| slots.contains(slot)).map(|(address, _)| address)
     }
 
     pub fn unowned(&self) -> SlotSet {

@@ -1,6 +1,7 @@
 //! Which failures a cluster would survive with all its slots served: that of one node, of one machine, or of one zone.
 
 use super::chart::promptly;
+use super::listing::NodeListing;
 use super::replies::number_of;
 use crate::group::access::GroupAccess;
 use crate::remote::text_of;
@@ -27,8 +28,7 @@ struct PlacedNode {
 }
 
 impl PlacedNode {
-    /// `listing` is the reply to CLUSTER NODES.
-    fn parse(node: &Value, listing: &str) -> Self {
+    fn parse(node: &Value, listing: &NodeListing) -> Self {
         let text = |name| text_of(field(node, name));
         let (id, role, health) = (text("id"), text("role"), text("health"));
         Self {
@@ -39,7 +39,7 @@ impl PlacedNode {
             is_voter: number_of(field(node, "voter")) == Some(1),
             is_primary: role == "primary",
             is_member: role != "arbiter" && health == "online",
-            refuses_failover: listing.lines().any(|line| line.starts_with(&id) && line.contains(",nofailover")),
+            refuses_failover: listing.0.iter().any(|listed| listed.id == id && listed.refuses_failover),
             has_data: role != "arbiter",
         }
     }
@@ -57,7 +57,7 @@ impl Layout {
         let asked = async {
             let mut server = access.connect(access.entry()).await?;
             let waits_for_quorum = server.info().await?.text("group_durability") == "quorum";
-            let listing = text_of(&server.ask(&["CLUSTER", "NODES"]).await?);
+            let listing = NodeListing::read(&mut server).await?;
             let overview = server.ask(&["CLUSTER", "OVERVIEW"]).await?;
             let group = |group: &Value| {
                 let nodes = items_of(field(group, "nodes")).iter().map(|node| PlacedNode::parse(node, &listing));

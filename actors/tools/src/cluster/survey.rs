@@ -3,12 +3,14 @@
 use super::audit::{Audit, Holdings};
 use super::chart::{Chart, ChartGroup, ChartNode, promptly};
 use super::figures::ranges_text;
+use super::listing::NodeListing;
 use super::migrations::ListedMigration;
-use super::together::together;
 use crate::group::access::GroupAccess;
 use crate::remote::{RemoteInfo, text_of};
+use crate::together::together;
 use anyhow::{Result, anyhow, bail, ensure};
 use simurgh_kernel::time;
+use simurgh_protocol::HashSlot;
 use std::time::Duration;
 
 /// Nodes learn of a change one after the other, so a survey in which they disagree is repeated.
@@ -22,8 +24,8 @@ pub struct NodeReport {
     /// From a primary only, as are the following fields.
     chart: Option<Chart>,
     pub migrations: Vec<ListedMigration>,
-    /// The slots that CLUSTER SETSLOT has left migrating or importing.
-    open_slots: Vec<String>,
+    /// A slot that CLUSTER SETSLOT has left migrating or importing.
+    open_slot: Option<HashSlot>,
     pub holdings: Holdings,
 }
 
@@ -32,14 +34,11 @@ impl NodeReport {
         let mut server = node.connect(access).await?;
         let (info, holdings) = (server.info().await?, Holdings::default());
         let is_cluster_down = text_of(&server.exchange(&["CLUSTER", "INFO"]).await?).contains("cluster_state:fail");
-        let mut report =
-            Self { info, is_cluster_down, chart: None, migrations: Vec::new(), open_slots: Vec::new(), holdings };
+        let mut report = Self { info, is_cluster_down, chart: None, migrations: Vec::new(), open_slot: None, holdings };
         if is_primary {
             report.chart = Some(Chart::of(&mut server).await?);
             report.migrations = ListedMigration::all_of(&mut server).await?;
-            let nodes = text_of(&server.ask(&["CLUSTER", "NODES"]).await?);
-            let open = nodes.split_whitespace().filter_map(|word| word.strip_prefix('[')?.split_once('-'));
-            report.open_slots = open.map(|(slot, _)| slot.to_owned()).collect();
+            report.open_slot = NodeListing::read(&mut server).await?.0.iter().find_map(|node| node.open_slot);
             report.holdings = Holdings::of(&mut server).await?;
         }
         Ok(report)
@@ -183,7 +182,7 @@ impl Survey {
     /// What leaves it unclear which group has a key.
     fn doubts(&self) -> impl Iterator<Item = String> {
         let open = self.reports().filter_map(|(name, report)| {
-            let slot = report.open_slots.first()?;
+            let slot = report.open_slot?;
             Some(format!("slot {slot} is half moved at {name}. Wait for the reshard, or run `redis-cli --cluster fix`"))
         });
         self.disagreements().chain(open)

@@ -3,7 +3,7 @@
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `topology`, `source`, `target` | the two clusters, and the watch on the source's slots and primaries |
+//! | `source`, `target` | the two clusters, and the watch on the source's slots and primaries |
 //! | `shard` | the copy of one shard: `link` reads, `snapshot` and `replay` translate, `writer` sends |
 //! | `indexes` | the copy of the search indexes' definitions |
 //! | `compare`, `switch` | the verdict, and the operator's orders |
@@ -17,12 +17,11 @@ mod snapshot;
 mod source;
 mod switch;
 mod target;
-mod together;
-mod topology;
 mod writer;
 
 use crate::remote::RemoteServer;
 use crate::tls_options::TlsOptions;
+use crate::together::{Task, first_of};
 use anyhow::{Result, bail};
 use shard::ShardCopy;
 use simurgh_kernel::net::tls::TlsClient;
@@ -31,7 +30,6 @@ use simurgh_kernel::time;
 use source::{SourceCluster, SourceWatch};
 use std::time::Duration;
 use target::TargetCluster;
-use together::{Task, first_of};
 
 /// An error that ends the move although it arose in a comparison, which can otherwise be repeated.
 #[derive(Debug, thiserror::Error)]

@@ -6,11 +6,11 @@ use super::link::{connect_durably, printable};
 use super::tally::shown;
 use crate::cluster::figures::ranges_text;
 use crate::cluster::receiver::check_request_size;
-use crate::cluster::together::together;
 use crate::group::access::GroupAccess;
 use crate::redirect::SlotRedirect;
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
 use crate::reply_fields::{field, items_of};
+use crate::together::together;
 use anyhow::{Result, bail, ensure};
 use simurgh_kernel::random;
 use simurgh_protocol::config::HostPort;
@@ -44,9 +44,10 @@ pub async fn check_target(
     layout: &TargetLayout,
     contents: &Contents,
 ) -> Result<Vec<CheckedPrimary>> {
-    let unowned = layout.unowned();
+    let unowned = layout.chart.unowned();
     ensure!(!contents.demand.has_keys_in(&unowned), "no group owns the slots {}", ranges_text(&unowned));
-    together(layout.primaries.iter().map(|(address, slots)| CheckedPrimary::of(access, address, slots, contents))).await
+    together(layout.chart.primaries().map(|(address, slots)| CheckedPrimary::of(access, address, slots, contents)))
+        .await
 }
 
 impl CheckedPrimary {

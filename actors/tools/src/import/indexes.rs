@@ -40,6 +40,6 @@ pub async fn create(plan: &IndexPlan, access: &GroupAccess, mut layout: TargetLa
 
 /// One primary defines indexes for a whole cluster.
 async fn create_once(plan: &IndexPlan, access: &GroupAccess, layout: &TargetLayout) -> Result<Vec<String>> {
-    let (address, _) = layout.primaries.first().context("the target has no primary")?;
+    let (address, _) = layout.chart.primaries().next().context("the target has no primary")?;
     plan.send(&mut connect_durably(access, address).await?.0).await
 }

@@ -1,4 +1,4 @@
-//! Which primary takes which slots, for a single node, a group and a cluster alike.
+//! Keeps the chart of a target current through failovers, for a single node, a group and a cluster alike.
 
 use crate::cluster::chart::{Chart, promptly};
 use crate::group::access::GroupAccess;
@@ -8,7 +8,6 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
-use simurgh_protocol::{HashSlot, SlotSet};
 use std::time::Duration;
 
 /// After this time without a reply, a node may be frozen.
@@ -16,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
 pub struct TargetLayout {
-    pub primaries: Vec<(HostPort, SlotSet)>,
+    pub chart: Chart,
     /// The nodes that can tell the layout, in the order in which they are asked.
     nodes: Vec<HostPort>,
 }
@@ -33,23 +32,21 @@ impl TargetLayout {
         ensure!(info.text("redis_mode") != "sentinel", "{address} is a Sentinel. Name a node that holds data");
         ensure!(info.is_in_group() || info.number("loading") == 0, "{address} is still loading its data");
         if info.number("cluster_enabled") == 1 {
-            return Ok(Self::of_cluster(&Chart::of(&mut server).await?));
+            return Ok(Self::of_chart(Chart::of(&mut server).await?));
         }
         if let Some(view) = GroupView::of(&info) {
             return Self::of_group(&view, address);
         }
         let primary = format!("{}:{}", info.text("master_host"), info.text("master_port"));
         ensure!(info.text("role") == "master", "{address} is a replica. Name its primary, {primary}");
-        Ok(Self { primaries: vec![(address.clone(), SlotSet::all())], nodes: vec![address.clone()] })
+        Ok(Self::of_chart(Chart::of_one(address)))
     }
 
-    fn of_cluster(chart: &Chart) -> Self {
+    fn of_chart(mut chart: Chart) -> Self {
+        let nodes = chart.groups.iter().flat_map(|group| group.nodes()).map(|node| node.address.clone()).collect();
         // Redis lists a failed primary as a group of its own, without slots.
-        let groups = chart.groups.iter().filter(|group| !group.slots.is_empty() || group.primary.health == "online");
-        Self {
-            primaries: groups.map(|group| (group.primary.address.clone(), group.slots.clone())).collect(),
-            nodes: chart.groups.iter().flat_map(|group| group.nodes()).map(|node| node.address.clone()).collect(),
-        }
+        chart.groups.retain(|group| !group.slots.is_empty() || group.primary.health == "online");
+        Self { chart, nodes }
     }
 
     /// The node that has answered keeps the address under which it was reached. Its own may not work from here.
@@ -58,7 +55,7 @@ impl TargetLayout {
         let primary = view.primary_node().with_context(|| format!("the group of {asked} takes no writes: {state}"))?;
         let primary = if view.is_from_primary() { asked } else { &primary.address };
         let nodes = view.nodes.iter().map(|node| node.address.clone()).collect();
-        Ok(Self { primaries: vec![(primary.clone(), SlotSet::all())], nodes })
+        Ok(Self { chart: Chart::of_one(primary), nodes })
     }
 
     /// Asks one node. Each call asks another, because a node may be dead or may hold an old view.
@@ -66,7 +63,7 @@ impl TargetLayout {
         self.nodes.rotate_left(1);
         let address = self.nodes.first().ok_or_else(|| anyhow!("the target names no nodes"))?;
         let told = within(PATIENCE, address, Self::told_by(address, access)).await?;
-        self.primaries = told.primaries;
+        self.chart = told.chart;
         for node in told.nodes {
             if !self.nodes.contains(&node) {
                 self.nodes.push(node);
@@ -85,19 +82,11 @@ impl TargetLayout {
         let replaced = async {
             loop {
                 time::sleep(PATIENCE).await;
-                if self.refresh(access).await.is_ok() && self.primaries.iter().all(|(primary, _)| primary != address) {
+                if self.refresh(access).await.is_ok() && self.chart.primaries().all(|(primary, _)| primary != address) {
                     break;
                 }
             }
         };
         unless(replaced, work).await.unwrap_or_else(|| Err(anyhow!("{address} is silent, and no longer a primary")))
-    }
-
-    pub fn owner(&self, slot: HashSlot) -> Option<&HostPort> {
-        self.primaries.iter().find(|(_, slots)| slots.contains(slot)).map(|(address, _)| address)
-    }
-
-    pub fn unowned(&self) -> SlotSet {
-        self.primaries.iter().fold(SlotSet::all(), |rest, (_, slots)| rest.without(slots))
     }
 }

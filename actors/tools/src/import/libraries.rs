@@ -114,7 +114,7 @@ impl FileLibraries {
     /// An error may pass. The returned refusal does not.
     async fn load_once(&self, access: &GroupAccess, layout: &TargetLayout) -> Result<Option<String>> {
         let policy: &[u8] = if self.replaces { b"REPLACE" } else { b"APPEND" };
-        for (address, _) in &layout.primaries {
+        for (address, _) in layout.chart.primaries() {
             let (mut server, _) = connect_durably(access, address).await?;
             let lacking = self.lacking(&list(&mut server).await?);
             if lacking.is_empty() {

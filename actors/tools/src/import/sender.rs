@@ -183,7 +183,8 @@ impl<'a> KeySender<'a> {
     async fn dispatch(&mut self, jobs: Vec<KeyJob>) {
         let mut shares: Vec<(HostPort, Vec<KeyJob>)> = Vec::new();
         for job in jobs {
-            let Some(address) = job.detour.as_ref().map(|detour| &detour.address).or(self.layout.owner(job.slot))
+            let Some(address) =
+                job.detour.as_ref().map(|detour| &detour.address).or(self.layout.chart.primary_of(job.slot))
             else {
                 self.trouble = Some(format!("no group owns slot {}", job.slot));
                 self.unfinished.push(job);

@@ -3,9 +3,11 @@
 use crate::cluster::chart::{Chart, promptly};
 use crate::cluster::figures::{ranges_text, write_table};
 use crate::cluster::inventory::Inventory;
-use crate::cluster::together::together;
+use crate::cluster::listing::NodeListing;
 use crate::group::access::GroupAccess;
 use crate::remote::{Refusal, text_of};
+use crate::together::together;
+use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::config::HostPort;
 use std::io::Write;
@@ -23,10 +25,9 @@ impl FoundNode {
             let mut server = access.connect(address).await?;
             let inventory = Inventory::of(&mut server).await?;
             let listing = text_of(&server.exchange(&["CLUSTER", "NODES"]).await?);
-            let others = listing.lines().filter(|line| !line.contains(" myself,")).filter_map(|line| {
-                let (host, port) = line.split(' ').nth(1)?.split('@').next()?.rsplit_once(':')?;
-                Some(HostPort { host: host.to_owned(), port: port.parse().ok()? })
-            });
+            // With TLS the listing would prefer announced host names, which may lead nowhere from here.
+            let listing = NodeListing::parse(&listing, &ServerUrl { is_tls: false, ..server.url })?;
+            let others = listing.0.into_iter().filter(|node| !node.is_myself).map(|node| node.url.address);
             Ok((Self { address: address.clone(), inventory }, others.collect()))
         };
         promptly(address, asked).await

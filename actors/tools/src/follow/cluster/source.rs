@@ -1,10 +1,10 @@
 //! The source cluster: its shards, the watch on their slots and primaries, and the pause of their writes.
 
-use super::together::all_of;
-use super::topology::{ListedNode, Topology};
 use super::{ClusterMove, slots_move};
+use crate::cluster::listing::{ListedNode, NodeListing};
 use crate::indexes::SourceCatalog;
 use crate::remote::RemoteServer;
+use crate::together::all_of;
 use crate::url::ServerUrl;
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
@@ -53,7 +53,7 @@ pub struct SourceCluster {
 
 impl SourceCluster {
     pub async fn discover(seed: &mut RemoteServer) -> Result<Self> {
-        let topology = Topology::read(seed).await?;
+        let listing = NodeListing::read(seed).await?;
         let shard = |primary: ListedNode| SourceShard {
             slots: primary.slots.clone(),
             primary: RefCell::new(primary),
@@ -61,8 +61,8 @@ impl SourceCluster {
             copied_keys: Cell::default(),
             catalog: RefCell::default(),
         };
-        let shards = topology.primaries(&seed.url.address)?.into_iter().map(shard).collect();
-        let nodes = topology.0.into_iter().map(|node| (node.id, node.url)).collect();
+        let shards = listing.primaries(&seed.url.address)?.into_iter().map(shard).collect();
+        let nodes = listing.0.into_iter().map(|node| (node.id, node.url)).collect();
         Ok(Self { shards, nodes: RefCell::new(nodes), paused: RefCell::default() })
     }
 
@@ -165,7 +165,7 @@ impl<'a> SourceWatch<'a> {
     }
 
     /// The maps of those nodes that answer.
-    async fn ask(&mut self, nodes: BTreeMap<String, ServerUrl>) -> Vec<Topology> {
+    async fn ask(&mut self, nodes: BTreeMap<String, ServerUrl>) -> Vec<NodeListing> {
         let tls = self.whole.tls;
         let questions = nodes.into_iter().map(|(id, url)| {
             let open = self.connections.remove(&id);
@@ -174,7 +174,7 @@ impl<'a> SourceWatch<'a> {
                     Some(server) => server,
                     None => RemoteServer::connect(url, tls).await?,
                 };
-                let view = Topology::read(&mut server).await?;
+                let view = NodeListing::read(&mut server).await?;
                 ensure!(view.0.iter().any(|node| node.is_myself && node.id == id), "another node has the address");
                 Ok((id, server, view))
             })

@@ -2,11 +2,11 @@
 
 use super::Divergence;
 use super::source::SourceCluster;
-use super::together::all_of;
-use super::topology::{ListedNode, Topology};
 use crate::cluster::audit::shortage;
+use crate::cluster::listing::{ListedNode, NodeListing};
 use crate::indexes::Definitions;
 use crate::remote::RemoteServer;
+use crate::together::all_of;
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_protocol::HashSlot;
@@ -24,7 +24,7 @@ pub struct TargetCluster {
 
 impl TargetCluster {
     pub async fn discover(seed: &mut RemoteServer) -> Result<Self> {
-        let primaries = Topology::read(seed).await?.primaries(&seed.url.address)?;
+        let primaries = NodeListing::read(seed).await?.primaries(&seed.url.address)?;
         let mut owners = vec![0; HashSlot::COUNT.into()];
         for (index, primary) in primaries.iter().enumerate() {
             primary.slots.iter().for_each(|slot| owners[slot.index()] = index);
@@ -92,7 +92,7 @@ impl TargetCluster {
                 node.is_myself && node.id == known.id && node.slots == known.slots && node.open_slot.is_none()
             };
             let text = format!("the target has changed: {} was the primary of {}", known.url.address, known.slots);
-            ensure!(Topology::read(server).await?.0.iter().any(is_same), Divergence(text));
+            ensure!(NodeListing::read(server).await?.0.iter().any(is_same), Divergence(text));
         }
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! Sends one shard's commands to the target's primaries in pipelines, and checks every reply.
 
 use super::target::TargetCluster;
-use super::together::all_of;
 use crate::remote::{RemoteServer, text_of};
+use crate::together::all_of;
 use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, bail};
 use simurgh_kernel::net::tls::TlsClient;

@@ -1,5 +1,7 @@
-//! A cluster as one of its nodes lists it in CLUSTER NODES.
+//! Reads CLUSTER NODES: each node's claim to slots. Unlike a chart it shows epochs and open slots, and a node tells it
+//! without a majority, and before Redis 7.0.
 
+use super::replies::parse_slots;
 use crate::remote::{RemoteServer, text_of};
 use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, ensure};
@@ -12,23 +14,24 @@ pub struct ListedNode {
     /// With the login and the transport of the node that was asked.
     pub url: ServerUrl,
     pub is_myself: bool,
+    pub refuses_failover: bool,
     /// Of two claims to a slot, the one with the higher epoch holds.
     pub epoch: u64,
     /// Empty unless it is a primary.
     pub slots: SlotSet,
-    /// A slot that it imports or exports key by key. Only the node itself tells.
+    /// The first slot that it imports or exports key by key. Only the node itself tells.
     pub open_slot: Option<HashSlot>,
 }
 
-pub struct Topology(pub Vec<ListedNode>);
+pub struct NodeListing(pub Vec<ListedNode>);
 
-impl Topology {
+impl NodeListing {
     pub async fn read(server: &mut RemoteServer) -> Result<Self> {
         let text = text_of(&server.ask(&["CLUSTER", "NODES"]).await?);
         Self::parse(&text, &server.url)
     }
 
-    fn parse(text: &str, asked: &ServerUrl) -> Result<Self> {
+    pub fn parse(text: &str, asked: &ServerUrl) -> Result<Self> {
         let node = |line: &str| {
             ListedNode::parse(line, asked)
                 .with_context(|| format!("{} lists a node as '{}'", asked.address, line.escape_debug()))
@@ -58,18 +61,22 @@ impl ListedNode {
         let words: Vec<_> = line.split_ascii_whitespace().collect();
         let [id, place, flags, _primary, _ping, _pong, epoch, _link, ranges @ ..] = &words[..] else { return None };
         let has = |flag| flags.split(',').any(|found| found == flag);
-        let (mut slots, mut open_slot) = (SlotSet::default(), None);
-        let slot = |digits: &str| HashSlot::new(digits.parse().ok()?);
-        for range in ranges {
-            if let Some(open) = range.strip_prefix('[') {
-                open_slot = Some(slot(open.split('-').next()?)?);
-            } else if has("master") {
-                let (first, last) = range.split_once('-').unwrap_or((range, range));
-                slots = slots.union(&SlotSet::range(slot(first)?, slot(last)?));
-            }
-        }
+        let (open, owned): (Vec<&str>, Vec<&str>) = ranges.iter().partition(|range| range.starts_with('['));
+        let slots = if has("master") { parse_slots(&owned.join(" "))? } else { SlotSet::default() };
+        let open_slot = match open.first() {
+            Some(open) => Some(HashSlot::new(open[1..].split('-').next()?.parse().ok()?)?),
+            None => None,
+        };
         let url = ServerUrl { address: parse_place(place, asked)?, ..asked.clone() };
-        Some(Self { id: (*id).to_owned(), url, is_myself: has("myself"), epoch: epoch.parse().ok()?, slots, open_slot })
+        Some(Self {
+            id: (*id).to_owned(),
+            url,
+            is_myself: has("myself"),
+            refuses_failover: has("nofailover"),
+            epoch: epoch.parse().ok()?,
+            slots,
+            open_slot,
+        })
     }
 }
 
@@ -89,7 +96,7 @@ mod tests {
 
     fn primaries(text: &str, asked: &str) -> Result<Vec<String>> {
         let asked = ServerUrl::parse(asked, false)?;
-        let primaries = Topology::parse(text, &asked)?.primaries(&asked.address)?;
+        let primaries = NodeListing::parse(text, &asked)?.primaries(&asked.address)?;
         let open = |node: &ListedNode| node.open_slot.map(HashSlot::index);
         Ok(primaries.iter().map(|node| format!("{} {} {:?}", node.url.address, node.slots, open(node))).collect())
     }
