@@ -13,10 +13,12 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::encode_command;
 use std::future::poll_fn;
 use std::pin::Pin;
-use std::task::{Context, Poll, ready};
+use std::task::{Poll, ready};
 use std::time::Duration;
 
 const READ_BYTES: usize = 4096;
+/// The pause before a peer that is not ready is asked again.
+const RETRY: Duration = Duration::from_millis(10);
 const UNKNOWN_COMMAND: &[u8] = b"-ERR unknown command";
 
 /// The name that `rename-command` gives a command here. The servers of one group mostly share their renames.
@@ -55,6 +57,22 @@ pub(super) async fn request<'a>(
         }
     }
     Ok((line, exchange))
+}
+
+/// Repeats a command while the peer answers TRYAGAIN, for `repl-timeout` at most. Returns the line of the last reply.
+pub(super) async fn request_until_ready(
+    node: &Node,
+    socket: &mut NetStream,
+    words: &[&str],
+) -> Result<Vec<u8>, LinkError> {
+    let began_ns = time::monotonic_ns();
+    loop {
+        let (line, _) = request(node, socket, words).await?;
+        if !line.starts_with(b"-TRYAGAIN") || Duration::from_nanos(time::monotonic_ns() - began_ns) > timeout_of(node) {
+            return Ok(line);
+        }
+        time::sleep(RETRY).await;
+    }
 }
 
 pub(super) fn timeout_of(node: &Node) -> Duration {
@@ -125,10 +143,8 @@ async fn authenticate(
     user: Option<&[u8]>,
     password: &[u8],
 ) -> Result<Vec<u8>, LinkError> {
-    let words: Vec<_> = [Some(&b"AUTH"[..]), user, Some(password)].into_iter().flatten().collect();
-    let mut request = Vec::new();
-    encode_command(&mut request, words.into_iter());
-    PeerExchange::new(socket, &request, timeout_of(node)).line().await
+    let arguments: Vec<_> = user.into_iter().chain([password]).collect();
+    PeerExchange::new(socket, &[], timeout_of(node)).ask(b"AUTH", &arguments).await
 }
 
 /// The reply of another node: a string, or the text of an error.
@@ -145,7 +161,8 @@ pub async fn ask_peer(
     let mut request = Vec::new();
     let words = [&[new_name_of(node, name).unwrap_or(name.as_bytes())], arguments].concat();
     encode_command(&mut request, words.into_iter());
-    let mut pooled = core.and_then(|core| node.peers.take(core, peer));
+    let pool = core.map(|core| node.peers.of_core(core));
+    let mut pooled = pool.and_then(|pool| pool.take(peer));
     loop {
         let is_pooled = pooled.is_some();
         let mut socket = match pooled.take() {
@@ -154,9 +171,9 @@ pub async fn ask_peer(
         };
         match PeerExchange::new(&mut socket, &request, timeout_of(node)).string(bytes_max).await {
             Ok(reply) => {
-                core.into_iter()
-                    .zip([socket])
-                    .for_each(|(core, socket)| node.peers.put_back(core, peer.clone(), socket));
+                if let Some(pool) = pool {
+                    pool.keep(peer.clone(), socket);
+                }
                 return Ok(reply);
             }
             // The other side may have closed it while it was idle.
@@ -185,8 +202,8 @@ impl<'a> PeerExchange<'a> {
     }
 
     /// Sends one more command, and returns the first line of its reply.
-    async fn ask(&mut self, name: &[u8], arguments: &[&str]) -> Result<Vec<u8>, LinkError> {
-        let words: Vec<&[u8]> = std::iter::once(name).chain(arguments.iter().map(|word| word.as_bytes())).collect();
+    pub async fn ask(&mut self, name: &[u8], arguments: &[impl AsRef<[u8]>]) -> Result<Vec<u8>, LinkError> {
+        let words: Vec<&[u8]> = std::iter::once(name).chain(arguments.iter().map(AsRef::as_ref)).collect();
         let mut bytes = Vec::new();
         encode_command(&mut bytes, words.into_iter());
         let mut exchange = PeerExchange::new(self.socket, &bytes, self.timeout);
@@ -222,23 +239,32 @@ impl<'a> PeerExchange<'a> {
     }
 
     async fn progress(&mut self) -> Result<(), LinkError> {
-        time::timeout(self.timeout, poll_fn(|cx| self.poll_progress(cx))).await.map_err(|_| LinkError::Timeout)?
+        advance(self.socket, &mut self.unsent, &mut self.input, self.timeout).await
     }
+}
 
-    fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), LinkError>> {
-        self.input.reserve(READ_BYTES);
-        let count = match self.socket.poll_read_into(cx, &mut self.input)? {
+/// Waits until some bytes are added to `input`, or some of `unsent` are sent and taken off it.
+pub(super) async fn advance(
+    socket: &mut NetStream,
+    unsent: &mut &[u8],
+    input: &mut Vec<u8>,
+    timeout: Duration,
+) -> Result<(), LinkError> {
+    let progress = poll_fn(|cx| {
+        input.reserve(READ_BYTES);
+        let count = match socket.poll_read_into(cx, input)? {
             Poll::Ready(count) => count,
-            Poll::Pending if self.is_sent() => {
-                ready!(Pin::new(&mut *self.socket).poll_flush(cx))?;
+            Poll::Pending if unsent.is_empty() => {
+                ready!(Pin::new(&mut *socket).poll_flush(cx))?;
                 return Poll::Pending;
             }
             Poll::Pending => {
-                let count = ready!(self.socket.poll_write_some(cx, self.unsent))?;
-                self.unsent = &self.unsent[count..];
+                let count = ready!(socket.poll_write_some(cx, unsent))?;
+                *unsent = &unsent[count..];
                 count
             }
         };
         Poll::Ready(if count == 0 { Err(LinkError::Closed) } else { Ok(()) })
-    }
+    });
+    time::timeout(timeout, progress).await.map_err(|_| LinkError::Timeout)?
 }

@@ -3,15 +3,11 @@
 //! In version 3 of the protocol the map cannot note that a target has refused, so it takes the target's own keys for leftovers of
 //! the migration. This file goes when that version does.
 
-use crate::outgoing::{request, sign_in, timeout_of};
+use super::target_link::expect_ok;
+use crate::outgoing::{request_until_ready, sign_in};
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::NodeId;
-use simurgh_kernel::time;
 use simurgh_node::Node;
-use std::time::Duration;
-
-/// The pause before a target with an older map is asked again.
-const RETRY: Duration = Duration::from_millis(10);
 
 /// Fails if `target` has keys in `slots`, or does not answer.
 pub async fn check_vacancy(node: &Node, target: NodeId, slots: &SlotSet) -> Result<(), String> {
@@ -21,16 +17,8 @@ pub async fn check_vacancy(node: &Node, target: NodeId, slots: &SlotSet) -> Resu
     let ends: Vec<String> = slots.ranges().flat_map(|(first, last)| [first, last]).map(|it| it.to_string()).collect();
     let words: Vec<&str> =
         ["CLUSTER", "SYNCSLOTS", "VACANT"].into_iter().chain(ends.iter().map(String::as_str)).collect();
-    let (mut socket, began_ns) = (sign_in(node, &address).await.map_err(failed)?, time::monotonic_ns());
-    loop {
-        let (line, _) = request(node, &mut socket, &words).await.map_err(failed)?;
-        // A node of 0.3.0 does not know the question.
-        if line == b"+OK" || line == b"-ERR syntax error" {
-            return Ok(());
-        }
-        if !line.starts_with(b"-TRYAGAIN") || Duration::from_nanos(time::monotonic_ns() - began_ns) > timeout_of(node) {
-            return Err(format!("the target answered: {}", String::from_utf8_lossy(line.get(1..).unwrap_or_default())));
-        }
-        time::sleep(RETRY).await;
-    }
+    let mut socket = sign_in(node, &address).await.map_err(failed)?;
+    let line = request_until_ready(node, &mut socket, &words).await.map_err(failed)?;
+    // A node of 0.3.0 does not know the question.
+    if line == b"-ERR syntax error" { Ok(()) } else { expect_ok(&line) }
 }

@@ -1,4 +1,4 @@
-//! Connections to the targets of MIGRATE, kept for the next command.
+//! Connections to other servers, kept for the next MIGRATE or the next query that several groups answer.
 
 use super::peers::seconds_since;
 use simurgh_kernel::lock::Lock;
@@ -7,7 +7,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use std::collections::VecDeque;
 
-const SOCKETS_MAX: usize = 64;
+const MIGRATION_SOCKETS_MAX: usize = 64;
 const IDLE_SECONDS_MAX: u64 = 10;
 
 /// What two commands must agree on to share a connection.
@@ -20,30 +20,38 @@ pub struct MigrationTarget {
 }
 
 #[derive(Debug)]
-struct IdleSocket {
-    target: MigrationTarget,
+struct IdleSocket<T> {
+    target: T,
     socket: NetStream,
     since_ns: u64,
 }
 
-/// The oldest comes first.
-#[derive(Debug, Default)]
-pub struct IdleSockets(Lock<VecDeque<IdleSocket>>);
+/// The oldest comes first, and is closed when there are more than `MAX`.
+#[derive(Debug)]
+pub struct IdleSockets<T = MigrationTarget, const MAX: usize = MIGRATION_SOCKETS_MAX>(Lock<VecDeque<IdleSocket<T>>>);
 
-impl IdleSockets {
+impl<T, const MAX: usize> Default for IdleSockets<T, MAX> {
+    fn default() -> Self {
+        Self(Lock::default())
+    }
+}
+
+impl<T: PartialEq, const MAX: usize> IdleSockets<T, MAX> {
     pub fn count(&self) -> usize {
         self.0.lock().len()
     }
 
-    pub fn take(&self, target: &MigrationTarget) -> Option<NetStream> {
+    /// The other side may have closed the connection.
+    pub fn take(&self, target: &T) -> Option<NetStream> {
         let mut sockets = self.0.lock();
         let at = sockets.iter().rposition(|idle| idle.target == *target)?;
         sockets.remove(at).map(|idle| idle.socket)
     }
 
-    pub fn keep(&self, target: MigrationTarget, socket: NetStream) {
+    /// Keeps a connection on which no reply is due.
+    pub fn keep(&self, target: T, socket: NetStream) {
         let mut sockets = self.0.lock();
-        if sockets.len() == SOCKETS_MAX {
+        if sockets.len() == MAX {
             sockets.pop_front();
         }
         sockets.push_back(IdleSocket { target, socket, since_ns: time::monotonic_ns() });
