@@ -1,21 +1,22 @@
 //! `simurgh import FILE ADDRESS`: loads a snapshot or a backup into a running node, group or cluster.
 //!
 //! The file is read at least twice: once to check it and to learn what it needs, and once to send its keys by RESTORE.
+//! `cluster restore` is an import with another [`Purpose`], and `cluster recover` uses the sender alone.
 #![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
 mod checks;
 mod contents;
 mod indexes;
-mod job;
-mod layout;
+pub mod job;
+pub mod layout;
 mod libraries;
 mod link;
-mod payload;
+pub mod payload;
 mod replay;
 mod room;
-mod sender;
-mod source;
-mod tally;
+pub mod sender;
+pub mod source;
+pub mod tally;
 mod watch;
 
 use crate::argument_kinds::{bytes_option, option, path, path_argument, path_option, seconds, switch};
@@ -37,6 +38,7 @@ use sender::KeySender;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signals;
 use simurgh_kernel::{core, time};
+use simurgh_protocol::SlotSet;
 use simurgh_storage::rdb::read::RawItem;
 use source::Source;
 use std::ffi::OsString;
@@ -74,15 +76,50 @@ pub fn arguments() -> Vec<Arg> {
 pub struct ImportOrder {
     file: PathBuf,
     address: Option<String>,
+    existing_list: Option<PathBuf>,
+    rules: ImportRules,
+    timeout: Duration,
+    connect: ConnectOptions,
+}
+
+/// What is sent, and what becomes of the target's own data.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ImportRules {
+    purpose: Purpose,
     patterns: Vec<Vec<u8>>,
     is_dry_run: bool,
     replaces: bool,
-    existing_list: Option<PathBuf>,
     skips_functions: bool,
     skips_indexes: bool,
     skips_room_check: bool,
-    timeout: Duration,
-    connect: ConnectOptions,
+}
+
+impl ImportRules {
+    /// A restore has no option to overrule the estimate of room, so only a real shortage stops it.
+    pub fn of_restore(purpose: Purpose) -> Self {
+        Self { purpose, skips_room_check: true, ..Self::default() }
+    }
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub enum Purpose {
+    /// A library that clashes with another stops the work. For the other purposes it is left out.
+    #[default]
+    Import,
+    /// A whole backup into an empty cluster, whose libraries and indexes it replaces.
+    Restore,
+    /// These slots of a backup into a cluster that may be in use.
+    Refill(SlotSet),
+}
+
+impl Purpose {
+    /// Whether the group with the slots `owned` takes part.
+    pub fn concerns(&self, owned: &SlotSet) -> bool {
+        match self {
+            Self::Import | Self::Restore => true,
+            Self::Refill(slots) => !slots.intersection(owned).is_empty(),
+        }
+    }
 }
 
 impl ImportOrder {
@@ -92,13 +129,16 @@ impl ImportOrder {
         Some(Self {
             file: path(matches, "FILE")?,
             address: matches.get_one("ADDRESS").cloned(),
-            patterns: patterns.cloned().map(OsString::into_vec).collect(),
-            is_dry_run: matches.get_flag("dry-run"),
-            replaces: matches.get_flag("replace"),
             existing_list: path(matches, "existing"),
-            skips_functions: matches.get_flag("skip-functions"),
-            skips_indexes: matches.get_flag("skip-indexes"),
-            skips_room_check: matches.get_flag("skip-room-check"),
+            rules: ImportRules {
+                purpose: Purpose::Import,
+                patterns: patterns.cloned().map(OsString::into_vec).collect(),
+                is_dry_run: matches.get_flag("dry-run"),
+                replaces: matches.get_flag("replace"),
+                skips_functions: matches.get_flag("skip-functions"),
+                skips_indexes: matches.get_flag("skip-indexes"),
+                skips_room_check: matches.get_flag("skip-room-check"),
+            },
             timeout: matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT),
             connect: ConnectOptions::from_matches(matches),
         })
@@ -109,7 +149,7 @@ impl ImportOrder {
         let url = self.connect.required_server(self.address.as_deref())?;
         ensure!(url.database.is_none(), "leave the database out of the address: each key keeps its own");
         ensure!(
-            self.existing_list.is_none() || !self.replaces || self.is_dry_run,
+            self.existing_list.is_none() || !self.rules.replaces || self.rules.is_dry_run,
             "--replace does not learn which keys existed. For that list, add --dry-run"
         );
         if let Some(list) = &self.existing_list {
@@ -122,63 +162,63 @@ impl ImportOrder {
         // A wrong address should not show only after a large file was read.
         core::run(TargetLayout::discover(&access))?.context(REFUSED)?;
         let source = Source::open(&self.file, out).context(REFUSED)?;
-        let import = Import { order: self, access, source, filter: KeyFilter::new(&self.patterns) };
-        core::run(import.run(&mut Progress::new(out)))?
+        let import = Import { rules: &self.rules, access: &access, source };
+        core::run(self.carry_out(&import, &mut Progress::new(out)))?
+    }
+
+    async fn carry_out(&self, import: &Import<'_>, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+        let plan = import.plan(progress).await.context(REFUSED)?;
+        let mut tally = Tally::new(self.existing_list.as_deref()).context(REFUSED)?;
+        if self.rules.is_dry_run {
+            import.rehearse(&plan, &mut tally, progress).await.context("the import would fail")?;
+        } else {
+            import.write(&plan, &mut tally, progress).await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
+        }
+        plan.indexes.notes.iter().for_each(|line| progress.say(line));
+        tally.report(&self.rules, &plan).iter().for_each(|line| progress.say(line));
+        Ok(())
     }
 }
 
-struct Import<'a> {
-    order: &'a ImportOrder,
-    access: GroupAccess,
-    source: Source,
-    filter: KeyFilter,
+pub struct Import<'a> {
+    pub rules: &'a ImportRules,
+    pub access: &'a GroupAccess,
+    pub source: Source,
 }
 
 /// What is known once nothing speaks against the import.
-struct Plan {
+pub struct Plan {
     contents: Contents,
     layout: TargetLayout,
+    primaries: Vec<CheckedPrimary>,
     libraries: FileLibraries,
     /// The number of libraries that some primary lacks.
     new_libraries: usize,
-    indexes: IndexPlan,
+    pub indexes: IndexPlan,
 }
 
 impl Import<'_> {
-    async fn run(&self, progress: &mut Progress<'_, impl Write>) -> Result<()> {
-        let (plan, primaries) = self.plan(progress).await.context(REFUSED)?;
-        if !self.order.is_dry_run {
-            self.check_keys(&plan, &primaries, progress).await.context(REFUSED)?;
-        }
-        let mut tally = Tally::new(self.order.existing_list.as_deref()).context(REFUSED)?;
-        if self.order.is_dry_run {
-            self.rehearse(&plan, &primaries, &mut tally, progress).await.context("the import would fail")?;
-        } else {
-            let written = unless(Signals::catch()?.next(), self.write(&plan, &mut tally, progress)).await;
-            let written =
-                written.unwrap_or_else(|| Err(anyhow!("interrupted after {}", counted(tally.imported, "key"))));
-            written.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
-        }
-        plan.indexes.notes.iter().for_each(|line| progress.say(line));
-        tally.report(self.order, plan.new_libraries, plan.indexes.count).iter().for_each(|line| progress.say(line));
-        Ok(())
-    }
-
-    async fn plan(&self, progress: &mut Progress<'_, impl Write>) -> Result<(Plan, Vec<CheckedPrimary>)> {
-        let contents = Contents::read(&self.source, &self.filter, progress).await?;
+    /// Checks the source and the target, and writes nothing.
+    pub async fn plan(&self, progress: &mut Progress<'_, impl Write>) -> Result<Plan> {
+        let contents = Contents::read(&self.source, &KeyFilter::new(&self.rules.patterns), progress).await?;
         progress.say(&contents.summary());
-        let sources = if self.order.skips_functions { &[][..] } else { &contents.libraries };
-        let libraries = FileLibraries::compile(sources, self.order.replaces)?;
+        let sources = if self.rules.skips_functions { &[][..] } else { &contents.libraries };
+        let mut warn = |text: String| progress.say(&format!("warning: {text}."));
+        let libraries = FileLibraries::compile(sources, self.rules, &mut warn)?;
         // Reading may have taken long.
-        let layout = TargetLayout::discover(&self.access).await?;
-        let mut primaries = checks::check_target(&self.access, &layout, &contents).await?;
-        let new_libraries = libraries.check(&mut primaries).await?;
-        let indexes = indexes::plan(self.definitions(&contents, progress), self.order.replaces, &mut primaries).await?;
-        Ok((Plan { contents, layout, libraries, new_libraries, indexes }, primaries))
+        let layout = TargetLayout::discover(self.access).await?;
+        let mut primaries = checks::check_target(self.access, &layout, &contents, &self.rules.purpose).await?;
+        let new_libraries = libraries.check(&mut primaries, &mut warn).await?;
+        let indexes = indexes::plan(self.definitions(&contents, progress), self.rules, &mut primaries).await?;
+        let plan = Plan { contents, layout, primaries, libraries, new_libraries, indexes };
+        if !self.rules.is_dry_run {
+            self.check_keys(&plan, progress).await?;
+        }
+        Ok(plan)
     }
 
     fn definitions(&self, contents: &Contents, progress: &mut Progress<'_, impl Write>) -> Definitions {
-        if self.order.skips_indexes {
+        if self.rules.skips_indexes {
             return Definitions::default();
         }
         contents.catalog.warnings.iter().for_each(|warning| progress.say(&format!("warning: {warning}.")));
@@ -186,43 +226,38 @@ impl Import<'_> {
     }
 
     /// Checks the rights to the keys and the room for them. A rehearsal costs a pass, so it runs only if it can tell more.
-    async fn check_keys(
-        &self,
-        plan: &Plan,
-        primaries: &[CheckedPrimary],
-        progress: &mut Progress<'_, impl Write>,
-    ) -> Result<()> {
-        let room = self.check_room(plan, primaries, &plan.contents.demand);
+    async fn check_keys(&self, plan: &Plan, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+        let room = self.check_room(plan, &plan.contents.demand);
         // Keys that exist need no room, as when an interrupted import is run again.
-        let may_need_less = !self.order.replaces && primaries.iter().any(|primary| primary.info.keys() > 0);
-        let may_restrict_keys = primaries.iter().any(|primary| primary.may_restrict_keys);
+        let may_need_less = !self.rules.replaces && plan.primaries.iter().any(|primary| primary.info.keys() > 0);
+        let may_restrict_keys = plan.primaries.iter().any(|primary| primary.may_restrict_keys);
         let needs_rehearsal = if room.is_ok() { may_restrict_keys } else { may_need_less };
-        if needs_rehearsal { self.rehearse(plan, primaries, &mut Tally::default(), progress).await } else { room }
+        if needs_rehearsal { self.rehearse(plan, &mut Tally::default(), progress).await } else { room }
     }
 
-    fn check_room(&self, plan: &Plan, primaries: &[CheckedPrimary], demand: &room::Demand) -> Result<()> {
-        let mut checked = primaries.iter().filter(|_| !self.order.skips_room_check);
+    fn check_room(&self, plan: &Plan, demand: &room::Demand) -> Result<()> {
+        let mut checked = plan.primaries.iter().filter(|_| !self.rules.skips_room_check);
         checked.try_for_each(|primary| room::check(primary, demand, plan.contents.largest_bytes))
     }
 
     /// Asks for each key whether it may be written and whether it exists, and checks the room for the others.
-    async fn rehearse(
-        &self,
-        plan: &Plan,
-        primaries: &[CheckedPrimary],
-        tally: &mut Tally,
-        progress: &mut Progress<'_, impl Write>,
-    ) -> Result<()> {
+    async fn rehearse(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
         self.send_keys(plan, SendMode::Rehearse, tally, progress).await?;
-        self.check_room(plan, primaries, if self.order.replaces { &plan.contents.demand } else { &tally.demand })
+        self.check_room(plan, if self.rules.replaces { &plan.contents.demand } else { &tally.demand })
     }
 
-    async fn write(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+    /// After an error or a signal, the target may hold a part of the source.
+    pub async fn write(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+        let written = unless(Signals::catch()?.next(), self.send_all(plan, tally, progress)).await;
+        written.unwrap_or_else(|| Err(anyhow!("interrupted after {}", counted(tally.imported, "key"))))
+    }
+
+    async fn send_all(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
         // The values of a plug-in's types need their library.
-        plan.libraries.load(&self.access, &mut plan.layout.clone()).await?;
-        let mode = if self.order.replaces { SendMode::Replace } else { SendMode::Keep };
+        plan.libraries.load(self.access, &mut plan.layout.clone()).await?;
+        let mode = if self.rules.replaces { SendMode::Replace } else { SendMode::Keep };
         self.send_keys(plan, mode, tally, progress).await?;
-        let notes = indexes::create(&plan.indexes, &self.access, plan.layout.clone()).await?;
+        let notes = indexes::create(&plan.indexes, self.access, plan.layout.clone()).await?;
         notes.iter().for_each(|note| progress.say(note));
         Ok(())
     }
@@ -234,13 +269,14 @@ impl Import<'_> {
         tally: &mut Tally,
         progress: &mut Progress<'_, impl Write>,
     ) -> Result<()> {
-        let mut sender = KeySender::new(&self.access, plan.layout.clone(), mode, tally);
+        let mut sender = KeySender::new(self.access, plan.layout.clone(), mode, tally);
+        let filter = KeyFilter::new(&self.rules.patterns);
         let codec = ValueCodec::new();
         // Only a built value shows its size, and whether it is empty.
         let builds_all = mode == SendMode::Rehearse || plan.contents.has_empty_values;
         let send = async |item: RawItem<'_>| {
             let now_ms = time::wall_ms();
-            match self.filter.sort(item, now_ms)? {
+            match filter.sort(item, now_ms)? {
                 Sorting::Chosen(key) => match codec.prepare(&key, builds_all, now_ms)? {
                     Some(value) => sender.add(&key, value).await?,
                     None => sender.tally.expired += 1,
@@ -253,6 +289,7 @@ impl Import<'_> {
         };
         let label = if mode == SendMode::Rehearse { "Looking for the keys in the target" } else { "Importing" };
         self.source.read(label, progress, send).await?;
-        sender.finish().await
+        let watch = sender.finish().await?;
+        if mode == SendMode::Rehearse { Ok(()) } else { watch.check(self.access).await }
     }
 }

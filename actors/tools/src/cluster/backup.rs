@@ -5,16 +5,17 @@ use super::audit::Audit;
 use super::chart::ChartGroup;
 use super::figures::{counted, ranges_text, size_text};
 use super::manifest::{BackupManifest, BackupPart, sum_text};
-use super::snapshot_file::BackupContents;
 use super::survey::Survey;
 use crate::folder::{cannot, parent_of, shell_word};
 use crate::group::access::GroupAccess;
+use crate::import::source::Snapshot;
 use crate::permissions::PrivateFolder;
 use crate::together::together;
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use sha2::{Digest, Sha256};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signals;
+use simurgh_storage::rdb::read::RawItem;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
@@ -51,15 +52,17 @@ async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut im
     let manifest = BackupManifest(together(fetched).await?);
     let after = Survey::take_when_settled(access).await?;
     check_unchanged(survey, &after)?;
-    let mut contents = BackupContents::default();
+    let mut total = 0;
     for (part, group) in manifest.0.iter().zip(survey.owners()) {
-        let (keys, bytes) = (contents.add(folder, part).await?, folder.join(&part.file).metadata()?.len());
+        let keys = count_keys(folder, part).await?;
+        total += keys;
+        let bytes = folder.join(&part.file).metadata()?.len();
         let (keys, slots) = (counted(keys, "key"), ranges_text(&part.slots));
         writeln!(out, "{}: {keys} of {}, {}, slots {slots}", part.file, group.name(), size_text(bytes))?;
     }
     manifest.write(folder)?;
     File::open(parent_of(folder))?.sync_all()?;
-    Ok((contents.keys, after))
+    Ok((total, after))
 }
 
 async fn fetch(folder: &Path, number: usize, group: &ChartGroup, access: &GroupAccess) -> Result<BackupPart> {
@@ -73,6 +76,21 @@ async fn fetch(folder: &Path, number: usize, group: &ChartGroup, access: &GroupA
     group.primary.connect(access).await?.fetch_snapshot(write).await?;
     file.sync_all().with_context(|| cannot("write", &path))?;
     Ok(BackupPart { file: name, sha256: sum_text(sum), slots: group.slots.clone() })
+}
+
+/// Fails unless the snapshot is sound.
+async fn count_keys(folder: &Path, part: &BackupPart) -> Result<u64> {
+    let mut keys = 0;
+    let mut count = async |item: RawItem<'_>| {
+        match item {
+            RawItem::Key(_) => keys += 1,
+            RawItem::Missing { key, .. } => bail!("{} has a key of the unknown type {}", part.file, key.type_name),
+            RawItem::Other(_) => {}
+        }
+        Ok(())
+    };
+    Snapshot::of_backup(folder, part)?.read(&mut count, drop).await?;
+    Ok(keys)
 }
 
 /// A slot that has moved may be in two snapshots or in none, even if it has moved back since.

@@ -1,11 +1,11 @@
 //! Finds in each primary what would stop an import halfway, without writing anything.
 
+use super::Purpose;
 use super::contents::Contents;
 use super::layout::TargetLayout;
 use super::link::{connect_durably, printable};
 use super::tally::shown;
-use crate::cluster::figures::ranges_text;
-use crate::cluster::receiver::check_request_size;
+use crate::cluster::figures::{ranges_text, size_text};
 use crate::group::access::GroupAccess;
 use crate::redirect::SlotRedirect;
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
@@ -43,11 +43,12 @@ pub async fn check_target(
     access: &GroupAccess,
     layout: &TargetLayout,
     contents: &Contents,
+    purpose: &Purpose,
 ) -> Result<Vec<CheckedPrimary>> {
     let unowned = layout.chart.unowned();
     ensure!(!contents.demand.has_keys_in(&unowned), "no group owns the slots {}", ranges_text(&unowned));
-    together(layout.chart.primaries().map(|(address, slots)| CheckedPrimary::of(access, address, slots, contents)))
-        .await
+    let primaries = layout.chart.primaries().filter(|(_, slots)| purpose.concerns(slots));
+    together(primaries.map(|(address, slots)| CheckedPrimary::of(access, address, slots, contents))).await
 }
 
 impl CheckedPrimary {
@@ -106,7 +107,8 @@ impl CheckedPrimary {
             if let Some(reason) = self.probe(key, &sample.payload).await? {
                 let (key, form) = (shown(&sample.key), type_name(kind).unwrap_or(name));
                 bail!(
-                    "{address} cannot read the type of the key {key} ({form}, TYPE {name}): {reason}. Choose the other keys with --pattern"
+                    "{address} cannot read the type of the key {key} ({form}, TYPE {name}): {reason}. Choose the \
+                     other keys with `simurgh import --pattern`"
                 );
             }
         }
@@ -121,6 +123,16 @@ impl CheckedPrimary {
         self.may_restrict_keys |= text.starts_with(b"NOPERM");
         Ok((!is_moving && !text.starts_with(b"NOPERM")).then(|| printable(&text)))
     }
+}
+
+/// Fails if the server's settings forbid an argument of so many bytes.
+async fn check_request_size(server: &mut RemoteServer, bytes: usize) -> Result<()> {
+    for setting in ["proto-max-bulk-len", "client-query-buffer-limit"] {
+        let limit = server.setting(setting).await?.and_then(|limit| limit.parse::<usize>().ok());
+        let (size, address) = (size_text(bytes as u64), &server.url.address);
+        ensure!(limit.is_none_or(|limit| bytes <= limit), "the largest value has {size}. Raise {setting} on {address}");
+    }
+    Ok(())
 }
 
 /// A new key in one of `slots`. It begins like `example`, because a user may have the right only to such keys.

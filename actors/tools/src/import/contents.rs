@@ -49,7 +49,8 @@ impl KeyFilter {
             }
             RawItem::Missing { expire_at_ms, .. } if has_passed(expire_at_ms) => Sorting::Expired,
             RawItem::Missing { key, .. } => bail!(
-                "the key '{}' has the type {}, which Simurgh lacks. Choose the other keys with --pattern",
+                "the key '{}' has the type {}, which Simurgh lacks. Choose the other keys with \
+                 `simurgh import --pattern`",
                 key.key,
                 key.type_name
             ),

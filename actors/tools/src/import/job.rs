@@ -5,10 +5,9 @@
 
 use super::checks::LONG_AGO;
 use super::link::{is_passing, printable};
-use super::payload::{PreparedValue, ValueCodec};
+use super::payload::{PreparedValue, ValueCodec, encode_restore};
 use super::room::Footprint;
 use super::tally::shown;
-use crate::cluster::receiver::encode_restore;
 use crate::redirect::SlotRedirect;
 use anyhow::{Result, bail};
 use simurgh_protocol::HashSlot;

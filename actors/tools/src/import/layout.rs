@@ -42,7 +42,7 @@ impl TargetLayout {
         Ok(Self::of_chart(Chart::of_one(address)))
     }
 
-    fn of_chart(mut chart: Chart) -> Self {
+    pub fn of_chart(mut chart: Chart) -> Self {
         let nodes = chart.groups.iter().flat_map(|group| group.nodes()).map(|node| node.address.clone()).collect();
         // Redis lists a failed primary as a group of its own, without slots.
         chart.groups.retain(|group| !group.slots.is_empty() || group.primary.health == "online");
@@ -70,6 +70,23 @@ impl TargetLayout {
             }
         }
         Ok(())
+    }
+
+    /// Repeats `attempt` with a fresh chart until it succeeds, or the time for a failover is over.
+    pub async fn repeat<T>(
+        &mut self,
+        access: &GroupAccess,
+        failure: &str,
+        attempt: impl AsyncFn(&Chart) -> Result<T>,
+    ) -> Result<T> {
+        let attempt_or_refresh = async || {
+            let outcome = attempt(&self.chart).await;
+            if outcome.is_err() {
+                let _ = self.refresh(access).await;
+            }
+            outcome
+        };
+        access.wait_for(failure, attempt_or_refresh).await
     }
 
     /// Runs `work` on the primary at `address`. Fails once that has a successor, because a frozen primary closes no connection.

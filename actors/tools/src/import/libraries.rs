@@ -3,6 +3,8 @@
 use super::checks::CheckedPrimary;
 use super::layout::TargetLayout;
 use super::link::{connect_durably, is_passing, printable};
+use super::{ImportRules, Purpose};
+use crate::cluster::chart::Chart;
 use crate::group::access::GroupAccess;
 use crate::remote::{RemoteServer, text_of};
 use crate::reply_fields::{field, items_of};
@@ -10,10 +12,10 @@ use anyhow::{Result, anyhow, bail, ensure};
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::functions;
 use simurgh_store::scripting::Scripting;
-use simurgh_store::scripting::functions::{Collision, Libraries, LoadRules, LoadTimeLimit};
+use simurgh_store::scripting::functions::{Collision, Libraries, LibraryError, LoadRules, LoadTimeLimit};
 use std::collections::BTreeSet;
 
-const WAY_OUT: &str = "--skip-functions leaves the libraries out";
+const WAY_OUT: &str = "`simurgh import --skip-functions` leaves the libraries out";
 
 struct FileLibrary {
     name: String,
@@ -25,18 +27,26 @@ struct FileLibrary {
 pub struct FileLibraries {
     libraries: Vec<FileLibrary>,
     replaces: bool,
+    purpose: Purpose,
 }
 
 impl FileLibraries {
     /// Runs each text as a server would, to learn the names of its functions.
-    pub fn compile(sources: &[Vec<u8>], replaces: bool) -> Result<Self> {
+    pub fn compile(sources: &[Vec<u8>], rules: &ImportRules, warn: &mut dyn FnMut(String)) -> Result<Self> {
         let (scripting, mut loaded) = (Scripting::new(0), Libraries::default());
-        let rules = LoadRules { patience: LoadTimeLimit::Usual, may_declare: true };
+        let loading = LoadRules { patience: LoadTimeLimit::Usual, may_declare: true };
         for source in sources {
-            loaded.load(&scripting, source, Collision::Refuse, rules).map_err(|error| {
-                let reason = printable(error.to_string().as_bytes());
-                anyhow!("the function libraries of the file do not load together: {reason}. {WAY_OUT}")
-            })?;
+            let Err(error) = loaded.load(&scripting, source, Collision::Refuse, loading) else { continue };
+            let reason = printable(error.to_string().as_bytes());
+            match error {
+                LibraryError::Exists(name) if rules.purpose != Purpose::Import => {
+                    warn(format!("the groups had different versions of the library {name}. All get that of the first"));
+                }
+                LibraryError::FunctionExists(_) if rules.purpose != Purpose::Import => {
+                    warn(format!("the library {} is left out: {reason}", name_of(source).escape_ascii()));
+                }
+                _ => bail!("the function libraries of the file do not load together: {reason}. {WAY_OUT}"),
+            }
         }
         let libraries = loaded.all().map(|library| FileLibrary {
             name: library.name.to_string(),
@@ -44,17 +54,28 @@ impl FileLibraries {
             functions: library.functions.iter().map(|function| function.name.to_string()).collect(),
             is_plugin: library.is_plugin(),
         });
-        Ok(Self { libraries: libraries.collect(), replaces })
+        let replaces = rules.replaces || rules.purpose == Purpose::Restore;
+        Ok(Self { libraries: libraries.collect(), replaces, purpose: rules.purpose.clone() })
     }
 
-    /// Fails at a conflict. Returns how many libraries some primary lacks.
-    pub async fn check(&self, primaries: &mut [CheckedPrimary]) -> Result<usize> {
+    /// An import fails at a conflict. Returns how many libraries some primary lacks.
+    pub async fn check(&self, primaries: &mut [CheckedPrimary], warn: &mut dyn FnMut(String)) -> Result<usize> {
         let mut names = BTreeSet::new();
         for primary in primaries.iter_mut().filter(|_| !self.libraries.is_empty()) {
             let listed = list(&mut primary.server).await?;
             let address = primary.server.url.address.clone();
             for library in self.lacking(&listed) {
-                self.check_conflicts(library, &listed).map_err(|error| anyhow!("{address} {error}. {WAY_OUT}"))?;
+                if let Err(error) = self.check_conflicts(library, &listed) {
+                    match self.purpose {
+                        Purpose::Import => bail!("{address} {error}. {WAY_OUT}"),
+                        Purpose::Restore => {
+                            warn(format!("the library {} is left out: {address} {error}", library.name))
+                        }
+                        // A group that is in use keeps its own versions.
+                        Purpose::Refill(_) => {}
+                    }
+                    continue;
+                }
                 check_rights(library, primary).await.map_err(|error| anyhow!("{error:#}. {WAY_OUT}"))?;
                 names.insert(&library.name);
             }
@@ -74,14 +95,13 @@ impl FileLibraries {
     fn check_conflicts(&self, library: &FileLibrary, listed: &Value) -> Result<()> {
         for theirs in items_of(listed) {
             let name = text_of(field(theirs, "library_name"));
-            if self.libraries.iter().any(|ours| ours.name == name) {
-                let is_conflict = name == library.name && !self.replaces;
-                ensure!(
-                    !is_conflict,
-                    "has another version of the library {name}. --replace overwrites it, and keys too"
-                );
+            if self.replaces && self.libraries.iter().any(|ours| ours.name == name) {
                 continue;
             }
+            ensure!(
+                name != library.name,
+                "has another version of the library {name}. --replace overwrites it, and keys too"
+            );
             for function in items_of(field(theirs, "functions")) {
                 let function = text_of(field(function, "name"));
                 let is_taken = library.functions.iter().any(|ours| ours.eq_ignore_ascii_case(&function));
@@ -100,23 +120,19 @@ impl FileLibraries {
         if self.libraries.is_empty() {
             return Ok(());
         }
-        let attempt = async || {
-            let outcome = self.load_once(access, layout).await;
-            if outcome.is_err() {
-                let _ = layout.refresh(access).await;
-            }
-            outcome
-        };
-        let refusal = access.wait_for("the function libraries were not loaded", attempt).await?;
+        let attempt = async |chart: &Chart| self.load_once(access, chart).await;
+        let refusal = layout.repeat(access, "the function libraries were not loaded", attempt).await?;
         refusal.map_or(Ok(()), |refusal| Err(anyhow!(refusal)))
     }
 
     /// An error may pass. The returned refusal does not.
-    async fn load_once(&self, access: &GroupAccess, layout: &TargetLayout) -> Result<Option<String>> {
+    async fn load_once(&self, access: &GroupAccess, chart: &Chart) -> Result<Option<String>> {
         let policy: &[u8] = if self.replaces { b"REPLACE" } else { b"APPEND" };
-        for (address, _) in layout.chart.primaries() {
+        for (address, _) in chart.primaries().filter(|(_, slots)| self.purpose.concerns(slots)) {
             let (mut server, _) = connect_durably(access, address).await?;
-            let lacking = self.lacking(&list(&mut server).await?);
+            let listed = list(&mut server).await?;
+            let mut lacking = self.lacking(&listed);
+            lacking.retain(|library| self.purpose == Purpose::Import || self.check_conflicts(library, &listed).is_ok());
             if lacking.is_empty() {
                 continue;
             }
@@ -129,6 +145,11 @@ impl FileLibraries {
         }
         Ok(None)
     }
+}
+
+fn name_of(library: &[u8]) -> &[u8] {
+    let header = library.split(|&byte| byte == b'\n').next().unwrap_or_default();
+    header.split(u8::is_ascii_whitespace).find_map(|word| word.strip_prefix(b"name=")).unwrap_or(header)
 }
 
 async fn list(server: &mut RemoteServer) -> Result<Value> {

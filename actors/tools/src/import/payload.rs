@@ -1,23 +1,65 @@
-//! Turns the values of a file into payloads for RESTORE, and compares payloads.
+//! Turns the keys of a snapshot into RESTORE commands, and compares payloads.
 
 use super::room::Footprint;
-use crate::cluster::receiver::payload_of;
 use anyhow::{Context as _, Result};
 use sha2::{Digest, Sha256};
 use simurgh_kernel::random;
 use simurgh_protocol::config::{ConfigValues, Packing};
+use simurgh_protocol::resp::encode_command;
+use simurgh_storage::rdb::crc64::crc64;
 use simurgh_storage::rdb::dump::{dump, restore};
 use simurgh_storage::rdb::read::{RawKey, build_value};
 use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
+use simurgh_storage::rdb::write::Access;
+use simurgh_storage::rdb::{REDIS_VERSION_MAX, VALKEY_VERSIONS, VERSION_WRITTEN};
 use simurgh_storage::{Collection, KeyHasher, LENGTH_MAX};
 
 const TYPE_MODULE: u8 = 7;
 /// The last type byte of Redis 7.0.
 const TYPE_CLASSIC_MAX: u8 = 19;
+/// The type byte of a hash with expiring fields. The payload's version tells Valkey's form from an early one of Redis.
+const AMBIGUOUS_KIND: u8 = 22;
+/// What the reader calls that form of Redis.
+const EARLY_REDIS_KIND: u8 = 122;
 
 /// Whether every server from Redis 7.0 on reads values with this type byte.
 pub fn is_classic(kind: u8) -> bool {
     kind <= TYPE_CLASSIC_MAX && kind != TYPE_MODULE
+}
+
+/// The value as DUMP would give it. Its bytes stay as they are in the snapshot.
+pub fn payload_of(key: &RawKey<'_>) -> Vec<u8> {
+    let (kind, version) = match key.kind {
+        0..=TYPE_CLASSIC_MAX => (key.kind, VERSION_WRITTEN),
+        AMBIGUOUS_KIND => (AMBIGUOUS_KIND, *VALKEY_VERSIONS.end()),
+        EARLY_REDIS_KIND => (AMBIGUOUS_KIND, REDIS_VERSION_MAX),
+        kind => (kind, REDIS_VERSION_MAX),
+    };
+    let mut payload = [&[kind][..], key.value, &version.to_le_bytes(), &[0; 8]].concat();
+    let (summed, sum) = payload.split_last_chunk_mut().expect("there is room for the sum");
+    *sum = crc64(0, summed).to_le_bytes();
+    payload
+}
+
+/// Appends the RESTORE that gives a key its payload, its absolute expiry, and what is known of its use.
+pub fn encode_restore(
+    out: &mut Vec<u8>,
+    (key, payload): (&[u8], &[u8]),
+    expire_at_ms: Option<i64>,
+    access: Access,
+    replaces: bool,
+) {
+    // 0 would mean that the key never expires.
+    let expiry = expire_at_ms.map_or(0, |at_ms| at_ms.max(1)).to_string();
+    let access = match access {
+        Access::Unknown => Vec::new(),
+        Access::IdleSeconds(seconds) => vec!["IDLETIME".to_owned(), seconds.to_string()],
+        Access::Frequency(count) => vec!["FREQ".to_owned(), count.to_string()],
+    };
+    let mut words: Vec<&[u8]> = vec![b"RESTORE", key, expiry.as_bytes(), payload, b"ABSTTL"];
+    words.extend(access.iter().map(String::as_bytes));
+    words.extend(replaces.then_some(&b"REPLACE"[..]));
+    encode_command(out, words.into_iter());
 }
 
 pub struct PreparedValue {
@@ -101,7 +143,6 @@ fn digest_of(place: u64, parts: &[&[u8]]) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_storage::rdb::crc64::crc64;
 
     fn payload(body: &[u8]) -> Vec<u8> {
         let summed = [body, &[10, 0]].concat();

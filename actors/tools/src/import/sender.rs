@@ -139,14 +139,14 @@ impl<'a> KeySender<'a> {
         Ok(())
     }
 
-    /// Waits until every key is in the target, and checks that none was lost there.
-    pub async fn finish(mut self) -> Result<()> {
+    /// Waits until every key is in the target. The returned watch tells whether one was lost there.
+    pub async fn finish(mut self) -> Result<LossWatch> {
         while let Some((database, jobs)) = self.gathered.take_largest() {
             self.begin_batch(database, jobs).await?;
         }
         self.settle().await?;
         self.tally.flush_list()?;
-        if self.mode == SendMode::Rehearse { Ok(()) } else { self.watch.check(self.access).await }
+        Ok(self.watch)
     }
 
     async fn begin_batch(&mut self, database: u32, jobs: Vec<KeyJob>) -> Result<()> {

@@ -2,17 +2,20 @@
 #![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
 use super::replay::snapshot_of_log;
-use crate::cluster::manifest::{BackupManifest, BackupPart, MANIFEST_FILE};
+use crate::cluster::manifest::{BackupManifest, BackupPart, MANIFEST_FILE, sum_text};
 use crate::cluster::progress::Progress;
-use crate::cluster::snapshot_file::{next_item, read_snapshot};
 use crate::folder::{cannot, name_of, parent_of};
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use sha2::{Digest, Sha256};
 use simurgh_protocol::HashSlot;
-use simurgh_storage::rdb::read::{RawItem, RdbReader, compressor, is_rdb};
+use simurgh_storage::LENGTH_MAX;
+use simurgh_storage::rdb::read::{RawItem, RdbReader, ReadError, compressor, is_rdb};
+use std::fmt::Display;
 use std::fs::File;
 use std::io::{Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
+const PIECE_BYTES: usize = 256 << 10;
 /// Enough for the header of a tar archive.
 const FRONT_BYTES: u64 = 512;
 const TAR_SIGNATURE_AT: usize = 257;
@@ -40,6 +43,48 @@ impl Snapshot {
         Ok(Self { file, path: path.to_owned(), bytes: metadata.len(), part: None })
     }
 
+    pub fn of_backup(folder: &Path, part: &BackupPart) -> Result<Self> {
+        Ok(Self { part: Some(part.clone()), ..Self::open(&folder.join(&part.file))? })
+    }
+
+    /// Passes the items to `take`, with memory for no more than the largest. They are known to be sound only once this
+    /// has succeeded. `tell` hears how many bytes are read.
+    pub async fn read(
+        &self,
+        take: &mut impl AsyncFnMut(RawItem<'_>) -> Result<()>,
+        mut tell: impl FnMut(u64),
+    ) -> Result<()> {
+        let name = self.path.display();
+        let mut reader = RdbReader::new();
+        let mut piece = vec![0; PIECE_BYTES];
+        let mut sum = self.part.as_ref().map(|_| Sha256::new());
+        (&self.file).rewind().with_context(|| cannot("read", &self.path))?;
+        loop {
+            let count = (&self.file).read(&mut piece).with_context(|| cannot("read", &self.path))?;
+            sum.iter_mut().for_each(|sum| sum.update(&piece[..count]));
+            if count == 0 {
+                reader.finish()
+            } else {
+                reader.feed(&piece[..count])
+            }
+            while let Some(item) = next_item(&mut reader, &name)? {
+                if self.counts(&item) {
+                    take(item).await?;
+                }
+            }
+            tell(reader.offset());
+            if reader.is_ended() && !reader.rest().is_empty() {
+                bail!("{name} is damaged, or is an append-only file: it has bytes after its end");
+            }
+            if count == 0 {
+                ensure!(reader.is_ended(), "{name} is damaged: it ends early");
+                let is_as_listed = sum.map(sum_text).as_ref() == self.part.as_ref().map(|part| &part.sha256);
+                ensure!(is_as_listed, "{name} is damaged: its SHA-256 is not that in the manifest");
+                return Ok(());
+            }
+        }
+    }
+
     /// False for a key that a migration has left behind in a group that did not own it.
     fn counts(&self, item: &RawItem<'_>) -> bool {
         match (&self.part, item) {
@@ -47,6 +92,14 @@ impl Snapshot {
             _ => true,
         }
     }
+}
+
+/// The next item that the reader has whole. `source` names the snapshot.
+pub fn next_item<'a>(reader: &'a mut RdbReader, source: &impl Display) -> Result<Option<RawItem<'a>>> {
+    reader.next_raw(LENGTH_MAX).map_err(|error| {
+        let is_foreign = matches!(error, ReadError::Version(_) | ReadError::Unsupported { .. });
+        anyhow!("{source} {}: {error}", if is_foreign { "cannot be read" } else { "is damaged" })
+    })
 }
 
 /// Says what a file is that is no snapshot.
@@ -74,9 +127,9 @@ pub struct Source(Vec<Snapshot>);
 impl Source {
     pub fn open(path: &Path, out: &mut impl Write) -> Result<Self> {
         if name_of(path) == MANIFEST_FILE {
-            Self::of_cluster(parent_of(path))
+            Self::of_cluster(parent_of(path), &BackupManifest::read(parent_of(path))?)
         } else if path.join(MANIFEST_FILE).exists() {
-            Self::of_cluster(path)
+            Self::of_cluster(path, &BackupManifest::read(path)?)
         } else if path.is_dir() || name_of(path).ends_with(".manifest") {
             Ok(Self(vec![snapshot_of_log(path, out)?]))
         } else {
@@ -90,12 +143,8 @@ impl Source {
         }
     }
 
-    fn of_cluster(folder: &Path) -> Result<Self> {
-        let open = |part: BackupPart| {
-            let snapshot = Snapshot::open(&folder.join(&part.file))?;
-            Ok(Snapshot { part: Some(part), ..snapshot })
-        };
-        BackupManifest::read(folder)?.0.into_iter().map(open).collect::<Result<_>>().map(Self)
+    pub fn of_cluster(folder: &Path, manifest: &BackupManifest) -> Result<Self> {
+        manifest.0.iter().map(|part| Snapshot::of_backup(folder, part)).collect::<Result<_>>().map(Self)
     }
 
     /// Passes all items to `take`. They are known to be sound only once this has succeeded.
@@ -108,15 +157,8 @@ impl Source {
         let total_bytes: u64 = self.0.iter().map(|snapshot| snapshot.bytes).sum();
         let (mut done_bytes, mut shown_percent) = (0, 0);
         for snapshot in &self.0 {
-            let (mut file, path) = (&snapshot.file, &snapshot.path);
-            file.rewind().with_context(|| cannot("read", path))?;
-            let drain = async |reader: &mut RdbReader| {
-                while let Some(item) = next_item(reader, &path.display())? {
-                    if snapshot.counts(&item) {
-                        take(item).await?;
-                    }
-                }
-                let percent = (done_bytes + reader.offset()) * 100 / total_bytes;
+            let tell = |read_bytes: u64| {
+                let percent = (done_bytes + read_bytes) * 100 / total_bytes;
                 if percent > shown_percent {
                     progress.show(percent as f64 / 100.0, label);
                 }
@@ -124,9 +166,8 @@ impl Source {
                     progress.log(&format!("{label}: {percent}%"));
                 }
                 shown_percent = percent;
-                Ok(())
             };
-            read_snapshot(file, path, snapshot.part.as_ref().map(|part| part.sha256.as_str()), drain).await?;
+            snapshot.read(&mut take, tell).await?;
             done_bytes += snapshot.bytes;
         }
         Ok(())

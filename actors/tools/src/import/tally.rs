@@ -1,7 +1,7 @@
 //! Counts what has become of the keys, lists those that existed, and words the report.
 
-use super::ImportOrder;
 use super::room::Demand;
+use super::{ImportRules, Plan};
 use crate::cluster::figures::counted;
 use crate::folder::cannot;
 use crate::indexes::counted_indexes;
@@ -19,6 +19,16 @@ pub fn shown(key: &[u8]) -> String {
     format!("\"{}\"{more}", key[..key.len().min(KEY_BYTES_SHOWN)].escape_ascii())
 }
 
+/// `2 keys, 1 library and 3 search indexes`.
+pub fn brought(keys: u64, plan: &Plan) -> String {
+    let keys = counted(keys, "key");
+    let libraries = format!("{} {}", plan.new_libraries, if plan.new_libraries == 1 { "library" } else { "libraries" });
+    match plan.indexes.count {
+        0 => format!("{keys} and {libraries}"),
+        count => format!("{keys}, {libraries} and {}", counted_indexes(count)),
+    }
+}
+
 #[derive(Default)]
 pub struct Tally {
     pub imported: u64,
@@ -31,7 +41,7 @@ pub struct Tally {
     /// Existing keys whose reply was lost, and that the target would not show.
     pub uncertain: u64,
     pub broken_connections: u64,
-    existing: u64,
+    pub existing: u64,
     first_existing: Vec<String>,
     list: Option<(PathBuf, BufWriter<File>)>,
 }
@@ -60,8 +70,8 @@ impl Tally {
         file.flush().with_context(|| cannot("write", path))
     }
 
-    pub fn report(&self, order: &ImportOrder, libraries: usize, indexes: usize) -> Vec<String> {
-        let mut lines = self.existing_lines(order);
+    pub fn report(&self, rules: &ImportRules, plan: &Plan) -> Vec<String> {
+        let mut lines = self.existing_lines(rules);
         let notes = [
             (self.expired, "Skipped, because they have expired or are empty"),
             (self.unmatched, "Skipped, because they match no pattern"),
@@ -73,24 +83,19 @@ impl Tally {
         if self.broken_connections > 0 {
             lines.push(format!("Went on after {}.", counted(self.broken_connections, "broken connection")));
         }
-        let keys = counted(self.imported + if order.replaces { self.existing } else { 0 }, "key");
-        let libraries = if libraries == 1 { "1 library".to_owned() } else { format!("{libraries} libraries") };
-        let brought = match indexes {
-            0 => format!("{keys} and {libraries}"),
-            _ => format!("{keys}, {libraries} and {}", counted_indexes(indexes)),
-        };
-        lines.push(match order.is_dry_run {
+        let brought = brought(self.imported + if rules.replaces { self.existing } else { 0 }, plan);
+        lines.push(match rules.is_dry_run {
             true => format!("Would import {brought}. Nothing was written."),
             false => format!("Imported {brought}."),
         });
         lines
     }
 
-    fn existing_lines(&self, order: &ImportOrder) -> Vec<String> {
+    fn existing_lines(&self, rules: &ImportRules) -> Vec<String> {
         if self.existing == 0 {
             return Vec::new();
         }
-        let fate = match (order.is_dry_run, order.replaces) {
+        let fate = match (rules.is_dry_run, rules.replaces) {
             (true, true) => "would be overwritten",
             (true, false) => "would be kept",
             (false, _) => "kept",

@@ -1,4 +1,5 @@
-//! Notices the losses that no reply shows: evictions, and a restart or a failover of a server that is in no group.
+//! Notices the losses that no reply shows: evictions, and a restart or a failover of a server without a majority
+//! that keeps its writes on disk.
 
 use crate::cluster::chart::promptly;
 use crate::cluster::figures::counted;
@@ -22,13 +23,14 @@ impl LossWatch {
 
     pub async fn check(&self, access: &GroupAccess) -> Result<()> {
         for (address, before) in &self.0 {
+            let is_durable = before.is_in_group() && before.number("aof_enabled") == 1;
             let now = match promptly(address, async { access.connect(address).await?.info().await }).await {
                 // A majority of its group has the keys.
-                Err(_) if before.is_in_group() => continue,
+                Err(_) if is_durable => continue,
                 now => now.with_context(|| format!("cannot confirm that {address} still has the keys"))?,
             };
             let is_same_run = now.text("run_id") == before.text("run_id");
-            if !before.is_in_group() {
+            if !is_durable {
                 ensure!(is_same_run, "{address} has restarted meanwhile, and may have lost keys");
                 ensure!(now.text("role") == "master", "{address} is no longer a primary, so keys may be lost");
             }

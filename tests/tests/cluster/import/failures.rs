@@ -31,11 +31,15 @@ fn source() -> Server {
 
 /// Starts an import, and lets `node` hold all writes once `trigger` has arrived there.
 fn import_until_trigger(file: &str, target: &LocalCluster, node: u16) -> RunningTool {
+    run_until_trigger(&["import", file, &target.address(node)], target, node)
+}
+
+fn run_until_trigger(words: &[&str], target: &LocalCluster, node: u16) -> RunningTool {
     let mut watcher = target.client(node);
     let pause = ["CLIENT", "PAUSE", "600000", "WRITE"];
     send_pipeline(&mut watcher, &[&["XREAD", "BLOCK", "0", "STREAMS", "trigger", "0"], &pause]);
     wait_for_info(&mut target.client(node), "blocked_clients", "1");
-    let import = target.spawn(&["import", file, &target.address(node)]);
+    let import = target.spawn(words);
     assert_eq!([read(&mut watcher), read(&mut watcher)], ["trigger 1-1 a 1", "OK"]);
     import
 }
@@ -156,4 +160,23 @@ fn a_write_whose_reply_was_lost_is_told_from_a_key_that_existed() {
         assert_has(&output, part);
     }
     assert_eq!(ask_ok(&mut connect(&target), "MGET own theirs"), "marked old");
+}
+
+#[test]
+#[ignore = "needs the oracles"]
+fn a_failover_during_a_restore_loses_no_key() {
+    let source = source();
+    let cluster = LocalCluster::start_with(3, 1, &format!("{SETTINGS}\ncluster-databases 16"));
+    let primary = cluster.primary();
+    let address = cluster.address(primary);
+    let folder = cluster.path("backup");
+    tool(&["import", &save(&source), &address]);
+    tool(&["cluster", "backup", &address, &folder]);
+    cluster.ask(primary, "FLUSHALL");
+    let mut restore = run_until_trigger(&["cluster", "restore", &folder, &address], &cluster, primary);
+    cluster.signal(primary, "KILL");
+    let (succeeded, output) = restore.end();
+    assert!(succeeded, "{output}");
+    assert_has(&output, &format!("Restored {} keys", DATABASES * KEYS_EACH + 1));
+    assert!(strings_of(&mut [cluster.client(cluster.primary())]) == strings_of(&mut [connect(&source)]));
 }

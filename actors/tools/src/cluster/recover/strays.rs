@@ -6,14 +6,19 @@ use super::census::{Census, FoundNode};
 use crate::cluster::audit::shortage;
 use crate::cluster::chart::{Chart, ChartGroup};
 use crate::cluster::figures::counted;
-use crate::cluster::receiver::Receiver;
-use crate::cluster::snapshot_file::{BackupItem, take_items};
 use crate::group::access::GroupAccess;
+use crate::import::job::SendMode;
+use crate::import::layout::TargetLayout;
+use crate::import::payload::ValueCodec;
+use crate::import::sender::KeySender;
+use crate::import::source::next_item;
+use crate::import::tally::Tally;
 use crate::remote::RemoteInfo;
 use crate::together::together;
-use anyhow::{Context as _, Result, bail, ensure};
-use simurgh_protocol::SlotSet;
-use simurgh_storage::rdb::read::RdbReader;
+use anyhow::{Result, bail, ensure};
+use simurgh_kernel::time;
+use simurgh_protocol::{HashSlot, SlotSet};
+use simurgh_storage::rdb::read::{RawItem, RdbReader};
 use std::io::Write;
 
 pub async fn move_all(access: &GroupAccess, census: &Census, out: &mut impl Write) -> Result<()> {
@@ -43,50 +48,60 @@ async fn copy(access: &GroupAccess, holder: &FoundNode, chart: &Chart) -> Result
     let slots: &SlotSet = &holder.inventory.stray_slots;
     let mut source = access.connect(&holder.address).await?;
     let key_bytes = source.info().await?.number("used_memory_dataset") / holder.inventory.keys.max(1);
-    let owners = chart.owners().filter(|group| !group.slots.intersection(slots).is_empty());
+    let owners = || chart.owners().filter(|group| !group.slots.intersection(slots).is_empty());
     let bytes_for = |group: &ChartGroup| {
         key_bytes * holder.inventory.stray_keys / slots.len() as u64 * group.slots.intersection(slots).len() as u64
     };
-    let opened = together(owners.map(|group| open(access, group, bytes_for(group)))).await?;
-    let (mut receivers, before): (Vec<_>, Vec<_>) = opened.into_iter().unzip();
-    let (owners, name) = (Receiver::by_slot(&receivers), format!("the snapshot of {}", holder.address));
-    let mut send = async |item: BackupItem<'_>| {
-        let BackupItem::Key(slot, key) = item else { return Ok(()) };
-        receivers[owners[slot.index()].with_context(|| format!("no group owns slot {slot}"))?].add(&key).await
+    let before = together(owners().map(|group| check_room(access, group, bytes_for(group)))).await?;
+    let name = format!("the snapshot of {}", holder.address);
+    let codec = ValueCodec::new();
+    let mut tally = Tally::default();
+    let mut sender = KeySender::new(access, TargetLayout::of_chart(chart.clone()), SendMode::Keep, &mut tally);
+    let mut send = async |reader: &mut RdbReader| {
+        while let Some(item) = next_item(reader, &name)? {
+            match item {
+                RawItem::Key(key) if slots.contains(HashSlot::of_key(&key.key)) => {
+                    if let Some(value) = codec.prepare(&key, false, time::wall_ms())? {
+                        sender.add(&key, value).await?;
+                    }
+                }
+                RawItem::Missing { key, .. } => bail!("{name} has a key of the unknown type {}", key.type_name),
+                RawItem::Key(_) | RawItem::Other(_) => {}
+            }
+        }
+        Ok(())
     };
     let mut reader = RdbReader::new();
     let read = async |piece: &[u8]| {
         reader.feed(piece);
-        take_items(&mut reader, &name, slots, &mut send).await
+        send(&mut reader).await
     };
     source.fetch_snapshot(read).await?;
     reader.finish();
-    take_items(&mut reader, &name, slots, &mut send).await?;
+    send(&mut reader).await?;
     ensure!(reader.is_ended(), "{name} ends early");
-    together(receivers.iter_mut().map(|receiver| receiver.finish(access.timeout))).await?;
-    for (receiver, before) in receivers.iter_mut().zip(&before) {
-        let evicted = receiver.server.info().await?.growth_since(before, "evicted_keys");
+    sender.finish().await?;
+    // The originals are deleted next, so each owner must answer for its copies. Only a cache may have evicted some.
+    for (group, before) in owners().zip(&before) {
+        let now = group.primary.connect(access).await?.info().await?;
+        ensure!(now.text("run_id") == before.text("run_id"), "{} has restarted meanwhile", group.primary.address);
+        let evicted = now.growth_since(before, "evicted_keys");
         ensure!(
             evicted == 0 || before.text("maxmemory_policy").starts_with("allkeys"),
             "{} has evicted {} meanwhile, so {} keeps its keys. Raise that maxmemory",
-            receiver.group.primary.address,
+            group.primary.address,
             counted(evicted, "key"),
             holder.address
         );
     }
-    Ok(receivers.iter().filter_map(|receiver| receiver.existing).sum())
+    Ok(tally.existing)
 }
 
-async fn open(access: &GroupAccess, group: &ChartGroup, bytes: u64) -> Result<(Receiver, RemoteInfo)> {
-    let mut server = group.primary.connect(access).await?;
-    let info = server.info().await?;
+/// Returns the primary's INFO.
+async fn check_room(access: &GroupAccess, group: &ChartGroup, bytes: u64) -> Result<RemoteInfo> {
+    let info = group.primary.connect(access).await?.info().await?;
     if let Some(shortage) = shortage(&group.primary.address.to_string(), &info, bytes).filter(|it| !it.is_cache) {
         bail!("{}. Raise its maxmemory", shortage.text);
     }
-    if info.number("aof_enabled") == 1 {
-        server.ask(&["CLIENT", "DURABILITY", "quorum"]).await?;
-    }
-    let mut receiver = Receiver::new(server, group.clone());
-    receiver.existing = Some(0);
-    Ok((receiver, info))
+    Ok(info)
 }

@@ -114,7 +114,7 @@ impl StreamReplay {
                 }
                 Step::Write(slot) => match &mut open {
                     Some(transaction) => transaction.entry(slot).or_default().push((self.database, bytes)),
-                    None => writer.push_encoded(slot, self.database, bytes),
+                    None => writer.push_with(slot, self.database, |out| out.extend_from_slice(bytes)),
                 },
                 Step::FlushAll => writer.clear(&shard.slots, None).await?,
                 Step::FlushDatabase => writer.clear(&shard.slots, Some(self.database)).await?,
@@ -133,7 +133,9 @@ fn commit(transaction: Transaction<'_>, writer: &mut TargetWriter<'_>) {
     for (slot, commands) in transaction {
         writer.select(slot, commands[0].0);
         writer.push_control(slot, &[b"MULTI"]);
-        commands.into_iter().for_each(|(database, bytes)| writer.push_encoded(slot, database, bytes));
+        commands
+            .into_iter()
+            .for_each(|(database, bytes)| writer.push_with(slot, database, |out| out.extend_from_slice(bytes)));
         writer.push_control(slot, &[b"EXEC"]);
     }
 }

@@ -1,22 +1,18 @@
 //! Turns the keys of a shard's snapshot into RESTORE commands.
+//!
+//! They take the stream's pipelines and not the import's sender: expired keys must arrive too, and a failover at the
+//! target must end the move, because the stream's commands cannot be sent again.
 
 use super::slots_move;
 use super::source::SourceShard;
 use super::writer::{TargetWriter, shown};
+use crate::import::payload::{encode_restore, payload_of};
 use crate::indexes::SourceCatalog;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::HashSlot;
 use simurgh_storage::LENGTH_MAX;
-use simurgh_storage::rdb::crc64::crc64;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem, RdbReader};
-use simurgh_storage::rdb::write::Access;
-use simurgh_storage::rdb::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use std::collections::BTreeSet;
-
-/// The type byte of a hash with expiring fields. The payload's version tells Valkey's form from an early one of Redis.
-const AMBIGUOUS_KIND: u8 = 22;
-/// What the reader calls that form of Redis.
-const EARLY_REDIS_KIND: u8 = 122;
 
 #[derive(Default)]
 pub struct SnapshotCopy {
@@ -75,29 +71,9 @@ fn restore(key: &RawKey<'_>, shard: &SourceShard, writer: &mut TargetWriter<'_>)
         shown(&key.key),
         payload.len()
     );
-    // Zero means no expiry.
-    let expiry = key.expire_at_ms.map_or(0, |at| at.max(1)).to_string();
-    let access = match key.access {
-        Access::Unknown => None,
-        Access::IdleSeconds(seconds) => Some(("IDLETIME", seconds.to_string())),
-        Access::Frequency(count) => Some(("FREQ", count.to_string())),
-    };
-    let mut words: Vec<&[u8]> = vec![b"RESTORE", &key.key, expiry.as_bytes(), &payload, b"ABSTTL"];
-    words.extend(access.iter().flat_map(|(name, number)| [name.as_bytes(), number.as_bytes()]));
-    writer.push(slot, key.database, &words);
+    writer.push_with(slot, key.database, |out| {
+        encode_restore(out, (&key.key, &payload), key.expire_at_ms, key.access, false)
+    });
     shard.copied_keys.update(|count| count + 1);
     Ok(())
-}
-
-/// The value as DUMP would give it.
-fn payload_of(key: &RawKey<'_>) -> Vec<u8> {
-    let (kind, version) = match key.kind {
-        AMBIGUOUS_KIND => (AMBIGUOUS_KIND, *VALKEY_VERSIONS.end()),
-        EARLY_REDIS_KIND => (AMBIGUOUS_KIND, REDIS_VERSION_MAX),
-        kind => (kind, REDIS_VERSION_MAX),
-    };
-    let mut payload = [&[kind][..], key.value, &version.to_le_bytes(), &[0; 8]].concat();
-    let (summed, sum) = payload.split_last_chunk_mut().expect("there is room for the sum");
-    *sum = crc64(0, summed).to_le_bytes();
-    payload
 }

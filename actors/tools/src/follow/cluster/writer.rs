@@ -138,17 +138,12 @@ impl<'a> TargetWriter<'a> {
         self.pipeline(slot).select(database);
     }
 
-    pub fn push(&mut self, slot: HashSlot, database: u32, words: &[&[u8]]) {
-        self.select(slot, database);
-        self.pipeline(slot).push(words);
-    }
-
-    /// Queues a command that is already encoded.
-    pub fn push_encoded(&mut self, slot: HashSlot, database: u32, command: &[u8]) {
+    /// Queues the one command that `encode` appends.
+    pub fn push_with(&mut self, slot: HashSlot, database: u32, encode: impl FnOnce(&mut Vec<u8>)) {
         self.select(slot, database);
         let pipeline = self.pipeline(slot);
         pipeline.starts.push(pipeline.queued.len());
-        pipeline.queued.extend_from_slice(command);
+        encode(&mut pipeline.queued);
     }
 
     /// Returns once the target has confirmed everything that was queued.
