@@ -1,6 +1,7 @@
 //! Simulates contention. On one thread, a connection would never find a shard held. This task holds shards while other
 //! tasks run, so that clients queue and return as they do between threads.
 
+use simurgh_store::shard::hold::ShardHold;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ pub async fn hold_now_and_then(node: Arc<Node>, busy: Busy, seed: u64) {
         time::sleep(Duration::from_micros(random.below(busy.pause_us_max))).await;
         let some = ShardSet::of_bits(random.bits() & random.bits()) & node.store.shards.all();
         let all = random.chance(8).then(|| node.store.shards.all());
-        let Some(held) = node.store.shards.try_hold(all.unwrap_or(some)) else { continue };
+        let Some(held) = try_hold(&node, all.unwrap_or(some)) else { continue };
         if random.chance(2) {
             for _ in 0..random.below(20) {
                 core::yield_now().await;
@@ -37,4 +38,9 @@ pub fn hold_for(node: &crate::world::SimNode, span: Duration, seed: u64) {
         let holds = hold_now_and_then(server, Busy { hold_us_max: 5000, pause_us_max: 2000 }, seed);
         node.machine.spawn(time::timeout(span, holds));
     }
+}
+
+/// Takes these shards if they are idle, as a request would.
+pub fn try_hold(node: &Node, shards: ShardSet) -> Option<ShardHold<'_>> {
+    node.store.shards.simulated_locks()?.try_hold(shards)
 }

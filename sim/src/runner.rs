@@ -187,7 +187,10 @@ pub(crate) struct Errors(Arc<Mutex<Vec<String>>>);
 
 /// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one,
 /// and the last line of a stop by its exit code.
-const EXPLAINED: [&str; 5] = [
+const EXPLAINED: [&str; 7] = [
+    // A panic that nobody has asked for ends the run before its supervisor hears of it.
+    "please report it: the task",
+    "please report it: the actor",
     "injected",
     "no storage space",
     "stopped: the latest writes are missing",

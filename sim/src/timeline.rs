@@ -60,6 +60,12 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
     director::note_features(&world);
     count(&world);
     let mut findings = world.all_findings();
+    // In the other courses a fault may outlast the timeline.
+    let is_healed =
+        matches!(world.options.course, Course::Faults | Course::Replication | Course::Group | Course::Cluster);
+    if findings.is_empty() && is_healed {
+        findings.extend(crate::world::panics::strike(&world).await);
+    }
     // An excess tests one judge, so another must not find it in that one's place.
     if let Scenario::Excessive(excess) = world.options.scenario {
         findings.retain(|(_, what)| what.contains(excess.finding()));

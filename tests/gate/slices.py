@@ -36,7 +36,7 @@ SLOTS = "/slots/ /migration/ /cluster/"
 REPLICATION = "/replication/ store/src/stream/"
 FILES = "/persistence/ storage/formats/"
 ENGINES = "/engine /cold/ /paged/"
-LOCKS = "/queued_lock /shards/ /execution/"
+LOCKS = "/queued_lock /shard/ /memory/ /execution/"
 COMMANDS = "storage/commands/ storage/values/ storage/src/ protocol/commands/ tests/grammar/"
 RING = "/ring/"
 

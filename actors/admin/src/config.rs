@@ -22,8 +22,7 @@ use simurgh_protocol::config::{
 };
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::persistence::SnapshotJob;
-use simurgh_store::shards::hold_all;
+use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::stream::BacklogLimits;
 use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
 use std::ffi::OsStr;
@@ -298,7 +297,7 @@ async fn confirm_aof(node: Arc<Node>, undo: Vec<Vec<u8>>) -> Result<(), CommandE
     if !has_failed() {
         return Ok(());
     }
-    let _held = hold_all(&node.store.shards).await;
+    let _held = node.store.shards.suspend().await;
     let _alone = node.configuration.changing.lock();
     if !has_failed() {
         return Ok(());

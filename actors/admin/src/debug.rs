@@ -70,10 +70,11 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         (b"RELOAD", 2..) => reload(client, args),
         (b"PANIC" | b"SEGFAULT" | b"ASSERT", 2) => simurgh_kernel::core::abort_node(),
         (b"STOP-SUPERVISOR", 2) => {
-            client.node.listening.stop_supervisor();
+            client.node.store.supervisor.stop();
             client.reply.ok();
             Ok(())
         }
+        (b"PANIC-TASK", 3) => panic_task(client, args.at(2)),
         (b"PANIC-CONNECTION", 2) => {
             client.pending.wait = Some(Wait::Panic);
             Ok(())
@@ -155,6 +156,8 @@ const HELP: &[&str] = &[
     "    Stop the process at once.",
     "PANIC-CONNECTION",
     "    Panic in this connection's task. Other clients are not affected.",
+    "PANIC-TASK <name>",
+    "    Panic in an actor or task that INFO actors lists. Its policy decides what follows.",
     "STOP-SUPERVISOR",
     "    End the supervisor of the background tasks, which must stop the server.",
     "PAUSE-CRON <0|1>",
@@ -312,5 +315,13 @@ fn protocol(kind: &[u8], reply: &mut Reply) -> Result<(), CommandError> {
         b"bignum" => reply.bulk(number),
         _ => return Err(TYPES),
     }
+    Ok(())
+}
+
+fn panic_task(client: &mut Client, name: &[u8]) -> Result<(), CommandError> {
+    let supervisor = &client.node.store.supervisor;
+    let found = supervisor.figures().find(|figures| figures.running > 0 && figures.service.name.as_bytes() == name);
+    supervisor.ask_for_panic(found.ok_or(CommandError::Text("ERR no such task runs. See INFO actors"))?.service);
+    client.reply.ok();
     Ok(())
 }

@@ -14,10 +14,10 @@ use simurgh_node::client::wait::{Close, GivenUp};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::log::{AofStage, DurabilityLevel};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 const NO_AOF: CommandError = CommandError::Text("ERR there is no log: appendonly is off");
 const AOF_NOT_READY: CommandError =
@@ -72,9 +72,10 @@ fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
 
 /// Waits until the append-only file has left these stages, or the node stops.
 pub(super) async fn wait_while(node: Arc<Node>, stages: &[AofStage]) {
-    while stages.contains(&node.store.log.stage()) && !node.store.shutdown.is_asked() {
-        time::sleep(Duration::from_millis(1)).await;
-    }
+    node.store
+        .news
+        .until(Topic::State, || !stages.contains(&node.store.log.stage()) || node.store.shutdown.is_asked())
+        .await;
 }
 
 pub(super) fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {

@@ -79,7 +79,7 @@ fn order_across_roles(client: &mut Client, order: Order) -> Result<(), CommandEr
     let (answer, outcome) = oneshot::channel();
     core::spawn(async move {
         if let Ok(done) = node.group.order(order).await {
-            node.store.replication.role_actor.tell(RoleMessage::Answer(answer, done));
+            node.store.replication.tell(RoleMessage::Answer(answer, done));
         }
     });
     OrderReply::Ok.after(client, outcome)

@@ -16,7 +16,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::wait::Wait;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::shards::census::{Census, CensusDetail, ShardFigures};
+use simurgh_store::shard::census::{Census, CensusDetail, ShardFigures};
 use std::fmt::{Display, Write as _};
 
 /// The inputs of an INFO section.
@@ -112,6 +112,7 @@ const SECTIONS: &[Section] = &[
     section("Hotkeys", false, server::hot_keys),
     section("TLS", false, access::tls),
     section("Users", false, access::users),
+    section("Actors", false, server::actors),
     section("Debug", false, counts::debug),
 ];
 
@@ -140,7 +141,7 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let census = match (wanted().filter_map(|section| section.census).max(), client.pending.census.take()) {
         (None, _) => Census::default(),
         (Some(detail), _) if shards.held().covers(node.store.shards.all()) => {
-            Census::of_held(shards, &node.last_visits, detail)
+            Census::of_held(shards, &node.store.shards.context.last_visits, detail)
         }
         (Some(_), Some(census)) => *census,
         (Some(detail), None) => {

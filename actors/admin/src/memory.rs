@@ -5,7 +5,7 @@ use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::shards::reading::{MemoryCounters, MemoryReading};
+use simurgh_store::memory::reading::{MemoryCounters, MemoryReading};
 use simurgh_store::stats::allocator::AllocatorFigures;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;

@@ -3,11 +3,10 @@
 
 use simurgh_node::client::Client;
 use simurgh_protocol::command::replies;
+use simurgh_protocol::data_types::MODULES;
 use simurgh_protocol::resp::Reply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-
-pub(super) use simurgh_protocol::data_types::MODULES as BUILT_IN;
 
 const HELP: &[&str] = &[
     "LIST",
@@ -43,8 +42,8 @@ pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// The list of modules in MODULE LIST and HELLO.
 pub(super) fn reply_modules(reply: &mut Reply) {
-    reply.array(BUILT_IN.len());
-    for module in BUILT_IN {
+    reply.array(MODULES.len());
+    for module in MODULES {
         reply.map(4);
         reply.bulk(b"name");
         reply.bulk(module.name.as_bytes());

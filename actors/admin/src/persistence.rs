@@ -7,7 +7,8 @@ use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome, Store};
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::snapshotter::{SnapshotJob, SnapshotOutcome};
 
 const SAVING: CommandError = CommandError::Text("ERR Background save already in progress");
 const REWRITING: CommandError = CommandError::Text(
@@ -24,7 +25,7 @@ pub(super) fn begin(
     job: SnapshotJob,
 ) -> Option<oneshot::Receiver<SnapshotOutcome>> {
     client.commit_so_far(shards);
-    let ended = client.node.store.begin_snapshot(shards, job);
+    let ended = client.node.store.begin_snapshot(&mut client.node.store.shards.of_command(shards), job);
     // If this cut starts the append-only file, the rest of the hold belongs in it.
     client.effects.recording |= client.node.store.records_changes();
     ended
@@ -35,7 +36,7 @@ fn check_save(store: &Store) -> Result<(), CommandError> {
     if store.is_unloaded() {
         return Err(CommandError::Text("LOADING Redis is loading the dataset in memory"));
     }
-    if store.persistence.state().is_saving() { Err(SAVING) } else { Ok(()) }
+    if store.snapshots.status().is_saving() { Err(SAVING) } else { Ok(()) }
 }
 
 /// BGSAVE \[SCHEDULE | CANCEL\].
@@ -45,8 +46,8 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         1 => {}
         2 if args.is(1, "SCHEDULE") => schedules = true,
         2 if args.is(1, "CANCEL") => {
-            let was_active = node.store.persistence.state().is_active(SnapshotJob::Save);
-            if !node.store.cancel_snapshot(SnapshotJob::Save) {
+            let was_active = node.store.snapshots.status().is_active(SnapshotJob::Save);
+            if !node.store.snapshots.cancel(SnapshotJob::Save) {
                 return Err(NOTHING_TO_CANCEL);
             }
             client.reply.simple(if was_active {
@@ -63,7 +64,7 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
     if !client.rules.is_nested && begin(client, shards, SnapshotJob::Save).is_some() {
         client.reply.simple("Background saving started");
     } else if schedules || client.rules.is_nested {
-        node.store.persistence.state().save_scheduled = true;
+        node.store.snapshots.schedule(SnapshotJob::Save);
         client.reply.simple("Background saving scheduled");
     } else {
         return Err(REWRITING);
@@ -82,7 +83,7 @@ pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
 
 /// LASTSAVE: when the last snapshot was finished.
 pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let last_save_s = client.node.store.persistence.state().last_save_s;
+    let last_save_s = client.node.store.snapshots.status().last_save_s;
     client.reply.integer(last_save_s);
     Ok(())
 }
@@ -91,13 +92,13 @@ pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards)
 pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
     // Checkpoints begin by themselves at any time, so one that is running is no reason to refuse.
-    if node.store.engine.is_none() && node.store.persistence.state().is_active(SnapshotJob::Rewrite) {
+    if node.store.engine.is_none() && node.store.snapshots.status().is_active(SnapshotJob::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
     if !client.rules.is_nested && begin(client, shards, SnapshotJob::Rewrite).is_some() {
         client.reply.simple("Background append only file rewriting started");
     } else {
-        node.store.persistence.state().rewrite_scheduled = true;
+        node.store.snapshots.schedule(SnapshotJob::Rewrite);
         client.reply.simple("Background append only file rewriting scheduled");
     }
     Ok(())

@@ -8,7 +8,6 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_replication::role;
 use simurgh_storage::Shards;
-use simurgh_store::shards::AllShards;
 use simurgh_store::stream::peers::{ReplicaStage, ReplicationPeers, UpstreamStage};
 
 /// ROLE.
@@ -71,8 +70,8 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
     Ok(())
 }
 
-fn change_role(client: &Client, shards: &dyn Shards, event: RoleEvent) {
-    role::change_role(&client.node, AllShards::of_command(shards, &client.node.store.shards), event);
+fn change_role(client: &Client, shards: &mut dyn Shards, event: RoleEvent) {
+    role::handle_now(&client.node, &client.node.store.shards.of_command(shards), event);
 }
 
 /// Promotes the node in the middle of a hold of all shards.

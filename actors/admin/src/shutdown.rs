@@ -36,7 +36,7 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(CommandError::Text("ERR SHUTDOWN FAILOVER is only supported in cluster mode."));
     }
     if abort {
-        if !client.node.store.replication.drain.abort() {
+        if !client.node.store.abort_drain() {
             return Err(CommandError::Text("ERR No shutdown in progress."));
         }
         tracing::info!("The shutdown was aborted");
@@ -68,7 +68,7 @@ fn stop(client: &mut Client, saves: bool, is_forced: bool, is_now: bool) -> Resu
         node.store.shutdown.ask();
         // SHUTDOWN is answered by closing the connection, so the stop must not wait for this client.
         node.forget_client(&shared);
-        node.store.shutdown.finished().await;
+        std::future::pending::<()>().await;
         Ok(())
     };
     LateReply::start(client, GivenUp::Never, stopping, |_, outcome| outcome)

@@ -8,12 +8,9 @@ use simurgh_node::client::late_reply::LateReply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::ancestry::parse_place;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// How often a wait checks for a full sync, a promotion, and a stop.
-const TICK_NS: u64 = 20_000_000;
 
 /// The place in the change stream that CLIENT AWAIT waits for.
 #[derive(Clone, Copy)]
@@ -61,14 +58,8 @@ fn is_decided(wanted: &TokenWait, node: &Node) -> bool {
 
 /// Waits until the outcome is known, the timeout passes, or the node stops.
 async fn decided(wanted: TokenWait, node: Arc<Node>) {
-    loop {
-        let applied = node.store.replication.applied.notified();
-        let left_ns = wanted.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns());
-        if is_decided(&wanted, &node) || left_ns == 0 || node.store.shutdown.is_asked() {
-            return;
-        }
-        let _ = time::timeout(Duration::from_nanos(left_ns.min(TICK_NS)), applied).await;
-    }
+    let is_over = || is_decided(&wanted, &node) || node.store.shutdown.is_asked();
+    time::until_deadline(wanted.deadline_ns, node.store.news.until(Topic::Applied, is_over)).await;
 }
 
 fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {

@@ -5,14 +5,13 @@
 
 use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
-use super::former_primary;
 use super::state_file::StateFile;
-use super::{relay, settings, users};
+use super::{former_primary, relay, settings, users};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
     GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
 };
-use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::{core, random, rehearsal, time};
@@ -21,14 +20,14 @@ use simurgh_node::observers::NO_CLIENT;
 use simurgh_node::observers::pubsub::Publisher;
 use simurgh_store::control::group::{GroupMessage, LoadedData, OrderOutcome};
 use simurgh_store::facts::GroupFact;
+use simurgh_store::news::Topic;
+use simurgh_store::services;
 use simurgh_store::stream::peers::monotonic_ms;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-
-pub(super) struct GroupActor;
 
 pub(super) struct GroupArguments {
     pub node: Arc<Node>,
@@ -51,7 +50,7 @@ struct Step {
     may_stop: bool,
 }
 
-pub(super) struct GroupState {
+pub(super) struct GroupActor {
     node: Arc<Node>,
     controller: GroupController,
     data: DataWatch,
@@ -66,18 +65,15 @@ pub(super) struct GroupState {
     held: VecDeque<(u64, Step)>,
     /// The version of the configuration that the controller has.
     generation: u64,
+    timer: ChildTask,
+    election: Option<tracing::Span>,
 }
 
-impl Actor for GroupActor {
-    type Msg = GroupMessage;
-    type State = GroupState;
-    type Arguments = GroupArguments;
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<GroupMessage>,
+impl GroupActor {
+    /// Waits for the data, unless the node may vote without it.
+    pub async fn start(
         GroupArguments { node, settings, saved, listeners, file, entered, loaded, events, first }: GroupArguments,
-    ) -> Result<GroupState, ActorProcessingErr> {
+    ) -> Self {
         let mut data = DataWatch::new(entered);
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
         let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
@@ -86,22 +82,25 @@ impl Actor for GroupActor {
             Ok(found) => data.begin(found),
             Err(_) if !may_vote => data.begin(loaded.await),
             Err(_) => {
-                let actor = myself.clone();
-                core::spawn(async move { _ = actor.cast(GroupMessage::Loaded(loaded.await)) });
+                let actor = node.group.mailbox.clone();
+                core::spawn(async move { actor.send(GroupMessage::Loaded(loaded.await)) });
             }
         }
         let (status, now_ms) = (data.status(&node, file.progress()), monotonic_ms() as u64);
         let controller = GroupController::new(settings, saved, status, random::entropy_u64(), now_ms);
         if let Some((order, answer)) = first {
-            myself.cast(GroupMessage::Ordered(order, answer))?;
+            node.group.mailbox.send(GroupMessage::Ordered(order, answer));
         }
-        myself.cast(GroupMessage::Happened(GroupEvent::Ticked))?;
-        node.group.connect(myself);
-        let bus = Bus::new(node.clone(), controller.run());
-        listeners.into_iter().for_each(|listener| core::spawn(bus.clone().accept(listener)));
-        core::spawn(forward_changes(node.clone()));
-        core::spawn(relay::send_messages(node.clone(), bus.clone()));
-        Ok(GroupState {
+        node.group.mailbox.send(GroupMessage::Tick);
+        let (bus, supervisor) = (Bus::new(node.clone(), controller.run()), &node.store.supervisor);
+        for listener in listeners.into_iter().map(Arc::new) {
+            core::spawn(supervisor.restarting(services::BUS, bus.clone(), move |bus| bus.accept(listener.clone())));
+        }
+        core::spawn(supervisor.restarting(services::BUS, node.clone(), forward_changes));
+        core::spawn(supervisor.restarting(services::MESSAGE_RELAY, bus.clone(), relay::send_messages));
+        Self {
+            timer: ChildTask::default(),
+            election: None,
             node,
             controller,
             data,
@@ -112,44 +111,42 @@ impl Actor for GroupActor {
             file,
             held: VecDeque::new(),
             generation: u64::MAX,
-        })
+        }
     }
+}
 
-    async fn handle(
-        &self,
-        _myself: ActorRef<GroupMessage>,
-        message: GroupMessage,
-        state: &mut GroupState,
-    ) -> Result<(), ActorProcessingErr> {
+impl Actor for GroupActor {
+    type Message = GroupMessage;
+
+    async fn handle(&mut self, message: GroupMessage) {
         match message {
-            GroupMessage::Happened(GroupEvent::Ticked) => state.tick().await,
-            GroupMessage::Happened(event) => _ = state.step(event).await,
+            GroupMessage::Tick => self.tick().await,
+            GroupMessage::Happened(event) => _ = self.step(event).await,
             GroupMessage::Loaded(found) => {
-                state.data.begin(found);
-                let _ = state.step(GroupEvent::Loaded).await;
-                state.dialers.bus.set_run(state.controller.run());
+                self.data.begin(found);
+                let _ = self.step(GroupEvent::Loaded).await;
+                self.dialers.bus.set_run(self.controller.run());
             }
             GroupMessage::Received(envelope, verdict) => {
-                _ = verdict.send(state.step(GroupEvent::Received(envelope)).await)
+                _ = verdict.send(self.step(GroupEvent::Received(envelope)).await)
             }
             GroupMessage::Ordered(order, answer) => {
                 // Before GROUP CREATE, any other step would find the node in no group, and close its clients.
                 if !matches!(order, Order::Found { .. }) {
-                    state.follow_configuration().await;
+                    self.follow_configuration().await;
                 }
-                state.last_ticket += 1;
-                state.waiting.insert(state.last_ticket, answer);
-                let _ = state.step(GroupEvent::Ordered { ticket: state.last_ticket, order }).await;
+                self.last_ticket += 1;
+                self.waiting.insert(self.last_ticket, answer);
+                let _ = self.step(GroupEvent::Ordered { ticket: self.last_ticket, order }).await;
             }
         }
-        Ok(())
     }
 }
 
 /// Never returns if the load has failed, because the process ends then.
 async fn until_loaded(node: Arc<Node>, loaded: oneshot::Receiver<LoadedData>) -> LoadedData {
     let Ok(found) = loaded.await else { return std::future::pending().await };
-    node.store.replication.role_actor.started().await;
+    node.store.news.until(Topic::State, || node.store.replication.role_actor.is_open()).await;
     found
 }
 
@@ -160,18 +157,18 @@ async fn forward_changes(node: Arc<Node>) {
     }
 }
 
-impl GroupState {
+impl GroupActor {
     async fn tick(&mut self) {
         // The log writer announces nothing when a new base makes its position count again.
         self.node.store.commitment.note_own_sync(&self.node.store.log, None);
         self.follow_configuration().await;
         let _ = self.step(GroupEvent::Ticked).await;
         self.dialers.close_unused();
-        let (node, pause) = (self.node.clone(), Duration::from_millis(self.controller.next_tick_ms()));
-        core::spawn(async move {
-            time::sleep(pause).await;
-            node.group.tell(GroupEvent::Ticked);
-        });
+        self.timer = self
+            .node
+            .group
+            .mailbox
+            .send_after(Duration::from_millis(self.controller.next_tick_ms()), GroupMessage::Tick);
     }
 
     async fn follow_configuration(&mut self) {
@@ -218,6 +215,12 @@ impl GroupState {
     }
 
     fn perform(&mut self, Step { actions, view, is_vetted, may_stop }: Step) {
+        if let Some(view) = &view {
+            let begun = self.election.take();
+            self.election =
+                view.is_electing.then(|| begun.unwrap_or_else(|| tracing::debug_span!("election", epoch = view.epoch)));
+        }
+        let _election = self.election.clone().map(tracing::Span::entered);
         let mut answers = Vec::new();
         let mut for_role = Vec::new();
         for action in actions {
@@ -242,12 +245,12 @@ impl GroupState {
         if let Some(view) = view {
             self.publish(view, is_vetted);
         }
-        let role_actor = &self.node.store.replication.role_actor;
-        for_role.into_iter().for_each(|message| role_actor.tell(message));
+        let replication = &self.node.store.replication;
+        for_role.into_iter().for_each(|message| replication.tell(message));
         // A client's next command sees the result of its order.
         for (client, outcome) in answers {
             if self.node.store.layout.hasher.is_for_cluster() {
-                role_actor.tell(RoleMessage::Answer(client, outcome));
+                replication.tell(RoleMessage::Answer(client, outcome));
             } else {
                 let _ = client.send(outcome);
             }
@@ -266,7 +269,7 @@ impl GroupState {
             return;
         }
         tracing::warn!("This node waits for its disk to write {STATE_FILE}, and gives up its duty in the group");
-        self.node.store.replication.role_actor.tell(RoleMessage::DutyAssigned(self.controller.stand_aside()));
+        self.node.store.replication.tell(RoleMessage::DutyAssigned(self.controller.stand_aside()));
         if let Some(view) = self.node.group.view() {
             self.node.group.publish(Arc::new(view.cut_off_by(format!("This node cannot write {STATE_FILE}"))));
         }

@@ -9,13 +9,14 @@ use bytes::{Bytes, BytesMut};
 use encryption::Encryption;
 use simurgh_cluster::group::wire::{Agreement, WireError};
 use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, relay};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, Listener, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::{Semaphore, mpsc, oneshot};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
-use simurgh_replication::unless;
 use simurgh_store::control::group::GroupMessage;
+use simurgh_store::services;
 use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -52,7 +53,7 @@ pub(super) enum BusError {
 
 /// What the connections of a node share.
 pub(super) struct Bus {
-    node: Arc<Node>,
+    pub node: Arc<Node>,
     run: AtomicU64,
     pub timeout: Duration,
     incoming: Arc<Semaphore>,
@@ -120,7 +121,7 @@ impl Bus {
     }
 
     /// Serves a socket of the group's port for as long as the node runs.
-    pub async fn accept(self: Arc<Self>, listener: Listener) {
+    pub async fn accept(self: Arc<Self>, listener: Arc<Listener>) {
         loop {
             let Ok((socket, address)) = listener.accept().await else {
                 time::sleep(self.timeout / 10).await;
@@ -243,7 +244,9 @@ impl Dialers {
         }
         let (channel, used_ms) = self.channels.entry(address).or_insert_with_key(|address| {
             let (channel, frames) = mpsc::channel(QUEUED_FRAMES);
-            core::spawn(self.bus.clone().dial(address.clone(), frames));
+            core::spawn(
+                self.bus.node.store.supervisor.task(services::BUS_LINK, self.bus.clone().dial(address.clone(), frames)),
+            );
             (channel, 0)
         });
         *used_ms = monotonic_ms();
@@ -252,6 +255,6 @@ impl Dialers {
 
     pub fn close_unused(&mut self) {
         let since_ms = monotonic_ms() - self.bus.timeout.max(PATIENCE_MIN).as_millis() as i64;
-        self.channels.retain(|_, (_, used_ms)| *used_ms >= since_ms);
+        self.channels.retain(|_, (channel, used_ms)| *used_ms >= since_ms && !channel.is_closed());
     }
 }

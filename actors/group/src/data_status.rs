@@ -118,8 +118,11 @@ impl DataWatch {
         if elapsed_ms >= 1000 {
             let (commands, memory_bytes) = (node.stats.total_commands_processed.get(), node.store.memory.used() as u64);
             let commands_per_second = commands.saturating_sub(earlier).saturating_mul(1000) / elapsed_ms;
-            self.load =
-                (NodeLoad { keys: node.last_visits.keys(), memory_bytes, commands_per_second }, now_ns, commands);
+            self.load = (
+                NodeLoad { keys: node.store.shards.context.last_visits.keys(), memory_bytes, commands_per_second },
+                now_ns,
+                commands,
+            );
         }
         self.load.0
     }

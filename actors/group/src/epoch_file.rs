@@ -24,7 +24,7 @@ fn checksum(text: &str) -> String {
 }
 
 /// Writes the file whenever the log has `entered` another epoch.
-pub(super) async fn keep_writing(node: Arc<Node>, entered: Arc<Notify>) {
+pub(super) async fn keep_writing((node, entered): (Arc<Node>, Arc<Notify>)) {
     loop {
         entered.notified().await;
         write(&node).await;

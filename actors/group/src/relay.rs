@@ -4,24 +4,23 @@ use super::bus::{Bus, Dialled, send};
 use bytes::Bytes;
 use simurgh_cluster::group::NodeAddress;
 use simurgh_cluster::group::relay::{KEEP_ALIVE, RelayedMessage};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{ReadExt, split};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
 use simurgh_node::observers::pubsub::Publisher;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_replication::unless;
 use simurgh_store::control::relay::{OutgoingMessage, RelayQueue};
+use simurgh_store::news::Topic;
+use simurgh_store::services;
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::Promise;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::Poll;
-use std::time::Duration;
 
-/// How often a message looks whether the writes before it are committed.
-const LOOK: Duration = Duration::from_millis(1);
 /// Small frames are joined into writes of this size.
 const WRITE_BYTES: usize = 64 << 10;
 
@@ -39,7 +38,8 @@ pub(super) fn deliver(node: &Node, message: &RelayedMessage) {
 }
 
 /// Deals this node's messages out to a task for each receiver, for as long as the node runs.
-pub(super) async fn send_messages(node: Arc<Node>, bus: Arc<Bus>) {
+pub(super) async fn send_messages(bus: Arc<Bus>) {
+    let node = bus.node.clone();
     let mut queues: BTreeMap<NodeAddress, Arc<RelayQueue<Bytes>>> = BTreeMap::new();
     loop {
         let messages = node.group.messages.take().await;
@@ -49,6 +49,8 @@ pub(super) async fn send_messages(node: Arc<Node>, bus: Arc<Bus>) {
         let bytes_max: usize = node.configuration.current().settings.number(ConfigKey::ClusterLinkSendbufLimit);
         let peers = map.nodes.iter().filter(|(id, entry)| **id != view.own_id && !entry.is_arbiter);
         let mut former = std::mem::take(&mut queues);
+        // The task of a link that has failed has dropped its queue.
+        former.retain(|_, queue| Arc::strong_count(queue) > 1);
         let mut receivers = Vec::new();
         for (id, entry) in peers {
             let queue = queues
@@ -78,20 +80,15 @@ pub(super) async fn send_messages(node: Arc<Node>, bus: Arc<Bus>) {
 /// Waits until the writes before a message are committed. Returns false if the node's role changes first.
 async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
     let position = poll_fn(|cx| embargo.position_or_wake(cx.waker()).map_or(Poll::Pending, Poll::Ready)).await;
-    loop {
-        let is_kept = node.store.log.kept(Promise::Quorum) >= position;
-        let is_same_role = node.store.replication.epoch() == epoch;
-        if is_kept || !is_same_role {
-            return is_same_role;
-        }
-        time::sleep(LOOK).await;
-    }
+    let is_same_role = || node.store.replication.epoch() == epoch;
+    node.store.news.until(Topic::Log, || node.store.log.kept(Promise::Quorum) >= position || !is_same_role()).await;
+    is_same_role()
 }
 
 fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
     let (queue, bus, address) = (Arc::new(RelayQueue::default()), bus.clone(), address.clone());
     let frames = queue.clone();
-    core::spawn(async move {
+    core::spawn(bus.node.store.supervisor.clone().task(services::BUS_LINK, async move {
         // The queue has no other owner once the node has left the map.
         while Arc::strong_count(&frames) > 1 {
             let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
@@ -100,7 +97,7 @@ fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
                 let _ = carry(&bus, dialled, first, &frames).await;
             }
         }
-    });
+    }));
     queue
 }
 

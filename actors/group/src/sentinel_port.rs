@@ -14,6 +14,7 @@ use route::SentinelRoute;
 use simurgh_cluster::group::sentinel::{self, AskedPort, Question, SentinelEvent};
 use simurgh_cluster::group::{GroupState, GroupView, Order};
 use simurgh_cluster::replication::take_line;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{Address, Listener, NetStream, WriteExt};
 use simurgh_kernel::sync::{Semaphore, broadcast};
 use simurgh_kernel::{core, time};
@@ -23,7 +24,6 @@ use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::{Reply, glob};
-use simurgh_replication::unless;
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
@@ -39,11 +39,12 @@ const KEEPALIVE_SECONDS: u32 = 300;
 type Words = Vec<Vec<u8>>;
 
 /// Serves a socket of the port until the port moves.
-async fn accept(node: Arc<Node>, listener: Arc<Listener>, events: broadcast::Sender<SentinelEvent>) {
+async fn accept((node, listener): (Arc<Node>, Arc<Listener>)) {
+    let events = node.group.sentinel.lock().events.clone();
     let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     for id in 1.. {
         let Ok((socket, address)) = listener.accept().await else {
-            if Arc::strong_count(&listener) == 1 {
+            if !node.group.sentinel.lock().listeners.iter().any(|open| Arc::ptr_eq(open, &listener)) {
                 return;
             }
             time::sleep(Duration::from_millis(100)).await;

@@ -7,18 +7,16 @@ use simurgh_cluster::group::{
     GroupEvent, GroupSettings, GroupView, LogEnd, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
 };
 use simurgh_cluster::role::RoleEvent;
-use simurgh_kernel::actor::Actor;
-use simurgh_kernel::core::{Core, abort_on_panic};
+use simurgh_kernel::core::Core;
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::listening::{BindError, bind_port};
 use simurgh_protocol::config::ConfigKey;
-use simurgh_replication::role::change_role;
-use simurgh_storage::Shard;
+use simurgh_replication::role;
 use simurgh_store::control::group::{LoadedData, OrderOutcome};
-use simurgh_store::shards::{AllShards, hold_all};
+use simurgh_store::services;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -83,8 +81,8 @@ impl PreparedGroup {
         if is_new && prepared.settings.is_sharded {
             prepared.settings.nodes_file = read_nodes_file(node).await?;
         }
-        let held = hold_all(&node.store.shards).await;
-        change_role(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits);
+        let held = node.store.shards.suspend().await;
+        role::handle_now(node, &held, RoleEvent::GroupWaits);
         let live = node.configuration.current();
         node.store.log.set_group_durability(&live.config);
         if live.config.waits_for_quorum {
@@ -123,19 +121,21 @@ impl PreparedGroup {
     fn spawn(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) -> LoadingGroup {
         let Self { settings, saved, listeners, core, sentinel, file_core } = self;
         let file = Arc::new(StateFile::default());
-        file_core.spawn(abort_on_panic(file.clone().keep_writing(node.clone())));
+        let supervisor = &node.store.supervisor;
+        file_core.spawn(supervisor.task(services::STATE_FILE, file.clone().keep_writing(node.clone())));
         let entered = Arc::new(Notify::new());
-        file_core.spawn(epoch_file::keep_writing(node.clone(), entered.clone()));
+        file_core.spawn(supervisor.restarting(
+            services::EPOCH_FILE,
+            (node.clone(), entered.clone()),
+            epoch_file::keep_writing,
+        ));
         node.group.keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         sentinel_port::sockets::serve(node, sentinel);
         let events = node.group.sentinel.lock().events.clone();
         let arguments =
             GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, events, first };
-        let supervisor = node.listening.supervisor().expect("the supervisor runs before any group");
-        core.spawn(abort_on_panic(async move {
-            Actor::spawn_linked(None, GroupActor, arguments, supervisor).await.expect("an actor without a name starts");
-        }));
+        core.spawn(supervisor.actor(services::GROUP, &node.group.mailbox, GroupActor::start(arguments)));
         node.group.keep_core(core);
         LoadingGroup(loading)
     }
@@ -163,18 +163,18 @@ pub struct LoadingGroup(oneshot::Sender<LoadedData>);
 impl LoadingGroup {
     /// The data is loaded. Takes back the id that a start draws, before a rewrite can store it.
     pub async fn note_loaded(self, node: &Node) {
-        let mut held = hold_all(&node.store.shards).await;
-        node.store.stream.begin_relay();
+        let survey = {
+            let mut held = node.store.shards.suspend().await;
+            node.store.stream.begin_relay();
+            held.survey()
+        };
         node.store.stream.recall_ancestry(epoch_file::read(node).await.unwrap_or_default());
-        let has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
-            || node.scripting.libraries().all().next().is_some();
+        let has_keys = survey.keys > 0 || node.scripting.libraries().all().next().is_some();
         let end = node.store.stream.marked_head(&node.store.log).and_then(|head| head.place());
         node.store.commitment.set_may_be_cut(end.is_some());
         let _ = self.0.send(LoadedData { has_keys, end });
         let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
-        let highest_of = |shard: &Shard| shard.used_databases().map(|(number, _)| number).max();
-        let highest = (0..node.store.layout.shards).filter_map(|index| highest_of(held.get(index))).max();
-        if let Some(highest) = highest.filter(|highest| *highest >= cluster.databases as usize) {
+        if let Some(highest) = survey.highest_database.filter(|highest| *highest >= cluster.databases as usize) {
             tracing::warn!("Database {highest} has keys that no client can reach. Raise cluster-databases");
         }
     }

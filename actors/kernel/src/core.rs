@@ -113,6 +113,18 @@ pub async fn abort_on_panic<F: Future>(future: F) -> F::Output {
     Guarded(Some(Box::pin(future))).await
 }
 
+/// The result of `future`, or `None` if it panics.
+pub(crate) async fn catch_panic<F: Future>(future: F) -> Option<F::Output> {
+    let mut future = std::pin::pin!(future);
+    std::future::poll_fn(|cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {
+        Ok(poll) => poll.map(Some),
+        #[cfg(madsim)]
+        Err(panic) if panic.is::<NodeStopped>() => std::panic::resume_unwind(panic),
+        Err(_) => Poll::Ready(None),
+    })
+    .await
+}
+
 /// Aborts the process when dropped by an unwinding panic; costs nothing otherwise. For essential code that runs inside a
 /// task which is not essential itself, such as a write of the log on a core. A hold of shards does this by itself.
 #[derive(Debug, Default)]

@@ -207,6 +207,12 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
         self.run(ready);
     }
 
+    /// How many jobs and tasks wait in the queue.
+    #[must_use]
+    pub fn waiters(&self) -> usize {
+        self.queue().waiters()
+    }
+
     /// The locks whose present holds last long.
     #[must_use]
     pub fn held_for_long(&self) -> ShardSet {

@@ -124,9 +124,9 @@ impl<T> Task<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::actor::{self, Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
     use crate::net::{Listener, ReadExt, WriteExt, connect_tcp};
     use crate::{core, random, time};
+    use ractor::{self, Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
     use std::net::SocketAddr;
     use std::time::Duration;
 

@@ -65,6 +65,14 @@ pub async fn timeout<F: Future>(limit: Duration, future: F) -> Result<F::Output,
     tokio::time::timeout(limit, future).await.map_err(|_| Elapsed)
 }
 
+/// Waits for `future`, at most until [`monotonic_ns`] reads the deadline, if there is one.
+pub async fn until_deadline(deadline_ns: Option<u64>, future: impl Future<Output = ()>) {
+    match deadline_ns.map(|deadline_ns| Duration::from_nanos(deadline_ns.saturating_sub(monotonic_ns()))) {
+        Some(left) => _ = Box::pin(timeout(left, future)).await,
+        None => future.await,
+    }
+}
+
 /// The processor's cycle counter: a few nanoseconds to read, for timing single commands. Only differences mean anything,
 /// and only after [`ticks_to_ns`].
 #[inline]

@@ -11,12 +11,13 @@ pub mod probe;
 pub use gate::AcceptPause;
 
 use gate::AcceptGate;
-use simurgh_kernel::actor::{ActorCell, ActorRef};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, Listener, UnixAccess, lacks_protocol};
+use simurgh_kernel::sync::mpsc;
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use std::io;
-use std::net::{SocketAddr, ToSocketAddrs};
+use std::net::SocketAddr;
+use std::net::ToSocketAddrs;
 use std::sync::Arc;
 
 /// Why a node cannot listen.
@@ -55,12 +56,6 @@ impl BindError {
     }
 }
 
-/// Messages of the supervisor.
-pub enum SupervisorMessage {
-    /// Connections are to be accepted from this socket too.
-    Listen(Arc<Listener>),
-}
-
 /// The sockets that a node listens on.
 #[derive(Debug, Default)]
 pub struct Listening {
@@ -84,35 +79,25 @@ impl ListenAddresses {
 #[derive(Debug)]
 struct Sockets {
     listeners: Vec<Arc<Listener>>,
-    /// Starts the actors for new listeners.
-    supervisor: ActorRef<SupervisorMessage>,
+    /// The way to the task that starts a listener for each.
+    added: mpsc::UnboundedSender<Arc<Listener>>,
 }
 
 impl Listening {
-    /// Stores the listeners that the node started with.
-    pub fn begin(&self, listeners: Vec<Arc<Listener>>, supervisor: ActorRef<SupervisorMessage>) {
-        *self.sockets.lock() = Some(Sockets { listeners, supervisor });
+    /// Returns each socket that is added from now on.
+    pub fn begin(&self) -> mpsc::UnboundedReceiver<Arc<Listener>> {
+        let (added, sockets) = mpsc::unbounded_channel();
+        *self.sockets.lock() = Some(Sockets { listeners: Vec::new(), added });
+        sockets
     }
 
     /// Accepts connections from these sockets too.
     pub fn add(&self, new: Vec<Listener>) {
         let mut listening = self.sockets.lock();
-        let Some(Sockets { listeners, supervisor }) = &mut *listening else { return };
+        let Some(Sockets { listeners, added }) = &mut *listening else { return };
         for listener in new.into_iter().map(Arc::new) {
-            let _ = supervisor.cast(SupervisorMessage::Listen(listener.clone()));
+            let _ = added.send(listener.clone());
             listeners.push(listener);
-        }
-    }
-
-    /// The supervisor, once it runs.
-    pub fn supervisor(&self) -> Option<ActorCell> {
-        self.sockets.lock().as_ref().map(|it| it.supervisor.get_cell())
-    }
-
-    /// DEBUG STOP-SUPERVISOR.
-    pub fn stop_supervisor(&self) {
-        if let Some(sockets) = &*self.sockets.lock() {
-            sockets.supervisor.stop(None);
         }
     }
 

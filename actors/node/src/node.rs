@@ -16,22 +16,23 @@ use simurgh_protocol::config::LogLevel;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::debug::DebugSwitches;
 use simurgh_store::control::group::GroupHandle;
-use simurgh_store::control::slots::SlotTable;
 use simurgh_store::persistence::Store;
+use simurgh_store::routes::SlotTable;
 use simurgh_store::scripting::Scripting;
-use simurgh_store::shards::census::LastVisits;
-use simurgh_store::shards::chores::QueuedChores;
-use simurgh_store::shards::crowd::Crowd;
-use simurgh_store::shards::owed_turns::OwedTurns;
+use simurgh_store::shard::crowd::Crowd;
+use simurgh_store::shard::hold::ShardLocks;
+use simurgh_store::shard::owed_turns::OwedTurns;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 /// A node.
 pub struct Node {
     /// Shards, stream and files.
     pub store: Arc<Store>,
+    /// For the request path alone. Other code sends messages to `store.shards`.
+    pub(crate) locks: Arc<ShardLocks>,
     pub clients: Arc<Clients>,
     pub observers: Observers,
     pub listening: Listening,
@@ -42,11 +43,9 @@ pub struct Node {
     pub process: NodeProcess,
     /// The threads that serve connections, once they are started.
     pub cores: OnceLock<Arc<Vec<Core>>>,
-    pub last_visits: LastVisits,
-    pub(crate) chores: QueuedChores,
     pub(crate) crowd: Crowd,
     pub(crate) owed_turns: OwedTurns,
-    pub debug: DebugSwitches,
+    pub debug: Arc<DebugSwitches>,
     pub group: GroupHandle,
     pub slots: SlotTable,
     pub peers: PeerPool,
@@ -79,9 +78,10 @@ impl std::fmt::Debug for Node {
 
 impl Node {
     /// A node without clients or sockets.
-    pub fn new(store: Store, process: NodeProcess, audit: Option<Arc<AuditTrail>>) -> Self {
+    pub fn new(mut store: Store, process: NodeProcess, audit: Option<Arc<AuditTrail>>) -> Arc<Self> {
         let clients = Arc::new(Clients::new(store.stats.clone()));
-        Self {
+        Arc::new_cyclic(|node: &Weak<Self>| Self {
+            locks: store.unshared_shards().open_request_path(node.clone()),
             observers: Observers::new(clients.clone(), store.layout.hasher.clone()),
             clients,
             listening: Listening::default(),
@@ -93,18 +93,16 @@ impl Node {
             long_jobs: LongJobs::new(process.cores),
             process,
             cores: OnceLock::new(),
-            last_visits: LastVisits::new(store.layout.shards),
-            chores: QueuedChores::new(store.layout.shards),
             crowd: Crowd::default(),
             owed_turns: OwedTurns::default(),
-            debug: DebugSwitches::default(),
+            debug: store.shards.context.debug.clone(),
             group: GroupHandle::default(),
             slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
             tls: NodeTls::default(),
             audit,
             acl_log: Lock::default(),
             store: Arc::new(store),
-        }
+        })
     }
 
     /// The thread with this number among those that serve connections.

@@ -6,7 +6,7 @@ use super::LinkError;
 use super::engine_batch::EngineBatch;
 use super::parse_ahead::BatchLookups;
 use crate::primary_link::check_epoch;
-use crate::role::close_clients;
+use crate::role::change::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::rehearsal::testify;
 use simurgh_node::Node;
@@ -19,7 +19,8 @@ use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_store::facts::DiskFact;
 use simurgh_store::indexes::IndexWait;
-use simurgh_store::shards::{ShardHold, hold_all};
+use simurgh_store::news::Topic;
+use simurgh_store::shard::AllShards;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::AofStage;
@@ -62,14 +63,14 @@ fn missing_type(key: &MissingKey) -> LinkError {
 
 /// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
 /// and the role's actor loads the data from it again before it takes on another duty.
-fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold<'_>) {
+fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut AllShards<'_>) {
     let store = &node.store;
     sometimes!(BatchAbandoned);
     store.commitment.set_copy(CopyState::Unknown);
     store.commitment.set_needs_full_sync(true);
     close_clients(node);
     session.discard_batch(held);
-    store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
+    store.replication.tell(RoleMessage::BatchAbandoned);
 }
 
 impl StreamApplier {
@@ -79,6 +80,8 @@ impl StreamApplier {
         if database >= node.store.layout.databases {
             return Err(too_few_databases());
         }
+        // The sync may have brought the history that a token waits for.
+        node.store.news.announce(Topic::Applied);
         Ok(Self {
             node: node.clone(),
             session: PrimarySession::new(node.clone(), entry, dispatch, database),
@@ -107,7 +110,7 @@ impl StreamApplier {
             }
         }
         node.store.indexes.backlog.wait(IndexWait::Queue).await;
-        let mut held = hold_all(&node.store.shards).await;
+        let mut held = node.store.shards.suspend().await;
         check_epoch(node, self.epoch)?;
         if node.store.puts_off_changes() {
             return Ok(0);
@@ -147,22 +150,19 @@ impl StreamApplier {
                     }
                 }
                 rest = &rest[count..];
-                if engine_batch.as_mut().is_some_and(EngineBatch::ends_after_next) {
+                let ends_here = engine_batch.as_mut().is_some_and(EngineBatch::ends_after_next);
+                planted!(HalfTransaction, let ends_here = true);
+                if ends_here {
                     let left = rest.iter().map(|command| command.raw).chain(later.map(|command| command.raw));
                     applied = &applied[..applied.len() - left.map(<[u8]>::len).sum::<usize>()];
                     break 'batch;
                 }
-                planted!(HalfTransaction, {
-                    drop(held);
-                    simurgh_kernel::time::sleep(std::time::Duration::from_millis(1)).await;
-                    held = hold_all(&node.store.shards).await;
-                });
             }
         }
         let passed_on = applied;
         planted!(UncountedPing if commands.bytes == b"*1\r\n$4\r\nPING\r\n", let passed_on = &[]);
         session.end_batch(&mut held, passed_on);
-        node.store.replication.applied.notify_waiters();
+        node.store.news.announce(Topic::Applied);
         Ok(applied.len())
     }
 

@@ -16,10 +16,9 @@ use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
+use simurgh_store::news::Topic;
 use simurgh_store::persistence::cut_note::CutNote;
-use simurgh_store::persistence::reload::hold_at_rest;
-use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload};
-use simurgh_store::shards::hold_all;
+use simurgh_store::persistence::unload::{find_offset, load_files, put_back, settle_files, unload, until_freed};
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::Fork;
 use simurgh_store::stream::log::AofStage;
@@ -113,7 +112,7 @@ impl CutBack {
         };
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
-        let is_noted = store.persistence.kept.note_cut(store, note).await;
+        let is_noted = store.files.kept.note_cut(store, note).await;
         forget_silence(node, epoch);
         let before_cut = [store.stream.bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
@@ -134,11 +133,7 @@ impl CutBack {
 
 /// What a member applies before its next increment begins is only in the base, so a restore from the increments would lack it.
 async fn until_increment_begins(node: &Node) {
-    let begun = async {
-        while node.store.log.stage() == AofStage::Scheduled {
-            time::sleep(Duration::from_millis(1)).await;
-        }
-    };
+    let begun = node.store.news.until(Topic::State, || node.store.log.stage() != AofStage::Scheduled);
     let _ = time::timeout(INCREMENT_PATIENCE, begun).await;
 }
 
@@ -146,9 +141,12 @@ async fn until_increment_begins(node: &Node) {
 pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkError> {
     let store = &node.store;
     if !store.is_unloaded() && settle_files(store, CORE).await {
-        let held = hold_at_rest(store).await;
-        check_epoch(node, epoch)?;
-        unload(store, held).await;
+        {
+            let mut held = store.snapshots.quiesce().await.suspend(&store.shards).await;
+            check_epoch(node, epoch)?;
+            unload(store, &mut held);
+        }
+        until_freed(store).await;
     }
     Ok(store.is_unloaded())
 }
@@ -157,7 +155,7 @@ pub(super) async fn unload_member(node: &Node, epoch: u64) -> Result<bool, LinkE
 pub(super) async fn load_member(node: &Node, epoch: u64) -> Result<(), LinkError> {
     tracing::info!("This member loads its own files again");
     let loaded = load_files(&node.store, None).await?;
-    let mut held = hold_all(&node.store.shards).await;
+    let mut held = node.store.shards.suspend().await;
     check_epoch(node, epoch)?;
     forget_silence(node, epoch);
     put_back(&node.store, &mut held, loaded);

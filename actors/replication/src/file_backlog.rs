@@ -5,34 +5,31 @@
 
 use super::LinkError;
 use simurgh_cluster::replication::IncrementPlace;
-use simurgh_kernel::{core, time};
+use simurgh_kernel::core;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::aof::groups::{SealedGroups, read_groups, sealer_after, stream_in};
 use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
 use simurgh_storage::aof::seal::LINE_BYTES_MAX;
 use simurgh_storage::lineage::ReplicationId;
+use simurgh_store::memory::transient::CopyGuard;
 use simurgh_store::persistence::{AofLocation, Store};
-use simurgh_store::shards::transient::CopyGuard;
 use simurgh_store::stream::SubscriptionEnd;
 use simurgh_store::stream::log::AofStage;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 /// The usual read. It grows until a whole group fits.
 pub(super) const WINDOW_BYTES: usize = 128 << 10;
-/// How long to wait for a mark that follows only insertions, which the log writer stores at its next tick.
-const MARK_DELAY: Duration = Duration::from_millis(100);
 
 /// Notes where the append-only file ends now.
 pub(super) fn index_increment(store: &Store) {
     let place = {
-        let state = store.persistence.state();
+        let manifest = store.files.manifest();
         // Before that stage, the manifest does not name the open file.
-        let manifest = state.manifest.as_ref().filter(|_| store.log.stage() == AofStage::On);
+        let manifest = manifest.as_ref().filter(|_| store.log.stage() == AofStage::On);
         let sequence = manifest.and_then(|manifest| Some(manifest.increments().last()?.sequence));
-        sequence.map(|sequence| IncrementPlace { sequence, byte: store.persistence.aof_size.load(Relaxed) })
+        sequence.map(|sequence| IncrementPlace { sequence, byte: store.files.aof_size.load(Relaxed) })
     };
     if let Some(place) = place.filter(|_| store.log.stage() == AofStage::On) {
         store.replication.increment_index().note(store.stream.head().offset, place);
@@ -42,7 +39,6 @@ pub(super) fn index_increment(store: &Store) {
 /// One replica's reader.
 pub(super) struct FileBacklog<'a> {
     store: &'a Store,
-    core: usize,
     /// The stream's current id.
     pub id: ReplicationId,
     /// The end of the bytes that were returned.
@@ -63,13 +59,7 @@ fn out_of_reach() -> LinkError {
 impl<'a> FileBacklog<'a> {
     /// A reader of history `id` after `offset`. Only its first read shows whether the files still reach that far back.
     /// `follows_ancestry` is as in `ChangeStream::subscribe`.
-    pub fn open(
-        store: &'a Store,
-        core: usize,
-        id: &ReplicationId,
-        offset: u64,
-        follows_ancestry: bool,
-    ) -> Option<Self> {
+    pub fn open(store: &'a Store, id: &ReplicationId, offset: u64, follows_ancestry: bool) -> Option<Self> {
         let head = store.stream.head();
         let verbatim_from = store.stream.verbatim_from();
         let has_insertions = || store.stream.insertions(&head.lineage.id, offset..offset).is_some();
@@ -77,11 +67,11 @@ impl<'a> FileBacklog<'a> {
             return None;
         }
         let is_verbatim = verbatim_from.is_some();
-        let first_needed = IncrementPlace { sequence: store.persistence.kept.first_after(offset), byte: 0 };
+        let first_needed = IncrementPlace { sequence: store.files.kept.first_after(offset), byte: 0 };
         let place = store.replication.increment_index().before(offset).max(first_needed);
         let is_shared = head.has_reached(id, offset) || (follows_ancestry && store.stream.has_token(id, offset));
         let reader =
-            Self { store, core, id: head.lineage.id, offset, place, is_aligned: false, is_verbatim, large_read: None };
+            Self { store, id: head.lineage.id, offset, place, is_aligned: false, is_verbatim, large_read: None };
         (is_shared && store.log.stage() == AofStage::On).then_some(reader)
     }
 
@@ -124,7 +114,7 @@ impl<'a> FileBacklog<'a> {
             let groups = match self.read_window(&path).await {
                 // A rewrite has just moved the file.
                 Err(LinkError::Io(error)) if error.kind() == ErrorKind::NotFound => {
-                    self.store.persistence.kept.until_settled().await;
+                    self.store.files.kept.until_settled().await;
                     let moved = self.locate().filter(|(now, _)| *now != path);
                     moved.ok_or_else(out_of_reach)?;
                     continue;
@@ -140,8 +130,7 @@ impl<'a> FileBacklog<'a> {
             } else if std::mem::replace(&mut has_waited, true) {
                 return Err(out_of_reach());
             } else {
-                self.store.log.until_kept(self.core, self.store.stream.head().file_position).await;
-                time::sleep(MARK_DELAY).await;
+                self.store.log.flush().await;
             }
         }
     }
@@ -149,13 +138,13 @@ impl<'a> FileBacklog<'a> {
     /// Moves past deleted increments. Returns the path of the current one, and the number of the next.
     fn locate(&mut self) -> Option<(String, Option<u64>)> {
         let location = AofLocation::of(self.store);
-        let manifest = self.store.persistence.state().manifest.clone()?;
+        let manifest = self.store.files.manifest().clone()?;
         let is_increment = |file: &&ManifestFile| {
             ManifestFile::from_name(&file.name).is_some_and(|(_, file)| file.kind == FileKind::Increment)
         };
         let named = manifest.history().iter().filter(is_increment).chain(manifest.increments());
         let mut paths: BTreeMap<_, _> = named.map(|file| (file.sequence, location.path(&file.name))).collect();
-        paths.extend(self.store.persistence.kept.paths(&location));
+        paths.extend(self.store.files.kept.paths(&location));
         let mut files = paths.split_off(&self.place.sequence).into_iter();
         let (sequence, path) = files.next()?;
         self.place = self.place.max(IncrementPlace { sequence, byte: 0 });

@@ -1,12 +1,12 @@
 //! Keeps a replica connected to its primary: starts a new link whenever one has ended.
 
+use super::LinkError;
 use super::cut_back::load_member;
-use super::duty::doubt_open_writes;
 use super::lag_probe::measure_lag;
 use super::primary_link::{Detour, LinkOrder, PrimaryLink, patience_of};
-use super::{LinkError, unless};
+use crate::role::duty::doubt_open_writes;
 use simurgh_cluster::replication::PeerError;
-use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
 use simurgh_store::stream::peers::seconds_since;
 use std::time::Duration;
@@ -16,23 +16,9 @@ const RETRY: (Duration, Duration) = (Duration::from_millis(1), Duration::from_se
 /// The longest pause of a member, whose primary may merely not have heard of its election yet.
 const MEMBER_RETRY_MAX: Duration = Duration::from_millis(50);
 
-/// The link as a child of the role's actor, which kills it when the role changes.
-pub(super) struct PrimaryLinkActor;
-
-impl Actor for PrimaryLinkActor {
-    type Msg = ();
-    type State = LinkOrder;
-    type Arguments = LinkOrder;
-
-    async fn pre_start(&self, _myself: ActorRef<()>, order: LinkOrder) -> Result<LinkOrder, ActorProcessingErr> {
-        Ok(order)
-    }
-
-    /// Its input is the socket, so it takes no messages.
-    async fn post_start(&self, _myself: ActorRef<()>, order: &mut LinkOrder) -> Result<(), ActorProcessingErr> {
-        Box::pin(unless(measure_lag(&order.node, order.epoch, &order.primary), follow(order))).await;
-        Ok(())
-    }
+/// Runs until the role's actor drops it.
+pub(super) async fn keep_following(order: LinkOrder) {
+    Box::pin(unless(measure_lag(&order.node, order.epoch, &order.primary), follow(&order))).await;
 }
 
 async fn follow(order: &LinkOrder) {

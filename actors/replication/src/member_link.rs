@@ -3,19 +3,19 @@
 //! It applies what arrives at once, and acknowledges each sync unasked. Its own clients' replies wait until the primary says that
 //! what they saw is committed.
 
+use super::LinkError;
 use super::apply::StreamApplier;
 use super::cut_back::CutBack;
 use super::file_backlog::index_increment;
 use super::primary_link::{Applied, Detour, PrimaryLink};
-use super::{LinkError, unless};
 use crate::primary_link::check_epoch;
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
-use simurgh_store::shards::hold_all;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
@@ -78,7 +78,7 @@ impl PrimaryLink<'_> {
                 if store.is_unloaded() {
                     return Ok(Some(Detour::Load));
                 }
-                let _held = hold_all(&store.shards).await;
+                let _held = store.shards.suspend().await;
                 check_epoch(self.node, self.epoch)?;
                 store.stream.expect_epochs(&store.log, claim.group, self.ancestry.ids().chain([id]));
                 store.commitment.set_may_be_cut(false);
@@ -105,7 +105,7 @@ impl PrimaryLink<'_> {
             self.note_health(&progress, has_file && applied != Applied::UntilStall);
             self.acknowledge(&mut progress, head.offset, reader.newest.round).await?;
             if applied == Applied::UntilStall {
-                time::sleep(SHORT_TICK).await;
+                let _ = time::timeout(SHORT_TICK, store.until_ready_for_changes()).await;
                 self.note_heard();
             }
             if applied != Applied::All {

@@ -3,9 +3,10 @@
 //! AUTH and SELECT are answered before any key is sent. So no key lands in a wrong database, and a kept connection that has broken
 //! is replaced without sending a key twice.
 
+use super::LinkError;
 use super::outgoing::PeerExchange;
-use super::{LinkError, unless};
 use crate::outgoing::connect_to;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
 use simurgh_node::Node;

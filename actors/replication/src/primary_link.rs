@@ -1,18 +1,19 @@
 //! A replica's connection to its primary: connect, handshake, sync, and follow the stream.
 
+use super::LinkError;
 use super::apply::StreamApplier;
 use super::cut_back::{CutBack, ask_for_fork};
 use super::outgoing::{password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
-use super::{LinkError, unless};
 use crate::outgoing::connect_to;
-use crate::role::change_role;
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{
     CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
 };
 use simurgh_cluster::role::{Role, RoleEvent};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
+use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
@@ -21,10 +22,10 @@ use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::lineage::ReplicationId;
-use simurgh_store::shards::{AllShards, hold_all};
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::Fork;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
+use simurgh_store::stream::role_messages::RoleMessage;
 use simurgh_store::stream::{StreamHead, fresh_id};
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -37,7 +38,7 @@ const READ_BYTES: usize = 128 << 10;
 const READ_FACTOR_BEHIND: usize = 8;
 /// The longest wait for bytes before the link checks its timers.
 const TICK: Duration = Duration::from_millis(100);
-/// The same while the link also waits for the disk or the end of a pause.
+/// The same while the link also waits for the disk.
 const SHORT_TICK: Duration = Duration::from_millis(5);
 /// The link stops applying after this time, to acknowledge. One read can hold minutes of work, such as commands on large cold values.
 const APPLY_NS_MAX: u64 = 100_000_000;
@@ -149,10 +150,11 @@ impl<'a> PrimaryLink<'a> {
     pub async fn run(order: &'a LinkOrder, may_cut: bool) -> Result<Detour, LinkError> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
-        let held = hold_all(&node.store.shards).await;
-        check_epoch(node, epoch)?;
-        let history = node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync());
-        drop(held);
+        let history = {
+            let _held = node.store.shards.suspend().await;
+            check_epoch(node, epoch)?;
+            node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync())
+        };
         let mut link = Self::connect(order).await?;
         let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
         // Only files can supply the data at a fork.
@@ -223,9 +225,9 @@ impl<'a> PrimaryLink<'a> {
             Err(_) if has_asked => RoleEvent::TakeoverUnanswered,
             Err(_) => return step,
         };
-        let held = hold_all(&self.node.store.shards).await;
-        check_epoch(self.node, self.epoch)?;
-        change_role(self.node, AllShards::of_hold(&held, &self.node.store.shards), event);
+        let (done, handled) = oneshot::channel();
+        self.node.store.replication.tell(RoleMessage::TakeoverAnswered(self.epoch, event, done));
+        let _ = handled.await;
         step
     }
 
@@ -294,7 +296,7 @@ impl<'a> PrimaryLink<'a> {
             return self.receive_snapshot(fresh_id(), 0).await;
         }
         if let HandshakeStep::Continue(Some(id)) = step {
-            let _held = hold_all(&self.node.store.shards).await;
+            let _held = self.node.store.shards.suspend().await;
             check_epoch(self.node, self.epoch)?;
             self.node.store.stream.continue_as(parse_id(&id)?);
             self.node.store.stream.learn_ancestry(&self.ancestry);
@@ -322,13 +324,12 @@ impl<'a> PrimaryLink<'a> {
             {
                 self.send(&ack).await?;
             }
+            let tick = if awaits_files || applier.awaits_sync() { SHORT_TICK } else { TICK };
             match applied {
-                Applied::All => {
-                    self.receive(if awaits_files || applier.awaits_sync() { SHORT_TICK } else { TICK }).await?
-                }
+                Applied::All => self.receive(tick).await?,
                 Applied::UntilReportIsDue => {}
                 Applied::UntilStall => {
-                    time::sleep(SHORT_TICK).await;
+                    _ = time::timeout(tick, self.node.store.until_ready_for_changes()).await;
                     self.heard_ns = time::monotonic_ns();
                 }
             }
@@ -360,6 +361,7 @@ impl<'a> PrimaryLink<'a> {
                 break Applied::UntilStall;
             }
             applied += bytes;
+            planted!(HalfTransaction, time::sleep(Duration::from_millis(1)).await);
             core::yield_now().await;
             if time::monotonic_ns() - began_ns >= APPLY_NS_MAX {
                 break Applied::UntilReportIsDue;

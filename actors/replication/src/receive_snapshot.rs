@@ -7,19 +7,17 @@ use super::LinkError;
 use super::cut_back::unload_member;
 use super::primary_link::PrimaryLink;
 use crate::primary_link::check_epoch;
-use crate::role::close_clients;
-use crate::role::retry_waits;
+use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
-use simurgh_kernel::core;
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
 use simurgh_protocol::planted;
+use simurgh_storage::Shard;
 use simurgh_storage::lineage::ReplicationId;
-use simurgh_storage::{Shard, Touched};
-use simurgh_store::persistence::Store;
 use simurgh_store::persistence::loading::{LoadedData, Loader};
-use simurgh_store::shards::hold_all;
+use simurgh_store::persistence::snapshotter::SnapshotJob;
+use simurgh_store::shard::ShardMessage;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::fresh_id;
@@ -54,12 +52,13 @@ impl Drop for LoadingGuard<'_> {
 }
 
 impl PrimaryLink<'_> {
+    #[tracing::instrument(level = "debug", name = "sync", skip_all, fields(offset = offset))]
     pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
         let (node, store) = (self.node, &self.node.store);
         self.set_stage(UpstreamStage::Sync { read: 0, total: 0 });
         planted!(EarlySwap | DataDroppedEarly, {
             let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
-            store.adopt_snapshot(&mut hold_all(&store.shards).await, empty, id, offset);
+            store.adopt_snapshot(&mut store.shards.suspend().await, empty, id, offset);
         });
         let frame = PayloadFrame::parse(&self.read_line().await?)?;
         // After a mark, the stream waits for an acknowledgement.
@@ -71,7 +70,7 @@ impl PrimaryLink<'_> {
             let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
             replace_data(node, self.epoch, empty, None).await?;
         }
-        if self.member.is_some() && has_keys(store).await {
+        if self.member.is_some() && store.shards.suspend().await.survey().keys > 0 {
             unload_member(node, self.epoch).await?;
         }
         tracing::info!("Loading the primary's snapshot");
@@ -84,7 +83,9 @@ impl PrimaryLink<'_> {
             Some(DataOrigin { id, offset, ancestry: &self.ancestry, is_own: false }),
         )
         .await?;
-        store.persistence.state().save_scheduled |= self.awaits_save;
+        if self.awaits_save {
+            store.snapshots.schedule(SnapshotJob::Save);
+        }
         drop(loading);
         tracing::info!("Full resync finished with success");
         Ok(())
@@ -142,7 +143,7 @@ pub(super) async fn replace_data(
 ) -> Result<(), LinkError> {
     let store = &node.store;
     let (id, offset) = origin.map_or_else(|| (fresh_id(), 0), |origin| (origin.id, origin.offset));
-    let mut held = hold_all(&store.shards).await;
+    let mut held = store.shards.suspend().await;
     check_epoch(node, epoch)?;
     if store.commitment.is_in_group() {
         // Replies that wait have seen writes that the group has not kept.
@@ -163,14 +164,7 @@ pub(super) async fn replace_data(
     }
     store.replication.note_current(epoch, None);
     store.replication.local_expiries().clear();
-    node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
-        effects.touched.extend(effects.watching.then_some(Touched::All));
-    });
+    held.send(ShardMessage::InvalidateCaches);
     retry_waits(node);
     Ok(())
-}
-
-async fn has_keys(store: &Store) -> bool {
-    let mut held = hold_all(&store.shards).await;
-    (0..store.layout.shards).any(|index| held.get(index).keys() > 0)
 }

@@ -3,12 +3,14 @@
 //! Bytes leave only when the append-only file keeps the same promise for them as for a reply, so a replica never shows a write
 //! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
 
+use super::LinkError;
 use super::file_backlog::{FileBacklog, WINDOW_BYTES};
 use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
-use super::{LinkError, unless};
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
-use simurgh_kernel::net::{Address, AsyncWrite, NetStream};
+use simurgh_kernel::interruption::unless;
+use simurgh_kernel::net::AsyncWrite;
+use simurgh_kernel::net::{Address, NetStream};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
@@ -16,7 +18,8 @@ use simurgh_protocol::config::HostPort;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
-use simurgh_store::persistence::SnapshotError;
+use simurgh_store::news::Topic;
+use simurgh_store::persistence::snapshotter::SnapshotError;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::BytesBeforeCut;
 use simurgh_store::stream::log::Promise;
@@ -133,6 +136,7 @@ impl Drop for ReplicaLink<'_> {
         if let Some(replica) = left.filter(|replica| !replica.is_member && replica.applied > 0) {
             peers.note_absent(replica);
         }
+        self.node.store.news.announce(Topic::Replicas);
     }
 }
 
@@ -194,7 +198,7 @@ impl ReplicaLink<'_> {
         if let Some(subscription) = store.stream.subscribe(&id, offset, follows_ancestry) {
             return Ok(Some((self.subscription.insert(subscription).head.lineage.id, before_cut)));
         }
-        let Some(mut files) = FileBacklog::open(store, self.client.core(), &id, offset, follows_ancestry) else {
+        let Some(mut files) = FileBacklog::open(store, &id, offset, follows_ancestry) else {
             return Ok(None);
         };
         match self.keep_alive(files.read()).await? {
@@ -366,8 +370,9 @@ impl ReplicaLink<'_> {
             if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
                 self.feed.answered_round = round;
                 store.commitment.note_ack(&store.log, self.client.core(), claim, offset, round);
+                store.news.announce(Topic::Log);
             }
-            store.replication.acknowledged.notify_waiters();
+            store.news.announce(Topic::Replicas);
         }
         Ok(())
     }
@@ -401,7 +406,7 @@ impl ReplicaLink<'_> {
         if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
             let head = self.subscription.take().map(|subscription| subscription.head);
             self.files = head.and_then(|head| {
-                FileBacklog::open(&self.node.store, self.client.core(), &head.lineage.id, head.offset, false)
+                FileBacklog::open(&self.node.store, &head.lineage.id, head.offset, false)
                     .filter(|files| files.id == head.lineage.id)
             });
         }

@@ -3,29 +3,27 @@
 //! The snapshot goes straight to the socket. It goes through a temporary file if the reader needs its length first, or with
 //! `repl-diskless-sync no`.
 
+use super::LinkError;
 use super::file_backlog::index_increment;
 use super::replica_link::ReplicaLink;
 use super::version_probe::knows_command;
-use super::{LinkError, unless};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
-use simurgh_kernel::core;
 use simurgh_kernel::huge_pages::SmallPages;
-use simurgh_kernel::rehearsal;
-use simurgh_kernel::sync::mpsc;
-use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
-use simurgh_kernel::time;
+use simurgh_kernel::interruption::unless;
+use simurgh_kernel::sync::oneshot::error::TryRecvError;
+use simurgh_kernel::sync::{mpsc, oneshot};
+use simurgh_kernel::{core, rehearsal, time};
 use simurgh_node::Node;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::planted;
-use simurgh_storage::Shards;
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::facts::HistoryOffered;
-use simurgh_store::persistence::{
+use simurgh_store::news::Topic;
+use simurgh_store::persistence::snapshotter::{
     SnapshotError, SnapshotShare, SnapshotTarget, SyncSnapshot, SyncTransfer, keyless_snapshot, sync_file_name,
 };
-use simurgh_store::shards::{HeldShards, ShardHold, hold_all};
-use simurgh_store::stream::log::AofStage;
-use simurgh_store::stream::peers::{ReplicaStage, SyncRequest, seconds_since};
+use simurgh_store::shard::AllShards;
+use simurgh_store::stream::peers::{ReplicaStage, SyncRequest};
 use simurgh_store::stream::role_messages::RoleMessage;
 use simurgh_store::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use std::pin::pin;
@@ -37,11 +35,10 @@ use std::time::Duration;
 /// Pieces that the snapshotter may be ahead of the socket.
 const QUEUED_PIECES: usize = 16;
 const FILE_PIECE_BYTES: usize = 128 << 10;
-/// How often a waiting replica checks whether its snapshot may begin.
-const TICK: Duration = Duration::from_millis(5);
 
 impl<'a> ReplicaLink<'a> {
     /// Sends a snapshot, and subscribes to the stream after it.
+    #[tracing::instrument(level = "debug", name = "sync", skip_all, fields(client = self.client.id))]
     pub(super) async fn send_snapshot(&mut self) -> Result<(), LinkError> {
         // The backlog and the queue of changed values grow while shards are held, and shrink again after the sync.
         let _small_pages = SmallPages::begin();
@@ -67,8 +64,7 @@ impl<'a> ReplicaLink<'a> {
             return Ok(());
         }
         let why = "a plug-in is loaded, which only Simurgh can read. Delete its keys and its library";
-        self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
-        Err(LinkError::Refused(why.to_owned()))
+        self.refuse(why.to_owned()).await
     }
 
     /// Refuses a server older than Redis 8.8 while a stream has producers or released entries. It would drop its data in vain.
@@ -77,15 +73,7 @@ impl<'a> ReplicaLink<'a> {
             return Ok(());
         }
         let (node, client, port) = (self.node, self.client, self.profile.port);
-        let mut held = hold_all(&node.store.shards).await;
-        let found = (0..node.store.layout.shards).find_map(|index| {
-            let mut databases = held.get(index).used_databases();
-            databases.find_map(|(number, database)| {
-                (database.newest_streams() > 0).then(|| (number, database.newest_stream_due(i64::MAX)))
-            })
-        });
-        drop(held);
-        let Some((database, key)) = found else { return Ok(()) };
+        let Some(key) = node.store.shards.suspend().await.survey().newest_stream else { return Ok(()) };
         let answer = self.keep_alive(knows_command(node, &client.address.remote, port, "XNACK")).await?;
         // A Redis 8 that cannot be asked may be new enough.
         if answer.unwrap_or(self.profile.field_expiry() == FieldExpirySupport::Redis) {
@@ -93,10 +81,13 @@ impl<'a> ReplicaLink<'a> {
             return Ok(());
         }
         let why = format!(
-            "the stream {} in database {database} has used XADD IDMP, XCFGSET or XNACK, which this replica is not known \
-             to read. Use Redis 8.8 or later, or delete the stream",
-            quoted(key)
+            "the stream {key} has used XADD IDMP, XCFGSET or XNACK, which this replica is not known \
+             to read. Use Redis 8.8 or later, or delete the stream"
         );
+        self.refuse(why).await
+    }
+
+    async fn refuse<T>(&mut self, why: String) -> Result<T, LinkError> {
         self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
         Err(LinkError::Refused(why))
     }
@@ -107,9 +98,7 @@ impl<'a> ReplicaLink<'a> {
             return Ok(());
         }
         let (node, client, port) = (self.node, self.client, self.profile.port);
-        let mut held = hold_all(&node.store.shards).await;
-        let is_needed = unreadable_key(node, &mut HeldShards(&mut held), self.profile.field_expiry()).is_some();
-        drop(held);
+        let is_needed = check_readable(&mut node.store.shards.suspend().await, self.profile.field_expiry()).is_err();
         if is_needed
             && self.keep_alive(knows_command(node, &client.address.remote, port, "HPEXPIREAT")).await? == Some(true)
         {
@@ -119,10 +108,13 @@ impl<'a> ReplicaLink<'a> {
     }
 
     async fn send_keyless(&mut self) -> Result<(), LinkError> {
-        let held = self.hold_when(has_data).await?;
-        let head = self.subscribe(false);
-        let bytes = keyless_snapshot(&self.node.store, self.profile.filter == SnapshotFilter::Functions);
-        drop(held);
+        let (head, bytes) = {
+            let _held = self.hold_when(has_data).await?;
+            (
+                self.subscribe(false),
+                keyless_snapshot(&self.node.store, self.profile.filter == SnapshotFilter::Functions),
+            )
+        };
         self.announce(&head).await?;
         let mark = fresh_id();
         self.write(&[format!("$EOF:{mark}\r\n").as_bytes(), &bytes].concat()).await?;
@@ -158,9 +150,12 @@ impl<'a> ReplicaLink<'a> {
     }
 
     async fn send_through_file(&mut self, path: &str) -> Result<(), LinkError> {
-        let held = self.hold_when(may_cut).await?;
-        let held = self.refuse_unreadable(held).await?;
-        let snapshot = self.cut(held, SnapshotTarget::File(path.to_owned()))?;
+        let snapshot = {
+            let mut held = self.hold_when(may_cut).await?;
+            check_readable(&mut held, self.profile.field_expiry())
+                .map(|()| self.cut(held, SnapshotTarget::File(path.to_owned())))
+        };
+        let snapshot = self.unless_refused(snapshot).await?;
         self.announce(&snapshot.head).await?;
         self.keep_alive(snapshot.outcome()).await??;
         self.set_stage(ReplicaStage::ReceivesFile);
@@ -183,27 +178,38 @@ impl<'a> ReplicaLink<'a> {
         let (node, since_ns) = (self.node, time::monotonic_ns());
         let is_urgent = self.profile.snapshot_only || self.profile.member.is_some();
         if is_urgent || node.configuration.current().config.replication.sync_delay_seconds == 0 {
-            let held = self.hold_when(may_cut).await?;
-            let held = self.refuse_unreadable(held).await?;
-            return self.cut_for_links(held, Vec::new());
+            let share = {
+                let mut held = self.hold_when(may_cut).await?;
+                check_readable(&mut held, self.profile.field_expiry()).map(|()| self.cut_for_links(held, Vec::new()))
+            };
+            return self.unless_refused(share).await;
         }
-        let (queue, support) = (&node.store.persistence.sync_queue, self.profile.field_expiry());
+        let (queue, support) = (&node.store.snapshots.sync_queue, self.profile.field_expiry());
         let mut place = queue.join(support);
-        loop {
+        node.store.news.announce(Topic::State);
+        let share = loop {
             if let Some(share) = self.keep_alive(unless(await_more_replicas(node, since_ns), &mut place)).await? {
                 return self.accept_share(share.map_err(|_| SnapshotError::Cancelled)?);
             }
-            let held = hold_all(&node.store.shards).await;
+            let mut held = node.store.shards.suspend().await;
             match place.try_recv() {
                 Ok(share) => return self.accept_share(share),
                 Err(TryRecvError::Closed) => return Err(SnapshotError::Cancelled.into()),
                 Err(TryRecvError::Empty) if may_cut(node) => {
                     drop(place);
-                    let held = self.refuse_unreadable(held).await?;
-                    return self.cut_for_links(held, queue.take(support));
+                    break check_readable(&mut held, support).map(|()| self.cut_for_links(held, queue.take(support)));
                 }
                 Err(TryRecvError::Empty) => {}
             }
+        };
+        self.unless_refused(share).await
+    }
+
+    /// The outcome of a cut, or the refusal that has prevented it.
+    async fn unless_refused<T>(&mut self, cut: Result<Result<T, LinkError>, String>) -> Result<T, LinkError> {
+        match cut {
+            Ok(outcome) => outcome,
+            Err(why) => self.refuse(why).await,
         }
     }
 
@@ -221,7 +227,7 @@ impl<'a> ReplicaLink<'a> {
 
     fn cut_for_links(
         &mut self,
-        held: ShardHold<'a>,
+        held: AllShards<'a>,
         others: Vec<oneshot::Sender<SnapshotShare>>,
     ) -> Result<SnapshotShare, LinkError> {
         let (sender, pieces) = mpsc::channel(Knob::SnapshotQueue.or(QUEUED_PIECES));
@@ -237,36 +243,22 @@ impl<'a> ReplicaLink<'a> {
     }
 
     /// Holds all shards as soon as the node is ready.
-    async fn hold_when(&mut self, is_ready: fn(&Node) -> bool) -> Result<ShardHold<'a>, LinkError> {
+    async fn hold_when(&mut self, is_ready: fn(&Node) -> bool) -> Result<AllShards<'a>, LinkError> {
         let node = self.node;
         loop {
-            self.keep_alive(async {
-                while !is_ready(node) {
-                    time::sleep(TICK).await;
-                }
-            })
-            .await?;
-            let held = hold_all(&node.store.shards).await;
+            self.keep_alive(node.store.news.until(Topic::State, || is_ready(node))).await?;
+            let held = node.store.shards.suspend().await;
             if is_ready(node) {
                 return Ok(held);
             }
         }
     }
 
-    async fn refuse_unreadable(&mut self, mut held: ShardHold<'a>) -> Result<ShardHold<'a>, LinkError> {
-        let Some(why) = unreadable_key(self.node, &mut HeldShards(&mut held), self.profile.field_expiry()) else {
-            return Ok(held);
-        };
-        drop(held);
-        self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
-        Err(LinkError::Refused(why))
-    }
-
     /// Begins a snapshot, and releases the shards.
-    fn cut(&mut self, mut held: ShardHold<'a>, target: SnapshotTarget) -> Result<Arc<SyncSnapshot>, LinkError> {
+    fn cut(&mut self, mut held: AllShards<'a>, target: SnapshotTarget) -> Result<Arc<SyncSnapshot>, LinkError> {
         let node = self.node;
         // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
-        let is_empty = (0..node.store.layout.shards).all(|index| held.get(index).keys() == 0)
+        let is_empty = held.survey().keys == 0
             && node.store.scripting.libraries().all().next().is_none()
             && node.store.indexes.roster().catalog.is_empty();
         let is_shared = matches!(&target, SnapshotTarget::Links(links) if links.len() > 1);
@@ -277,8 +269,7 @@ impl<'a> ReplicaLink<'a> {
             FieldExpirySupport::Valkey => RdbDialect::Valkey,
         };
         let transfer = SyncTransfer { slots: None, target, head, dialect };
-        let (plan, ended) =
-            node.store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SnapshotError::Cancelled)?;
+        let (plan, ended) = node.store.begin_transfer(&mut held, transfer).ok_or(SnapshotError::Cancelled)?;
         tracing::info!("A snapshot for a replica starts at offset {}", head.offset);
         Ok(SyncSnapshot::new(head, plan, ended))
     }
@@ -291,7 +282,7 @@ impl<'a> ReplicaLink<'a> {
         index_increment(&self.node.store);
         let head =
             self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
-        self.node.store.replication.role_actor.tell(RoleMessage::BacklogStarted);
+        self.node.store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
         rehearsal::testify(|| HistoryOffered {
             id: head.lineage.id.to_string(),
             is_by_primary: !self.node.store.replication.is_replica(),
@@ -332,45 +323,32 @@ fn has_data(node: &Node) -> bool {
     !is_flushed && (!replication.is_replica() || node.store.stream.has_backlog())
 }
 
-/// Whether a snapshot may begin. The first base of the append-only file goes first.
 fn may_cut(node: &Node) -> bool {
-    has_data(node) && node.store.persistence.state().active.is_none() && node.store.log.stage() != AofStage::Scheduled
+    has_data(node) && node.store.may_transfer()
 }
 
 /// Waits for `repl-diskless-sync-delay`, or until enough replicas wait.
 async fn await_more_replicas(node: &Node, since_ns: u64) {
-    let is_over = || {
+    loop {
+        let changed = node.store.news.next(Topic::State);
         let config = &node.configuration.current().config.replication;
-        seconds_since(since_ns) >= config.sync_delay_seconds
-            || (1..=node.store.persistence.sync_queue.count()).contains(&config.sync_replicas_max)
+        let waited = Duration::from_nanos(time::monotonic_ns() - since_ns);
+        let left = Duration::from_secs(config.sync_delay_seconds).saturating_sub(waited);
+        if left.is_zero() || (1..=node.store.snapshots.sync_queue.count()).contains(&config.sync_replicas_max) {
+            return node.store.news.until(Topic::State, || may_cut(node)).await;
+        }
+        let _ = time::timeout(left, changed).await;
+    }
+}
+
+/// Fails if the replica could not load the snapshot. It would drop its own data before it noticed.
+fn check_readable(all: &mut AllShards<'_>, support: FieldExpirySupport) -> Result<(), String> {
+    planted!(UnreadableSnapshot, return Ok(()));
+    let Some(key) = all.survey().hash_with_expiry.filter(|_| support == FieldExpirySupport::Unknown) else {
+        return Ok(());
     };
-    while !is_over() || !may_cut(node) {
-        time::sleep(TICK).await;
-    }
-}
-
-/// A key for a message. The name of a cold one is not known.
-fn quoted(key: Option<Vec<u8>>) -> String {
-    key.map_or("of a cold key".to_owned(), |key| format!("'{}'", key[..key.len().min(128)].escape_ascii()))
-}
-
-/// Why the replica could not load the snapshot. It would drop its own data before it noticed.
-fn unreadable_key(node: &Node, shards: &mut dyn Shards, support: FieldExpirySupport) -> Option<String> {
-    if support != FieldExpirySupport::Unknown {
-        return None;
-    }
-    planted!(UnreadableSnapshot, return None);
-    let mut places =
-        (0..node.store.layout.shards).flat_map(|shard| (0..node.store.layout.databases).map(move |at| (shard, at)));
-    places.find_map(|(shard, database)| {
-        let key = Some(shards.shard(shard).database(database))
-            .filter(|it| it.hashes_expiring() > 0)?
-            .fields_due(i64::MAX)
-            .next();
-        Some(format!(
-            "the hash {} in database {database} has expiring fields, which this replica is not known to read. \
-             Use Redis 8 with repl-rdb-channel yes or Valkey 9, or remove the expiry with HPERSIST",
-            quoted(key)
-        ))
-    })
+    Err(format!(
+        "the hash {key} has expiring fields, which this replica is not known to read. \
+         Use Redis 8 with repl-rdb-channel yes or Valkey 9, or remove the expiry with HPERSIST"
+    ))
 }

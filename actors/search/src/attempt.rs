@@ -4,27 +4,28 @@
 //! shard's stamps tell. If one does, the next attempt has a keeper, to which writers give the old contents.
 
 use crate::access::Failure;
-use crate::documents::visit_keys;
-use crate::keeper::{Kept, OldDocuments};
+use crate::documents::read_keys;
 use crate::quota::Quota;
 use crate::slices::Pace;
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_node::execution::eviction::make_room;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{CommandError, planted, sometimes};
-use simurgh_search::{Activity, Budget, Content, Hits, Index, Part, Request, Scope, SearchError, Statistics};
-use simurgh_storage::cold::LoadError;
-use simurgh_storage::feed::{INDEXED_DATABASE, Keeper};
-use simurgh_storage::{Key, SLOTS, Shard};
-use simurgh_store::indexes::{CURSORS_PER_INDEX, Member, Version, VersionOffer, WantedFields, read_document};
+use simurgh_search::{Activity, Budget, Hits, Index, Part, Request, Scope, SearchError, Statistics};
+use simurgh_storage::feed::Keeper;
+use simurgh_storage::{Key, SLOTS};
+use simurgh_store::indexes::keeper::OldDocuments;
+use simurgh_store::indexes::{CURSORS_PER_INDEX, Member, Version, VersionOffer, WantedFields};
 use simurgh_store::persistence::Store;
-use simurgh_store::shards::{HeldShards, hold_all};
+use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::documents::{DocumentReader, HitCopies, ReadFailure};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// One round copies at most so many hits, and about so many bytes.
 pub(crate) const BATCH_KEYS: usize = 256;
-pub(crate) const BATCH_BYTES: usize = 1 << 20;
+pub(crate) const BATCH_BYTES: usize = HitCopies::BYTES_MAX;
 /// A query ends after so many attempts. A keeper fails only for a cold key or a huge hash that keeps changing.
 const ATTEMPTS_MAX: usize = 32;
 
@@ -126,8 +127,10 @@ fn not_built(member: &Member) -> CommandError {
 
 /// Takes a version with a keeper. The clock is read while nothing can change.
 async fn keep_version(store: &Store, keeper: Arc<dyn Keeper>) -> (VersionOffer, i64) {
-    let mut held = hold_all(&store.shards).await;
-    (store.indexes.keep_version(&keeper, &mut HeldShards(&mut held)), time::wall_ms())
+    let mut all = store.shards.suspend().await;
+    let mut offer = None;
+    all.send(ShardMessage::KeepVersion(&keeper, &mut offer));
+    (offer.expect("the shards have answered"), time::wall_ms())
 }
 
 impl<'a> Attempt<'a> {
@@ -170,7 +173,7 @@ impl<'a> Attempt<'a> {
         let result = read(self, &opened);
         // If the index was dropped meanwhile, this may be its last copy, and freeing that takes long.
         if !self.pace.is_abandoned() && opened.member.life.has_ended() {
-            self.node.store.free_later(opened);
+            self.node.store.reaper.free(opened);
         }
         result
     }
@@ -206,16 +209,24 @@ impl<'a> Attempt<'a> {
     fn load(&self, member: &Member, hits: &mut Hits, is_partial: bool, budget: &mut Budget<'_>) -> Result<(), Setback> {
         let mut count = BATCH_KEYS;
         while let Some((names, fields)) = next_batch(hits, count) {
-            let copier = Copier { member: member.clone(), ticket: self.ticket, keeper: self.keeper.clone(), fields };
-            let node = self.node.clone();
-            let copying = async move { copier.copy(&node, &names).await };
+            let (member, keeper) = (member.clone(), self.keeper.clone());
+            let copies = HitCopies {
+                member,
+                ticket: self.ticket,
+                keeper,
+                contents: vec![None; names.len()],
+                count: 0,
+                bytes: 0,
+            };
+            let copying = copy_hits(self.node.clone(), names, fields, copies);
             let copied = if is_partial { self.pace.wait_late(copying) } else { self.pace.wait(copying) };
-            match copied.ok_or_else(timed_out)?? {
-                Copied::All { contents, bytes } => {
-                    hits.supply(&contents, budget)?;
-                    count = if bytes < BATCH_BYTES / 4 { (count * 2).min(BATCH_KEYS) } else { count };
-                }
-                Copied::TooLarge { fitting } => count = (fitting / 2).max(1),
+            let copies = copied.ok_or_else(timed_out)??;
+            if copies.count == copies.contents.len() {
+                hits.supply(&copies.contents, budget)?;
+                count = if copies.bytes < BATCH_BYTES / 4 { (count * 2).min(BATCH_KEYS) } else { count };
+            } else {
+                // The keys that did fit were read in the order of their shards, so they are of no use.
+                count = (copies.count / 2).max(1);
             }
             self.pace.give_way();
         }
@@ -231,65 +242,24 @@ pub(crate) fn next_batch(hits: &Hits, count: usize) -> Option<(Vec<Box<[u8]>>, W
     (!names.is_empty()).then(|| (names, hits.wanted_fields().map_or(WantedFields::All, named)))
 }
 
-/// Copies keys as they were at a version.
-struct Copier {
-    member: Member,
-    ticket: u64,
-    keeper: Option<Arc<OldDocuments>>,
+async fn copy_hits(
+    node: Arc<Node>,
+    names: Vec<Box<[u8]>>,
     fields: WantedFields,
-}
-
-enum Copied {
-    All {
-        contents: Vec<Option<Content>>,
-        bytes: usize,
-    },
-    /// So many keys have filled a round. They were read in the order of their shards, so they are of no use.
-    TooLarge {
-        fitting: usize,
-    },
-}
-
-impl Copier {
-    async fn copy(&self, node: &Arc<Node>, names: &[Box<[u8]>]) -> Result<Copied, Setback> {
-        let store = &node.store;
-        let keys: Vec<Key<'_>> = names.iter().map(|name| store.layout.hasher.key(name)).collect();
-        let (mut contents, mut fitting, mut bytes) = (vec![None; keys.len()], 0, 0);
-        let mut copy_some = |shard: &mut Shard, places: &[usize]| {
-            for &place in places {
-                if bytes <= BATCH_BYTES {
-                    contents[place] = self.copy_one(shard, &keys[place])?;
-                    (fitting, bytes) = (fitting + 1, bytes + contents[place].as_ref().map_or(0, Content::bytes));
-                }
-            }
-            Ok::<(), Setback>(())
-        };
-        visit_keys(store, &keys, &self.fields, &mut copy_some).await?;
-        if store.engine.is_some() {
-            simurgh_node::execution::eviction::make_room(node, &node.configuration.current());
-        }
-        Ok(if fitting == keys.len() { Copied::All { contents, bytes } } else { Copied::TooLarge { fitting } })
+    mut copies: HitCopies,
+) -> Result<HitCopies, Setback> {
+    let keys: Vec<Key<'_>> = names.iter().map(|name| node.store.layout.hasher.key(name)).collect();
+    read_keys(&node.store, &keys, &fields, DocumentReader::Query(&mut copies)).await.map_err(
+        |failure| match failure {
+            ReadFailure::Unreadable(_, error) => error.into(),
+            ReadFailure::Outdated => Setback::Outdated,
+            ReadFailure::Changed => Setback::Changed(copies.member.clone()),
+        },
+    )?;
+    if node.store.engine.is_some() {
+        make_room(&node, &node.configuration.current());
     }
-
-    fn copy_one(&self, shard: &mut Shard, key: &Key<'_>) -> Result<Option<Content>, Setback> {
-        let feed = shard.feed().filter(|_| !self.member.life.has_ended()).ok_or(Setback::Outdated)?;
-        planted!(NewerContent, return Ok(read_hit(shard, key, &self.fields)?));
-        if feed.may_have_changed(key.hash, self.ticket) {
-            match self.keeper.as_ref().map_or(Kept::Lost, |keeper| keeper.get(key.bytes)) {
-                Kept::Unchanged => {}
-                Kept::Old(content) => {
-                    sometimes!(OldCopyUsed);
-                    return Ok(Some(content));
-                }
-                Kept::Lost => return Err(Setback::Changed(self.member.clone())),
-            }
-        }
-        Ok(read_hit(shard, key, &self.fields)?)
-    }
-}
-
-pub(crate) fn read_hit(shard: &mut Shard, key: &Key<'_>, fields: &WantedFields) -> Result<Option<Content>, LoadError> {
-    Ok(read_document(shard.database_mut(INDEXED_DATABASE), key, fields)?.content)
+    Ok(copies)
 }
 
 impl Opened {

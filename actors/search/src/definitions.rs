@@ -2,7 +2,7 @@
 
 use crate::access::{Access, Failure};
 use crate::cluster;
-use crate::in_hold::{Doomed, index_of};
+use crate::in_hold::index_of;
 use crate::words::OwnedWords;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::DeferredRead;
@@ -13,6 +13,7 @@ use simurgh_search::Catalog;
 use simurgh_storage::Shards;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_store::indexes::decode_catalog;
+use simurgh_store::shard::documents::Doomed;
 
 /// Any command that changes the catalog.
 pub fn change(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -72,8 +73,10 @@ pub(crate) fn delete_documents(
     let roster = store.indexes.roster();
     let Some(place) = roster.resolve(name) else { return Ok(()) };
     let index = index_of(&store, &roster.members[place], shards)?;
-    let doomed = Doomed::of(&store, &index, slots);
-    (0..store.layout.shards).try_for_each(|at| doomed.remove(&store, shards.shard(at), events, &mut client.effects))
+    let doomed = Doomed::of(&store.layout, &index, slots);
+    (0..store.layout.shards)
+        .try_for_each(|at| doomed.remove(&store.reaper, shards.shard(at), events, &mut client.effects))?;
+    Ok(())
 }
 
 fn put_in_force(client: &mut Client, catalog: Catalog, record: &[&[u8]], shards: &mut dyn Shards) {

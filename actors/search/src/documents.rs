@@ -1,62 +1,38 @@
-//! Visits keys shard by shard. Cold keys are read first, with no shard held.
+//! Copies keys shard by shard. Cold keys are read first, with no shard held.
 
 use crate::words::OwnedWords;
 use simurgh_protocol::command::{Command, DataCommand};
+use simurgh_storage::Key;
 use simurgh_storage::cold::Need;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_storage::pages::PageRequest;
-use simurgh_storage::{Database, Key, Shard};
-use simurgh_store::indexes::{WantedFields, is_whole};
+use simurgh_store::indexes::WantedFields;
 use simurgh_store::persistence::Store;
 use simurgh_store::persistence::engine::{
-    Loads, StorageEngine, WantedPages, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
+    Loads, StorageEngine, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
 };
-use simurgh_store::shards::stint::Stint;
+use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::cold::PlacesByShard;
+use simurgh_store::shard::documents::{DocumentRead, DocumentReader, ReadFailure};
+use simurgh_store::shard::pages::WantedPages;
 
-/// Gets a held shard, and the places of some of its keys.
-pub(crate) type Visitor<'a, E> = &'a mut (dyn FnMut(&mut Shard, &[usize]) -> Result<(), E> + Send);
-
-fn is_in_memory(database: &Database, key: &Key<'_>) -> bool {
-    !database.has_engine() || (database.is_resident(key, Need::Value) && database.get(key).is_none_or(is_whole))
-}
-
-/// Passes each key to `visit` once. A key that has left memory again by then is read with its shard held.
-pub(crate) async fn visit_keys<E>(
+/// Gives `reader` each key once. A key that has left memory again after its fetch is read by its shard.
+pub(crate) async fn read_keys<'a>(
     store: &Store,
-    keys: &[Key<'_>],
-    fields: &WantedFields,
-    visit: Visitor<'_, E>,
-) -> Result<(), E> {
-    let cold = visit_some(store, keys, (0..keys.len()).collect(), is_in_memory, visit).await?;
-    let Some(engine) = store.engine.as_ref().filter(|_| !cold.is_empty()) else { return Ok(()) };
-    let _pins = Box::pin(fetch(store, engine, cold.iter().map(|place| keys[*place]).collect(), fields)).await;
-    visit_some(store, keys, cold, |_, _| true, visit).await.map(drop)
-}
-
-/// Visits the keys at `places` that are ready, and returns the places of the others.
-async fn visit_some<E>(
-    store: &Store,
-    keys: &[Key<'_>],
-    mut places: Vec<usize>,
-    is_ready: fn(&Database, &Key<'_>) -> bool,
-    visit: Visitor<'_, E>,
-) -> Result<Vec<usize>, E> {
-    let shard_of = |place: &usize| store.layout.shard_of(&keys[*place]);
-    places.sort_by_key(shard_of);
-    let (mut stint, mut ready, mut left) = (Stint::new(&store.shards), Vec::new(), Vec::new());
-    let mut rest = &places[..];
-    while let Some(index) = rest.first().map(shard_of) {
-        let own = rest.split_off(..rest.partition_point(|place| shard_of(place) == index)).unwrap_or_default();
-        let shard = stint.hold(index).await.get(index);
-        ready.clear();
-        for &place in own {
-            if is_ready(shard.database(INDEXED_DATABASE), &keys[place]) { ready.push(place) } else { left.push(place) }
-        }
-        if !ready.is_empty() {
-            visit(shard, &ready)?;
-        }
+    keys: &'a [Key<'a>],
+    fields: &'a WantedFields,
+    reader: DocumentReader<'a>,
+) -> Result<(), ReadFailure> {
+    let places = PlacesByShard::new(&store.layout, keys.iter().copied());
+    let mut read = DocumentRead { keys, fields, places, skips_cold_keys: true, reader, failure: None };
+    store.shards.ask(&read.places.shards(), ShardMessage::ReadDocuments(&mut read)).await;
+    let cold: Vec<_> = read.places.left().map(|place| keys[place]).collect();
+    if let Some(engine) = store.engine.as_ref().filter(|_| !cold.is_empty() && read.failure.is_none()) {
+        let _pins = Box::pin(fetch(store, engine, cold, fields)).await;
+        read.skips_cold_keys = false;
+        store.shards.ask(&read.places.shards(), ShardMessage::ReadDocuments(&mut read)).await;
     }
-    Ok(left)
+    read.failure.map_or(Ok(()), Err)
 }
 
 /// Reads cold keys as HMGET or HGETALL would. The visit reports a failed read.

@@ -4,10 +4,10 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `indexer`, `build`, `hints`, `housekeeping` | the tasks: applying changes, walking the keys, saving graphs, ending what is idle |
+//! | `indexer` | the actor and its tasks: applying changes, walking the keys, saving graphs, ending what is idle |
 //! | `definitions`, `query`, `cursor`, `audit` | the handlers |
 //! | `cluster` | the same for several groups |
-//! | `attempt`, `keeper`, `documents` | a query at one version, and the copies of its hits |
+//! | `attempt`, `documents` | a query at one version, and the copies of its hits |
 //! | `slices`, `quota` | the turns that long queries take, and the memory that they share |
 //! | `in_hold` | an index inside a transaction or script |
 //! | `access`, `settings`, `words` | users, directives and requests |
@@ -15,16 +15,12 @@
 mod access;
 mod attempt;
 mod audit;
-mod build;
 mod cluster;
 mod cursor;
 mod definitions;
 mod documents;
-mod hints;
-mod housekeeping;
 mod in_hold;
 mod indexer;
-mod keeper;
 mod query;
 mod quota;
 mod settings;
@@ -38,8 +34,7 @@ pub use cluster::labels;
 pub use cluster::part::part;
 pub use cursor::{delete_cursor, read_cursor};
 pub use definitions::{change, set_catalog};
-pub use hints::save_hints_at_stop;
-pub use indexer::{Indexer, IndexerTick};
+pub use indexer::{save_hints_at_stop, start_indexer};
 pub use query::query;
 pub use settings::OLDER_NAMES;
 pub use words::OwnedWords;

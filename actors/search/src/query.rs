@@ -7,7 +7,7 @@
 //! | a transaction or script | in one piece, with all shards held, so it sees its own changes |
 
 use crate::access::{Access, Failure};
-use crate::attempt::{BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere, read_hit};
+use crate::attempt::{BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere};
 use crate::cluster::choice::Choice;
 use crate::slices::{self, Pace};
 use crate::words::OwnedWords;
@@ -21,6 +21,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_search::{Answer, Budget, Catalog, Content, Part, Request, Scope, Settings};
 use simurgh_storage::Shards;
 use simurgh_store::indexes::{CURSORS_PER_INDEX, OpenCursor, Roster};
+use simurgh_store::shard::documents::read_hit;
 use std::sync::Arc;
 
 const TOO_MANY_CURSORS: CommandError = CommandError::Text("INDEX_CURSOR_LIMIT of 128 has been reached for an index");
@@ -191,7 +192,7 @@ fn reply(client: &mut Client, found: Found, position: u64) -> Result<(), Command
     let bytes: usize = opened.iter().map(|(_, rows)| rows.bytes()).sum();
     if bytes > 0 && cursors.lock().bytes() + bytes > bytes_max {
         client.reply.truncate(start);
-        client.node.store.free_later(opened);
+        client.node.store.reaper.free(opened);
         return Err(CURSORS_TOO_LARGE);
     }
     for (id, rows) in opened {

@@ -3,8 +3,8 @@
 //! A query begins with a small part of its limit. If that is not enough, it waits for a larger part of the node's pool and starts again.
 //! So many large queries take turns, and small ones never wait for them.
 
-use simurgh_kernel::sync::{OwnedSemaphorePermit, Semaphore};
 use simurgh_store::indexes::POOL_PARTS;
+use simurgh_store::memory::reservation::{MemoryPool, Reservation};
 use std::sync::Arc;
 
 /// Each further attempt gets this many times as much.
@@ -24,12 +24,12 @@ pub(crate) struct Quota {
     bytes_max: usize,
     parts: u32,
     /// The first part is not taken from the pool.
-    permit: Option<OwnedSemaphorePermit>,
+    reservation: Option<Reservation>,
 }
 
 impl Quota {
     pub fn new(bytes_max: usize) -> Self {
-        Self { bytes_max, parts: 1, permit: None }
+        Self { bytes_max, parts: 1, reservation: None }
     }
 
     pub fn bytes(&self) -> usize {
@@ -42,10 +42,11 @@ impl Quota {
     }
 
     /// Waits for a larger part of `pool`. It gives its parts back first, or two queries could wait for each other.
-    pub async fn grown(self, pool: Arc<Semaphore>) -> Self {
-        drop(self.permit);
+    pub async fn grown(self, pool: Arc<MemoryPool>) -> Self {
+        drop(self.reservation);
         let parts = (self.parts * GROWTH).min(POOL_PARTS);
-        let permit = pool.acquire_many_owned(parts).await.expect("a pool is never closed");
-        Self { bytes_max: self.bytes_max, parts, permit: Some(permit) }
+        let mut reservation = pool.reservation();
+        reservation.grow_in_turn(parts.into(), POOL_PARTS.into()).await;
+        Self { bytes_max: self.bytes_max, parts, reservation: Some(reservation) }
     }
 }

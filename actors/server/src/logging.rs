@@ -121,10 +121,10 @@ fn log_panics() {
     }));
 }
 
-/// Spans would put the number of an actor in front of its lines. fjall reports each checkpoint several times.
+/// The spans of ractor would put the number of an actor in front of its lines. fjall reports each checkpoint several times.
 fn is_shown(entry: &tracing::Metadata<'_>) -> bool {
     let is_of_fjall = ["fjall", "lsm_tree"].iter().any(|name| entry.target().starts_with(name));
-    !entry.is_span() && (!is_of_fjall || *entry.level() <= Level::WARN)
+    (!entry.is_span() || entry.target().starts_with("simurgh")) && (!is_of_fjall || *entry.level() <= Level::WARN)
 }
 
 /// Starts logging with the configured level and targets.

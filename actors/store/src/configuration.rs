@@ -2,6 +2,7 @@
 //!
 //! Readers keep an `Arc` and check an atomic version counter, so the data path takes no lock.
 
+use crate::news::{News, Topic};
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::command::{Origin, Renames};
@@ -110,6 +111,7 @@ pub struct Configuration {
     /// Held from reading the settings until they are in a file, so that older settings never replace newer ones.
     pub saving: Lock<()>,
     generation: AtomicU64,
+    news: Arc<News>,
     current: Lock<Arc<Live>>,
     debugged: Lock<Debugged>,
     mirror: Lock<Option<Arc<dyn SettingsMirror>>>,
@@ -118,7 +120,7 @@ pub struct Configuration {
 impl Configuration {
     /// The configuration at the start.
     #[must_use]
-    pub fn new(settings: ConfigValues) -> Self {
+    pub fn new(settings: ConfigValues, news: Arc<News>) -> Self {
         let renames = settings.renames().clone();
         let current = Lock::new(Arc::new(Live::new(settings, Debugged::default())));
         Self {
@@ -126,6 +128,7 @@ impl Configuration {
             changing: Lock::default(),
             saving: Lock::default(),
             generation: AtomicU64::new(0),
+            news,
             current,
             debugged: Lock::default(),
             mirror: Lock::default(),
@@ -153,6 +156,7 @@ impl Configuration {
         let debugged = *self.debugged.lock();
         *self.current.lock() = Arc::new(Live::new(settings, debugged));
         self.announce();
+        self.news.announce(Topic::State);
     }
 
     /// Makes each client derive its flags again before its next batch.

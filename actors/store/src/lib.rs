@@ -4,10 +4,14 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `persistence` | the `Store`: shards with their append-only file, snapshots and recovery |
+//! | `log_writer` | the actor that writes the append-only file |
+//! | `persistence` | the `Store`; the snapshotter, the checkpointer, loading and recovery |
+//! | `routes` | the slots that a node of a cluster serves |
+//! | `shard` | the shard actor: its messages, its mailbox, and the hold of the request path |
 //! | `scripting`, `indexes` | script cache, function libraries, engines; search indexes and their feed |
-//! | `shards`, `stream` | placing keys and holding shards; the stream of changes |
+//! | `memory`, `stream` | the estimate of the memory in use; the stream of changes |
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
+//! | `services`, `news` | the supervision tree; waits for what actors publish |
 
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
@@ -17,8 +21,13 @@ pub mod facts;
 #[doc(hidden)]
 pub mod fixture;
 pub mod indexes;
+pub mod log_writer;
+pub mod memory;
+pub mod news;
 pub mod persistence;
+pub mod routes;
 pub mod scripting;
-pub mod shards;
+pub mod services;
+pub mod shard;
 pub mod stats;
 pub mod stream;

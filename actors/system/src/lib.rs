@@ -4,24 +4,27 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `lifecycle` | start, stop, supervision, the timer, the hand-over of an upgrade |
+//! | `lifecycle` | start, stop, the timer, the hand-over of an upgrade |
 //! | `http`, `sampling` | the HTTP port: health and metrics; choosing and exporting traces |
-//! | `session` | the listener and connection actors, their buffers and limits |
+//! | `listener` | the task that accepts connections |
+//! | `connection`, `heartbeat` | the connection actor, with its buffers and limits; a sign of life of a core |
 
+mod connection;
+mod heartbeat;
 mod http;
 mod lifecycle;
+mod listener;
 mod sampling;
-mod session;
 
 pub use lifecycle::handover;
 pub use lifecycle::preflight::Preflight;
 pub use lifecycle::{NodeOptions, Running, StartError, core_count, start_node, start_node_with};
-pub use session::listener::pause_accepting;
+pub use listener::pause_accepting;
 pub use simurgh_node::Node;
 pub use simurgh_node::listening::AcceptPause;
 pub use simurgh_node::status::NodeStatus;
-pub use simurgh_store::facts;
+pub use simurgh_store::memory::gauge::EvictionFigures;
 pub use simurgh_store::persistence::engine::EngineOpener;
 pub use simurgh_store::persistence::offline;
-pub use simurgh_store::shards::gauge::EvictionFigures;
 pub use simurgh_store::stats::allocator::{Allocator, AllocatorFigures};
+pub use simurgh_store::{facts, services};

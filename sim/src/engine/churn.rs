@@ -70,7 +70,7 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
 fn drop_and_judge(node: &Node, judges: bool) -> Result<(), String> {
     let all = node.store.shards.all();
     // The hold outlives the judge, because its end runs the requests that wait for it.
-    let Some(mut held) = node.store.shards.try_hold(all) else { return Ok(()) };
+    let Some(mut held) = crate::busy::try_hold(node, all) else { return Ok(()) };
     without_faults(|| {
         for index in all.iter() {
             let shard = held.get(index);

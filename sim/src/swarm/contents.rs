@@ -44,7 +44,7 @@ impl Contents {
     /// Reads a node's status and data. None while one of its shards is held, or while it loads.
     pub fn read(node: &Node) -> Option<(NodeStatus, Self)> {
         let all = node.store.shards.all();
-        let mut held = node.store.shards.try_hold(all)?;
+        let mut held = crate::busy::try_hold(node, all)?;
         let status = Some(node.status()).filter(|status| !status.is_loading)?;
         let definitions = node.store.indexes.roster().catalog.commands();
         let catalog = definitions.iter().map(|words| words.join(&b' ').escape_ascii().to_string()).collect();

@@ -1,6 +1,8 @@
 //! Connections that panic in the middle of a pipeline. The connection must end, and its later requests must not run.
-//! The other workloads check that they are unaffected.
+//! Now and then a task that is restarted panics too. The other workloads check that they are unaffected.
 
+use simurgh_kernel::actor::Policy;
+use simurgh_store::services;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -21,7 +23,13 @@ pub async fn run(world: SimWorld, index: u64) {
     let name = format!("doomed-{index}");
     let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
+    let mut tasks = SeededRandom::of(world.options.seed, &format!("tasks of {name}"));
     while !world.is_stopping() {
+        // A restart takes a moment, for which the bounds of a group's outages do not allow.
+        if tasks.chance(16) && !world.options.has_groups() && client.connect().await.is_ok() {
+            let restarted: Vec<_> = services::ALL.iter().filter(|service| service.policy == Policy::Restart).collect();
+            let _ = client.call(&[b"DEBUG", b"PANIC-TASK", tasks.pick(&restarted).name.as_bytes()]).await;
+        }
         if let Err(error) = live(&world, &name, &mut client).await {
             world.connection_failed(&name, &error);
         }

@@ -5,6 +5,8 @@
 mod lasting;
 pub mod node;
 #[cfg(madsim)]
+pub mod panics;
+#[cfg(madsim)]
 pub mod process;
 pub mod promises;
 

@@ -33,3 +33,4 @@ pub mod site;
 mod stalls;
 mod statistics;
 mod stock;
+mod supervision;

@@ -13,6 +13,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted, rarely};
 use simurgh_storage::Shards;
 use simurgh_store::facts::GroupFact;
+use simurgh_store::shard::contents::keys_in;
 use simurgh_store::stream::log::Promise;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -45,7 +46,7 @@ fn check_vacant(client: &mut Client, slots: &SlotSet, shards: &mut dyn Shards) -
         return Err(NOT_READY);
     }
     let hidden = routes.assignment.map.hidden_slots(routes.assignment.group);
-    if store.keys_in(shards, &slots.without(&hidden)) > 0 {
+    if keys_in(&store.layout, shards, &slots.without(&hidden)) > 0 {
         return Err(HAS_KEYS);
     }
     client.reply.ok();
@@ -77,7 +78,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
         return Err(NOT_READY);
     }
     rarely!(ImportPutOff, return Err(NOT_READY));
-    let keys = client.node.store.keys_in(shards, &migration.slots);
+    let keys = keys_in(&client.node.store.layout, shards, &migration.slots);
     planted!(LeftoversKept, let keys = 0);
     if keys > 0 {
         return Err(HAS_KEYS);

@@ -11,7 +11,7 @@ use simurgh_protocol::Reply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_replication::check_vacancy;
 use simurgh_storage::Shards;
-use simurgh_store::control::slots::ExportProgress;
+use simurgh_store::routes::ExportProgress;
 
 const NOT_ON_REPLICA: CommandError = CommandError::Text("ERR Slot migration can only be used on primary nodes.");
 

@@ -9,6 +9,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::control::pause::WriteFence;
+use simurgh_store::shard::contents::keys_in;
 
 const UNKNOWN_NODE: &str = "ERR Unknown node ";
 const NOT_EMPTY: &str = "ERR To set a master the node must be empty and without assigned slots.";
@@ -16,7 +17,7 @@ const NOT_EMPTY: &str = "ERR To set a master the node must be empty and without 
 /// Whether this node has keys that no other node is known to have.
 pub(super) fn has_own_keys(client: &Client, view: &GroupView, shards: &mut dyn Shards) -> bool {
     let (store, slots) = (&client.node.store, view.slots_in_sole_custody());
-    !slots.is_empty() && (store.is_unloaded() || store.keys_in(shards, &slots) > 0)
+    !slots.is_empty() && (store.is_unloaded() || keys_in(&store.layout, shards, &slots) > 0)
 }
 
 /// Refuses a command that would erase such keys. `of_primary` is Redis's error, which knows of no danger on a replica.

@@ -7,6 +7,7 @@ use simurgh_cluster::group::{NodeRole, Order};
 use simurgh_node::client::Client;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_store::shard::contents::keys_in;
 
 /// CLUSTER INVENTORY: where the node's data belongs, and how far it goes. It also answers outside any cluster.
 pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -15,7 +16,8 @@ pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards)
     let foreign = routes.as_ref().map(|it| it.assignment.map.stray_slots(it.assignment.group)).unwrap_or_default();
     let orphaned = routes.as_ref().and_then(|it| it.group()).map(|it| view.orphaned(&it.leftovers).without(&it.slots));
     let foreign = foreign.union(&orphaned.unwrap_or_default());
-    let strays: SlotSet = foreign.iter().filter(|slot| node.store.keys_in(shards, &(*slot).into()) > 0).collect();
+    let strays: SlotSet =
+        foreign.iter().filter(|slot| keys_in(&node.store.layout, shards, &(*slot).into()) > 0).collect();
     let (place, role) = (view.last_place.as_ref(), view.node(view.own_id).map(|own| own.role));
     let texts = [
         ("name", view.own_name.clone()),
@@ -32,8 +34,8 @@ pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards)
         ("takes_writes", u64::from(view.takes_writes && role == Some(NodeRole::Primary))),
         ("data_epoch", view.data_end.epoch),
         ("data_offset", view.data_end.offset),
-        ("keys", node.store.keys_in(shards, &SlotSet::all())),
-        ("stray_keys", node.store.keys_in(shards, &strays)),
+        ("keys", keys_in(&node.store.layout, shards, &SlotSet::all())),
+        ("stray_keys", keys_in(&node.store.layout, shards, &strays)),
     ];
     client.reply.map(texts.len() + numbers.len());
     for (name, text) in texts {

@@ -10,6 +10,7 @@ use simurgh_protocol::command::Origin;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
+use simurgh_store::shard::contents::keys_in;
 
 const BAD_ACTION: CommandError =
     CommandError::Text("ERR Invalid CLUSTER SETSLOT action or number of arguments. Try CLUSTER HELP");
@@ -147,7 +148,7 @@ fn assign(
     let is_target = to == view.own_id;
 
     let empty_in_epoch = owned_in_epoch.filter(|_| !is_target);
-    if empty_in_epoch.is_some() && client.node.store.keys_in(shards, &slot.into()) > 0 {
+    if empty_in_epoch.is_some() && keys_in(&client.node.store.layout, shards, &slot.into()) > 0 {
         return Err(CommandError::Owned(format!(
             "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
         )));

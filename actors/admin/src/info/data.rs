@@ -2,8 +2,8 @@
 
 use super::memory::percent;
 use super::{InfoSource, Lines};
-use simurgh_store::persistence::SnapshotJob;
-use simurgh_store::shards::census::KeyCounts;
+use simurgh_store::persistence::snapshotter::SnapshotJob;
+use simurgh_store::shard::census::KeyCounts;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The remaining load time at the speed so far; 1 until there is a speed.
@@ -17,7 +17,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let is_loading = node.store.shows_as_loading();
     lines.field("loading", u8::from(is_loading));
     lines.field("async_loading", u8::from(!is_loading && node.store.replication.peers().is_receiving_snapshot()));
-    let state = node.store.persistence.state();
+    let state = node.store.snapshots.status();
     let active = state.active.clone();
     let (held, peak) = active.as_ref().map_or((0, 0), |active| (active.plan.held_bytes(), active.plan.peak_bytes()));
     lines.field("current_cow_peak", peak);
@@ -56,13 +56,10 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("aof_last_cow_size", state.rewrites.held_bytes);
     lines.zeros(&["module_fork_in_progress", "module_fork_last_cow_size"]);
     if live.config.append_only {
-        let (size, backlog) = (
-            node.store.persistence.aof_earlier_size.load(Relaxed) + node.store.persistence.aof_size.load(Relaxed),
-            node.store.log.queued_bytes(),
-        );
+        let (size, backlog) = (node.store.files.bytes(), node.store.log.queued_bytes());
         lines.field("aof_current_size", size);
-        lines.field("aof_base_size", node.store.persistence.aof_base_size.load(Relaxed));
-        lines.field("aof_kept_size", node.store.persistence.kept.bytes());
+        lines.field("aof_base_size", node.store.files.aof_base_size.load(Relaxed));
+        lines.field("aof_kept_size", node.store.files.kept.bytes());
         lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
         lines.field("aof_buffer_length", backlog);
         lines.field("aof_pending_bio_fsync", 0);

@@ -4,7 +4,7 @@ use super::server::about;
 use super::{InfoSource, Lines};
 use crate::memory::{process_memory, used_memory};
 use simurgh_kernel::time;
-use simurgh_store::shards::reading::MemoryReading;
+use simurgh_store::memory::reading::MemoryReading;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {

@@ -1,6 +1,8 @@
 //! INFO server, clients, cpu, hotkeys, cluster.
 
 use super::{InfoSource, Lines};
+use simurgh_kernel::actor::Policy;
+use simurgh_kernel::actor::{Service, ServiceFigures};
 use simurgh_kernel::{net, process, time};
 use simurgh_protocol::config::Supervised;
 use std::sync::LazyLock;
@@ -115,7 +117,7 @@ pub(super) fn hot_keys(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn modules(_source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for module in crate::module::BUILT_IN {
+    for module in simurgh_protocol::data_types::MODULES {
         let (name, version) = (module.name, module.version);
         lines.field("module", format_args!("name={name},ver={version},api=1,filters=0,usedby=[],using=[],options=[]"));
     }
@@ -123,4 +125,19 @@ pub(super) fn modules(_source: &mut InfoSource<'_>, lines: &mut Lines) {
 
 pub(super) fn cluster(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("cluster_enabled", u8::from(source.node.configuration.current().config.cluster.is_some()));
+}
+
+pub(super) fn actors(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    for ServiceFigures { service, running, backlog, restarts } in source.node.store.service_figures() {
+        let Service { name, parent, policy } = service;
+        let policy = match policy {
+            Policy::Restart => "restart",
+            Policy::Close => "close",
+            Policy::StopNode => "stop",
+        };
+        lines.field(
+            &format!("actor_{name}"),
+            format_args!("parent={parent},policy={policy},running={running},backlog={backlog},restarts={restarts}"),
+        );
+    }
 }

@@ -6,6 +6,7 @@ use simurgh_kernel::net::Listener;
 use simurgh_node::Node;
 use simurgh_node::listening::bind_port;
 use simurgh_protocol::config::Config;
+use simurgh_store::services;
 use std::sync::Arc;
 
 /// Binds `port` unless it is 0, and starts the port's thread if there is none yet.
@@ -29,7 +30,11 @@ pub fn serve(node: &Arc<Node>, listeners: Vec<Listener>) {
     }
     let Some(core) = &sockets.core else { return };
     for listener in &sockets.listeners {
-        core.spawn(super::accept(node.clone(), listener.clone(), sockets.events.clone()));
+        core.spawn(node.store.supervisor.restarting(
+            services::SENTINEL_PORT,
+            (node.clone(), listener.clone()),
+            super::accept,
+        ));
     }
 }
 

@@ -142,6 +142,10 @@ impl<J: ?Sized> Queue<J> {
         !self.spare.is_empty()
     }
 
+    pub fn waiters(&self) -> usize {
+        self.waiters.len()
+    }
+
     pub fn long(&self) -> ShardSet {
         self.long
     }

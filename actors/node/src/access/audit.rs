@@ -3,13 +3,15 @@
 //! No request waits for the disk. When the queue is full, lines are dropped, and a line in their place says how many.
 
 use crate::access::audit_line::AuditLine;
-use simurgh_kernel::core::{Core, abort_on_panic};
+use simurgh_kernel::actor::Supervisor;
+use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::rotating_file::RotatingFile;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Categories, Command, CommandFlags};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::services;
 use std::ffi::OsString;
 use std::io;
 use std::os::unix::ffi::OsStringExt;
@@ -60,7 +62,7 @@ pub struct AuditTrail {
 
 impl AuditTrail {
     /// Starts the trail, if `audit-file` names one. Fails if the first line cannot be written.
-    pub fn start(values: &ConfigValues) -> io::Result<Option<Arc<Self>>> {
+    pub fn start(values: &ConfigValues, supervisor: &Arc<Supervisor>) -> io::Result<Option<Arc<Self>>> {
         let Some(name) = values.filled(ConfigKey::AuditFile) else { return Ok(None) };
         let file = RotatingFile {
             path: OsString::from_vec(name).into(),
@@ -77,7 +79,7 @@ impl AuditTrail {
             closed: Notify::new(),
             writer: Core::start("audit", 0)?,
         });
-        trail.writer.spawn(abort_on_panic(trail.clone().write_until_closed()));
+        trail.writer.spawn(supervisor.task(services::AUDIT, trail.clone().write_until_closed()));
         Ok(Some(trail))
     }
 

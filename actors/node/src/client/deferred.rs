@@ -7,7 +7,7 @@ use super::Client;
 use super::wait::Wait;
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::{CommandError, planted};
-use simurgh_store::shards::transient::CopyGuard;
+use simurgh_store::memory::transient::CopyGuard;
 use simurgh_store::stream::log::Promise;
 use std::pin::Pin;
 

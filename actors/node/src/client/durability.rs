@@ -5,9 +5,10 @@ use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, Reply, planted};
+use simurgh_store::news::Topic;
 use simurgh_store::stream::log::{AofStage, DurabilityLevel, FsyncMode};
+use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 pub(crate) const ROLE_CHANGED: &str =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
@@ -100,11 +101,6 @@ impl Client {
     }
 }
 
-/// How often a wait looks again: for the disk, and for the end of its role.
-const LOOK_OFTEN_MS: i64 = 1;
-
-const LOOK_RARELY_MS: i64 = 20;
-
 /// The condition of WAIT or WAITAOF.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
@@ -165,18 +161,19 @@ impl Acknowledged {
         if self.replicas > 0 {
             node.store.request_acks(self.offset);
         }
+        if self.local {
+            node.store.log.want_synced(client.core(), self.position);
+        }
         loop {
-            let acknowledged = node.store.replication.acknowledged.notified();
-            let left =
-                self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns()).div_ceil(1_000_000) as i64;
-            if self.is_met(node) || left <= 0 || node.store.shutdown.is_asked() {
+            let is_local_met = self.is_local_met(node);
+            let news = pin!(node.store.news.next(if is_local_met { Topic::Replicas } else { Topic::Log }));
+            let is_late = self.deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
+            if self.is_met(node) || is_late || node.store.shutdown.is_asked() {
                 return;
             }
-            if self.local {
-                node.store.log.want_synced(client.core(), self.position);
+            if self.is_local_met(node) == is_local_met {
+                time::until_deadline(self.deadline_ns, news).await;
             }
-            let pause = if self.is_local_met(node) { LOOK_RARELY_MS } else { LOOK_OFTEN_MS };
-            let _ = time::timeout(Duration::from_millis(left.clamp(1, pause) as u64), acknowledged).await;
         }
     }
 

@@ -8,7 +8,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestHead, RequestParser};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Layout;
-use simurgh_store::shards::placement::{KeyPlace, Placement, place_request};
+use simurgh_store::shard::placement::{KeyPlace, Placement, place_request};
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 

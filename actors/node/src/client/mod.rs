@@ -19,7 +19,7 @@ use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::{Effects, Random, Shards};
 use simurgh_store::configuration::Live;
-use simurgh_store::shards::ShardJob;
+use simurgh_store::shard::hold::ShardJob;
 use std::any::Any;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -9,7 +9,7 @@ use crate::observers::pubsub::Publisher;
 use crate::registry::push::Push;
 use simurgh_protocol::resp::Protocol;
 use simurgh_storage::Shards;
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::FsyncMode;
 use std::sync::Arc;

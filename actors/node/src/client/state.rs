@@ -12,7 +12,7 @@ use simurgh_cluster::group::GroupId;
 use simurgh_protocol::ShardSet;
 use simurgh_storage::Discarded;
 use simurgh_store::indexes::IndexWait;
-use simurgh_store::shards::contention::Contention;
+use simurgh_store::shard::contention::Contention;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::ReplicaCandidate;
 

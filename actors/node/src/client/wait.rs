@@ -11,7 +11,7 @@ use simurgh_storage::blocking::{Waiter, WaiterState};
 use simurgh_storage::walk::Walk;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::persistence::engine::Loads;
-use simurgh_store::shards::census::{Census, CensusDetail};
+use simurgh_store::shard::census::{Census, CensusDetail};
 use simurgh_store::stream::throttle::WriterWait;
 use std::sync::Arc;
 use std::time::Duration;

@@ -14,7 +14,7 @@ use crate::client::state::Asking;
 use simurgh_kernel::time;
 use simurgh_protocol::command::Command;
 use simurgh_protocol::{ShardSet, planted};
-use simurgh_store::shards::ShardHold;
+use simurgh_store::shard::hold::ShardHold;
 
 /// Cases that matter to `admit` alone. With these, a request that is admitted still takes the short path.
 const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING

@@ -18,7 +18,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, CommandTraits, Lookup, Origin};
 use simurgh_protocol::knobs::Knob;
-use simurgh_store::shards::{HeldShards, NoShards, ShardHold};
+use simurgh_store::shard::hold::{HeldShards, NoShards, ShardHold};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -86,7 +86,7 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
 /// Runs the client with the `wanted` shards, here or in the queue of a busy one.
 #[inline]
 fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
-    match node.store.shards.enter(wanted, client) {
+    match node.locks.enter(wanted, client) {
         Entered::Here(mut held, job) => {
             let mut client = Client::from_job(job);
             client.widen(node, &mut held);
@@ -272,7 +272,7 @@ impl Client {
                     incoming.widen_next(ShardSet::GATE);
                 } else if self.script.attempt.is_repeated() && self.pending.wait.is_none() {
                     self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
-                    incoming.widen_next(self.node.store.shards.all());
+                    incoming.widen_next(self.node.locks.all());
                 }
                 break;
             }

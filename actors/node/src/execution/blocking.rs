@@ -23,8 +23,8 @@ use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
 use simurgh_storage::blocking::{BlockRequest, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::control::pause::Paused;
-use simurgh_store::shards::placement::place;
-use simurgh_store::shards::{HeldShards, ShardHold, hold_set};
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
+use simurgh_store::shard::placement::place;
 use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -363,7 +363,7 @@ impl Node {
     /// Removes an ended waiter from its keys' queues. A pending retry passes to the next waiter, which would otherwise
     /// be stuck.
     pub async fn forget_waiter(&self, waiter: &Waiter) {
-        let mut held = hold_set(&self.store.shards, shards_of_keys(self, waiter)).await;
+        let mut held = self.locks.claim(shards_of_keys(self, waiter)).await;
         leave_queues(self, waiter, &mut HeldShards(&mut held));
         if self.owed_turns.settle(waiter) {
             self.tell_next(waiter, &mut HeldShards(&mut held));
@@ -387,5 +387,16 @@ impl Node {
                 shared.inbox.send(ConnectionMessage::Retry);
             }
         }
+    }
+}
+
+/// Ends the watches of a client that has gone, and its wait for a key.
+pub async fn leave_shards(node: &Node, mut client: Box<Client>) {
+    if let Some(waiter) = client.abandon_wait() {
+        node.forget_waiter(&waiter).await;
+    }
+    if !client.session.watch.is_empty() {
+        let mut held = node.locks.claim(client.session.watch.shards()).await;
+        client.session.watch.end(&node.store.layout, &mut HeldShards(&mut held));
     }
 }

@@ -50,7 +50,7 @@ impl Client {
         cases.set(SpecialCases::METERED, session.identity.is_metered);
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
         cases.set(SpecialCases::OUT_OF_MEMORY, self.batch.room == Room::None);
-        cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.persistence.save_failed());
+        cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.snapshots.save_failed());
         cases.set(SpecialCases::ROLE, self.has_role_rules());
         cases.set(SpecialCases::OLD_PEERS, store.replication.has_old_peers.load(Ordering::Relaxed));
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);

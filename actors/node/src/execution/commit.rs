@@ -19,9 +19,10 @@ use crate::observers::{Author, Heard, NO_CLIENT};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted, sometimes};
-use simurgh_storage::{Effects, Shard, Shards};
+use simurgh_storage::{Effects, Shards};
 use simurgh_store::configuration::Live;
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::context::Committer;
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::stream::embargo::Embargo;
 use simurgh_store::stream::log::Promise;
 
@@ -61,44 +62,42 @@ impl Node {
         memory.note_growth(changed.iter().map(|index| memory.publish_in_steps(shards.shard(index), max)).sum());
     }
 
-    /// Makes and commits a change of [`Origin::Timer`] to the held shard `index`.
-    pub fn change_in_background<R>(
-        &self,
-        live: &Live,
-        held: &mut ShardHold<'_>,
-        index: usize,
-        change: impl FnOnce(&mut Shard, &mut Effects) -> R,
-    ) -> R {
-        let mut effects = Effects::default();
-        self.prepare_effects(&mut effects);
-        effects.lazy_free = live.config.replication.lazy_free;
-        let result = change(held.get(index), &mut effects);
-        self.commit(&mut effects, &mut HeldShards(held), 0, time::wall_ms());
+    /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
+    #[inline]
+    pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
+        effects.recording = self.store.records_changes();
+        effects.watching = self.observers.tracking.is_active();
+    }
+}
+
+impl Committer for Node {
+    fn prepare(&self, effects: &mut Effects) {
+        self.prepare_effects(effects);
+    }
+
+    fn commit_change(&self, live: &Live, effects: &mut Effects, shards: &mut dyn Shards, index: usize) {
+        self.commit(effects, shards, 0, time::wall_ms());
         if self.store.indexes.is_fed() {
-            self.store.indexes.commit(&mut HeldShards(held));
+            self.store.indexes.commit(shards);
         }
-        let shard = held.get(index);
+        let shard = shards.shard(index);
         if effects.has_news() {
             let (embargo, mut for_prefixes) = (Embargo::new(self.store.log.promise(None)), Vec::new());
             embargo.settle(shard.log_position);
             let runner = Publisher { client: NO_CLIENT, embargo: Some(embargo) };
             let author = Author { origin: Origin::Timer, client: NO_CLIENT, runner };
-            self.observers.announce(live, &mut effects, &author, &mut for_prefixes);
+            self.observers.announce(live, effects, &author, &mut for_prefixes);
             self.observers.broadcast(&live.config, &mut for_prefixes, NO_CLIENT);
         }
         for ready in effects.ready.drain(..) {
             self.retry_first_waiter(shard, ready.database, &ready.key);
         }
         self.store.memory.publish(shard);
-        assert_committed(&effects);
-        result
+        assert_committed(effects);
     }
 
-    /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
-    #[inline]
-    pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
-        effects.recording = self.store.records_changes();
-        effects.watching = self.observers.tracking.is_active();
+    fn has_listeners(&self) -> bool {
+        self.observers.has_listeners()
     }
 }
 

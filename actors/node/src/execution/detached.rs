@@ -11,6 +11,8 @@ use simurgh_protocol::resp::{Limits, encode_command};
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::Shards;
 use simurgh_storage::blocking::Waiter;
+use simurgh_store::shard::AllShards;
+use simurgh_store::shard::hold::HeldShards;
 use simurgh_store::stream::log::DurabilityLevel;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -150,7 +152,16 @@ impl Client {
     }
 
     /// Brings a new client into the state of `session`, with all shards held. After `None` the connection must be closed.
-    pub fn reattach(&mut self, session: DetachedSession, shards: &mut dyn Shards) -> Option<()> {
+    pub fn reattach(&mut self, session: DetachedSession, all: &mut AllShards<'_>) -> Option<()> {
+        let shards = &mut HeldShards(all.for_requests(&self.node.locks));
+        let restored = self.restore_session(session, shards);
+        if restored.is_none() {
+            self.session.watch.end(&self.node.store.layout, shards);
+        }
+        restored
+    }
+
+    fn restore_session(&mut self, session: DetachedSession, shards: &mut dyn Shards) -> Option<()> {
         self.resume_identity(session.user.as_deref())?;
         self.run_setup(session.setup, shards)?;
         self.output.mode.end(&mut self.reply);

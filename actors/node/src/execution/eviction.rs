@@ -7,34 +7,25 @@
 //! commands are refused only when no key can be evicted.
 
 use crate::client::state::Room;
-use crate::execution::chore::Chore;
 use crate::execution::dropping::drop_keys;
 use crate::node::Node;
-use simurgh_kernel::core;
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
-use simurgh_storage::eviction::{Eviction, EvictionPolicy, Victim};
-use simurgh_storage::{Random, Shard};
 use simurgh_store::configuration::Live;
+use simurgh_store::memory::gauge::Stock;
+use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
-use simurgh_store::shards::ShardHold;
-use simurgh_store::shards::chores::ChoreKind;
-use simurgh_store::shards::gauge::Stock;
-use simurgh_store::shards::recent_ranks::VISITS;
+use simurgh_store::shard::Progress;
+use simurgh_store::shard::eviction::{EvictionPass, is_eviction_off, least_stock, policy_of};
+use simurgh_store::shard::hold::ShardHold;
+use simurgh_store::shard::{Effort, ShardMessage};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
 
 /// The most steps that a busy shard gets in one round of the timer. They are few, so that all shards give up about as much.
 const QUEUED_STEPS: usize = 4;
-/// A step frees at least this much, so that not every write to a full cache begins a pass.
-const AHEAD_BYTES_PER_MEBIBYTE: usize = 256;
-const AHEAD_BYTES_MAX: usize = 4 << 10;
-/// A step takes at most one in so many keys of a shard. Further samples would find the same keys, while other shards have colder ones.
-const STEP_SHARE: usize = 32;
-/// After so many spared shards in a row the next one evicts, because other cores may keep the standard high.
-const SPARED_MAX: usize = 4 * VISITS;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 /// The simulator's clock stands still during a pass, so there each step counts as this long.
@@ -64,7 +55,7 @@ fn find_room(node: &Arc<Node>, live: &Live, search: Search) -> Room {
     let max = live.config.max_memory_bytes as usize;
     match &node.store.engine {
         Some(engine) if max > 0 => {
-            keep_cache(node, engine, live, max);
+            keep_cache(node, engine, max);
             Room::Enough
         }
         None if must_evict(node, live) => evict(node, live, search),
@@ -73,12 +64,13 @@ fn find_room(node: &Arc<Node>, live: &Live, search: Search) -> Room {
 }
 
 /// With a storage engine no key is evicted for memory. Returns whether entries were dropped.
-fn keep_cache(node: &Arc<Node>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
+fn keep_cache(node: &Arc<Node>, engine: &StorageEngine, max: usize) -> bool {
     let is_over = node.store.exceeds_memory(max);
     if !is_over && engine.is_starved.load(Relaxed) {
         engine.is_starved.store(false, Relaxed);
+        node.store.news.announce(Topic::Engine);
     }
-    is_over && drop_keys(node, engine, live, max)
+    is_over && drop_keys(node, engine, max)
 }
 
 #[inline]
@@ -86,7 +78,7 @@ fn must_evict(node: &Node, live: &Live) -> bool {
     let max = live.config.max_memory_bytes as usize;
     max > 0
         && node.store.exceeds_memory(max)
-        && !is_eviction_off(node, live)
+        && !is_eviction_off(&node.store.shards.context, live)
         && !node.store.loading.is_loading.load(Ordering::Acquire)
 }
 
@@ -101,7 +93,7 @@ pub async fn keep_room(node: &Arc<Node>) {
             return node.store.memory.rest();
         }
         if let Some(engine) = &node.store.engine {
-            if !keep_cache(node, engine, &live, max) {
+            if !keep_cache(node, engine, max) {
                 return;
             }
             core::yield_now().await;
@@ -114,16 +106,11 @@ pub async fn keep_room(node: &Arc<Node>) {
             Room::Enough | Room::Unknown => core::yield_now().await,
             Room::None => return,
             Room::Awaited(_) => {
-                let chore = Chore { kind: ChoreKind::Eviction, steps: QUEUED_STEPS, step: eviction_step };
-                return (0..node.store.layout.shards).for_each(|index| chore.queue(node, index));
+                let queue = |index| node.store.shards.queue(index, ShardMessage::MakeRoom, Effort::steps(QUEUED_STEPS));
+                return (0..node.store.layout.shards).for_each(queue);
             }
         }
     }
-}
-
-fn eviction_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
-    let live = node.configuration.current();
-    must_evict(node, &live) && Pass::begin(node, &live).is_some_and(|mut pass| pass.evict_from(held, index))
 }
 
 /// For how long a pass may last, in nanoseconds, by `maxmemory-eviction-tenacity`.
@@ -135,14 +122,10 @@ fn patience_ns(tenacity: u32) -> u64 {
     }
 }
 
-/// A pause or a new role begins with all shards held, so this is final only while a shard is held.
-pub fn is_eviction_off(node: &Node, live: &Live) -> bool {
-    node.store.pause.is_active() || (node.store.replication.is_replica() && live.config.replication.ignores_max_memory)
-}
-
 #[cold]
 fn evict(node: &Node, live: &Live, search: Search) -> Room {
-    run_pass(node, live, |pass| pass.evict_from_next(search))
+    let mut skipped = 0;
+    run_pass(node, live, |pass| evict_from_next(node, pass, &mut skipped, search))
 }
 
 /// For a request that has found no room and then waited for its shards. Their holder may have freed memory, or added keys to evict.
@@ -152,11 +135,15 @@ pub(super) fn room_after_wait(node: &Node, waits: u8) -> Room {
     if !must_evict(node, &live) {
         return Room::Enough;
     }
-    let has_keys = |pass: Pass<'_>| {
+    let has_keys = |pass: EvictionPass<'_>| {
         (0..node.store.layout.shards).any(|index| node.store.memory.has_stock(index, pass.least_stock))
     };
     // The keys of a slot that is arriving count as stock, and no search finds them. So the searches are bounded.
-    if waits < u8::MAX && Pass::begin(node, &live).is_some_and(has_keys) { Room::Unknown } else { Room::None }
+    if waits < u8::MAX && EvictionPass::begin(&node.store.shards.context, &live).is_some_and(has_keys) {
+        Room::Unknown
+    } else {
+        Room::None
+    }
 }
 
 /// The further shards that a request asks for with [`Room::Awaited`]. If one shard made all the room, it would lose its best keys too.
@@ -164,9 +151,9 @@ pub(super) fn room_after_wait(node: &Node, waits: u8) -> Room {
 pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> ShardSet {
     let store = &node.store;
     let least = least_stock(policy_of(live));
-    let long = store.shards.held_for_long();
+    let long = node.locks.held_for_long();
     // A request avoids long holds, unless it must wait for one anyway, as for a script that has all shards.
-    let shards = if long.has(awaited) { store.shards.all() } else { store.shards.all() - long };
+    let shards = if long.has(awaited) { node.locks.all() } else { node.locks.all() - long };
     shards.iter().filter(|index| store.memory.has_stock(*index, least)).collect()
 }
 
@@ -181,7 +168,9 @@ pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize)
     let mut next = first;
     run_pass(node, &live, |pass| {
         for index in (next..node.store.layout.shards).chain(0..next) {
-            if held.has(index) && pass.evict_from(held, index) {
+            if held.has(index)
+                && node.store.shards.handle(held, index, &mut ShardMessage::Evict(pass)) == Progress::More
+            {
                 next = index + 1;
                 node.store.memory.next_shard.store(next, Relaxed);
                 return Continue(());
@@ -192,20 +181,11 @@ pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize)
     })
 }
 
-fn policy_of(live: &Live) -> EvictionPolicy {
-    EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default()
-}
-
-/// What a shard must have for the policy to find a key.
-fn least_stock(policy: EvictionPolicy) -> Stock {
-    if policy.is_volatile() { Stock::ExpiringKeys } else { Stock::Keys }
-}
-
 /// Repeats `step` for as long as it evicts, until there is room or the pass has had its time.
-fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut Pass<'_>) -> ControlFlow<Room>) -> Room {
+fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut EvictionPass<'_>) -> ControlFlow<Room>) -> Room {
     let gauge = &node.store.memory;
     let max = live.config.max_memory_bytes as usize;
-    let Some(mut pass) = Pass::begin(node, live) else {
+    let Some(mut pass) = EvictionPass::begin(&node.store.shards.context, live) else {
         gauge.note_full(max);
         return Room::None;
     };
@@ -238,128 +218,48 @@ fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut Pass<'_>) -> Con
 
 /// A shard with a long hold is not, unless most shards have one.
 fn is_worth_awaiting(node: &Node, index: usize) -> bool {
-    let long = node.store.shards.held_for_long();
+    let long = node.locks.held_for_long();
     !long.has(index) || long.iter().count() > node.store.layout.shards / 2
 }
 
-/// One pass of eviction.
-struct Pass<'a> {
-    node: &'a Node,
-    live: &'a Live,
-    terms: Eviction<'a>,
-    least_stock: Stock,
-    random: Random,
-    /// By how many the busy shards that it has passed over exceed those that it has evicted from.
-    skipped: usize,
-    /// The shards that it has spared since its last eviction.
-    spared: usize,
-}
-
-impl<'a> Pass<'a> {
-    /// Returns nothing if the settings allow no eviction.
-    fn begin(node: &'a Node, live: &'a Live) -> Option<Self> {
-        let policy = policy_of(live);
-        if policy == EvictionPolicy::NoEviction || live.config.import_mode {
-            return None;
+/// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
+///
+/// `skipped` says by how many the busy shards that the pass has met exceed those that it has evicted from.
+fn evict_from_next(node: &Node, pass: &mut EvictionPass<'_>, skipped: &mut usize, search: Search) -> ControlFlow<Room> {
+    let store = &node.store;
+    let first = store.memory.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
+    let mut busy = Vec::new();
+    for index in (first..store.layout.shards).chain(0..first) {
+        let has_stock = store.memory.has_stock(index, pass.least_stock);
+        if !has_stock && search == Search::ByPublishedStock {
+            continue;
         }
-        let (terms, random) = node.store.eviction_terms(live, policy);
-        node.store.memory.recent_ranks.begin_pass(terms.now_ms);
-        Some(Self { node, live, terms, least_stock: least_stock(policy), random, skipped: 0, spared: 0 })
-    }
-
-    /// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
-    fn evict_from_next(&mut self, search: Search) -> ControlFlow<Room> {
-        let store = &self.node.store;
-        let first = store.memory.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
-        let mut busy = Vec::new();
-        for index in (first..store.layout.shards).chain(0..first) {
-            let has_stock = store.memory.has_stock(index, self.least_stock);
-            if !has_stock && search == Search::ByPublishedStock {
-                continue;
-            }
-            let Some(mut held) = store.shards.try_hold_one(index) else {
-                if has_stock {
-                    busy.push(index);
-                    self.skipped += 1;
-                    // The few idle shards must not make all the room.
-                    if self.skipped > store.layout.shards / 2 && is_worth_awaiting(self.node, index) {
-                        break;
-                    }
-                }
-                continue;
-            };
-            if is_eviction_off(self.node, self.live) {
-                return Break(Room::Enough);
-            }
-            if self.evict_from(&mut held, index) {
-                self.skipped = self.skipped.saturating_sub(1);
-                if index != first {
-                    store.memory.next_shard.store(index + 1, Relaxed);
-                }
-                return Continue(());
-            }
-        }
-        let Some(first_busy) = busy.first() else { return Break(Room::None) };
-        let long = store.shards.held_for_long();
-        let awaited = busy.iter().find(|index| !long.has(**index)).unwrap_or(first_busy);
-        Break(Room::Awaited(*awaited as u16))
-    }
-
-    /// Evicts one key from the held shard `index`, or one step of the gauge, unless it spares the shard. Returns false if it finds no key.
-    fn evict_from(&mut self, held: &mut ShardHold<'_>, index: usize) -> bool {
-        if Stock::of(held.get(index)) < self.least_stock {
-            self.node.store.memory.publish(held.get(index));
-            return false;
-        }
-        let Some(first) = self.terms.nominate(held.get(index), &mut self.random) else { return false };
-        let least_rank = self.least_rank(&first, held.get(index));
-        if first.rank < least_rank {
-            self.spared += 1;
-            return true;
-        }
-        self.spared = 0;
-        self.evict_step(held, index, first, least_rank)
-    }
-
-    /// The rank from which the keys of a shard go, if `best` is its best candidate.
-    fn least_rank(&self, best: &Victim, shard: &Shard) -> u64 {
-        let store = &self.node.store;
-        if store.layout.shards == 1 {
-            return 0;
-        }
-        let standard = store.memory.recent_ranks.standard_after(best.rank, self.terms.keys_of(shard));
-        self.terms.near(if self.spared < SPARED_MAX { standard } else { best.rank })
-    }
-
-    fn evict_step(&mut self, held: &mut ShardHold<'_>, index: usize, first: Victim, least_rank: u64) -> bool {
-        let node = self.node;
-        let gauge = &node.store.memory;
-        let max = self.live.config.max_memory_bytes as usize;
-        let ahead = ((max >> 20) * AHEAD_BYTES_PER_MEBIBYTE).min(AHEAD_BYTES_MAX);
-        let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max)).max(ahead);
-        let has_evicted = node.change_in_background(self.live, held, index, |shard, effects| {
-            let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
-            let (mut next, keys_max) = (Some(first), (self.terms.keys_of(shard) / STEP_SHARE) as u64);
-            while let Some(bytes) = next.take().and_then(|victim| self.terms.evict_victim(shard, &victim, effects)) {
-                (keys, freed) = (keys + 1, freed + bytes);
-                if freed < wanted && keys < keys_max {
-                    next = self.terms.nominate(shard, &mut self.random).filter(|victim| victim.rank >= least_rank);
+        let Some(progress) = store.shards.try_ask(index, &mut ShardMessage::Evict(pass)) else {
+            if has_stock {
+                busy.push(index);
+                *skipped += 1;
+                // The few idle shards must not make all the room.
+                if *skipped > store.layout.shards / 2 && is_worth_awaiting(node, index) {
+                    break;
                 }
             }
-            node.stats.note_latency(&node.configuration, "eviction-del", time::monotonic_ns() - began_ns);
-            if keys > 0 {
-                gauge.note_eviction(keys, max);
-            }
-            if effects.has_news() && node.observers.has_listeners() {
-                gauge.grace.ask();
-            }
-            keys > 0
-        });
-        if has_evicted && node.store.indexes.is_fed() {
-            node.store.indexes.note_eviction(gauge);
+            continue;
+        };
+        if pass.is_off {
+            return Break(Room::Enough);
         }
-        has_evicted
+        if progress == Progress::More {
+            *skipped = skipped.saturating_sub(1);
+            if index != first {
+                store.memory.next_shard.store(index + 1, Relaxed);
+            }
+            return Continue(());
+        }
     }
+    let Some(first_busy) = busy.first() else { return Break(Room::None) };
+    let long = node.locks.held_for_long();
+    let awaited = busy.iter().find(|index| !long.has(**index)).unwrap_or(first_busy);
+    Break(Room::Awaited(*awaited as u16))
 }
 
 #[cfg(test)]

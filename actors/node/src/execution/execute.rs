@@ -21,7 +21,7 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataComman
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::{CommandRules, Context, Shards};
 use simurgh_store::scripting::intent::{declares_writes, may_write};
-use simurgh_store::shards::placement::Placement;
+use simurgh_store::shard::placement::Placement;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// How a handler has ended.
@@ -165,7 +165,7 @@ impl Client {
         // Within a transaction, these could neither wait for more shards nor begin again.
         let roaming = CommandTraits::RUNS_SCRIPT | CommandTraits::WALKS_KEYSPACE | CommandTraits::TAKES_CENSUS;
         let needs_all = command.spec().traits.intersects(roaming);
-        let shards = if needs_all { node.store.shards.all() } else { placement.shards() };
+        let shards = if needs_all { node.locks.all() } else { placement.shards() };
         let may_write = transaction.may_write() || may_write(&node.scripting, command, args);
         transaction.push(command, args, &self.effects.request, shards, may_write);
         if !transaction.writes() && declares_writes(&node.scripting, command, args) {
@@ -350,7 +350,7 @@ impl Client {
         };
         let result = with(&mut cx, &self.node);
         if !self.outbox.discarded.is_empty() {
-            self.node.store.discard(std::mem::take(&mut self.outbox.discarded));
+            self.node.store.reaper.discard(std::mem::take(&mut self.outbox.discarded));
         }
         result
     }

@@ -16,7 +16,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup, Origin};
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::Effects;
-use simurgh_store::shards::ShardHold;
+use simurgh_store::shard::hold::ShardHold;
 use simurgh_store::stream::log::FsyncMode;
 
 /// A request sees a reading of the wall clock that is at most about this old.

@@ -21,7 +21,7 @@ use simurgh_kernel::{blocking, fiber, time};
 use simurgh_protocol::command::{Command, CommandTraits, Lookup};
 use simurgh_protocol::sometimes;
 use simurgh_storage::{Context, Shards, effort};
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
 
 /// Whether a request needs an estimate.
 #[inline]
@@ -110,21 +110,21 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     let work = move || {
         let _guard = AbortOnUnwind::new();
         let node = client.node.clone();
-        let mut held = node.store.shards.attach(detached);
-        node.last_visits.publish(&mut held);
+        let mut held = node.locks.attach(detached);
+        node.store.shards.context.last_visits.publish(&mut held);
         (client.batch.venue, client.batch.ticks) = (Venue::Away, time::ticks());
         client.batch.limited_since = None;
         client.run_held(&mut held);
         client.batch.venue = Venue::Here;
-        node.last_visits.withdraw(shards);
+        node.store.shards.context.last_visits.withdraw(shards);
         (client, held.detach())
     };
     core::spawn(core::abort_on_panic(async move {
-        node.store.shards.note_long(shards);
+        node.locks.note_long(shards);
         let (client, detached) = blocking::compute(work).await;
         drop(place);
         // Releasing runs the queued clients. A script among them needs a thread that outlives it.
-        drop(node.store.shards.attach(detached));
+        drop(node.locks.attach(detached));
         client.shared.clone().inbox.give_back(client);
     }));
 }

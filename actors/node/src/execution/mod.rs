@@ -16,7 +16,6 @@
 pub mod admit;
 pub mod batch;
 pub mod cases;
-pub mod chore;
 pub mod commit;
 pub mod eviction;
 pub mod plugin;
@@ -24,7 +23,7 @@ pub mod script;
 
 mod accounting;
 mod admit_run;
-mod blocking;
+pub mod blocking;
 mod detached;
 mod dropping;
 mod execute;

@@ -10,7 +10,7 @@ use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Lookup, check_arity};
 use simurgh_storage::WaitCursor;
 use simurgh_storage::blocking::Waiter;
-use simurgh_store::shards::ShardHold;
+use simurgh_store::shard::hold::ShardHold;
 use std::sync::Arc;
 
 /// Serves the commands that are owed a turn at the keys of the next request. Fails with the shards that the request has to wait for.

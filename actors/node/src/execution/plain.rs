@@ -12,7 +12,7 @@ use crate::node::Node;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Context;
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
 
 /// Runs the next request and its successors on the short path. The caller has checked that the first may run in this hold.
 /// Returns false if that request needs the general path.

@@ -9,7 +9,7 @@ use crate::client::incoming::AHEAD_MAX;
 use crate::node::Node;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use simurgh_storage::{BucketHint, Layout};
-use simurgh_store::shards::ShardHold;
+use simurgh_store::shard::hold::ShardHold;
 
 /// Keys whose loads overlap; more than a processor has under way at once.
 pub const PREFETCHED_TOGETHER: usize = u64::BITS as usize;
@@ -74,10 +74,10 @@ impl Client {
         let (mut busy, mut hashes) = (ShardSet::EMPTY, [0; AHEAD_MAX]);
         let group_shards = hold_width(node).div_ceil(2);
         let mut later = shards.iter();
-        later.by_ref().take(group_shards).for_each(|shard| node.store.shards.prefetch(shard));
+        later.by_ref().take(group_shards).for_each(|shard| node.locks.prefetch(shard));
         while !shards.is_empty() {
-            later.by_ref().take(group_shards).for_each(|shard| node.store.shards.prefetch(shard));
-            let (mut held, mut keys, mut taken) = (node.store.shards.hold_nothing(), 0, 0);
+            later.by_ref().take(group_shards).for_each(|shard| node.locks.prefetch(shard));
+            let (mut held, mut keys, mut taken) = (node.locks.hold_nothing(), 0, 0);
             while keys < VISITED_KEYS
                 && taken < group_shards
                 && let Some(shard) = shards.pop_first()

@@ -12,7 +12,8 @@ use crate::registry::shared::ClientShared;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, TableError, check_arity};
 use simurgh_store::configuration::Live;
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::AllShards;
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -43,7 +44,8 @@ impl PrimarySession {
     }
 
     /// Prefetches the keys with these hashes.
-    pub fn prefetch(&self, hashes: &[u64], held: &mut ShardHold<'_>) {
+    pub fn prefetch(&self, hashes: &[u64], all: &mut AllShards<'_>) {
+        let held = all.for_requests(&self.client.node.locks);
         self.client.prefetch(hashes, held);
     }
 
@@ -144,17 +146,18 @@ impl PrimarySession {
     }
 
     /// Commits the batch, whose bytes were `raw`.
-    pub fn end_batch(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
+    pub fn end_batch(&mut self, all: &mut AllShards<'_>, raw: &[u8]) {
+        let held = all.for_requests(&self.client.node.locks);
         self.client.effects.end_transaction();
         self.client.commit_relayed(held, raw);
         self.client.end_batch();
     }
 
     /// Ends a batch without passing on any of its changes. The keyspace still has them.
-    pub fn discard_batch(&mut self, held: &mut ShardHold<'_>) {
+    pub fn discard_batch(&mut self, all: &mut AllShards<'_>) {
         self.client.effects.end_transaction();
         self.client.effects.clear();
         self.client.session.database = self.client.node.store.stream.head().database as usize;
-        self.end_batch(held, &[]);
+        self.end_batch(all, &[]);
     }
 }

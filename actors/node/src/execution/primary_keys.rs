@@ -8,7 +8,8 @@ use simurgh_protocol::command::{Lookup, check_arity};
 use simurgh_storage::cold::Need;
 use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::each_needed_key;
-use simurgh_store::persistence::engine::{WantedPages, WantedValues, page_terms};
+use simurgh_store::persistence::engine::{WantedValues, page_terms};
+use simurgh_store::shard::pages::WantedPages;
 
 /// The keys of `commands`, which `session` is about to run. Also returns for each key the index of its command.
 pub fn keys_of_batch<'a>(

@@ -6,7 +6,8 @@ use crate::node::Node;
 use simurgh_protocol::command::{Command, DataCommand, Lookup, check_arity};
 use simurgh_protocol::{Args, planted};
 use simurgh_storage::Context;
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::AllShards;
+use simurgh_store::shard::hold::HeldShards;
 
 /// What is known of a command of the primary's stream before any shard is held.
 #[derive(Clone, Copy, Debug)]
@@ -78,7 +79,8 @@ impl<'a> Source<'a> for PrimaryStream {
 
 impl PrimarySession {
     /// Runs at least the first of `commands`. Returns how many have run, and whether the last of them succeeded.
-    pub fn run(&mut self, held: &mut ShardHold<'_>, commands: &[PrimaryCommand<'_>]) -> (usize, bool) {
+    pub fn run(&mut self, all: &mut AllShards<'_>, commands: &[PrimaryCommand<'_>]) -> (usize, bool) {
+        let held = all.for_requests(&self.client.node.locks);
         if commands[0].lookup.plain.is_none()
             || self.client.node.observers.monitors.has_any()
             || self.client.session.identity.is_metered

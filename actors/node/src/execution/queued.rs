@@ -8,11 +8,10 @@ use super::batch::run_with;
 use super::eviction::room_after_wait;
 use crate::client::Client;
 use crate::client::state::Room;
-use simurgh_kernel::rehearsal;
-use simurgh_kernel::{blocking, core, random, time};
+use simurgh_kernel::{blocking, core, random, rehearsal, time};
 use simurgh_protocol::command::{CommandFlags, Lookup};
 use simurgh_protocol::{planted, sometimes};
-use simurgh_store::shards::{ShardHold, ShardJob};
+use simurgh_store::shard::hold::{ShardHold, ShardJob};
 use std::cell::Cell;
 
 const ALLOWANCE_NS: u64 = 500_000;
@@ -86,6 +85,6 @@ fn send_home(client: Box<Client>, held: &mut ShardHold<'_>) {
             core::yield_now().await;
         }
         let node = client.node.clone();
-        run_here(client, &mut node.store.shards.attach(detached));
+        run_here(client, &mut node.locks.attach(detached));
     });
 }

@@ -90,7 +90,7 @@ impl Client {
         };
         let wanted = if self.queues(command) { next.placement.shards() } else { self.shards_wanted(&next) };
         let wanted = wanted | self.batch.room.awaited_shards();
-        if (!wanted.meets(busy) && !busy.covers(self.node.store.shards.all()))
+        if (!wanted.meets(busy) && !busy.covers(self.node.locks.all()))
             || self.pending.walking.is_some()
             || command.spec().flags.contains(CommandFlags::ALLOW_BUSY)
         {

@@ -14,12 +14,11 @@ use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::{each_needed_key, is_ready, load_for, may_overwrite_unread, need_of};
 use simurgh_storage::{Key, Shards};
-use simurgh_store::persistence::engine::{
-    Loads, WantedPages, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
-};
+use simurgh_store::persistence::engine::{Loads, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms};
 use simurgh_store::scripting::intent::may_write;
-use simurgh_store::shards::placement::Placement;
-use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::shard::hold::{HeldShards, ShardHold};
+use simurgh_store::shard::pages::WantedPages;
+use simurgh_store::shard::placement::Placement;
 
 /// A run may end after any request, and the rest of it is then checked again.
 const CHECKED_AHEAD_MAX: usize = 16;

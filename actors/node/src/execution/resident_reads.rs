@@ -6,8 +6,8 @@ use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use simurgh_storage::Key;
 use simurgh_storage::residence::reads_one_key;
-use simurgh_store::shards::ShardHold;
-use simurgh_store::shards::placement::Placement;
+use simurgh_store::shard::hold::ShardHold;
+use simurgh_store::shard::placement::Placement;
 
 /// The run of one client.
 pub(super) struct ResidentReads<'a>(pub &'a mut Client);

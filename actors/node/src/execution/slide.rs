@@ -8,7 +8,7 @@ use crate::client::incoming::Prepared;
 use crate::node::Node;
 use simurgh_protocol::{ShardSet, sometimes};
 use simurgh_storage::{Context, ShardStep};
-use simurgh_store::shards::placement::Placement;
+use simurgh_store::shard::placement::Placement;
 
 /// The lock of a shard is prefetched this many requests before it is taken.
 const REQUESTS_AHEAD: usize = 3;
@@ -43,7 +43,7 @@ impl Slide {
             return None;
         };
         if let Some(Prepared { placement: Placement::Key(later), .. }) = rest.get(REQUESTS_AHEAD) {
-            node.store.shards.prefetch(later.shard());
+            node.locks.prefetch(later.shard());
         }
         let released = (!cx.effects.has_records()).then(|| done.shard());
         if released.is_none() {

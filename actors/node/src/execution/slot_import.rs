@@ -10,7 +10,7 @@ use simurgh_protocol::command::{Command, OtherDatabases, Senders};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_storage::cluster_slot_at;
-use simurgh_store::shards::placement::Placement;
+use simurgh_store::shard::placement::Placement;
 
 impl ImportSession {
     /// The migration of a connection that runs under `Rules::IMPORT`.

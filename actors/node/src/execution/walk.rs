@@ -13,7 +13,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{Args, SHARDS_MAX};
 use simurgh_storage::Shards;
 use simurgh_storage::walk::{Walk, WalkProgress};
-use simurgh_store::shards::ShardHold;
+use simurgh_store::shard::hold::ShardHold;
 
 /// Keys that one step sees: a fraction of a millisecond.
 const STEP_KEYS: u64 = 4096;

@@ -16,8 +16,8 @@ use crate::node::Node;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, sometimes};
-use simurgh_store::shards::ShardHold;
-use simurgh_store::shards::placement::Placement;
+use simurgh_store::shard::hold::ShardHold;
+use simurgh_store::shard::placement::Placement;
 use simurgh_store::stream::log::Promise;
 
 /// Smaller batches take their shards request by request.
@@ -51,15 +51,15 @@ pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardS
         return needed;
     }
     client.batch.limited_since = Some(client.batch.ticks);
-    let later = if client.pending.walking.is_some() { node.store.shards.all() } else { client.shards_of_batch() };
-    needed | (later - node.store.shards.held_for_long())
+    let later = if client.pending.walking.is_some() { node.locks.all() } else { client.shards_of_batch() };
+    needed | (later - node.locks.held_for_long())
 }
 
 impl Client {
     /// Runs as much of the batch as possible in one hold of idle shards, or else prefetches for it. Leaves scripts for later.
     #[inline]
     pub(super) fn run_ahead(&mut self, node: &Node) {
-        let (waiting, shards) = (self.incoming.waiting(), &node.store.shards);
+        let (waiting, shards) = (self.incoming.waiting(), &node.locks);
         if !self.may_continue() {
             return;
         }
@@ -81,7 +81,7 @@ impl Client {
         let waiting_count = self.incoming.waiting().len();
         let is_calm = self.batch.contention.begin_batch() && waiting_count <= Knob::WholeBatch.or(usize::MAX);
         if is_calm && self.may_hold_widely(node) {
-            if let Some(held) = &mut node.store.shards.try_hold(self.shards_of_batch()) {
+            if let Some(held) = &mut node.locks.try_hold(self.shards_of_batch()) {
                 self.batch.limited_since = Some(self.batch.ticks);
                 return self.run_held(held);
             }
@@ -109,7 +109,7 @@ impl Client {
     /// Lets the hold of the next request serve later ones too.
     #[inline]
     pub(super) fn widen(&mut self, node: &Node, held: &mut ShardHold<'_>) {
-        if self.incoming.waiting().len() > 1 && node.store.shards.count() > 1 && self.runs_in_place() {
+        if self.incoming.waiting().len() > 1 && node.locks.count() > 1 && self.runs_in_place() {
             self.take_later_shards(node, held);
         }
     }

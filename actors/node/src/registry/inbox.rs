@@ -4,7 +4,7 @@ use crate::registry::detached::DetachedSender;
 use crate::registry::push::Push;
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::acl::Denial;
-use simurgh_store::shards::ShardJob;
+use simurgh_store::shard::hold::ShardJob;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Waker;
 

@@ -15,6 +15,7 @@ use crate::registry::shared::ClientShared;
 use counts::{ClientContribution, ClientCounts};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::{Address, PeerAddress};
+use simurgh_kernel::sync::Notify;
 use simurgh_store::stats::Stats;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -25,6 +26,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 #[derive(Debug)]
 pub struct Clients {
     stats: Arc<Stats>,
+    emptied: Notify,
     /// The memory of all clients, in bytes.
     pub memory: AtomicI64,
     next_id: AtomicU64,
@@ -50,6 +52,7 @@ impl Clients {
             next_id: AtomicU64::new(0),
             registry: Lock::default(),
             counts: Arc::default(),
+            emptied: Notify::new(),
         }
     }
 
@@ -90,6 +93,16 @@ impl Clients {
             clients.by_address.remove(&(address, id));
         }
         clients.by_core.entry(client.core()).and_modify(|count| *count -= 1);
+        if clients.by_id.is_empty() {
+            self.emptied.notify_one();
+        }
+    }
+
+    /// For the stop.
+    pub async fn until_empty(&self) {
+        while !self.is_empty() {
+            self.emptied.notified().await;
+        }
     }
 
     /// Notes that another core serves a client from now on.

@@ -1,28 +1,25 @@
-//! The actor that sends the slots of one migration. `ExportMachine` decides the steps, and this file performs them.
+//! The task that sends the slots of one migration. `ExportMachine` decides the steps, and this file performs them.
 //!
-//! The role's actor kills it once the map says how the migration has ended, or when the node stops being the primary.
+//! The role's actor ends it once the map says how the migration has ended, or when the node stops being the primary.
 
 use super::changes::SlotChanges;
 use super::target_link::TargetLink;
 use super::{last_slot, review_waits, testify};
 use simurgh_cluster::group::{MapChange, Migration, Order};
 use simurgh_cluster::migration::{ExportEvent, ExportMachine, ExportStep};
-use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::snapshot::RdbDialect;
-use simurgh_store::control::slots::ExportProgress;
-use simurgh_store::persistence::{SnapshotTarget, SyncTransfer};
-use simurgh_store::shards::{AllShards, HeldShards, hold_all};
+use simurgh_store::news::Topic;
+use simurgh_store::persistence::snapshotter::{SnapshotTarget, SyncTransfer};
+use simurgh_store::routes::ExportProgress;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How often a step looks again whether it can begin.
-const LOOK: Duration = Duration::from_millis(5);
 /// The pause before an entry is proposed again.
 const PROPOSAL_PAUSE: Duration = Duration::from_millis(100);
 /// Pieces by which the snapshot may be ahead of the socket.
@@ -30,45 +27,11 @@ const PIECES_AHEAD: usize = 4;
 const REASON_LETTERS_MAX: usize = 250;
 const INTERRUPTED: &str = "the source was not the primary for a while";
 
-pub(super) struct ExportActor;
-
-/// The only message: do the whole work.
-pub(super) struct RunExport;
-
-/// What the actor is to do.
-pub(super) struct ExportJob {
-    pub node: Arc<Node>,
-    /// The number of the migration.
-    pub number: u64,
-    /// An earlier actor of this migration was killed.
-    pub is_interrupted: bool,
-}
-
-impl Actor for ExportActor {
-    type Msg = RunExport;
-    type State = ExportJob;
-    type Arguments = ExportJob;
-
-    async fn pre_start(
-        &self,
-        myself: ActorRef<RunExport>,
-        arguments: Self::Arguments,
-    ) -> Result<Self::State, ActorProcessingErr> {
-        myself.cast(RunExport)?;
-        Ok(arguments)
-    }
-
-    async fn handle(
-        &self,
-        _myself: ActorRef<RunExport>,
-        _: RunExport,
-        state: &mut Self::State,
-    ) -> Result<(), ActorProcessingErr> {
-        let (node, number) = (&*state.node, state.number);
-        if let Some(migration) = node.slots.routes().and_then(|routes| routes.running(number).cloned()) {
-            Export { node, number, migration, link: None, changes: None }.run(state.is_interrupted).await;
-        }
-        Ok(())
+/// Sends the migration of this number. It `is_interrupted` if an earlier task for it was ended.
+#[tracing::instrument(level = "debug", name = "migration", skip(node, is_interrupted))]
+pub(super) async fn run(node: Arc<Node>, number: u64, is_interrupted: bool) {
+    if let Some(migration) = node.slots.routes().and_then(|routes| routes.running(number).cloned()) {
+        Export { node: &node, number, migration, link: None, changes: None }.run(is_interrupted).await;
     }
 }
 
@@ -136,9 +99,8 @@ impl Export<'_> {
     }
 
     async fn connect(&mut self) -> Result<ExportEvent, String> {
-        while self.node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(&self.migration.slots)) {
-            time::sleep(LOOK).await;
-        }
+        let (node, slots) = (self.node, &self.migration.slots);
+        node.group.until(|| !node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(slots))).await;
         let routes = self.node.slots.routes().ok_or("this node has left the cluster")?;
         let target = routes.assignment.map.nodes.get(&self.migration.primaries.1).ok_or("the target has gone")?;
         self.link = Some(
@@ -161,19 +123,20 @@ impl Export<'_> {
         let (store, slots) = (&self.node.store, self.migration.slots.clone());
         let (sender, mut pieces) = mpsc::channel(PIECES_AHEAD);
         let (plan, ended) = loop {
-            while store.persistence.state().active.is_some() || store.awaits_base() || store.pause.is_fenced() {
-                time::sleep(LOOK).await;
-            }
-            let mut held = hold_all(&store.shards).await;
+            store
+                .news
+                .until(Topic::State, || store.may_transfer() && !store.awaits_base() && !store.pause.is_fenced())
+                .await;
+            let mut held = store.shards.suspend().await;
             if store.replication.is_replica() {
                 return Err("this node is no longer the primary".to_owned());
             }
-            last_slot::check_migrations(self.node, &mut HeldShards(&mut held))?;
+            last_slot::check_migrations(self.node, &mut held)?;
             let changes = SlotChanges::begin(self.node, slots.clone());
             let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.stream.head());
             let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: Some(slots.clone()) };
-            if let Some(begun) = store.begin_transfer(&mut HeldShards(&mut held), transfer) {
-                let keys = store.keys_in(&mut HeldShards(&mut held), &slots);
+            if let Some(begun) = store.begin_transfer(&mut held, transfer) {
+                let keys = held.keys_in(&slots);
                 self.note_progress(|progress| progress.keys_total = keys);
                 self.changes = Some(changes);
                 break begun;
@@ -217,11 +180,11 @@ impl Export<'_> {
 
     async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {
         planted!(NoFence, let is_raised = false);
-        let mut held = hold_all(&self.node.store.shards).await;
+        let mut held = self.node.store.shards.suspend().await;
         if is_raised {
-            last_slot::check_migrations(self.node, &mut HeldShards(&mut held))?;
+            last_slot::check_migrations(self.node, &mut held)?;
         }
-        self.node.slots.set_fence(AllShards::of_hold(&held, &self.node.store.shards), self.number, is_raised);
+        self.node.slots.set_fence(&held, self.number, is_raised);
         testify(self.node);
         if !is_raised {
             review_waits(self.node);

@@ -8,8 +8,8 @@ use simurgh_cluster::group::{MapChange, Order};
 use simurgh_kernel::core;
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_storage::Shards;
-use simurgh_store::control::slots::Routes;
+use simurgh_store::routes::Routes;
+use simurgh_store::shard::AllShards;
 use std::sync::Arc;
 
 fn is_allowed(node: &Node) -> bool {
@@ -17,8 +17,8 @@ fn is_allowed(node: &Node) -> bool {
 }
 
 /// Why the group must not join another.
-fn obstacle(node: &Node, shards: &mut dyn Shards, routes: &Routes) -> Option<String> {
-    let strays = node.store.keys_in(shards, &routes.assignment.map.stray_slots(routes.assignment.group));
+fn obstacle(shards: &mut AllShards<'_>, routes: &Routes) -> Option<String> {
+    let strays = shards.keys_in(&routes.assignment.map.stray_slots(routes.assignment.group));
     (strays > 0).then(|| {
         format!(
             "it has {strays} keys of slots that it does not own. `simurgh cluster recover` moves them to their owners"
@@ -26,8 +26,8 @@ fn obstacle(node: &Node, shards: &mut dyn Shards, routes: &Routes) -> Option<Str
     })
 }
 
-/// Follows a change of the group's slots. All shards are held.
-pub(super) fn follow(node: &Arc<Node>, shards: &mut dyn Shards, before: &Routes, now: &Routes) {
+/// Follows a change of the group's slots.
+pub(super) fn follow(node: &Arc<Node>, shards: &mut AllShards<'_>, before: &Routes, now: &Routes) {
     let (map, own) = (&now.assignment.map, now.assignment.group);
     let is_done = now.group().is_some_and(|group| group.slots.is_empty() && group.open.is_empty())
         && map.running_migrations().all(|(_, migration)| migration.to != own);
@@ -37,7 +37,7 @@ pub(super) fn follow(node: &Arc<Node>, shards: &mut dyn Shards, before: &Routes,
     };
     let taker = before.group().and_then(|group| map.owner_of(group.slots.first()?));
     let Some(primary) = taker.and_then(|taker| map.groups[&taker].shown_primary()) else { return };
-    if let Some(obstacle) = obstacle(node, shards, now) {
+    if let Some(obstacle) = obstacle(shards, now) {
         return tracing::warn!("This group has given away its last slot, and stays a group: {obstacle}");
     }
     let (node, changes) = (node.clone(), vec![MapChange::RequireEpoch(start.epoch), MapChange::Replicate(primary)]);
@@ -45,11 +45,11 @@ pub(super) fn follow(node: &Arc<Node>, shards: &mut dyn Shards, before: &Routes,
     core::spawn(async move { _ = node.group.order(Order::Change(changes)).await });
 }
 
-/// Fails if the running migrations would end the group, and with it keys that no other node has. All shards are held.
-pub(super) fn check_migrations(node: &Node, shards: &mut dyn Shards) -> Result<(), String> {
+/// Fails if the running migrations would end the group, and with it keys that no other node has.
+pub(super) fn check_migrations(node: &Node, shards: &mut AllShards<'_>) -> Result<(), String> {
     let Some(routes) = node.slots.routes().filter(|_| is_allowed(node)) else { return Ok(()) };
     let leaving = SlotSet::union_of(&routes.ownership.leaving);
     let is_last = routes.group().is_some_and(|group| group.slots.without(&leaving).is_empty());
-    let obstacle = is_last.then(|| obstacle(node, shards, &routes)).flatten();
+    let obstacle = is_last.then(|| obstacle(shards, &routes)).flatten();
     obstacle.map_or(Ok(()), |obstacle| Err(format!("the source would become a replica, and {obstacle}")))
 }

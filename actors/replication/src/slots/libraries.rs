@@ -4,7 +4,7 @@ use simurgh_cluster::group::SharedTexts;
 use simurgh_node::Node;
 use simurgh_store::scripting::Scripting;
 use simurgh_store::scripting::functions::{Collision, LibraryError, LoadRules, register};
-use simurgh_store::shards::hold_all;
+use simurgh_store::shard::ShardMessage;
 
 pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     let differs = |(name, wanted): &(&Vec<u8>, &Option<Vec<u8>>)| {
@@ -18,17 +18,14 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     }
     // A new library may have a function that a deleted one had.
     due.sort_by_key(|(_, wanted)| wanted.is_some());
-    let (mut held, live) = (hold_all(&node.store.shards).await, node.configuration.current());
+    let mut held = node.store.shards.suspend().await;
     for (name, wanted) in due {
         let (outcome, record): (_, &[&[u8]]) = match wanted {
             Some(source) => (load(&node.scripting, source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),
             None => (node.scripting.libraries().delete(name), &[b"FUNCTION", b"DELETE", name]),
         };
         match outcome {
-            Ok(()) => node.change_in_background(&live, &mut held, 0, |_, effects| {
-                effects.change();
-                effects.record(0, record);
-            }),
+            Ok(()) => held.send(ShardMessage::Record(record)),
             Err(error) => {
                 tracing::warn!("The cluster's library {} is not in force here: {}", name.escape_ascii(), error.reply())
             }

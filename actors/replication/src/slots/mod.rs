@@ -2,7 +2,7 @@
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `export` | the actor that sends a migration's slots |
+//! | `export` | the task that sends a migration's slots |
 //! | `changes` | the changes that it collects meanwhile |
 //! | `target_link` | its connection to the target |
 //! | `purge` | deletes the keys of slots that have left, or that have not arrived |
@@ -24,11 +24,10 @@ mod vacancy;
 
 pub use vacancy::check_vacancy;
 
-use crate::urgent_hold::hold_for_group;
-use export::{ExportActor, ExportJob};
+use crate::role::urgent_hold::hold_for_group;
 use simurgh_cluster::group::SlotAssignment;
 use simurgh_cluster::{HashSlot, SlotSet};
-use simurgh_kernel::actor::{Actor, ActorCell, ActorProcessingErr};
+use simurgh_kernel::actor::ChildTask;
 use simurgh_kernel::{core, rehearsal};
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
@@ -36,9 +35,10 @@ use simurgh_node::registry::push::Push;
 use simurgh_node::registry::subscriptions::SubscriptionKind;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Reply, planted};
-use simurgh_store::control::slots::Routes;
 use simurgh_store::facts::GroupFact;
-use simurgh_store::shards::{AllShards, HeldShards};
+use simurgh_store::routes::Routes;
+use simurgh_store::services;
+use simurgh_store::shard::ShardMessage;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -46,7 +46,7 @@ use std::sync::Arc;
 #[derive(Debug, Default)]
 pub(super) struct SlotKeeper {
     /// By the number of the migration. `None` stands for an export that was stopped while its migration runs on.
-    exports: BTreeMap<u64, Option<ActorCell>>,
+    exports: BTreeMap<u64, Option<ChildTask>>,
     is_purge_started: bool,
 }
 
@@ -55,19 +55,19 @@ impl SlotKeeper {
     pub async fn assign(node: &Arc<Node>, assignment: Option<SlotAssignment>) {
         let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
         let mut held = hold_for_group(node).await;
-        (0..node.store.layout.shards).for_each(|index| held.get(index).hidden.set(&hidden));
+        held.send(ShardMessage::Hide(&hidden));
         let before = node.slots.routes();
-        node.slots.assign(AllShards::of_hold(&held, &node.store.shards), assignment);
+        node.slots.assign(&held, assignment);
         let owned =
             |routes: &Option<Arc<Routes>>| routes.as_ref().and_then(|routes| Some(routes.group()?.slots.clone()));
         let now = node.slots.routes();
-        strays::follow(node, &mut HeldShards(&mut held), before.as_deref(), now.as_deref());
+        strays::follow(node, &mut held, before.as_deref(), now.as_deref());
         let nodes = now.as_ref().and_then(|routes| Some(routes.group()?.reign.as_ref()?.members.len()));
         node.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
         if owned(&before) != owned(&now) {
             end_subscriptions(node, &owned(&now).unwrap_or_default());
             if let Some((before, now)) = before.as_ref().zip(now.as_ref()) {
-                last_slot::follow(node, &mut HeldShards(&mut held), before, now);
+                last_slot::follow(node, &mut held, before, now);
             }
         }
         let served = |routes: &Option<Arc<Routes>>| routes.as_ref().map(|routes| routes.served.clone());
@@ -77,12 +77,11 @@ impl SlotKeeper {
     }
 
     /// Starts and stops tasks after a change of the routes or of the role.
-    pub async fn review(&mut self, node: &Arc<Node>, supervisor: ActorCell) -> Result<(), ActorProcessingErr> {
+    pub async fn review(&mut self, node: &Arc<Node>) {
         let (routes, is_primary) = (node.slots.routes(), !node.store.replication.is_replica());
-        self.exports.retain(|number, actor| {
+        self.exports.retain(|number, task| {
             let is_running = routes.as_ref().is_some_and(|routes| routes.running(*number).is_some());
-            if let Some(actor) = actor.take_if(|_| !is_running || !is_primary) {
-                actor.kill();
+            if task.take_if(|_| !is_running || !is_primary).is_some() {
                 node.slots.exports().remove(number);
             }
             is_running
@@ -96,17 +95,18 @@ impl SlotKeeper {
                     Some(None) => true,
                     None => false,
                 };
-                let job = ExportJob { node: node.clone(), number, is_interrupted };
-                let (actor, _) = Actor::spawn_linked(None, ExportActor, job, supervisor.clone()).await?;
-                self.exports.insert(number, Some(actor.get_cell()));
+                let export = node
+                    .store
+                    .supervisor
+                    .task(services::SLOT_EXPORT, export::run(node.clone(), number, is_interrupted));
+                self.exports.insert(number, Some(ChildTask::spawn(export)));
             }
             if !std::mem::replace(&mut self.is_purge_started, true) {
-                core::spawn(purge::run(node.clone()));
+                core::spawn(node.store.supervisor.restarting(services::SLOT_PURGE, node.clone(), purge::run));
             }
             libraries::follow(node, &map.libraries).await;
         }
         node.group.wake();
-        Ok(())
     }
 }
 

@@ -2,24 +2,26 @@
 //!
 //! The map lists such slots until their deletion is committed, so a new primary goes on where the last one stopped.
 
+use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{MapChange, Order};
-use simurgh_cluster::{HashSlot, SlotSet};
-use simurgh_kernel::core;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::rehearsal::testify;
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::rarely;
 use simurgh_storage::slot_for;
 use simurgh_store::facts::Purged;
-use simurgh_store::shards::stint::Stint;
+use simurgh_store::news::Topic;
+use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::contents::Purge;
 use simurgh_store::stream::log::Promise;
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 /// The core of the role's actor.
 const CORE: usize = 0;
-/// How often a wait looks again.
-const LOOK: Duration = Duration::from_millis(2);
 /// The pause after a purge. Slots that move key by key leave one at a time, and one entry should serve many.
 const REST: Duration = Duration::from_millis(100);
 
@@ -60,45 +62,31 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     let store = &node.store;
     let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
     for index in 0..store.layout.shards {
-        let mut own: Vec<HashSlot> =
-            slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
-        let mut stint = Stint::new(&store.shards);
-        while !own.is_empty() {
-            let held = stint.hold(index).await;
-            leads()?;
-            while own.pop_if(|slot| held.get(index).keys_in_slot(*slot) == 0).is_some() {}
-            let Some(&slot) = own.last() else { break };
-            due(node).filter(|due| due.deleted.contains(slot))?;
-            let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
-            if store.puts_off_changes() || is_behind {
-                stint.end();
-                time::sleep(LOOK).await;
-                continue;
+        let own = slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
+        let mut purge = Purge { slots: own, failure: None };
+        while !purge.slots.is_empty() {
+            store.until_ready_for_changes().await;
+            // Only the role's actor changes the epoch and the routes, and it runs on this thread. So what holds at the beginning of the
+            // poll in which the shard takes its steps, holds during them.
+            let is_due = || due(node).is_some_and(|due| due.epoch == epoch && slots.without(&due.deleted).is_empty());
+            let may_step = || is_due() && !store.puts_off_changes() && !store.is_engine_behind();
+            let hindered = poll_fn(|_| if may_step() { Poll::Pending } else { Poll::Ready(()) });
+            unless(hindered, store.shards.ask_steps(index, usize::MAX, ShardMessage::Purge(&mut purge))).await;
+            if !is_due() {
+                return None;
             }
-            let mut discarded = Vec::new();
-            let live = node.configuration.current();
-            let removed = node.change_in_background(&live, held, index, |shard, effects| {
-                shard.remove_from_slot(slot, effects, &mut discarded)
-            });
-            if !discarded.is_empty() {
-                store.discard(discarded);
-            }
-            if let Err(error) = removed {
+            if let Some((error, slot)) = purge.failure.take().zip(purge.slots.last()) {
                 tracing::warn!("The keys of slot {slot} cannot be deleted yet: {error}");
                 return None;
             }
-            if !stint.goes_on() {
-                core::yield_now().await;
-            }
+            core::yield_now().await;
         }
     }
     rarely!(PurgeInterrupted, return None);
     let position = store.stream.head().file_position;
     store.log.sync_soon(CORE, position);
     // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
-    while store.commitment.committed().is_none() || store.log.kept(Promise::Quorum) < position {
-        leads()?;
-        time::sleep(LOOK).await;
-    }
+    let is_committed = || store.commitment.committed().is_some() && store.log.kept(Promise::Quorum) >= position;
+    store.news.until(Topic::Log, || leads().is_none() || is_committed()).await;
     leads().inspect(|()| testify(|| Purged { epoch, position }))
 }

@@ -6,18 +6,18 @@
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::GroupRecord;
 use simurgh_node::Node;
-use simurgh_storage::Shards;
-use simurgh_store::control::slots::Routes;
+use simurgh_store::routes::Routes;
+use simurgh_store::shard::AllShards;
 
-/// Follows a change of the map. All shards are held.
-pub(super) fn follow(node: &Node, shards: &mut dyn Shards, before: Option<&Routes>, now: Option<&Routes>) {
+/// Follows a change of the map.
+pub(super) fn follow(node: &Node, shards: &mut AllShards<'_>, before: Option<&Routes>, now: Option<&Routes>) {
     let known = std::mem::take(&mut *node.slots.strays());
     let Some(now) = now else { return };
     let candidates = match before.filter(|before| before.assignment.group == now.assignment.group) {
         Some(before) => candidates(node, &known, before, now),
         None => foreign(now),
     };
-    *node.slots.strays() = candidates.iter().filter(|slot| node.store.keys_in(shards, &(*slot).into()) > 0).collect();
+    *node.slots.strays() = candidates.iter().filter(|slot| shards.keys_in(&(*slot).into()) > 0).collect();
 }
 
 fn foreign(routes: &Routes) -> SlotSet {

@@ -7,7 +7,6 @@ use super::gathering::{ask_primary, join, primary_of};
 use crate::access::{Access, Failure};
 use crate::words::OwnedWords;
 use simurgh_cluster::group::{CATALOG_CONFLICT, GroupId, MapChange, Order, SharedCatalog, order_patience_ms};
-use simurgh_kernel::core::{self, abort_on_panic};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
@@ -15,9 +14,8 @@ use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_search::{Catalog, Change, Definition};
 use simurgh_storage::Shards;
-use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_store::indexes::{decode_catalog, encode_catalog, fingerprint_of};
-use simurgh_store::shards::{HeldShards, hold_all};
+use simurgh_store::shard::ShardMessage;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -134,9 +132,7 @@ async fn await_catalog(node: &Node, bytes: &[u8]) {
         }
     };
     let spread = async {
-        while !is_replaced() && node.store.indexes.roster().fingerprint() != wanted {
-            time::sleep(LOOK).await;
-        }
+        node.group.until(|| is_replaced() || node.store.indexes.roster().fingerprint() == wanted).await;
         join(groups.filter(|group| primary_of(&view, *group).is_some()).map(await_group)).await
     };
     let _ = time::timeout(SPREAD, spread).await;
@@ -158,13 +154,14 @@ fn to_follow(node: &Node) -> Option<Followed> {
 
 /// Runs for as long as the node does.
 pub(crate) async fn follow_map(node: Arc<Node>) {
-    core::spawn(abort_on_panic(report_flushes(node.clone())));
     let mut followed = None;
     loop {
         node.group.until(|| to_follow(&node).is_some_and(|due| Some(due) != followed)).await;
         let due = to_follow(&node);
         if follow(&node).await {
             followed = due;
+        } else if node.store.puts_off_changes() {
+            node.store.until_ready_for_changes().await;
         } else {
             time::sleep(REST).await;
         }
@@ -189,7 +186,7 @@ async fn follow(node: &Node) -> bool {
             return true;
         }
     };
-    let (mut held, live) = (hold_all(&node.store.shards).await, node.configuration.current());
+    let mut held = node.store.shards.suspend().await;
     if to_follow(node).is_none()
         || node.store.log.refuses()
         || node.store.shutdown.is_asked()
@@ -197,19 +194,19 @@ async fn follow(node: &Node) -> bool {
     {
         return false;
     }
-    indexes.change_catalog(catalog, &mut HeldShards(&mut held));
-    node.change_in_background(&live, &mut held, 0, |_, effects| {
-        effects.change();
-        effects.record(INDEXED_DATABASE, &[b"FT._SETCATALOG", &shared.bytes]);
-    });
+    held.send(ShardMessage::SetCatalog(&catalog));
+    held.send(ShardMessage::Record(&[b"FT._SETCATALOG", &shared.bytes]));
+    node.group.wake();
     true
 }
 
 /// Tells the map of this group's flushes. The indexes end once all groups have flushed.
-async fn report_flushes(node: Arc<Node>) {
+pub(crate) async fn report_flushes(node: Arc<Node>) {
     let indexes = &node.store.indexes;
     loop {
         let changed = indexes.roster_changed.notified();
+        // `await_catalog` waits for the map or the roster, whichever changes first.
+        node.group.wake();
         let flushes = indexes.backlog.flushes.load(Relaxed);
         if flushes == indexes.backlog.reported_flushes.load(Relaxed) {
             changed.await;

@@ -3,13 +3,13 @@
 use super::relay::{OutgoingMessage, RelayQueue};
 use simurgh_cluster::group::sentinel::SentinelEvent;
 use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, LogPlace, Order};
-use simurgh_kernel::actor::ActorRef;
+use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
 use simurgh_kernel::time;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// Other nodes may learn of a new primary this much later.
 const NEWS_DELAY_MS: i64 = 1000;
@@ -29,6 +29,8 @@ pub struct LoadedData {
 
 /// What has happened.
 pub enum GroupMessage {
+    /// The controller's next deadline has come.
+    Tick,
     /// Something on this node.
     Happened(GroupEvent),
     /// The load has ended, and the actor had not waited for it.
@@ -57,7 +59,7 @@ impl Default for SentinelSockets {
 /// Empty on a node without a group.
 #[derive(Debug, Default)]
 pub struct GroupHandle {
-    actor: OnceLock<ActorRef<GroupMessage>>,
+    pub mailbox: Mailbox<GroupMessage>,
     view: Lock<Option<Arc<GroupView>>>,
     published: Notify,
     /// When this node last learned of its successor as the primary, in Unix time.
@@ -70,14 +72,10 @@ pub struct GroupHandle {
 }
 
 impl GroupHandle {
-    pub fn connect(&self, actor: ActorRef<GroupMessage>) {
-        self.actor.get_or_init(|| actor);
-    }
-
     /// Drops the message if the actor is not running, which also ends the wait for an answer.
     pub fn send(&self, message: GroupMessage) {
-        if let Some(actor) = self.actor.get() {
-            let _ = actor.cast(message);
+        if self.mailbox.is_open() {
+            self.mailbox.send(message);
         }
     }
 

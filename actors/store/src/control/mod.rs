@@ -6,4 +6,3 @@ pub mod group;
 pub mod pause;
 pub mod relay;
 pub mod shutdown;
-pub mod slots;

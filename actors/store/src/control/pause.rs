@@ -3,8 +3,9 @@
 //! Without a pause, the check is one atomic load. CLIENT PAUSE holds all shards, and a write checks with its shards
 //! held, so no write is running once the pause is answered.
 
-use simurgh_kernel::sync::Notify;
+use crate::news::{News, Topic};
 use simurgh_kernel::time;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
 use std::time::Duration;
 
@@ -42,10 +43,14 @@ pub enum WriteFence {
 pub struct Pause {
     mode: AtomicU8,
     ends_ms: AtomicI64,
-    changed: Notify,
+    news: Arc<News>,
 }
 
 impl Pause {
+    pub fn new(news: Arc<News>) -> Self {
+        Self { news, ..Self::default() }
+    }
+
     /// The pause in force. `now_ms` is called only if one is set.
     #[inline]
     pub fn at(&self, now_ms: impl FnOnce() -> i64) -> Option<Paused> {
@@ -71,11 +76,12 @@ impl Pause {
 
     pub fn raise_fence(&self, fence: WriteFence) {
         self.mode.fetch_or(fence as u8, Ordering::AcqRel);
+        self.news.announce(Topic::State);
     }
 
     pub fn lift_fence(&self, fence: WriteFence) {
         self.mode.fetch_and(!(fence as u8), Ordering::AcqRel);
-        self.changed.notify_waiters();
+        self.news.announce(Topic::State);
     }
 
     pub fn has_fence(&self, fence: WriteFence) -> bool {
@@ -115,13 +121,13 @@ impl Pause {
     /// Ends the pause.
     pub fn end(&self) {
         self.mode.fetch_and(!BY_CLIENT, Ordering::AcqRel);
-        self.changed.notify_waiters();
+        self.news.announce(Topic::State);
     }
 
     /// Waits until no pause is in force.
     pub async fn over(&self) {
         loop {
-            let changed = self.changed.notified();
+            let changed = self.news.next(Topic::State);
             let Some((_, ends_ms)) = self.state() else { return };
             let left_ms = u64::try_from(ends_ms - time::wall_ms()).unwrap_or(0).clamp(1, 1000);
             // Wait in steps, because the wall clock may be changed.

@@ -1,7 +1,8 @@
 //! The request to stop a node, and how far the stop has come.
 
 use super::departure::Departure;
-use simurgh_kernel::sync::Notify;
+use crate::news::{News, Topic};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// The progress of a stop.
@@ -13,15 +14,18 @@ pub struct Shutdown {
     /// A half-done script keeps its shards until the node exits.
     pub has_suspended_script: AtomicBool,
     pub connections_gone: AtomicBool,
-    pub changed: Notify,
-    finished: Notify,
+    news: Arc<News>,
 }
 
 impl Shutdown {
+    pub fn new(news: Arc<News>) -> Self {
+        Self { news, ..Self::default() }
+    }
+
     /// Asks the node to stop.
     pub fn ask(&self) {
         self.asked.store(true, Ordering::Release);
-        self.changed.notify_one();
+        self.news.announce(Topic::State);
     }
 
     /// SHUTDOWN FORCE: the stop does not wait for a base of the append-only file.
@@ -39,10 +43,5 @@ impl Shutdown {
     #[must_use]
     pub fn connections_gone(&self) -> bool {
         self.connections_gone.load(Ordering::Acquire)
-    }
-
-    /// Stays pending until the node exits.
-    pub async fn finished(&self) {
-        self.finished.notified().await;
     }
 }

@@ -6,7 +6,7 @@ use super::backlog::IndexWait;
 use super::document::{Document, read_document};
 use super::queue::{Event, Queue};
 use super::roster::{Member, Renewal};
-use super::{Indexes, VersionOffer};
+use super::{IndexerMessage, Indexes, VersionOffer};
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_search::Catalog;
@@ -110,6 +110,7 @@ impl Indexes {
         queue.roster = Arc::new(queue.roster.succeed(catalog, renewal));
         self.is_fed.store(!is_whole || !queue.roster.members.is_empty(), Release);
         self.push(queue, Event::Roster(queue.roster.clone()), 0, is_whole);
+        self.indexer.send_once(IndexerMessage::Build);
         self.roster_changed.notify_waiters();
     }
 
@@ -150,7 +151,7 @@ impl Indexes {
         }
         let (sender, version) = oneshot::channel();
         self.push(&mut self.queue.lock(), Event::Reader(Some(sender)), 0, true);
-        self.work.notify_one();
+        self.indexer.send_once(IndexerMessage::Apply);
         VersionOffer::Later(version)
     }
 

@@ -13,6 +13,7 @@
 //! | `feeding` | what happens with shards held: commits, changes of the catalog |
 //! | `queue` | the events that are not applied yet |
 //! | `applied` | the indexes themselves, and their versions |
+//! | `keeper` | old copies of the keys that change under a query |
 //! | `backlog` | when writers wait |
 //! | `size` | what the indexes count against `maxmemory` |
 //! | `cursors` | the finished rows of FT.AGGREGATE WITHCURSOR |
@@ -25,6 +26,7 @@ mod backlog;
 mod cursors;
 mod document;
 mod feeding;
+pub mod keeper;
 mod queue;
 mod roster;
 mod size;
@@ -38,12 +40,14 @@ pub use roster::{Life, Member, Roster};
 pub(crate) use stored::replay;
 pub use stored::{decode_catalog, encode_catalog, fingerprint_of, load_module_data};
 
-use crate::shards::gauge::Gauge;
+use crate::memory::gauge::Gauge;
+use crate::memory::reservation::MemoryPool;
 use applied::Applied;
 use queue::{Event, Queue};
+use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::sync::{Mutex, Notify, Semaphore, oneshot};
+use simurgh_kernel::sync::{Mutex, Notify, oneshot};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use size::Size;
@@ -70,11 +74,11 @@ pub struct Indexes {
     published: Lock<Option<Arc<Version>>>,
     /// How many holders of all shards are blocked on `applied`. The indexer lets them in.
     urgent: AtomicUsize,
+    unwanted: Notify,
     pub backlog: Backlog,
     size: Lock<Size>,
-    /// The indexer has something to do.
-    pub work: Notify,
-    /// The indexer waits for `work`. Otherwise it looks again in a moment, which spares each commit a wake-up.
+    pub indexer: Mailbox<IndexerMessage>,
+    /// The indexer waits for a message. Otherwise it looks again in a moment, which spares each commit a wake-up.
     pub is_idle: AtomicBool,
     /// An index needs a build, or a flush has happened.
     pub roster_changed: Notify,
@@ -82,9 +86,19 @@ pub struct Indexes {
     /// For each core, the right to run a slice of a long query.
     pub turns: Box<[Mutex<()>]>,
     /// The memory that large queries share, in [`POOL_PARTS`] parts.
-    pub pool: Arc<Semaphore>,
+    pub pool: Arc<MemoryPool>,
     /// The same for the rows that coordinators gather. With one pool, the coordinators of two nodes could wait for each other's parts.
-    pub coordinators_pool: Arc<Semaphore>,
+    pub coordinators_pool: Arc<MemoryPool>,
+}
+
+/// The messages of the indexer (`actors/search/src/indexer`).
+pub enum IndexerMessage {
+    /// Apply a step of the queued changes, serve the queries that wait, and keep the indexes tidy.
+    Apply,
+    /// Begin the builds of new indexes.
+    Build,
+    /// No step has been due for a moment.
+    Rest,
 }
 
 /// What a query gets when it asks for a version.
@@ -105,13 +119,14 @@ impl Indexes {
             urgent: AtomicUsize::new(0),
             backlog: Backlog::default(),
             size: Lock::default(),
-            work: Notify::new(),
+            indexer: Mailbox::default(),
+            unwanted: Notify::new(),
             is_idle: AtomicBool::new(false),
             roster_changed: Notify::new(),
             cursors: Lock::default(),
             turns: (0..cores).map(|_| Mutex::new(())).collect(),
-            pool: Arc::new(Semaphore::new(POOL_PARTS as usize)),
-            coordinators_pool: Arc::new(Semaphore::new(POOL_PARTS as usize)),
+            pool: Arc::default(),
+            coordinators_pool: Arc::default(),
         }
     }
 
@@ -131,9 +146,15 @@ impl Indexes {
         self.queue.lock().last_ticket
     }
 
-    /// Whether a transaction waits for the indexes, so that the indexer should pause.
-    pub fn is_wanted(&self) -> bool {
-        self.urgent.load(Relaxed) > 0
+    /// Pauses the indexer's tasks while a transaction waits for the indexes.
+    pub async fn give_way(&self) {
+        loop {
+            let unwanted = self.unwanted.notified();
+            if self.urgent.load(Relaxed) == 0 {
+                return;
+            }
+            unwanted.await;
+        }
     }
 
     /// A version with `ticket` or a later one. The caller applies a short queue itself.
@@ -153,7 +174,7 @@ impl Indexes {
         sometimes!(QueryAwaitedVersion);
         let (sender, version) = oneshot::channel();
         self.queue.lock().readers.push((ticket, sender));
-        self.work.notify_one();
+        self.indexer.send_once(IndexerMessage::Apply);
         VersionOffer::Later(version)
     }
 
@@ -168,6 +189,7 @@ impl Indexes {
         self.urgent.fetch_add(1, Relaxed);
         let mut applied = self.applied.lock();
         self.urgent.fetch_sub(1, Relaxed);
+        self.unwanted.notify_waiters();
         self.apply(&mut applied, usize::MAX, memory);
         Arc::new(applied.version())
     }
@@ -274,7 +296,7 @@ impl Indexes {
         let ticket = queue.push(event, position, is_whole);
         self.is_open.store(!is_whole, Relaxed);
         if self.is_idle.load(Relaxed) {
-            self.work.notify_one();
+            self.indexer.send_once(IndexerMessage::Apply);
         }
         ticket
     }

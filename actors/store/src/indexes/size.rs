@@ -1,7 +1,7 @@
 //! What the indexes count against `maxmemory`: their bytes, without those of the documents whose removal is in the queue.
 
 use super::backlog::Backlog;
-use crate::shards::gauge::Gauge;
+use crate::memory::gauge::Gauge;
 
 /// The figures of the last step.
 #[derive(Debug, Default)]

@@ -1,12 +1,10 @@
 //! Switching the append-only file on and off. Its states are in `log/stage.rs`.
 
-use super::SnapshotJob;
+use super::snapshotter::SnapshotJob;
+use crate::news::Topic;
 use crate::persistence::Store;
-use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::{AofEvent, AofStage, FsyncMode, mode_of};
-use simurgh_kernel::time;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 impl Store {
     /// Loading has ended. Applies `appendonly` and `appendfsync`, which CONFIG SET may have changed meanwhile.
@@ -20,13 +18,13 @@ impl Store {
 
     /// Schedules the first rewrite. A rewrite under way has no increment, so it is cancelled. All shards are held.
     pub fn enable_aof(&self) {
-        self.cancel_snapshot(SnapshotJob::Rewrite);
+        self.snapshots.cancel(SnapshotJob::Rewrite);
         self.log.advance(AofEvent::Enabled);
     }
 
     /// Stops recording; the log writer syncs and closes its file. All shards are held.
     pub fn disable_aof(&self) {
-        self.cancel_snapshot(SnapshotJob::Rewrite);
+        self.snapshots.cancel(SnapshotJob::Rewrite);
         self.log.advance(AofEvent::Disabled);
         self.log.set_mode(FsyncMode::Off);
     }
@@ -35,22 +33,23 @@ impl Store {
     pub async fn finish_base(&self) -> bool {
         let mut has_tried = false;
         let is_finished = loop {
+            let changed = self.news.next(Topic::State);
             match self.log.stage() {
                 AofStage::Loading | AofStage::Off | AofStage::On => break true,
                 AofStage::Failed if has_tried || self.is_unloaded() => break false,
                 AofStage::Opening | AofStage::Starting => has_tried = true,
                 AofStage::Scheduled | AofStage::Failed => {
-                    self.cancel_snapshot(SnapshotJob::Save);
-                    self.cancel_snapshot(SnapshotJob::FullSync);
-                    let mut held = hold_all(&self.shards).await;
-                    has_tried = self.log.stage().lacks_base()
-                        && self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Rewrite).is_some();
+                    self.snapshots.cancel(SnapshotJob::Save);
+                    self.snapshots.cancel(SnapshotJob::FullSync);
+                    let mut held = self.shards.suspend().await;
+                    has_tried =
+                        self.log.stage().lacks_base() && self.begin_snapshot(&mut held, SnapshotJob::Rewrite).is_some();
                 }
             }
-            self.persistence.hurries.store(true, Ordering::Relaxed);
-            time::sleep(Duration::from_millis(1)).await;
+            self.snapshots.hurries.store(true, Ordering::Relaxed);
+            changed.await;
         };
-        self.persistence.hurries.store(false, Ordering::Relaxed);
+        self.snapshots.hurries.store(false, Ordering::Relaxed);
         is_finished
     }
 }

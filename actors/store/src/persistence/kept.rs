@@ -14,7 +14,6 @@ use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Their folder, within that of the append-only file.
@@ -142,7 +141,7 @@ impl KeptLog {
 
     /// Deletes files, oldest first, for as long as the node runs.
     pub async fn prune(store: Arc<Store>) {
-        let kept = &store.persistence.kept;
+        let kept = &store.files.kept;
         kept.open(&store).await;
         loop {
             let Some(oldest) = kept.files.lock().first().copied() else {
@@ -167,8 +166,8 @@ impl KeptLog {
 
 /// Any other file is from an earlier data set, or from before `appendonly no`.
 fn precedes_manifest(store: &Store, file: KeptFile) -> bool {
-    let state = store.persistence.state();
-    let first = state.manifest.as_ref().and_then(|manifest| manifest.increments().first());
+    let manifest = store.files.manifest();
+    let first = manifest.as_ref().and_then(|manifest| manifest.increments().first());
     first.is_some_and(|first| file.sequence < first.sequence)
 }
 
@@ -191,10 +190,10 @@ fn is_lacked(store: &Store, file: KeptFile) -> bool {
 
 /// The next rewrite and the next snapshot must still fit. A quota does not show in the free space, so any failed write counts too.
 async fn has_room(store: &Store, kept_bytes: u64) -> bool {
-    let persistence = &store.persistence;
-    let has_failed = store.log.refuses() || persistence.save_failed() || persistence.state().rewrites.failures > 0;
+    let has_failed =
+        store.log.refuses() || store.snapshots.save_failed() || store.snapshots.status().rewrites.failures > 0;
     let bytes_max: u64 = store.configuration.current().settings.number(ConfigKey::ReplLogSize);
-    let reserve = kept_bytes + 2 * (persistence.aof_earlier_size.load(Relaxed) + persistence.aof_size.load(Relaxed));
+    let reserve = kept_bytes + 2 * store.files.bytes();
     let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;
     !has_failed && kept_bytes <= bytes_max && free.unwrap_or(u64::MAX) > reserve
 }

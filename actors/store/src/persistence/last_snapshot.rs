@@ -139,7 +139,7 @@ impl LastSnapshots {
 }
 
 pub(super) fn id_in_manifest(store: &Store) -> Option<ReplicationId> {
-    Some(store.persistence.state().manifest.as_ref()?.lineage?.id)
+    Some(store.files.manifest().as_ref()?.lineage?.id)
 }
 
 async fn delete_note(disk: &dyn Disk, snapshot: &str) -> io::Result<()> {
@@ -151,7 +151,7 @@ async fn delete_note(disk: &dyn Disk, snapshot: &str) -> io::Result<()> {
 
 /// The snapshot on the disk may be overwritten, because it is loaded, superseded or copied.
 pub(super) async fn accept(store: &Store) -> io::Result<()> {
-    let (mut known, name) = (store.persistence.last_snapshots.lock().await, snapshot_name(store));
+    let (mut known, name) = (store.snapshots.last_snapshots.lock().await, snapshot_name(store));
     let found = Fingerprint::of(store.disk.as_ref(), &name).await?;
     known.0.insert(name, found);
     Ok(())
@@ -168,7 +168,7 @@ pub async fn inherit(store: &Store) {
 
 /// An append-only file is about to get its first base.
 pub(super) async fn forget(store: &Store) -> io::Result<()> {
-    let (mut known, name) = (store.persistence.last_snapshots.lock().await, snapshot_name(store));
+    let (mut known, name) = (store.snapshots.last_snapshots.lock().await, snapshot_name(store));
     if let Some(note) = Note::read(store.disk.as_ref(), &name).await {
         known.0.entry(name.clone()).or_insert(note.snapshot);
     }
@@ -177,5 +177,5 @@ pub(super) async fn forget(store: &Store) -> io::Result<()> {
 
 /// The append-only file with the id `log` now has all data, and so supersedes the snapshot.
 pub(super) async fn supersede(store: &Store, log: Option<ReplicationId>) {
-    store.persistence.last_snapshots.lock().await.write_note(store, &snapshot_name(store), log).await;
+    store.snapshots.last_snapshots.lock().await.write_note(store, &snapshot_name(store), log).await;
 }

@@ -1,13 +1,44 @@
 //! Reads the manifest of the append-only file, and replaces it atomically.
 
+use super::kept::KeptLog;
 use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::rehearsal::testify;
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// What the log writer and rewrites publish about the parts of the append-only file.
+#[derive(Default)]
+pub struct AofFiles {
+    manifest: Lock<Option<Manifest>>,
+    /// The length of the increment that is being written, in bytes.
+    pub aof_size: AtomicU64,
+    /// The length of the base and of earlier increments.
+    pub aof_earlier_size: AtomicU64,
+    /// The length of all of them at the start or after the last rewrite.
+    pub aof_base_size: AtomicU64,
+    /// `aof_size` when a member last unloaded its data.
+    pub(super) unloaded_size: AtomicU64,
+    pub kept: KeptLog,
+}
+
+impl AofFiles {
+    /// The manifest as it is on the disk, once it was read or written.
+    pub fn manifest(&self) -> LockGuard<'_, Option<Manifest>> {
+        self.manifest.lock()
+    }
+
+    /// The length of the base and all increments.
+    pub fn bytes(&self) -> u64 {
+        self.aof_earlier_size.load(Relaxed) + self.aof_size.load(Relaxed)
+    }
+}
 
 /// `appenddirname` and `appendfilename`.
 #[derive(Clone, Debug)]
@@ -37,7 +68,7 @@ impl AofLocation {
 pub(crate) async fn current_manifest(store: &Store, place: &AofLocation) -> Result<Manifest, RecoveryError> {
     let created = store.disk.create_directory(&place.folder).await;
     created.map_err(|error| RecoveryError::Disk { path: place.folder.clone(), error })?;
-    if let Some(manifest) = store.persistence.state().manifest.clone() {
+    if let Some(manifest) = store.files.manifest().clone() {
         return Ok(manifest);
     }
     let path = place.path(&manifest_name(&place.prefix));

@@ -17,14 +17,13 @@ mod unused;
 
 pub use crate::persistence::loading::RecoveryError;
 pub(crate) use crate::persistence::loading::disk_error;
-pub use resume::ClosedAof;
 pub use rival::check_choice;
 pub(crate) use strays::Strays;
 
-use crate::persistence::last_snapshot;
-use crate::persistence::loading::StreamOrigin;
-use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions};
-use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifest, install_manifest, write_new};
+use super::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
+use crate::news::Topic;
+use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions, StreamOrigin};
+use crate::persistence::{AofLocation, Store, last_snapshot, write_new};
 use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
@@ -97,6 +96,7 @@ pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<Reco
     let path_of = |name: &str| source.path(&place, name);
     let total = bytes_of(disk, manifest.data_files(), path_of).await?;
     store.loading.total_bytes.store(total, Ordering::Relaxed);
+    store.news.announce(Topic::State);
     let mut loader = Loader::start(store, std::mem::take(shards)).await?;
     match (&source, manifest.base()) {
         (BaseSource::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
@@ -183,6 +183,7 @@ pub async fn load_snapshot(
     let Some(length) = length else { return Ok(None) };
     tracing::info!(file = %path, bytes = length, "reading");
     store.loading.total_bytes.store(length, Ordering::Relaxed);
+    store.news.announce(Topic::State);
     store.loading.keys_loaded.store(0, Ordering::Relaxed);
     store.loading.keys_expired.store(0, Ordering::Relaxed);
     let mut loader = Loader::start(store, std::mem::take(shards)).await?;

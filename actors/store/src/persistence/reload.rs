@@ -1,17 +1,15 @@
 //! DEBUG RELOAD and DEBUG LOADAOF: loads the keyspace from the disk again, with all shards held.
 
-use super::SnapshotJob;
-use super::snapshotter::{self, AllHeld};
+use super::snapshotter::cut::PendingSnapshot;
+use super::snapshotter::{SnapshotJob, writing};
 use crate::persistence::Store;
 use crate::persistence::loading::{LoadedData, Loader, PendingDefinitions};
 use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
 use crate::scripting::functions::Collision;
-use crate::shards::{HeldShards, hold_all};
-use simurgh_kernel::{core, time};
+use crate::shard::{ShardMessage, Suspension};
+use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name};
-use simurgh_storage::{Discarded, Shard};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The source of a reload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,7 +35,7 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     if source == Reload::Log {
         store.finish_base().await;
     }
-    let mut held = hold_at_rest(store).await;
+    let mut held = store.snapshots.quiesce().await.suspend(&store.shards).await.prolong();
     if store.is_unloaded() {
         return Err(RecoveryError::Unloaded);
     }
@@ -46,12 +44,14 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     match source {
         Reload::Log => {
             let loaded = reload_log(store).await?;
-            replace(store, &mut held, loaded);
+            held.all().send(ShardMessage::Replace(loaded));
             Ok(())
         }
         Reload::Snapshot { saves, flushes, merges } => {
             if saves {
-                let saved = snapshotter::save_held(store, &mut held).await;
+                let (begun, _) =
+                    PendingSnapshot::cut(store, &mut held.all(), SnapshotJob::Save, None).expect("none runs");
+                let saved = writing::perform(store, begun, Some(&mut held)).await;
                 saved.map_err(|error| RecoveryError::Save(error.to_string()))?;
             }
             reload_snapshot(store, &mut held, flushes, merges).await
@@ -59,26 +59,9 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     }
 }
 
-/// Cancels all snapshots, and takes all shards once they have ended.
-pub async fn hold_at_rest(store: &Store) -> AllHeld<'_> {
-    // A due save point would begin again after each cancellation, before this loop looks.
-    let _no_new_snapshots = store.persistence.stopping.lock().await;
-    loop {
-        store.cancel_snapshot(SnapshotJob::Save);
-        store.cancel_snapshot(SnapshotJob::FullSync);
-        store.cancel_snapshot(SnapshotJob::Rewrite);
-        let held = hold_all(&store.shards).await;
-        if store.persistence.state().is_at_rest() {
-            return held;
-        }
-        drop(held);
-        time::sleep(Duration::from_millis(1)).await;
-    }
-}
-
 async fn reload_snapshot(
     store: &Arc<Store>,
-    held: &mut AllHeld<'_>,
+    held: &mut Suspension<'_>,
     flushes: bool,
     merges: bool,
 ) -> Result<(), RecoveryError> {
@@ -90,53 +73,21 @@ async fn reload_snapshot(
     let mut loaded = Shard::all(&store.layout);
     let beside = load_snapshot(store, &mut loaded, definitions).await?.ok_or(RecoveryError::NoSnapshot)?;
     if flushes {
-        replace(store, held, loaded);
+        held.all().send(ShardMessage::Replace(loaded));
     } else {
-        add(store, held, loaded, merges)?;
+        let mut is_merged = false;
+        held.all().send(ShardMessage::Merge { loaded, replaces: merges, is_merged: &mut is_merged });
+        if !is_merged {
+            return Err(RecoveryError::KeyThere);
+        }
     }
     beside.definitions.install();
     Ok(())
 }
 
-/// Replaces the current data with the loaded shards.
-pub fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
-    for (index, mut shard) in loaded.into_iter().enumerate() {
-        for database in 0..store.layout.databases {
-            let content = shard.take_database(database);
-            let replaced = held.get(index).replace_database(database, content);
-            store.discard(replaced.into_iter().map(Discarded::Database).collect());
-        }
-    }
-    store.indexes.rebuild(&mut HeldShards(held));
-    store.publish_sizes(held);
-}
-
-/// Adds the loaded keys. Without `merges`, adds nothing if any of them exists.
-fn add(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: bool) -> Result<(), RecoveryError> {
-    let (databases, hasher) = (0..store.layout.databases, &store.layout.hasher);
-    for (index, shard) in loaded.iter().enumerate().filter(|_| !merges) {
-        let here = held.get(index);
-        if databases.clone().any(|database| here.shares_key(database, shard.database(database), hasher)) {
-            return Err(RecoveryError::KeyThere);
-        }
-    }
-    for (index, mut shard) in loaded.into_iter().enumerate() {
-        for database in databases.clone() {
-            let content = shard.take_database(database);
-            held.get(index).merge_database(database, content, hasher);
-        }
-    }
-    store.indexes.rebuild(&mut HeldShards(held));
-    store.publish_sizes(held);
-    Ok(())
-}
-
 async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
     let end = store.log.end();
-    while store.log.safe() < end && !store.log.refuses() {
-        store.log.writer.notify_one();
-        core::yield_now().await;
-    }
+    store.log.flush().await;
     let config = store.configuration.current();
     let (folder, prefix) = (&config.config.names.append_dir_name, &config.config.names.append_file_name);
     let path = format!("{folder}/{}", manifest_name(prefix));

@@ -1,9 +1,10 @@
 //! What SHUTDOWN and signals write before the node may stop: the append-only file's first base, and the final snapshot.
 
-use super::{AofLocation, SnapshotJob};
+use super::AofLocation;
+use super::snapshotter::SnapshotJob;
 use crate::control::pause::WriteFence;
+use crate::news::Topic;
 use crate::persistence::Store;
-use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::AofStage;
 use crate::stream::peers::{AttachedReplica, seconds_since};
 use simurgh_cluster::group::HANDOVER_TIMEOUTS;
@@ -46,7 +47,7 @@ impl Store {
         }
         if is_now {
             // Ends the wait of another stop.
-            self.replication.drain.abort();
+            self.abort_drain();
         }
         let is_primary_of_group = !is_now && self.commitment.led().is_some();
         // A handover ends the links of plain replicas, so they come first. The group does not wait for one that is silent.
@@ -88,22 +89,28 @@ impl Store {
         let wait = self.replication.drain.join(seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
         // Writes under way end first. A script that does not end must not prevent the stop.
-        drop(time::timeout(Duration::from_secs(1), hold_all(&self.shards)).await);
+        drop(time::timeout(Duration::from_secs(1), self.shards.suspend()).await);
         if self.has_lagging_replica(&counts) {
             tracing::info!("Waiting for replicas before shutting down");
             self.request_acks(self.stream.head().offset);
         }
-        while !wait.is_aborted() {
-            if !self.has_lagging_replica(&counts) || self.shutdown.is_asked() {
-                break;
-            }
-            if wait.remaining_ms() == 0 {
-                tracing::warn!("Stopping although a replica lacks the latest writes after shutdown-timeout seconds");
-                break;
-            }
-            time::sleep(Duration::from_millis(5)).await;
+        let is_over = || wait.is_aborted() || !self.has_lagging_replica(&counts) || self.shutdown.is_asked();
+        let patience = Duration::from_millis(wait.remaining_ms().unsigned_abs());
+        let over = async {
+            // A replica that falls silent stops counting, and nobody announces that.
+            while time::timeout(Duration::from_millis(100), self.news.until(Topic::Replicas, is_over)).await.is_err() {}
+        };
+        if time::timeout(patience, over).await.is_err() {
+            tracing::warn!("Stopping although a replica lacks the latest writes after shutdown-timeout seconds");
         }
         self.replication.drain.finish(&wait)
+    }
+
+    /// Ends the wait of a stop for its replicas. Returns false if there is none.
+    pub fn abort_drain(&self) -> bool {
+        let was_running = self.replication.drain.abort();
+        self.news.announce(Topic::Replicas);
+        was_running
     }
 
     fn has_lagging_replica(&self, counts: impl Fn(&AttachedReplica) -> bool) -> bool {
@@ -138,7 +145,7 @@ impl Store {
     /// With a storage engine: holds back writes and makes a checkpoint. If that fails and nothing else keeps the writes, they go on
     /// and the result is false.
     async fn checkpoint_before_stop(&self) -> bool {
-        let _alone = self.persistence.stopping.lock().await;
+        let _quiet = self.snapshots.quiesce().await;
         self.pause.raise_fence(WriteFence::FinalSnapshot);
         let mut checkpoint = std::pin::pin!(self.checkpoint());
         let is_kept = loop {
@@ -164,7 +171,7 @@ impl Store {
             return true;
         }
         planted!(StopWithoutBase, return true);
-        let _alone = self.persistence.stopping.lock().await;
+        let _quiet = self.snapshots.quiesce().await;
         let folder = AofLocation::of(self).folder;
         tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
         // A member has acknowledged nothing beyond its old files.
@@ -187,24 +194,13 @@ impl Store {
 
     /// Holds back writes and saves a snapshot. If that fails, writes go on and it returns false.
     pub async fn save_before_stop(&self) -> bool {
-        let _alone = self.persistence.stopping.lock().await;
+        let quiet = self.snapshots.quiesce().await;
         let name = self.configuration.current().config.names.db_file_name.clone();
         tracing::info!("Saving the final snapshot to {name} before exiting");
         self.fence_writes();
-        let ended = loop {
-            self.cancel_snapshot(SnapshotJob::Save);
-            self.cancel_snapshot(SnapshotJob::FullSync);
-            self.cancel_snapshot(SnapshotJob::Rewrite);
-            let mut held = hold_all(&self.shards).await;
-            if self.is_unloaded() {
-                return true;
-            }
-            if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Save) {
-                break ended;
-            }
-            drop(held);
-            time::sleep(Duration::from_millis(1)).await;
-        };
+        let ended = self.begin_snapshot(&mut quiet.suspend(&self.shards).await, SnapshotJob::Save);
+        // Data that is unloaded is in the files already.
+        let Some(ended) = ended else { return true };
         let is_saved = matches!(ended.await, Ok(Ok(())));
         if !is_saved {
             planted!(StopUsesPause, self.pause.end());

@@ -1,31 +1,36 @@
 //! The data of a node: its shards in memory, their stream of changes, and their files.
 
-use crate::configuration::{Configuration, Live};
+use super::manifest_file::AofFiles;
+use super::snapshotter::Snapshots;
+use crate::configuration::Configuration;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::indexes::Indexes;
-use crate::persistence::Persistence;
+use crate::memory::gauge::{EvictionFigures, ExemptMemory, Gauge};
+use crate::memory::reaper::Reaper;
+use crate::news::{News, Topic};
 use crate::persistence::engine::{OpenedEngine, StorageEngine};
 use crate::persistence::loading::LoadProgress;
 use crate::scripting::Scripting;
-use crate::shards::gauge::{EvictionFigures, ExemptMemory, Gauge};
-use crate::shards::{ShardHold, ShardLocks};
+use crate::services;
+use crate::shard::census::LastVisits;
+use crate::shard::context::ShardContext;
+use crate::shard::{ShardMailbox, ShardMessage};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
 use crate::stream::commitment::Commitment;
 use crate::stream::log::{AofLog, CONGESTED_BYTES, FsyncMode};
 use crate::stream::peers::Replication;
 use crate::stream::{BacklogLimits, ChangeStream};
-use simurgh_kernel::core::{self, Core};
+use simurgh_kernel::actor::{ServiceFigures, Supervisor};
 use simurgh_kernel::disk::Disk;
-use simurgh_kernel::queued_lock::{QueuedLocks, Tuning};
-use simurgh_kernel::{random, time};
+use simurgh_kernel::queued_lock::Tuning;
+use simurgh_kernel::{core, random, time};
 use simurgh_protocol::SHARDS_MAX;
 use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::Tier;
-use simurgh_storage::eviction::{Eviction, EvictionPolicy};
-use simurgh_storage::{Discarded, KeyHasher, Layout, Random, Shard};
+use simurgh_storage::{KeyHasher, Layout};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,36 +47,37 @@ const WIDE_SHARDS: usize = 12;
 
 /// All that loading and saving need. A store knows no client, so the offline tools use one without a node.
 pub struct Store {
-    /// The shards.
-    pub shards: ShardLocks,
+    pub shards: Arc<ShardMailbox>,
     /// The numbers of shards and databases, and the hash that places keys.
     pub layout: Layout,
     pub shards_per_core: usize,
     /// The secret of that hash. An upgrade passes it on, so that SCAN cursors stay valid.
     pub hash_seed: u64,
-    pub memory: Gauge,
+    pub memory: Arc<Gauge>,
     pub stream: ChangeStream,
     pub log: AofLog,
-    pub replication: Replication,
+    pub replication: Arc<Replication>,
     pub commitment: Commitment,
     /// The data folder.
     pub disk: Arc<dyn Disk>,
     /// `None` if all data is in memory.
     pub engine: Option<StorageEngine>,
-    pub persistence: Persistence,
+    pub files: AofFiles,
+    pub snapshots: Snapshots,
+    pub news: Arc<News>,
+    pub supervisor: Arc<Supervisor>,
     pub loading: LoadProgress,
-    pub pause: Pause,
+    pub pause: Arc<Pause>,
     /// The request to stop.
-    pub shutdown: Shutdown,
+    pub shutdown: Arc<Shutdown>,
     /// Function libraries are data too, and old append-only files contain scripts.
     pub scripting: Arc<Scripting>,
-    pub indexes: Indexes,
+    pub indexes: Arc<Indexes>,
     pub configuration: Arc<Configuration>,
     pub stats: Arc<Stats>,
     /// Seeds every random generator of the node.
     pub seed: u64,
-    /// The thread that frees large values.
-    reaper: Core,
+    pub reaper: Arc<Reaper>,
 }
 
 impl std::fmt::Debug for Store {
@@ -100,34 +106,62 @@ impl Store {
             tier: None,
         };
         let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
+        let stream = ChangeStream::new(BacklogLimits::of(config), settings.renames());
+        let memory = Arc::new(Gauge::new(shards, allocator));
+        let stats = Arc::new(Stats::new(cores));
+        let news = Arc::<News>::default();
+        let parts = ShardContext {
+            layout: layout.clone(),
+            reaper: Arc::new(Reaper::start(memory.clone(), stats.clone())?),
+            memory,
+            stats,
+            configuration: Arc::new(Configuration::new(settings, news.clone())),
+            indexes: Arc::new(Indexes::new(cores, config.cluster.is_some())),
+            replication: Arc::new(Replication::new(config.replication.primary.clone())),
+            pause: Arc::new(Pause::new(news.clone())),
+            shutdown: Arc::new(Shutdown::new(news.clone())),
+            debug: Arc::default(),
+            last_visits: LastVisits::new(shards),
+            committer: None,
+            seed,
+        };
         Ok(Self {
-            shards: QueuedLocks::new(Shard::all(&layout), Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) }),
             layout,
             shards_per_core: shards / cores,
             hash_seed,
-            memory: Gauge::new(shards, allocator),
-            log: AofLog::new(cores),
-            stream: ChangeStream::new(BacklogLimits::of(config), settings.renames()),
-            replication: Replication::new(config.replication.primary.clone()),
+            memory: parts.memory.clone(),
+            log: AofLog::new(cores, news.clone()),
+            stream,
+            replication: parts.replication.clone(),
             commitment: Commitment::default(),
             disk,
             engine: None,
-            persistence: Persistence::default(),
+            files: AofFiles::default(),
+            snapshots: Snapshots::new(news.clone()),
+            news,
+            supervisor: Supervisor::new(services::ALL),
             loading: LoadProgress { is_loading: AtomicBool::new(true), ..LoadProgress::default() },
-            pause: Pause::default(),
-            shutdown: Shutdown::default(),
+            pause: parts.pause.clone(),
+            shutdown: parts.shutdown.clone(),
             scripting: Arc::new(Scripting::new(seed)),
-            indexes: Indexes::new(cores, config.cluster.is_some()),
-            configuration: Arc::new(Configuration::new(settings)),
-            stats: Arc::new(Stats::new(cores)),
+            indexes: parts.indexes.clone(),
+            configuration: parts.configuration.clone(),
+            stats: parts.stats.clone(),
             seed,
-            reaper: Core::start("reaper", 0)?,
+            reaper: parts.reaper.clone(),
+            shards: Arc::new(ShardMailbox::new(parts, Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) })),
         })
+    }
+
+    /// The shards of a store that nobody shares yet.
+    pub fn unshared_shards(&mut self) -> &mut ShardMailbox {
+        Arc::get_mut(&mut self.shards).expect("no task has the shards before it has the store")
     }
 
     /// Makes an empty store hash its keys as another one does.
     pub fn set_hash_seed(&mut self, seed: u64) {
         (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::for_mode(seed, self.layout.hasher.is_for_cluster()));
+        self.unshared_shards().context.layout = self.layout.clone();
     }
 
     /// Makes an empty store a cache over an engine.
@@ -138,6 +172,7 @@ impl Store {
         }
         let engine = opened.into_engine(&self.layout.hasher, &self.configuration.current().config);
         (self.layout.tier, self.engine) = (Some(engine.tier.clone()), Some(engine));
+        self.unshared_shards().context.layout = self.layout.clone();
     }
 
     /// The storage engine as shards see it, if there is one.
@@ -165,12 +200,12 @@ impl Store {
 
     /// Whether the append-only file waits for a base, and the last try to write one has failed.
     pub fn fails_to_write_base(&self) -> bool {
-        self.log.stage().lacks_base() && self.persistence.state().rewrites.failures > 0
+        self.log.stage().lacks_base() && self.snapshots.status().rewrites.failures > 0
     }
 
     /// Whether writes are refused because the last snapshot has failed.
     pub fn is_stopped_by_failed_save(&self, config: &Config) -> bool {
-        config.stop_writes_on_save_error && self.counts_on_snapshots(config) && self.persistence.save_failed()
+        config.stop_writes_on_save_error && self.counts_on_snapshots(config) && self.snapshots.save_failed()
     }
 
     /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.
@@ -190,7 +225,20 @@ impl Store {
     /// Whether more than `max` bytes are in use.
     #[inline]
     pub fn exceeds_memory(&self, max: usize) -> bool {
-        self.memory.is_over(&self.shards, || self.exempt_memory(), max)
+        let now_ns = time::monotonic_ns();
+        if self.memory.is_stale(now_ns) {
+            self.read_memory(max, now_ns);
+        }
+        self.memory.used() > max
+    }
+
+    /// The first reading also asks the idle shards. A busy shard is published by its holder.
+    #[cold]
+    fn read_memory(&self, max: usize, now_ns: u64) {
+        if !self.memory.is_primed() {
+            (0..self.layout.shards).for_each(|index| _ = self.shards.try_ask(index, &mut ShardMessage::PublishSize));
+        }
+        self.memory.read(&|| self.exempt_memory(), &|| self.shards.has_long_hold(), max, now_ns);
     }
 
     /// The memory of known size that does not count against `maxmemory`.
@@ -213,29 +261,10 @@ impl Store {
         self.memory.figures()
     }
 
-    /// The terms of one pass that evicts or drops keys, and a generator of its own.
-    pub fn eviction_terms(&self, live: &Live, policy: EvictionPolicy) -> (Eviction<'_>, Random) {
-        let terms = Eviction {
-            policy,
-            samples: live.config.max_memory_samples as usize,
-            access: live.storage.access,
-            now_ms: time::wall_ms(),
-            hasher: &self.layout.hasher,
-            events: live.storage.events,
-        };
-        let pass = self.memory.passes.fetch_add(1, Ordering::Relaxed);
-        (terms, Random::new(self.seed ^ pass.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
-    }
-
-    /// Tells the gauge the sizes of all shards, after their data was replaced.
-    pub fn publish_sizes(&self, held: &mut ShardHold<'_>) {
-        (0..self.layout.shards).for_each(|index| self.memory.publish(held.get(index)));
-    }
-
     /// Whether the append-only file or a snapshot is so far behind that connections should stop reading.
     #[must_use]
     pub fn is_congested(&self) -> bool {
-        self.log.is_congested() || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
+        self.log.is_congested() || self.snapshots.handed_bytes() > CONGESTED_BYTES as u64
     }
 
     /// Whether changes that no client has asked for must wait: during a pause, and while the disk takes no more.
@@ -243,25 +272,25 @@ impl Store {
         self.pause.is_active() || self.log.refuses() || self.is_congested()
     }
 
-    /// Frees removed values on another thread.
-    pub fn discard(self: &Arc<Self>, discarded: Vec<Discarded>) {
-        let objects = discarded.iter().map(Discarded::objects).sum::<usize>() as u64;
-        self.stats.lazyfree_pending.fetch_add(objects, Ordering::Relaxed);
-        let bytes = discarded.iter().map(Discarded::bytes).sum();
-        self.memory.transient.add_discarded(bytes);
-        let store = self.clone();
-        self.reaper.spawn(async move {
-            drop(discarded);
-            store.memory.transient.remove_discarded(bytes);
-            // Whoever sees none pending must see them all as freed.
-            store.stats.lazyfreed_objects.add(objects);
-            store.stats.lazyfree_pending.fetch_sub(objects, Ordering::Release);
-        });
+    /// Waits until changes need not be [put off](Store::puts_off_changes), and no checkpoint is overdue.
+    pub async fn until_ready_for_changes(&self) {
+        self.pause.over().await;
+        self.news.until(Topic::Log, || !self.log.refuses() && !self.is_congested()).await;
+        self.news.until(Topic::Engine, || !self.is_engine_behind()).await;
     }
 
-    /// Drops something large on another thread.
-    pub fn free_later(&self, garbage: impl Send + 'static) {
-        self.reaper.spawn(async move { drop(garbage) });
+    pub fn is_engine_behind(&self) -> bool {
+        self.engine.as_ref().is_some_and(|engine| engine.is_behind(&self.configuration.current().config))
+    }
+
+    /// The actors and tasks that run or have run. The backlog of the shards is that of their one mailbox.
+    pub fn service_figures(&self) -> Vec<ServiceFigures> {
+        let (running, backlog) = (self.layout.shards as u64, self.shards.backlog() as u64);
+        let shards = ServiceFigures { service: services::SHARD, running, backlog, restarts: 0 };
+        [shards]
+            .into_iter()
+            .chain(self.supervisor.figures().filter(|figures| figures.running + figures.restarts > 0))
+            .collect()
     }
 
     /// Stops the node, so that it acknowledges nothing that may be lost.

@@ -3,9 +3,10 @@
 //! Its files and the end of its stream stay as they are, so it still takes part in elections. No snapshot begins meanwhile.
 
 use super::loading::{LoadedData, Loader, PIECE, RecoveryError, disk_error};
-use super::reload::replace;
-use super::{AofLocation, Store, current_manifest};
-use crate::shards::ShardHold;
+use super::manifest_file::current_manifest;
+use super::{AofLocation, Store};
+use crate::news::Topic;
+use crate::shard::{AllShards, ShardMessage};
 use crate::stream::commitment::CopyState;
 use crate::stream::log::AofStage;
 use simurgh_cluster::replication::IncrementPlace;
@@ -17,10 +18,6 @@ use simurgh_storage::aof::manifest::FileKind;
 use simurgh_storage::aof::seek::{OffsetSearch, Sought};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
-use std::time::Duration;
-
-/// How often a wait for the disk or for free memory looks again.
-const LOOK: Duration = Duration::from_millis(5);
 
 impl Store {
     /// Whether this member's data is only in its files.
@@ -44,6 +41,7 @@ pub async fn settle_files(store: &Store, core: usize) -> bool {
     let position = store.stream.marked_head(&store.log).map_or_else(|| store.log.end(), |head| head.file_position);
     store.log.sync_soon(core, position);
     loop {
+        let progress = store.news.next(Topic::Log);
         // The position is read first: it also moves while there is no file.
         let is_synced = store.log.synced() >= position;
         if store.log.stage() != AofStage::On || store.log.refuses() {
@@ -52,35 +50,38 @@ pub async fn settle_files(store: &Store, core: usize) -> bool {
         if is_synced {
             return true;
         }
-        time::sleep(LOOK).await;
+        progress.await;
     }
 }
 
-/// Drops all keys, and waits until their memory is free. The files were settled, and no snapshot runs.
-pub async fn unload(store: &Arc<Store>, mut held: ShardHold<'_>) {
+/// Drops all keys. The files were settled, and no snapshot runs.
+pub fn unload(store: &Store, held: &mut AllShards<'_>) {
     // The length is read first: it becomes 0 once the file is given up.
-    store.persistence.unloaded_size.store(store.persistence.aof_size.load(Acquire), Relaxed);
+    store.files.unloaded_size.store(store.files.aof_size.load(Acquire), Relaxed);
     if store.log.stage() != AofStage::On {
         return;
     }
     store.commitment.set_copy(CopyState::Unknown);
     store.replication.is_unloaded.store(true, Release);
-    replace(store, &mut held, Shard::all(&store.layout));
-    drop(held);
-    while store.stats.lazyfree_pending.load(Relaxed) > 0 {
-        time::sleep(LOOK).await;
-    }
+    held.send(ShardMessage::Replace(Shard::all(&store.layout)));
+    store.news.announce(Topic::State);
+}
+
+/// Waits until the memory of the dropped keys is free.
+pub async fn until_freed(store: &Arc<Store>) {
+    store.reaper.until_idle().await;
     // The threads that load would not reuse the pages of other threads.
     let store = store.clone();
     blocking::run(move || store.memory.purge_beyond(0)).await;
 }
 
 /// Takes back what [`load_files`] has read to the end.
-pub fn put_back(store: &Arc<Store>, held: &mut ShardHold<'_>, loaded: LoadedData) {
+pub fn put_back(store: &Arc<Store>, held: &mut AllShards<'_>, loaded: LoadedData) {
     if store.replication.is_unloaded.swap(false, AcqRel) {
         sometimes!(LoadedAgain);
         planted!(StaysUnloaded, return);
-        replace(store, held, loaded.shards);
+        held.send(ShardMessage::Replace(loaded.shards));
+        store.news.announce(Topic::State);
         loaded.definitions.install();
     }
 }
@@ -133,7 +134,7 @@ pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Resu
     planted!(CutKeepsEnd, let end = None::<IncrementPlace>);
     let location = AofLocation::of(store);
     let manifest = current_manifest(store, &location).await?;
-    let bytes = store.persistence.aof_earlier_size.load(Relaxed) + store.persistence.aof_size.load(Relaxed);
+    let bytes = store.files.bytes();
     store.loading.total_bytes.store(bytes, Relaxed);
     store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Relaxed);
     store.loading.keys_loaded.store(0, Relaxed);
@@ -142,7 +143,7 @@ pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Resu
         let end = end.filter(|end| file.kind == FileKind::Increment && file.sequence == end.sequence);
         loader.records_end = end.map_or(u64::MAX, |end| end.byte);
         if manifest.increments().last() == Some(file) {
-            loader.file_end = store.persistence.unloaded_size.load(Relaxed);
+            loader.file_end = store.files.unloaded_size.load(Relaxed);
         }
         // The files are settled, so an end that looks torn is damage.
         loader.load(location.path(&file.name), file, false).await?;

@@ -163,8 +163,9 @@ impl Commitment {
         let position = quorum.committed_position().unwrap_or(0);
         rehearsal::testify(|| GroupFact::FileCommitted { epoch: start.epoch, group: start.group, position });
         let has_moved = log.note_commit(position, round.unwrap_or(0));
+        let is_first = before.is_none() && quorum.committed_offset().is_some();
         drop(leadership);
-        if has_moved {
+        if has_moved || is_first {
             log.wake_waiting(core);
         }
     }

@@ -10,6 +10,7 @@
 
 mod append;
 mod buffer;
+mod message;
 mod pacer;
 mod promise;
 mod quorum;
@@ -18,15 +19,18 @@ mod stage;
 mod tests;
 
 pub(crate) use buffer::{LogCut, NextIncrement, RecordGroup, StreamBefore};
+pub use message::{ClosedAof, LogMessage};
 pub use pacer::Pacer;
 pub use promise::mode_of;
 pub use promise::{DurabilityLevel, FsyncMode, Promise};
 pub(crate) use stage::AofEvent;
 pub use stage::AofStage;
 
+use crate::news::{News, Topic};
 use crate::stream::backoff::Backoff;
 use buffer::AofBuffer;
 use crossbeam_utils::CachePadded;
+use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_protocol::planted;
@@ -105,8 +109,8 @@ pub struct AofLog {
     fill: BufferFill,
     /// The buffer is larger than `CONGESTED_BYTES`. Every read from a socket asks, so this changes seldom.
     is_congested: AtomicBool,
-    /// Wakes the writer.
-    pub writer: Notify,
+    pub(crate) writer: Mailbox<LogMessage>,
+    news: Arc<News>,
     /// The groups that are left to the writer's thread before a core writes one itself.
     left_to_writer: Lock<Backoff<LEFT_MAX>>,
     /// Whether that number is zero.
@@ -130,7 +134,7 @@ impl std::fmt::Debug for AofLog {
 impl AofLog {
     /// For a node with `cores` connection cores.
     #[must_use]
-    pub fn new(cores: usize) -> Self {
+    pub fn new(cores: usize, news: Arc<News>) -> Self {
         Self {
             mode: AtomicU8::new(FsyncMode::Off as u8),
             promise_bits: AtomicU8::new(FsyncMode::Off as u8),
@@ -147,7 +151,8 @@ impl AofLog {
             has_timestamps: AtomicBool::new(false),
             fill: BufferFill::default(),
             is_congested: AtomicBool::new(false),
-            writer: Notify::new(),
+            writer: Mailbox::default(),
+            news,
             left_to_writer: Lock::default(),
             is_disk_quick: AtomicBool::new(true),
             is_crowded: AtomicBool::new(false),
@@ -169,11 +174,12 @@ impl AofLog {
     }
 
     /// Applies an event to that state, and returns the state before it.
-    pub fn advance(&self, event: AofEvent) -> AofStage {
+    pub(crate) fn advance(&self, event: AofEvent) -> AofStage {
         let mut stage = self.stage.lock();
         let before = *stage;
         *stage = before.after(event);
-        self.writer.notify_one();
+        self.writer.send_once(LogMessage::ModeChanged);
+        self.news.announce(Topic::State);
         before
     }
 
@@ -189,7 +195,7 @@ impl AofLog {
         let mode = self.mode_in_group(mode);
         self.mode.store(mode as u8, Ordering::Release);
         self.promise_bits.update(Ordering::AcqRel, Ordering::Acquire, |bits| bits & promise::QUORUM_BIT | mode as u8);
-        self.writer.notify_one();
+        self.writer.send_once(LogMessage::ModeChanged);
     }
 
     /// Whether the time is written before the first record of each second.
@@ -216,9 +222,13 @@ impl AofLog {
     }
 
     /// Sends later records to a new file. All shards are held. The receiver yields that file once the old one is synced.
-    pub fn cut(&self, starts: bool, plan: Arc<SnapshotPlan>) -> oneshot::Receiver<Result<NextIncrement, String>> {
+    pub(crate) fn cut(
+        &self,
+        starts: bool,
+        plan: Arc<SnapshotPlan>,
+    ) -> oneshot::Receiver<Result<NextIncrement, String>> {
         let switched = self.buffer().begin_cut(starts, plan);
-        self.writer.notify_one();
+        self.writer.send_once(LogMessage::Cut);
         switched
     }
 
@@ -228,10 +238,13 @@ impl AofLog {
     }
 
     /// Takes the records for the current file, and leaves `spare` in their place.
-    pub fn take(&self, spare: Vec<u8>) -> RecordGroup {
+    pub(crate) fn take(&self, spare: Vec<u8>) -> RecordGroup {
         let mut buffer = self.buffer();
         let taken = buffer.take(spare);
-        self.is_congested.store(buffer.bytes.len() > CONGESTED_BYTES, Ordering::Relaxed);
+        if self.is_congested() && buffer.bytes.len() <= CONGESTED_BYTES {
+            self.is_congested.store(false, Ordering::Relaxed);
+            self.news.announce(Topic::Log);
+        }
         self.fill.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
         self.fill.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
         self.capacity_taken.store(taken.group.capacity() as u64, Ordering::Relaxed);
@@ -243,6 +256,13 @@ impl AofLog {
         if self.mode() != FsyncMode::Off {
             self.buffer().skip_to(mark);
         }
+    }
+
+    /// Waits until the records so far and the stream's offset are written, or the disk refuses them.
+    pub async fn flush(&self) {
+        let position = self.position_after_mark();
+        self.writer.send_once(LogMessage::Appended);
+        self.news.until(Topic::Log, || self.safe() >= position || self.refuses()).await;
     }
 
     /// Waits on `core` until this node's own file keeps the promise of `appendfsync` up to `position`.
@@ -378,7 +398,7 @@ impl AofLog {
     }
 
     /// Announces that everything before `position` is safe. `core` is the caller's, if it runs on one.
-    pub fn announce(&self, position: u64, core: Option<usize>) {
+    pub(crate) fn announce(&self, position: u64, core: Option<usize>) {
         planted!(EndAnnounced, let position = self.end());
         self.safe.fetch_max(position, Ordering::AcqRel);
         self.attempted.fetch_max(position, Ordering::AcqRel);
@@ -400,6 +420,7 @@ impl AofLog {
     }
 
     fn wake_relays(&self) {
+        self.news.announce(Topic::Log);
         // Waking a thread is expensive. A connection that starts to wait after this check reads the position itself.
         let is_kept = |(position, promise, _): &(u64, Promise, Waker)| *position <= self.kept(*promise);
         for core in self.waiting.iter().filter(|core| core.wakers().iter().any(is_kept)) {
@@ -421,7 +442,7 @@ impl AofLog {
     }
 
     /// Runs on each core: wakes its connections whose position has become safe. One wake-up crosses threads for all of them.
-    pub async fn relay(&self, core: usize) {
+    pub(crate) async fn relay(&self, core: usize) {
         loop {
             self.waiting[core].relay.notified().await;
             self.wake_kept(core);
@@ -461,5 +482,6 @@ impl AofLog {
     pub(crate) fn set_refusal(&self, refusal: Option<String>) {
         self.refuses.store(refusal.is_some(), Ordering::Release);
         *self.refusal.lock() = refusal;
+        self.news.announce(Topic::State);
     }
 }

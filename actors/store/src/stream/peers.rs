@@ -3,12 +3,12 @@
 use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
 use super::old_data::SharedOldData;
-use super::role_messages::RoleHandle;
+use super::role_messages::RoleMessage;
 use simurgh_cluster::group::LogEnd;
 use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
+use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::lock::{Lock, LockGuard};
-use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::planted;
@@ -239,11 +239,7 @@ pub struct Replication {
     pub drain: Drain,
     /// A GETACK follows every offset below this.
     pub(crate) asked_at: AtomicU64,
-    pub role_actor: RoleHandle,
-    /// Wakes every waiter when a replica acknowledges.
-    pub acknowledged: Notify,
-    /// Wakes every waiter when this replica has applied more of the stream.
-    pub applied: Notify,
+    pub role_actor: Mailbox<RoleMessage>,
     /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
     current_at_ms: AtomicI64,
     local_expiries: Lock<BTreeMap<LocalKey, i64>>,
@@ -259,6 +255,13 @@ impl Replication {
         replication.set_primary(&mut peers, primary);
         drop(peers);
         replication
+    }
+
+    /// Does nothing before the role's actor has started, which is the last step of a node's start.
+    pub fn tell(&self, message: RoleMessage) {
+        if self.role_actor.is_open() {
+            self.role_actor.send(message);
+        }
     }
 
     pub fn peers(&self) -> LockGuard<'_, ReplicationPeers> {
@@ -305,7 +308,7 @@ impl Replication {
         self.epoch.load(Ordering::Acquire)
     }
 
-    /// Gives the role's machine an event, and publishes the result. Only `Node::change_role` calls this.
+    /// Gives the role's machine an event, and publishes the result. Only the role's `change_role` calls this.
     pub fn advance_role(&self, event: RoleEvent) -> Vec<RoleAction> {
         let mut peers = self.peers();
         let actions = peers.role.on(event);

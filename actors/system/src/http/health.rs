@@ -7,15 +7,16 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::log::Promise;
-use std::sync::Arc;
+use std::sync::Weak;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
 /// How long `/primary` waits for the members.
-const CONFIRMATION_NS: u64 = 500_000_000;
+const CONFIRMATION: Duration = Duration::from_millis(500);
 /// The listeners' thread counts as stuck once its heartbeat is this old.
 const STUCK_NS: u64 = 5_000_000_000;
 
@@ -34,23 +35,15 @@ pub(super) struct ReadinessCheck {
 }
 
 /// The monotonic time at which the thread that accepts clients last ran a task.
-pub(super) struct ListenerHeartbeat(Arc<AtomicU64>);
+pub(super) struct ListenerHeartbeat(Weak<AtomicU64>);
 
 impl ListenerHeartbeat {
-    pub fn start(listeners: &Core) -> Self {
-        let beat_ns = Arc::new(AtomicU64::new(time::monotonic_ns()));
-        let heartbeat = Self(beat_ns.clone());
-        listeners.spawn(async move {
-            loop {
-                time::sleep(HEARTBEAT).await;
-                beat_ns.store(time::monotonic_ns(), Relaxed);
-            }
-        });
-        heartbeat
+    pub fn start(node: &Node, listeners: &Core) -> Self {
+        Self(crate::heartbeat::start(node, listeners, HEARTBEAT))
     }
 
     fn is_stuck(&self) -> bool {
-        time::monotonic_ns().saturating_sub(self.0.load(Relaxed)) > STUCK_NS
+        self.0.upgrade().is_none_or(|beat_ns| time::monotonic_ns().saturating_sub(beat_ns.load(Relaxed)) > STUCK_NS)
     }
 }
 
@@ -69,12 +62,10 @@ pub(super) fn readiness(server: &HttpServer, traffic: Traffic) -> HttpResponse {
 pub(super) async fn primary(server: &HttpServer) -> HttpResponse {
     let store = &server.node.store;
     if store.commitment.led().is_some() {
-        let (round, began_ns) = (store.commitment.ask_round(&store.log), time::monotonic_ns());
-        while store.log.kept(Promise::Confirmed) < round {
-            if time::monotonic_ns() - began_ns > CONFIRMATION_NS {
-                return HttpResponse::text(503, "no majority of the group confirms this primary");
-            }
-            time::sleep(Duration::from_millis(1)).await;
+        let round = store.commitment.ask_round(&store.log);
+        let confirmed = store.news.until(Topic::Log, || store.log.kept(Promise::Confirmed) >= round);
+        if time::timeout(CONFIRMATION, confirmed).await.is_err() {
+            return HttpResponse::text(503, "no majority of the group confirms this primary");
         }
     }
     if store.replication.is_replica() {

@@ -29,6 +29,7 @@ use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::Semaphore;
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_store::services;
 use std::io;
 use std::sync::Arc;
 
@@ -62,7 +63,7 @@ pub(crate) fn start(
     let server = Arc::new(HttpServer {
         node: node.clone(),
         cores: cores.clone(),
-        listener_heartbeat: ListenerHeartbeat::start(accepting),
+        listener_heartbeat: ListenerHeartbeat::start(node, accepting),
         idle: IdleConnections::default(),
         seats: Arc::new(seats),
         console_seats,
@@ -70,10 +71,18 @@ pub(crate) fn start(
     });
     let core = Core::start("http", 0)?;
     if node.configuration.current().config.http_console.allows(true) {
-        core.spawn(console::record_history(server.clone()));
+        core.spawn(node.store.supervisor.restarting(
+            services::CONSOLE_HISTORY,
+            server.clone(),
+            console::record_history,
+        ));
     }
     for listener in listeners {
-        core.spawn(listener::accept_all(server.clone(), listener));
+        core.spawn(node.store.supervisor.restarting(
+            services::HTTP,
+            (server.clone(), Arc::new(listener)),
+            listener::accept_all,
+        ));
     }
     Ok(Some(core))
 }

@@ -4,13 +4,14 @@ use super::cold_removal::fetch_for_removal;
 use simurgh_engines::KeyRange;
 use simurgh_kernel::{blocking, random};
 use simurgh_node::Node;
-use simurgh_node::execution::eviction::is_eviction_off;
-use simurgh_storage::cold::{LoadError, NamedKey, SampledKey, Space};
-use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use simurgh_storage::cold::{LoadError, SampledKey, Space};
+use simurgh_storage::eviction::EvictionPolicy;
 use simurgh_store::configuration::Live;
-use simurgh_store::persistence::engine::{StorageEngine, evicts_alike};
-use simurgh_store::shards::ShardHold;
-use simurgh_store::shards::stint::Stint;
+use simurgh_store::news::Topic;
+use simurgh_store::persistence::engine::StorageEngine;
+use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::cold::{ColdEviction, may_evict_cold};
+use simurgh_store::shard::eviction::{is_eviction_off, policy_of};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -28,16 +29,17 @@ pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Resul
         return Ok(());
     }
     // Eviction may help as soon as a pause ends or a replica is promoted.
-    if is_eviction_off(node, &live) {
+    if is_eviction_off(&node.store.shards.context, &live) {
         engine.is_full.store(false, Relaxed);
         return Ok(());
     }
     engine.is_evicting.store(true, Relaxed);
-    let policy = EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default();
+    let policy = policy_of(&live);
     let mut round = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 };
     let outcome = round.run().await;
     engine.is_full.store(round.keys == 0 && round.may_evict() && engine.is_too_large(&live.config), Relaxed);
     engine.is_evicting.store(false, Relaxed);
+    node.store.news.announce(Topic::Engine);
     outcome
 }
 
@@ -56,7 +58,8 @@ impl EvictionRound<'_> {
         let max = self.live.config.engine_max_bytes;
         let Some(bytes) = self.measure().await.filter(|bytes| *bytes > max) else { return Ok(()) };
         self.left_bytes = bytes - max + max / MARGIN_SHARE;
-        if self.policy.is_volatile() && !self.has_expiring_keys().await {
+        // The index of due keys cannot tell, because it also lists hashes with expiring fields.
+        if self.policy.is_volatile() && !self.node.store.shards.suspend().await.survey().has_expiring_keys {
             return Ok(());
         }
         if self.policy != EvictionPolicy::VolatileTtl {
@@ -72,30 +75,15 @@ impl EvictionRound<'_> {
     /// The size of the data with all changes so far, which only a checkpoint tells. `None` while checkpoints fail.
     async fn measure(&self) -> Option<u64> {
         let store = &self.node.store;
-        let is_outdated = self.engine.tier.backlog().keys > 0 || store.persistence.state().checkpoint.is_some();
+        let is_outdated = self.engine.tier.backlog().keys > 0 || store.snapshots.status().checkpoint.is_some();
         if self.engine.is_failing() || (is_outdated && !store.checkpoint_if_allowed().await) {
             return None;
         }
         Some(self.engine.data_bytes())
     }
 
-    /// The index of due keys cannot tell, because it also lists hashes with expiring fields.
-    async fn has_expiring_keys(&self) -> bool {
-        let mut stint = Stint::new(&self.node.store.shards);
-        for index in 0..self.node.store.layout.shards {
-            let held = stint.hold(index).await;
-            if held.get(index).used_databases().any(|(_, database)| database.counts_at_most().expiring > 0) {
-                return true;
-            }
-        }
-        false
-    }
-
-    /// False once CONFIG SET has changed the limit, the policy or `import-mode`, and during a pause or a stop.
     fn may_evict(&self) -> bool {
-        evicts_alike(&self.node.configuration.current().config, &self.live.config)
-            && !self.node.store.shutdown.is_asked()
-            && !is_eviction_off(self.node, self.live)
+        may_evict_cold(&self.node.store.shards.context, self.live)
     }
 
     fn goes_on(&self) -> bool {
@@ -137,66 +125,21 @@ impl EvictionRound<'_> {
 
     /// Evicts the share of the keys that `maxmemory-samples` gives. Evicts none if the policy allows fewer than `candidates_min`.
     async fn evict_among(&mut self, space: u64, sample: &[SampledKey], candidates_min: usize) -> Result<(), LoadError> {
-        let (node, engine, live, layout) = (self.node, self.engine, self.live, &self.node.store.layout);
-        let (mut terms, _) = node.store.eviction_terms(live, self.policy);
-        // These samples come from the index of expiries, so each of their keys is among the best.
-        if self.policy == EvictionPolicy::VolatileTtl {
-            terms.samples = 1;
-        }
-        let victims = self.choose_victims(&terms, space, sample, candidates_min).await;
-        let mut left: Vec<&NamedKey> = victims.iter().collect();
-        let mut evict_resident = |held: &mut ShardHold<'_>, index: usize| {
-            let Some(database) = held.get(index).database_with(space) else { return };
-            left.retain(|name| {
-                let key = name.key();
-                if layout.shard_of(&key) != index || !self.may_evict() {
-                    return true;
-                }
-                // The key may have lost its expiry meanwhile.
-                let Some((_, bytes)) = terms.judge(held.get(index), database, &key) else { return true };
-                let evicted = node.change_in_background(live, held, index, |shard, effects| {
-                    terms.evict(shard, database, &key, effects)
-                });
-                if evicted.is_some() {
-                    (self.left_bytes, self.keys) = (self.left_bytes.saturating_sub(bytes), self.keys + 1);
-                    engine.is_full.store(false, Relaxed);
-                }
-                false
-            });
-        };
-        fetch_for_removal(node, engine, (space, &victims), &mut evict_resident, || true).await.map(drop)
-    }
-
-    /// The most deserving keys of a sample, and no more than the round still has to free.
-    async fn choose_victims(
-        &self,
-        terms: &Eviction<'_>,
-        space: u64,
-        sample: &[SampledKey],
-        candidates_min: usize,
-    ) -> Vec<NamedKey> {
-        let (store, mut ranked) = (&self.node.store, Vec::new());
-        let mut stint = Stint::new(&store.shards);
-        for sampled in sample {
-            let index = store.layout.shard_of(&sampled.name.key());
-            let held = stint.hold(index).await;
-            let shard = held.get(index);
-            let verdict = shard.database_with(space).and_then(|database| terms.judge_sampled(shard, database, sampled));
-            ranked.extend(verdict.map(|(rank, bytes)| (rank, bytes, &sampled.name)));
-        }
-        stint.end();
-        if ranked.len() < candidates_min {
-            return Vec::new();
-        }
-        ranked.sort_by_key(|(rank, ..)| std::cmp::Reverse(*rank));
-        ranked.truncate(ranked.len().div_ceil(terms.samples.max(1)));
-        let (mut victims, mut left_bytes) = (Vec::new(), self.left_bytes);
-        for (_, bytes, name) in ranked {
-            if left_bytes > 0 {
-                victims.push(name.clone());
-                left_bytes = left_bytes.saturating_sub(bytes);
-            }
-        }
-        victims
+        let store = &self.node.store;
+        let mut eviction = ColdEviction::new(&store.shards.context, self.live, space, sample);
+        store.shards.ask(&eviction.places.shards(), ShardMessage::RankCold(&mut eviction)).await;
+        let victims = eviction.choose_victims(&store.layout, candidates_min, self.left_bytes);
+        let outcome = fetch_for_removal(
+            self.node,
+            self.engine,
+            (space, &victims),
+            &mut ShardMessage::EvictCold(&mut eviction),
+            || true,
+        )
+        .await;
+        self.left_bytes = self.left_bytes.saturating_sub(eviction.freed_bytes);
+        self.keys += eviction.evicted_keys;
+        self.engine.is_full.fetch_and(eviction.evicted_keys == 0, Relaxed);
+        outcome.map(drop)
     }
 }

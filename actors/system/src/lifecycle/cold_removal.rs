@@ -3,16 +3,18 @@
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::make_room;
 use simurgh_storage::cold::{LoadError, NamedKey, Need};
-use simurgh_store::persistence::engine::{AfterFetch, KeyHome, StorageEngine, WantedKey, fetch_one, fetch_small};
+use simurgh_store::persistence::engine::{StorageEngine, fetch_one, fetch_small};
+use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::cold::{KeyHome, WantedKey};
 use std::sync::Arc;
 
-/// Fetches the keys of a space, and passes their shards to `remove`. Large values come one by one, as long as `goes_on` holds.
+/// Fetches the keys of a space, and sends their shards `remove`. Large values come one by one, as long as `goes_on` holds.
 /// Returns whether all keys had their turn.
 pub(super) async fn fetch_for_removal(
     node: &Arc<Node>,
     engine: &StorageEngine,
     (space, names): (u64, &[NamedKey]),
-    remove: AfterFetch<'_>,
+    remove: &mut ShardMessage<'_, '_>,
     goes_on: impl Fn() -> bool,
 ) -> Result<bool, LoadError> {
     let wanted: Vec<WantedKey<'_>> =

@@ -4,13 +4,12 @@
 
 use super::cold_eviction::keep_size;
 use super::cold_removal::fetch_for_removal;
-use super::cron::{self, expire_producers_step, expire_step};
-use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::{blocking, time};
 use simurgh_node::Node;
 use simurgh_storage::cold::{DueKeys, LoadError};
+use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
-use simurgh_store::shards::ShardHold;
+use simurgh_store::shard::{ShardMessage, expiry};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
@@ -19,45 +18,33 @@ const TICK: Duration = Duration::from_millis(100);
 /// The pause after a failed read.
 const REST: Duration = Duration::from_secs(1);
 
-pub(super) struct ColdTimer;
-
-pub(super) struct ColdTick;
-
-impl Actor for ColdTimer {
-    type Msg = ColdTick;
-    type State = Arc<Node>;
-    type Arguments = Arc<Node>;
-
-    async fn pre_start(&self, myself: ActorRef<ColdTick>, node: Arc<Node>) -> Result<Arc<Node>, ActorProcessingErr> {
-        myself.cast(ColdTick)?;
-        Ok(node)
-    }
-
-    async fn handle(
-        &self,
-        myself: ActorRef<ColdTick>,
-        _: ColdTick,
-        node: &mut Arc<Node>,
-    ) -> Result<(), ActorProcessingErr> {
+pub(super) async fn run(node: Arc<Node>) {
+    let Some(engine) = &node.store.engine else { return };
+    loop {
         time::sleep(TICK).await;
-        let Some(engine) = &node.store.engine else { return Ok(()) };
         // DEBUG changes limits too, without CONFIG SET.
         engine.follow(&node.configuration.current().config);
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
-            let outcome = expire(node, engine).await.and(keep_size(node, engine).await);
+            let outcome = expire(&node, engine).await.and(keep_size(&node, engine).await);
+            if engine.is_full.load(Relaxed) {
+                // A checkpoint stops waiting for its commit once writes need it.
+                node.store.news.announce(Topic::Log);
+            }
             if let Err(error) = outcome {
                 tracing::warn!("Cold keys cannot be expired or evicted for now: {error}");
                 time::sleep(REST).await;
             }
         }
-        Ok(myself.cast(ColdTick)?)
     }
 }
 
 fn may_expire(node: &Node, engine: &StorageEngine) -> bool {
     let (store, live) = (&node.store, node.configuration.current());
     let is_serving = !store.loading.is_loading.load(Acquire) && !store.shutdown.is_asked();
-    is_serving && cron::may_expire(node) && !store.replication.is_replica() && !engine.is_behind(&live.config)
+    is_serving
+        && expiry::is_allowed(&store.shards.context)
+        && !store.replication.is_replica()
+        && !engine.is_behind(&live.config)
 }
 
 async fn expire(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadError> {
@@ -68,10 +55,11 @@ async fn expire(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadErro
             let tier = engine.tier.clone();
             let (names, due) = blocking::run(move || (due.step(&tier, now_ms), due)).await;
             let names = names?;
-            let mut remove_due = |held: &mut ShardHold<'_>, index: usize| {
-                while expire_step(node, held, index) || expire_producers_step(node, held, index) {}
-            };
-            if !fetch_for_removal(node, engine, (id, &names), &mut remove_due, || may_expire(node, engine)).await? {
+            if !fetch_for_removal(node, engine, (id, &names), &mut ShardMessage::ExpireFetched, || {
+                may_expire(node, engine)
+            })
+            .await?
+            {
                 return Ok(());
             }
             pass = (!names.is_empty()).then_some(due);

@@ -1,10 +1,10 @@
 //! Finds cores that have stopped running their tasks.
 
 use super::stop::Running;
-use simurgh_kernel::core::Core;
-use simurgh_kernel::time;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Weak};
+use crate::heartbeat;
+use std::sync::Weak;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// For each watched core, its thread's name and the monotonic time of its last heartbeat. The time is dropped with the core.
@@ -22,18 +22,10 @@ impl Running {
     /// does not help against a slow disk.
     pub fn watch_cores(&self, interval: Duration) -> CoreHeartbeats {
         let cores = self.cores.iter().map(|core| ("core", core)).chain([("listen", &self.listeners)]);
-        CoreHeartbeats(cores.map(|(name, core)| (format!("{name}-{}", core.index()), beat(core, interval))).collect())
+        CoreHeartbeats(
+            cores
+                .map(|(name, core)| (format!("{name}-{}", core.index()), heartbeat::start(&self.node, core, interval)))
+                .collect(),
+        )
     }
-}
-
-fn beat(core: &Core, interval: Duration) -> Weak<AtomicU64> {
-    let beat_ns = Arc::new(AtomicU64::new(time::monotonic_ns()));
-    let watched = Arc::downgrade(&beat_ns);
-    core.spawn(async move {
-        loop {
-            time::sleep(interval).await;
-            beat_ns.store(time::monotonic_ns(), Relaxed);
-        }
-    });
-    watched
 }

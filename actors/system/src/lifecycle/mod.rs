@@ -7,16 +7,13 @@ mod cold_eviction;
 mod cold_removal;
 mod cold_timer;
 mod cron;
-mod defrag;
 mod gathering;
 pub mod handover;
 mod liveness;
 mod page_size;
-mod prefix_count;
 pub mod preflight;
 mod starting;
 mod stop;
-mod supervisor;
 
 use crate::lifecycle::starting::StartingNode;
 pub use crate::lifecycle::stop::Running;
@@ -35,7 +32,8 @@ use simurgh_store::persistence::AofLocation;
 use simurgh_store::persistence::engine::{EngineOpener, OpenedEngine, check_without_engine, open_engine};
 use simurgh_store::persistence::loading::{PendingDefinitions, RecoveryError};
 use simurgh_store::persistence::recovery::{RecoveredAof, load_checkpoint, load_snapshot, recover};
-use simurgh_store::shards::hold_all;
+use simurgh_store::persistence::snapshotter::{discard_leftovers, discard_sync_files, flush_file_name};
+use simurgh_store::shard::ShardMessage;
 use simurgh_store::stats::allocator::Allocator;
 use std::io;
 use std::pin::Pin;
@@ -73,8 +71,6 @@ pub enum StartError {
         "cannot start a thread: {0}. Raise the limits of open files, processes and address space (ulimit -n, -u, -v), or lower threads"
     )]
     Thread(io::Error),
-    #[error("internal error, please report it: the listeners did not start: {0}")]
-    Actor(String),
     #[error("Failed to configure TLS: {0}")]
     Tls(TlsError),
     #[error("cannot write the audit file {0}. Set audit-file to a name in a folder that this user may write")]
@@ -107,7 +103,7 @@ pub fn start_node_with<'a>(
         let engine = open_configured_engine(&options).await?;
         let mut starting = StartingNode::new(options, None, engine)?;
         let group = PreparedGroup::at_start(&starting.node).await?;
-        let supervisor = starting.listen(bind(&starting.config)?).await?;
+        starting.listen(bind(&starting.config)?)?;
         let group = group.map(|group| group.start(&starting.node));
         on_listening();
         let aof = load_data(&starting.node, &starting.config).await.inspect_err(|_| {
@@ -121,7 +117,7 @@ pub fn start_node_with<'a>(
         if let Some(group) = group {
             group.note_loaded(&starting.node).await;
         }
-        let running = starting.run(supervisor, aof, lock);
+        let running = starting.run(aof, lock);
         running.start_replication();
         Ok(running)
     })
@@ -129,18 +125,17 @@ pub fn start_node_with<'a>(
 
 /// Loads the data, from the append-only file if there is one, else from the last snapshot. Returns where records go on.
 async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>, Sealer), StartError> {
-    node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
-    node.store.persistence.state().last_checkpoint_s = node.process.started_ms / 1000;
+    node.store.snapshots.count_from(node.process.started_ms / 1000, node.process.started_ms / 1000);
     let started = time::monotonic_ns();
     let mut loaded = Shard::all(&node.store.layout);
     node.store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Ordering::Relaxed);
     let (file, sealer, source) = if config.append_only {
         let RecoveredAof { file, sealer, earlier_bytes, manifest, stream } = recover(&node.store, &mut loaded).await?;
         node.store.stream.resume(stream);
-        node.store.persistence.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
-        node.store.persistence.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
-        node.store.persistence.state().manifest = Some(manifest);
-        simurgh_store::persistence::discard_leftovers(&node.store).await?;
+        node.store.files.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
+        node.store.files.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
+        *node.store.files.manifest() = Some(manifest);
+        discard_leftovers(&node.store).await?;
         (Some(file), sealer, "append only file")
     } else {
         let found = if node.store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {
@@ -158,16 +153,17 @@ async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>
     };
     // Removes the temporary file of an interrupted snapshot, if there is one.
     let _ = node.store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
-    let _ = node.store.disk.unlink(&simurgh_store::persistence::flush_file_name(&config.names.db_file_name)).await;
-    simurgh_store::persistence::discard_sync_files(&node.store).await;
+    let _ = node.store.disk.unlink(&flush_file_name(&config.names.db_file_name)).await;
+    discard_sync_files(&node.store).await;
     let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
-    let mut held = hold_all(&node.store.shards).await;
-    for (index, shard) in loaded.into_iter().enumerate() {
-        *held.get(index) = shard;
-    }
-    node.store.publish_sizes(&mut held);
-    if file.is_none() {
-        cron::expire_after_snapshot(node, &mut held);
+    let mut held = node.store.shards.suspend().await;
+    held.send(ShardMessage::Load(loaded));
+    // The replicas of this primary still have the keys that expired while it was down, so the deletions join the stream.
+    if file.is_none() && node.store.stream.has_backlog() && !node.configuration.current().config.import_mode {
+        let mut expired = 0;
+        held.send(ShardMessage::ExpireLoaded(&mut expired));
+        node.store.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
+        node.store.loading.keys_loaded.fetch_sub(expired, Ordering::Relaxed);
     }
     drop(held);
     let seconds = (time::monotonic_ns() - started) as f64 / 1e9;

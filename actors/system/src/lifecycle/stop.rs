@@ -2,12 +2,13 @@
 
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::planted;
-use simurgh_store::persistence::log_writer::SharedAofWriter;
-use simurgh_store::stream::log::AofStage;
-use std::pin::pin;
+use simurgh_store::log_writer;
+use simurgh_store::news::Topic;
+use simurgh_store::stream::log::{AofStage, ClosedAof};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -23,26 +24,30 @@ pub struct Running {
     pub(crate) snapshot_core: Core,
     pub(crate) index_core: Core,
     pub(crate) engine_cores: Vec<Core>,
-    pub(crate) writing: SharedAofWriter,
     pub(crate) lock: DirectoryLock,
+}
+
+/// What a stop has left on the disk.
+pub(super) struct Stopped {
+    /// It is all that `appendonly` promises.
+    is_kept: bool,
+    pub aof: Option<ClosedAof>,
 }
 
 impl Running {
     /// Waits for a request to stop, then stops the node. Returns false if `appendonly` is on and writes are missing from the disk.
     pub async fn until_shutdown(self) -> bool {
         self.until_asked_to_stop().await;
-        self.stop().await
+        self.stop().await.is_kept
     }
 
     /// Waits for a request to stop.
     pub async fn until_asked_to_stop(&self) {
-        while !self.node.store.shutdown.is_asked() {
-            self.node.store.shutdown.changed.notified().await;
-        }
+        self.node.store.news.until(Topic::State, || self.node.store.shutdown.is_asked()).await;
     }
 
     /// Stops: no new connections, no more requests, everything in the log on the disk.
-    pub(super) async fn stop(&self) -> bool {
+    pub(super) async fn stop(&self) -> Stopped {
         tracing::info!("stopping: no more requests");
         // Listeners refuse connections from now on. Their core stops last, because it runs the supervisor, whose end
         // would also end the log writer.
@@ -50,18 +55,13 @@ impl Running {
             client.kill();
         }
         simurgh_group::announce_stop(&self.node).await;
-        let patience = time::monotonic_ns() + 5_000_000_000;
-        while !self.node.clients.is_empty() && time::monotonic_ns() < patience {
-            time::sleep(Duration::from_millis(1)).await;
-        }
+        let _ = time::timeout(Duration::from_secs(5), self.node.clients.until_empty()).await;
         let is_forced = self.node.store.shutdown.forced.load(Ordering::Acquire);
         planted!(StopWithoutBase, let is_forced = true);
         if !is_forced {
             self.finish_late_base().await;
         }
-        self.node.store.shutdown.connections_gone.store(true, Ordering::Release);
-        self.node.store.log.writer.notify_one();
-        self.node.store.persistence.log_closed.notified().await;
+        let aof = log_writer::close(&self.node.store).await;
         if !is_forced {
             simurgh_queries::save_hints_at_stop(&self.node.store).await;
         }
@@ -81,18 +81,16 @@ impl Running {
         self.snapshot_core.stop();
         self.index_core.stop();
         self.engine_cores.iter().for_each(Core::stop);
-        is_kept
+        Stopped { is_kept, aof: aof.filter(|_| self.node.store.log.queued_bytes() == 0) }
     }
 
     /// Since the stop was prepared, a client may have switched `appendonly` on, or a full disk may have failed a sync.
     /// The base needs every shard, so it is given up if a script keeps some.
     async fn finish_late_base(&self) {
         let store = &self.node.store;
-        let mut base = pin!(store.finish_base());
-        while time::timeout(Duration::from_millis(10), &mut base).await.is_err() {
-            if store.shutdown.has_suspended_script.load(Ordering::Acquire) {
-                return tracing::warn!("The append-only file gets no new base, because a script is half done");
-            }
+        let suspended = store.news.until(Topic::State, || store.shutdown.has_suspended_script.load(Ordering::Acquire));
+        if store.log.stage().lacks_base() && unless(suspended, store.finish_base()).await.is_none() {
+            tracing::warn!("The append-only file gets no new base, because a script is half done");
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::otlp;
 use simurgh_kernel::net::{NetStream, WriteExt, connect_host};
-use simurgh_kernel::sync::mpsc;
+use simurgh_kernel::sync::{Mutex, mpsc};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_store::stats::traces::{BatchTrace, QUEUED_TRACES_MAX};
@@ -26,6 +26,7 @@ pub enum CollectorError {
 }
 
 /// The address of an OTLP/HTTP receiver.
+#[derive(Clone)]
 pub(super) struct Collector {
     /// As in a URL: an IPv6 address has brackets.
     host: String,
@@ -42,7 +43,8 @@ impl Collector {
         Some(Self { host: host.into(), port: port.parse().ok()?, path: path.into() })
     }
 
-    pub async fn export(self, node: Arc<Node>, mut queue: mpsc::Receiver<BatchTrace>) {
+    pub async fn export(self, node: Arc<Node>, queue: Arc<Mutex<mpsc::Receiver<BatchTrace>>>) {
+        let mut queue = queue.lock().await;
         let (mut traces, mut was_failing) = (Vec::new(), false);
         while queue.recv_many(&mut traces, QUEUED_TRACES_MAX).await > 0 {
             let posted = time::timeout(DEADLINE, self.post(otlp::encode(&node.process.run_id, &traces))).await;

@@ -14,6 +14,7 @@ use simurgh_kernel::{random, time};
 use simurgh_node::Node;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::services;
 use simurgh_store::stats::traces::QUEUED_TRACES_MAX;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -45,11 +46,13 @@ pub(crate) fn start(node: &Arc<Node>, core: &Core) -> Result<(), CollectorError>
     let exports = collector.is_some();
     if let Some(collector) = collector {
         let (queue, traces) = mpsc::channel(QUEUED_TRACES_MAX);
-        core.spawn(collector.export(node.clone(), traces));
+        let traces = Arc::new(simurgh_kernel::sync::Mutex::new(traces));
+        let export = move |node| collector.clone().export(node, traces.clone());
+        core.spawn(node.store.supervisor.restarting(services::TRACE_EXPORT, node.clone(), export));
         node.stats.traces.export.get_or_init(|| queue);
     }
     if exports || settings.number::<u16>(ConfigKey::HttpPort) != 0 {
-        core.spawn(choose_connections(node.clone()));
+        core.spawn(node.store.supervisor.restarting(services::SAMPLER, node.clone(), choose_connections));
     }
     Ok(())
 }

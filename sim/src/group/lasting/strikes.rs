@@ -255,9 +255,8 @@ impl Striker {
         let Some(server) = node.server() else { return };
         self.group.world.note_event(node, "runs a long command", None);
         node.machine.spawn(async move {
-            let shards = &server.store.shards;
             loop {
-                if let Some(_held) = shards.try_hold(shards.all()) {
+                if let Some(_held) = crate::busy::try_hold(&server, server.store.shards.all()) {
                     return time::sleep(LONG_COMMAND).await;
                 }
                 time::sleep(Duration::from_millis(1)).await;

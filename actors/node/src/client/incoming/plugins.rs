@@ -4,7 +4,7 @@ use super::{Incoming, Prepared};
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_storage::Layout;
 use simurgh_store::scripting::Scripting;
-use simurgh_store::shards::placement::{Placement, place};
+use simurgh_store::shard::placement::{Placement, place};
 
 fn may_be_plugin(prepared: &Prepared) -> bool {
     matches!(prepared.found, Lookup::UnknownCommand | Lookup::Found(Command::Plugin(_)))

@@ -4,7 +4,7 @@ use super::{Incoming, Prepared};
 use simurgh_protocol::command::{Lookup, Naming, Renames, with_name};
 use simurgh_protocol::resp::{Limits, Request};
 use simurgh_storage::Layout;
-use simurgh_store::shards::placement::Placement;
+use simurgh_store::shard::placement::Placement;
 
 impl Incoming {
     /// [`Incoming::parse`] by the names in force.

@@ -11,10 +11,11 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Na
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply, planted};
-use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
+use simurgh_scripting::Watchdog;
+use simurgh_scripting::{CallError, Host, LogLevel};
 use simurgh_storage::Shards;
 use simurgh_store::scripting::write_script_log;
-use simurgh_store::shards::placement::place;
+use simurgh_store::shard::placement::place;
 use std::borrow::Cow;
 use std::rc::Rc;
 

@@ -24,7 +24,7 @@ pub(super) fn needs_gate(client: &Client, held: ShardSet, reach: KeyReach, rules
     };
     // The proof knows commands by their original names.
     let is_proven = is_confined && client.node.configuration.renames.is_empty();
-    !is_proven && !rules.reads_only && !held.covers(client.node.store.shards.all())
+    !is_proven && !rules.reads_only && !held.covers(client.node.locks.all())
 }
 
 impl ScriptHost<'_> {

@@ -10,13 +10,13 @@ use crate::client::Client;
 use crate::long_jobs::{JobKind, JobPlace, Standing};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use simurgh_kernel::core;
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
-use simurgh_kernel::{rehearsal, time};
+use simurgh_kernel::{core, rehearsal, time};
 use simurgh_protocol::{ShardSet, planted};
+use simurgh_store::news::Topic;
 use simurgh_store::scripting::running::LongScript;
-use simurgh_store::shards::{ShardHold, ShardJob};
+use simurgh_store::shard::hold::{ShardHold, ShardJob};
 use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -44,7 +44,7 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>, needed
     let turn = fiber::start(move || {
         let mut client = client;
         let node = client.node.clone();
-        let mut held = node.store.shards.attach(detached);
+        let mut held = node.locks.attach(detached);
         client.script.in_turns = true;
         client.run_held(&mut held);
         client.script.in_turns = false;
@@ -83,7 +83,7 @@ async fn go_on(
     loop {
         if !noted.covers(held) {
             noted |= held;
-            node.store.shards.note_long(held);
+            node.locks.note_long(held);
         }
         fiber.ready().await;
         // In the simulator the slice's own time passes during the rest.
@@ -100,6 +100,7 @@ async fn go_on(
             if stays_suspended {
                 // Half a script must not be seen or logged, so it stays suspended until the node exits.
                 node.store.shutdown.has_suspended_script.store(true, Ordering::Release);
+                node.store.news.announce(Topic::State);
                 turn_away(&node, &script);
                 return node.forget_client(&shared);
             }
@@ -113,7 +114,7 @@ async fn go_on(
             Turn::Ended((mut client, detached)) => {
                 client.batch.standing = Standing::HasHadPlace;
                 drop(place);
-                drop(node.store.shards.attach(detached));
+                drop(node.locks.attach(detached));
                 return shared.inbox.give_back(client);
             }
         }
@@ -123,7 +124,7 @@ async fn go_on(
 /// Answers BUSY to the clients that are already queued for a slow script's shards.
 fn turn_away(node: &Node, script: &LongScript) {
     let held = script.held();
-    let refused = node.store.shards.turn_away(held, ShardJob::can_be_turned_away);
+    let refused = node.locks.turn_away(held, ShardJob::can_be_turned_away);
     for mut client in refused.into_iter().map(Client::from_job) {
         client.refuse_as_busy(held);
         let shared = client.shared.clone();

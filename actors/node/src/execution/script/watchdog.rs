@@ -83,8 +83,8 @@ impl ScriptWatchdog {
     pub fn wait_for_shards(&self) {
         let (long, began_ns) = (self.register(), time::monotonic_ns());
         note_wait(self.held.get());
-        let store = self.node.store.clone();
-        fiber::wait_for(async move { time::timeout(CHECK_INTERVAL, store.shards.until_overtaken()).await });
+        let locks = self.node.locks.clone();
+        fiber::wait_for(async move { time::timeout(CHECK_INTERVAL, locks.until_overtaken()).await });
         // Behind a slow script the wait counts, so that the clients of this one's shards get BUSY too.
         if !self.node.scripting.running.is_busy() {
             long.excuse_since(began_ns);

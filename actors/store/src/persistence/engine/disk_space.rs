@@ -104,7 +104,7 @@ impl DiskSpace {
     }
 
     /// Begins a compaction if one is due. Nothing may be left to store or to sweep.
-    pub async fn compact_if_due(&mut self, engine: &StorageEngine) {
+    pub async fn compact_if_due(&mut self, store: &Store, engine: &StorageEngine) {
         let (data_bytes, disk_bytes) = (engine.data_bytes(), engine.figures.disk_bytes.load(Relaxed));
         let (now_ns, written_bytes) = (time::monotonic_ns(), engine.figures.written_bytes.load(Relaxed));
         self.peak_bytes = self.peak_bytes.max(data_bytes);
@@ -115,7 +115,8 @@ impl DiskSpace {
         let is_pressing =
             engine.is_disk_short() && now_ns - self.compacted.0 > SHORT_REST_NS && written_bytes != self.compacted.1;
         let is_settled = engine.state().is_settled() && !self.status.is_compacting && !engine.has_older_format();
-        if !is_settled || !(has_shrunk || is_pressing || engine.wants_compaction.load(Relaxed)) {
+        let is_storing = store.snapshots.status().checkpoint.is_some();
+        if !is_settled || is_storing || !(has_shrunk || is_pressing || engine.wants_compaction.load(Relaxed)) {
             return;
         }
         (self.peak_bytes, self.has_swept, self.compacted) = (data_bytes, false, (now_ns, written_bytes));

@@ -4,50 +4,21 @@
 
 use super::{Loads, StorageEngine};
 use crate::persistence::Store;
-use crate::shards::ShardHold;
-use crate::shards::stint::Stint;
+use crate::shard::ShardMessage;
+use crate::shard::cold::{ColdFetch, PlacesByShard, WantedKey};
 use simurgh_engines::View;
-use simurgh_kernel::blocking;
-use simurgh_kernel::core;
 use simurgh_kernel::sync::{Mutex, oneshot};
+use simurgh_kernel::{blocking, core};
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::cold::{Fetch, Fetched, LoadError, Need};
-use simurgh_storage::{Key, Shard};
-use std::collections::BTreeMap;
+use simurgh_storage::Key;
+use simurgh_storage::cold::{Fetch, Fetched, LoadError};
+use std::collections::VecDeque;
 
 /// One thread reads this many keys one after the other. Handing work to a thread costs as much as a few reads from a cache.
 const KEYS_PER_THREAD: usize = 32;
 const THREADS_MAX: usize = 8;
 /// A thread leaves the rest of its keys unread once their values have this many bytes.
 const BYTES_PER_THREAD: usize = 512 << 10;
-
-/// The database of a key.
-#[derive(Clone, Copy, Debug)]
-pub enum KeyHome {
-    Number(usize),
-    /// Whichever has this space by now.
-    Space(u64),
-}
-
-impl KeyHome {
-    fn number_in(self, shard: &Shard) -> Option<usize> {
-        match self {
-            Self::Number(number) => Some(number),
-            Self::Space(space) => shard.database_with(space),
-        }
-    }
-}
-
-/// A key that may be cold.
-#[derive(Debug)]
-pub struct WantedKey<'a> {
-    pub home: KeyHome,
-    pub key: Key<'a>,
-    pub need: Need,
-}
-
-/// Gets a shard with its index, while the keys that were fetched for it cannot be dropped.
-pub type AfterFetch<'a> = &'a mut (dyn FnMut(&mut ShardHold<'_>, usize) + Send);
 
 /// Reads a key, or leaves it unread.
 type Reader = fn(Fetch, &dyn View) -> Option<Fetched>;
@@ -62,24 +33,24 @@ impl LoadTurns {
     }
 }
 
-/// Makes keys resident as far as that takes little memory. Each of their shards is then passed to `then`, still held.
+/// Makes keys resident as far as that takes little memory. Each of their shards handles `then` before anything can be dropped.
 ///
 /// Returns the ascending indexes of the keys that are left for [`fetch_one`], and the first error.
 pub async fn fetch_small(
     store: &Store,
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
-    then: Option<AfterFetch<'_>>,
+    then: Option<&mut ShardMessage<'_, '_>>,
 ) -> (Vec<usize>, Result<(), LoadError>) {
     fetch_by(store, engine, wanted, Fetch::read_if_small, then).await
 }
 
-/// Makes a key of any size resident. Its shard is then passed to `then`, still held.
+/// Makes a key of any size resident. Its shard handles `then` before anything can be dropped.
 pub async fn fetch_one(
     store: &Store,
     engine: &StorageEngine,
     wanted: &WantedKey<'_>,
-    then: AfterFetch<'_>,
+    then: &mut ShardMessage<'_, '_>,
 ) -> Result<(), LoadError> {
     let _turn = engine.load_turns.of(&wanted.key).lock().await;
     let read_whole: Reader = |fetch, view| Some(fetch.read(view));
@@ -89,16 +60,11 @@ pub async fn fetch_one(
 /// As [`fetch_one`], for a command: a large value joins its `loads`. After a failure, the command reads its key again and
 /// reports the error.
 pub async fn fetch_pinned(store: &Store, engine: &StorageEngine, wanted: &WantedKey<'_>, loads: &mut Loads) {
-    let (index, mut stint, mut pin) = (store.layout.shard_of(&wanted.key), Stint::new(&store.shards), None);
-    let shard = stint.hold(index).await.get(index);
-    let bytes = wanted.home.number_in(shard).and_then(|number| shard.database(number).bytes_to_load(&wanted.key));
-    stint.end();
-    loads.reserve(bytes.unwrap_or(0)).await;
-    let mut take_pin = |held: &mut ShardHold<'_>, index: usize| {
-        let shard = held.get(index);
-        pin = wanted.home.number_in(shard).and_then(|number| shard.database(number).pin(wanted.key.bytes));
-    };
-    let _ = fetch_one(store, engine, wanted, &mut take_pin).await;
+    let mut bytes = 0;
+    store.shards.ask(&[store.layout.shard_of(&wanted.key)], ShardMessage::Weigh(wanted, &mut bytes)).await;
+    loads.reserve(bytes).await;
+    let mut pin = None;
+    let _ = fetch_one(store, engine, wanted, &mut ShardMessage::Pin(wanted, &mut pin)).await;
     loads.keep(pin);
 }
 
@@ -108,49 +74,24 @@ async fn fetch_by(
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
     reader: Reader,
-    mut then: Option<AfterFetch<'_>>,
+    then: Option<&mut ShardMessage<'_, '_>>,
 ) -> (Vec<usize>, Result<(), LoadError>) {
-    let mut by_shard: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
-    for (place, it) in wanted.iter().enumerate() {
-        by_shard.entry(store.layout.shard_of(&it.key)).or_default().push(place);
-    }
-    let (mut fetches, mut places) = (Vec::new(), Vec::new());
-    let mut stint = Stint::new(&store.shards);
-    for (&index, of_shard) in &by_shard {
-        let held = stint.hold(index).await;
-        let shard = held.get(index);
-        for &place in of_shard {
-            let WantedKey { home, key, need } = &wanted[place];
-            let Some(number) = home.number_in(shard).filter(|number| !shard.database(*number).is_resident(key, *need))
-            else {
-                continue;
-            };
-            shard.database_mut(number).trim_absent_keys();
-            if let Some(fetch) = shard.database_mut(number).begin_fetch(key, *need) {
-                fetches.push(fetch);
-                places.push(place);
-            }
-        }
-    }
-    stint.end();
+    let places = PlacesByShard::new(&store.layout, wanted.iter().map(|wanted| wanted.key));
+    let mut shards = places.shards();
+    let mut fetch = ColdFetch { wanted, places, reads: Vec::new(), fetched: VecDeque::new(), outcome: Ok(()) };
+    store.shards.ask(&shards, ShardMessage::Fetch(&mut fetch)).await;
+    let (places, fetches): (Vec<_>, Vec<_>) = std::mem::take(&mut fetch.reads).into_iter().unzip();
     let results = read(engine, fetches, reader).await;
     let mut unread: Vec<usize> =
         places.into_iter().zip(&results).filter_map(|(place, result)| result.is_none().then_some(place)).collect();
     unread.sort_unstable();
-    let (mut fetched, mut outcome) = (results.into_iter().flatten().peekable(), Ok(()));
-    for &index in by_shard.keys() {
-        let is_here = |next: &Fetched| store.layout.shard_of_hash(next.hash()) == index;
-        if then.is_none() && !fetched.peek().is_some_and(is_here) {
-            continue;
-        }
-        let held = stint.hold(index).await;
-        while let Some(next) = fetched.next_if(is_here) {
-            outcome = outcome.and(held.get(index).install(next));
-        }
-        store.memory.publish(held.get(index));
-        then.iter_mut().for_each(|then| then(held, index));
+    fetch.fetched = results.into_iter().flatten().collect();
+    if then.is_none() {
+        shards = fetch.fetched.iter().map(|fetched| store.layout.shard_of_hash(fetched.hash())).collect();
+        shards.dedup();
     }
-    (unread, outcome)
+    store.shards.ask_both(&shards, ShardMessage::Install(&mut fetch), then).await;
+    (unread, fetch.outcome)
 }
 
 /// The results are in the order of the fetches.

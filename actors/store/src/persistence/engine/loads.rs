@@ -4,37 +4,26 @@
 //! an eighth of `maxmemory`, or one request's values.
 
 use super::{ExactCounts, StorageEngine};
-use simurgh_kernel::sync::Notify;
+use crate::memory::reservation::Reservation;
 use simurgh_kernel::time;
 use simurgh_storage::cold::{LoadError, ValuePin};
-use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const MEMORY_SHARE: u64 = 8;
 /// A request waits no longer for its turn, because the one before it may be held up by a pause or a script.
-const PATIENCE_NS: u64 = 1_000_000_000;
-const POLL: Duration = Duration::from_millis(10);
-
-#[derive(Debug, Default)]
-pub(super) struct LoadBudget {
-    reserved_bytes: AtomicU64,
-    released: Notify,
-}
+const PATIENCE: Duration = Duration::from_secs(1);
 
 impl StorageEngine {
     /// The bytes that waiting requests have loaded, as far as they are within the budget.
     pub fn pinned_load_bytes(&self) -> usize {
-        self.load_budget.reserved_bytes.load(Relaxed).min(self.tier.limits().memory_max / MEMORY_SHARE) as usize
+        self.load_budget.reserved().min(self.tier.limits().memory_max / MEMORY_SHARE) as usize
     }
 }
 
 #[derive(Debug)]
 pub struct Loads {
-    budget: Arc<LoadBudget>,
+    reservation: Reservation,
     bytes_max: u64,
-    reserved_bytes: u64,
     pins: Vec<ValuePin>,
     /// For a request that counts all keys.
     pub exact_counts: Option<ExactCounts>,
@@ -46,9 +35,8 @@ impl Loads {
     pub fn new(engine: &StorageEngine) -> Self {
         let bytes_max = Some(engine.tier.limits().memory_max / MEMORY_SHARE).filter(|max| *max > 0).unwrap_or(u64::MAX);
         Self {
-            budget: engine.load_budget.clone(),
+            reservation: engine.load_budget.reservation(),
             bytes_max,
-            reserved_bytes: 0,
             pins: Vec::new(),
             exact_counts: None,
             refusal: None,
@@ -56,34 +44,16 @@ impl Loads {
     }
 
     pub fn reserved_bytes(&self) -> u64 {
-        self.reserved_bytes
+        self.reservation.amount()
     }
 
-    pub(super) fn keep(&mut self, pin: Option<ValuePin>) {
-        self.pins.extend(pin);
+    pub(super) fn keep(&mut self, pins: impl IntoIterator<Item = ValuePin>) {
+        self.pins.extend(pins);
     }
 
-    /// Only the first reservation waits, so two requests never wait for each other.
     pub(super) async fn reserve(&mut self, bytes: u64) {
-        let (budget, until_ns) = (&self.budget, time::monotonic_ns() + PATIENCE_NS);
-        let fits = |others: u64| others == 0 || others.saturating_add(bytes) <= self.bytes_max;
-        while self.reserved_bytes == 0
-            && bytes > 0
-            && !fits(budget.reserved_bytes.load(Relaxed))
-            && time::monotonic_ns() < until_ns
-        {
-            let _ = time::timeout(POLL, budget.released.notified()).await;
-        }
-        budget.reserved_bytes.fetch_add(bytes, Relaxed);
-        self.reserved_bytes += bytes;
-    }
-}
-
-impl Drop for Loads {
-    fn drop(&mut self) {
-        if self.reserved_bytes > 0 {
-            self.budget.reserved_bytes.fetch_sub(self.reserved_bytes, Relaxed);
-            self.budget.released.notify_one();
+        if time::timeout(PATIENCE, self.reservation.grow_in_turn(bytes, self.bytes_max)).await.is_err() {
+            self.reservation.grow(bytes);
         }
     }
 }

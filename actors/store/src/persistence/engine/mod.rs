@@ -6,8 +6,7 @@
 //! | `older_format` | keeps a folder of an earlier release as it is while an upgrade may roll back |
 //! | `closing` | releases it for an upgrade |
 //! | `writer` | the one way by which batches reach the engine |
-//! | `checkpoint` | a rewrite that stores only the changed keys |
-//! | `checkpointer` | the task that begins and performs them, and deletes dead spaces |
+//! | `checkpointer` | the actor that stores the changed keys, and deletes dead spaces |
 //! | `pace` | when a checkpoint is due, and when writes wait for it |
 //! | `grace` | puts a checkpoint off after a flush, so that the flush can be undone |
 //! | `fetch` | reads cold keys with no shard held |
@@ -17,8 +16,7 @@
 //! | `disk_space` | compactions, and the reserve of the disk |
 //! | `spill` | moves keys to the engine while a file is loaded |
 
-mod checkpoint;
-mod checkpointer;
+pub mod checkpointer;
 mod closing;
 mod disk_space;
 mod fetch;
@@ -33,23 +31,22 @@ mod recount;
 mod spill;
 mod writer;
 
-pub(super) use checkpoint::Checkpoint;
-pub use checkpointer::Checkpointer;
-pub use fetch::{AfterFetch, KeyHome, WantedKey, fetch_one, fetch_pinned, fetch_small};
-pub use fetch_pages::{WantedPages, WantedValues, fetch_pages, page_terms};
+pub(super) use checkpointer::Checkpoint;
+pub use fetch::{fetch_one, fetch_pinned, fetch_small};
+pub use fetch_pages::{WantedValues, fetch_pages, page_terms};
 pub use loads::Loads;
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub use opening::{OpenedEngine, check_without_engine, open_engine};
-pub use pace::evicts_alike;
 pub use recount::ExactCounts;
 pub(crate) use spill::{spill, spill_bytes, whole_bytes_max};
 
-use checkpoint::PendingCheckpoint;
+use crate::memory::reservation::MemoryPool;
+use crate::shard::eviction::evicts_alike;
+use checkpointer::CheckpointMessage;
 use fetch::LoadTurns;
-use loads::LoadBudget;
 use simurgh_engines::{Engine, EngineKind};
+use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::lock::{Lock, LockGuard};
-use simurgh_kernel::sync::Notify;
 use simurgh_protocol::config::Config;
 use simurgh_storage::cold::{Backlog, Loss, Root, Tier, TierLimits};
 use std::collections::BTreeMap;
@@ -66,7 +63,7 @@ pub struct StorageEngine {
     writer: simurgh_kernel::sync::Mutex<EngineWriter>,
     state: Lock<EngineState>,
     load_turns: LoadTurns,
-    load_budget: Arc<LoadBudget>,
+    load_budget: Arc<MemoryPool>,
     /// How many [`ExactCounts`] live.
     exact_counters: Arc<AtomicU64>,
     has_older_format: AtomicBool,
@@ -76,10 +73,7 @@ pub struct StorageEngine {
     is_disk_short: AtomicBool,
     /// Set by a tool whose snapshot leaves damaged keys out, and collects them here.
     pub(in crate::persistence) losses: Lock<Option<Vec<Loss>>>,
-    /// Wakes the checkpointer.
-    wake: Notify,
-    /// A checkpoint has begun or ended.
-    progress: Notify,
+    checkpointer: Mailbox<CheckpointMessage>,
     /// Memory is full, and no clean entry is left to drop.
     pub is_starved: AtomicBool,
     /// Until then, no request looks for entries to drop.
@@ -101,8 +95,6 @@ pub struct StorageEngine {
 struct EngineState {
     /// That of the last checkpoint whose manifest was installed.
     root: Option<Arc<Root>>,
-    /// A checkpoint whose cut is made.
-    begun: Option<PendingCheckpoint>,
     /// Someone waits for the next checkpoint.
     is_wanted: bool,
     /// When the first flush since the last cut was noticed, in monotonic time.
@@ -114,7 +106,7 @@ struct EngineState {
 impl EngineState {
     /// Whether no checkpoint is awaited that would free space.
     fn is_settled(&self) -> bool {
-        self.begun.is_none() && !self.is_wanted && self.flushed_ns.is_none()
+        !self.is_wanted && self.flushed_ns.is_none()
     }
 }
 
@@ -174,7 +166,7 @@ impl StorageEngine {
     /// Asks for a checkpoint, whatever has changed.
     pub fn want_checkpoint(&self) {
         self.state().is_wanted = true;
-        self.wake.notify_one();
+        self.checkpointer.send_once(CheckpointMessage::BeginDue);
     }
 
     /// The size of all keys and values at the last checkpoint. Data that is being loaded beside them does not count.

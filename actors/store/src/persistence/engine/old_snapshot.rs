@@ -9,7 +9,7 @@ const SUFFIX: &str = ".before-engine";
 /// Comes behind the folder's first checkpoint, which has all that the snapshot has.
 pub(super) async fn set_aside(store: &Store) {
     let has_saved = {
-        let state = store.persistence.state();
+        let state = store.snapshots.status();
         state.active.is_some() || state.saves.count + state.full_syncs.count > 0
     };
     if has_saved {

@@ -3,12 +3,13 @@
 use super::writer::EngineWriter;
 use super::{EngineState, StorageEngine, limits_of};
 use crate::persistence::loading::{RecoveryError, disk_error};
+use crate::persistence::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
 use crate::persistence::recovery::read_manifest;
-use crate::persistence::{AofLocation, ManifestInstalled, announce_manifest, install_manifest, write_new};
+use crate::persistence::{AofLocation, write_new};
 use simurgh_engines::{Engine, EngineKind, Error, Options, View};
+use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::sync::Notify;
 use simurgh_kernel::{blocking, random};
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
@@ -47,8 +48,7 @@ impl OpenedEngine {
             engine: Lock::new(self.engine),
             writer: simurgh_kernel::sync::Mutex::new(EngineWriter::default()),
             state: Lock::new(EngineState { root: self.root.map(Arc::new), ..EngineState::default() }),
-            wake: Notify::new(),
-            progress: Notify::new(),
+            checkpointer: Mailbox::default(),
             is_starved: false.into(),
             drops_rest_until_ns: 0.into(),
             load_turns: Default::default(),

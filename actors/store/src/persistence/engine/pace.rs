@@ -2,15 +2,16 @@
 //! restart replays.
 
 use super::StorageEngine;
+use super::checkpointer::CheckpointMessage;
 use super::grace::FlushGrace;
-use crate::persistence::{Store, schedule};
+use crate::news::Topic;
+use crate::persistence::Store;
 use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::Backlog;
 use simurgh_storage::eviction::EvictionPolicy;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
 
 const CHANGED_KEYS_MAX: u64 = 100_000;
 const WRITTEN_BYTES_MAX: u64 = 64 << 20;
@@ -64,12 +65,6 @@ fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool 
 /// Whether the settings allow evicting keys for `engine-max-size`.
 fn may_evict(config: &Config) -> bool {
     EvictionPolicy::parse(config.max_memory_policy.name()) != Some(EvictionPolicy::NoEviction) && !config.import_mode
-}
-
-/// Whether two configurations evict for `engine-max-size` in the same way.
-pub fn evicts_alike(one: &Config, other: &Config) -> bool {
-    let terms_of = |config: &Config| (config.engine_max_bytes, config.max_memory_policy, config.import_mode);
-    terms_of(one) == terms_of(other)
 }
 
 impl StorageEngine {
@@ -167,13 +162,11 @@ impl StorageEngine {
     /// Waits until writes may go on, or are refused.
     pub async fn catch_up(&self, store: &Store) {
         self.figures.delayed_writes.fetch_add(1, Relaxed);
-        while self.delays_writes(&store.configuration.current().config)
-            && !self.is_failing()
-            && !store.shutdown.is_asked()
-        {
-            self.wake.notify_one();
-            let _ = time::timeout(Duration::from_millis(10), self.progress.notified()).await;
-        }
+        self.checkpointer.send_once(CheckpointMessage::BeginDue);
+        // A checkpoint that waits for its commit stops doing so once writes need it.
+        store.news.announce(Topic::Log);
+        let may_go_on = || !self.delays_writes(&store.configuration.current().config);
+        store.news.until(Topic::Engine, || may_go_on() || self.is_failing() || store.shutdown.is_asked()).await;
     }
 
     pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
@@ -185,11 +178,11 @@ impl StorageEngine {
         let cache = if is_memory_short { Cache::Short } else { Cache::Roomy };
         let is_needed =
             backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed) || self.is_disk_short());
-        let state = store.persistence.state();
+        let state = store.snapshots.status();
         let pause_ms =
             state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));
         let is_time = match grace {
-            FlushGrace::NoFlush => schedule::is_save_point_met(&state, &live.config, store.stats.changes.get(), now_ms),
+            FlushGrace::NoFlush => state.is_save_point_met(&live.config, store.stats.changes.get(), now_ms),
             FlushGrace::Lasts => false,
             FlushGrace::Over => true,
         };
@@ -197,7 +190,7 @@ impl StorageEngine {
         let is_useful = lacks_root
             || is_needed
             || (is_time && !self.keeps_older_format(store))
-            || store.persistence.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
+            || store.files.aof_size.load(Relaxed) > INCREMENT_BYTES_MAX
             || self.is_behind(&live.config)
             || reaches(backlog, &live.config, cache, 1);
         state.checkpoint.is_none()

@@ -2,7 +2,7 @@
 
 use super::StorageEngine;
 use crate::persistence::Store;
-use crate::shards::stint::Stint;
+use crate::shard::ShardMessage;
 use simurgh_kernel::{blocking, time};
 use simurgh_storage::residence::UNREAD_KEYS_MAX;
 use std::sync::Arc;
@@ -59,20 +59,14 @@ pub(super) async fn recount(store: &Store, engine: &StorageEngine) {
     if !engine.has_unread_keys() {
         return;
     }
-    let (mut stint, mut keys, mut shards) = (Stint::new(&store.shards), Vec::new(), Vec::new());
-    for index in 0..store.layout.shards {
-        let before = keys.len();
-        keys.extend(stint.hold(index).await.get(index).unread_keys());
-        shards.extend((keys.len() > before).then_some(index));
-    }
-    stint.end();
+    let mut unread = Vec::new();
+    store.shards.ask_all(ShardMessage::ListUnread(&mut unread)).await;
+    let (mut shards, keys): (Vec<_>, Vec<_>) = unread.into_iter().unzip();
+    shards.dedup();
     let (tier, view) = (engine.tier.clone(), engine.tier.view());
     // Failures are counted, and reported by the checkpoint.
     let _ = blocking::read(move || keys.iter().try_for_each(|key| key.read(&tier, &*view))).await;
-    for index in shards {
-        let held = stint.hold(index).await;
-        let _ = held.get(index).settle_read_keys();
-    }
+    store.shards.ask(&shards, ShardMessage::SettleRead).await;
 }
 
 /// Keeps the unread keys few. It is not the checkpointer's work, because a checkpoint may take seconds.

@@ -44,7 +44,7 @@ pub(crate) use origin::StreamOrigin;
 pub(crate) use pool::WorkerPool;
 
 use crate::configuration::Live;
-use crate::shards::transient::CopyGuard;
+use crate::memory::transient::CopyGuard;
 use simurgh_storage::Layout;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};

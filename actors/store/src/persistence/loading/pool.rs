@@ -6,7 +6,7 @@
 
 use super::worker::{BatchedKey, BatchedRecord, HugeKey, LoadBatch, LoadWorker, WorkerMessage};
 use super::{LoadContext, RecoveryError};
-use crate::shards::placement::place;
+use crate::shard::placement::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{mpsc, oneshot};

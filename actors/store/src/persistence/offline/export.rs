@@ -3,8 +3,10 @@
 use super::{DATABASES, RecoveryError};
 use crate::persistence::engine::{EngineOpener, open_engine};
 use crate::persistence::recovery::load_checkpoint;
-use crate::persistence::{AofLocation, SnapshotTarget, Store, SyncTransfer, snapshotter};
-use crate::shards::{HeldShards, hold_all};
+use crate::persistence::snapshotter::cut::PendingSnapshot;
+use crate::persistence::snapshotter::{SnapshotJob, SnapshotTarget, SyncTransfer, writing};
+use crate::persistence::{AofLocation, Store};
+use crate::shard::ShardMessage;
 use simurgh_engines::EngineKind;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
@@ -79,17 +81,17 @@ pub async fn export_with_settings(
     load_checkpoint(&store, &place, &mut shards).await?.definitions.install();
     let lacks_labels = (0..store.layout.databases).any(|number| shards[0].database(number).lacks_labels());
 
-    let ((sender, mut pieces), mut held) = (mpsc::channel(2), hold_all(&store.shards).await);
-    shards.into_iter().enumerate().for_each(|(index, shard)| *held.get(index) = shard);
+    let (sender, mut pieces) = mpsc::channel(2);
+    let all_keys: usize = shards.iter().map(Shard::keys).sum();
+    store.shards.suspend().await.send(ShardMessage::Load(shards));
     let engine = store.engine.as_ref().expect("it was set above");
     *engine.losses.lock() = (on_damage == OnDamage::Skip).then(Vec::new);
-    let all_keys: usize = (0..store.layout.shards).map(|index| held.get(index).keys()).sum();
     let (target, head) = (SnapshotTarget::Links(vec![sender]), store.stream.head());
     let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: None };
-    let (plan, ended) =
-        store.begin_transfer(&mut HeldShards(&mut held), transfer).expect("no other snapshot has begun");
-    drop(held);
-    core::spawn(snapshotter::perform_begun(store.clone()));
+    let cut = PendingSnapshot::cut(&store, &mut store.shards.suspend().await, SnapshotJob::FullSync, Some(transfer));
+    let (begun, ended) = cut.expect("no other snapshot has begun");
+    let (plan, written) = (begun.active.plan.clone(), store.clone());
+    core::spawn(async move { _ = writing::perform(&written, begun, None).await });
     while let Some(piece) = pieces.recv().await {
         write(&piece).map_err(|error| RecoveryError::Save(error.to_string()))?;
     }

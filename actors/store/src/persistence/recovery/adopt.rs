@@ -2,7 +2,8 @@
 //! is moved into the folder, as Redis 7 does. Either is loaded where it lies, and becomes the base only afterwards.
 
 use super::{RecoveryError, copy_file, disk_error, length_of};
-use crate::persistence::{AofLocation, ManifestInstalled, announce_manifest, install_manifest};
+use crate::persistence::AofLocation;
+use crate::persistence::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
 use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;

@@ -1,21 +1,11 @@
 //! Continues the append-only file that the previous process of an upgrade has just closed, without reading it.
 
 use super::{RecoveryError, bytes_of, disk_error, read_manifest};
-use crate::persistence::{AofLocation, ManifestInstalled, Store, install_manifest};
+use crate::persistence::manifest_file::{ManifestInstalled, install_manifest};
+use crate::persistence::{AofLocation, Store};
+use crate::stream::log::ClosedAof;
 use simurgh_kernel::disk::LogFile;
-use simurgh_storage::aof::seal::Sealer;
 use std::sync::atomic::Ordering::Relaxed;
-
-/// The end of an append-only file that is closed, synced and complete.
-#[derive(Clone, Copy, Debug)]
-pub struct ClosedAof {
-    pub sealer: Sealer,
-    /// The length of the last increment.
-    pub length: u64,
-    /// `aof_base_size`, from which growth is measured.
-    pub base_bytes: u64,
-    pub has_timestamps: bool,
-}
 
 impl ClosedAof {
     /// Opens the last increment, and clears the manifest's record of an orderly stop.
@@ -35,9 +25,9 @@ impl ClosedAof {
         {
             return Err(error);
         }
-        store.persistence.aof_earlier_size.store(total.saturating_sub(self.length), Relaxed);
-        store.persistence.aof_base_size.store(self.base_bytes, Relaxed);
-        store.persistence.state().manifest = Some(manifest);
+        store.files.aof_earlier_size.store(total.saturating_sub(self.length), Relaxed);
+        store.files.aof_base_size.store(self.base_bytes, Relaxed);
+        *store.files.manifest() = Some(manifest);
         if self.has_timestamps {
             store.log.continue_timestamps();
         }

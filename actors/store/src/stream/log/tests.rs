@@ -14,7 +14,7 @@ fn left(log: &AofLog) -> u32 {
 
 #[test]
 fn a_slow_disk_holds_up_a_core_ever_more_rarely_and_a_quick_one_is_found_again() {
-    let log = AofLog::new(1);
+    let log = AofLog::new(1, Default::default());
     assert!(log.is_disk_quick());
     let mut seen = Vec::new();
     for _ in 0..12 {

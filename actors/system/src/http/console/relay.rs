@@ -8,7 +8,7 @@ use crate::http::HttpServer;
 use crate::http::connection::within;
 use crate::http::guard::record_rejection;
 use crate::http::request::HttpPeer;
-use crate::session::listener::admit_relayed;
+use crate::listener::admit_relayed;
 use simurgh_kernel::net::{AcceptedSocket, AsyncRead, AsyncWrite, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;

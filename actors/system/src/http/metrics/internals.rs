@@ -23,6 +23,7 @@ pub(super) fn write(server: &HttpServer, page: &mut Exposition) {
     }
     page.counter("simurgh_traces_dropped_total", "Traces that did not reach otlp-endpoint.")
         .value(stats.traces.dropped.get());
+    actors(node, page);
     append_only_file(node, page);
     cores(node, &server.cores, page);
 }
@@ -54,4 +55,12 @@ fn cores(node: &Node, cores: &[Core], page: &mut Exposition) {
         .by("core", (0..cores.len()).map(|core| (core.to_string(), node.clients.count_on(core))));
     page.counter("simurgh_shard_waits_total", "Times that a client queued at a busy shard.")
         .value(node.stats.queued_at_shard.get());
+}
+
+fn actors(node: &Node, page: &mut Exposition) {
+    let all = node.store.service_figures();
+    page.gauge("simurgh_actor_backlog", "Messages that wait for an actor.")
+        .by("actor", all.iter().map(|figures| (figures.service.name, figures.backlog)));
+    page.counter("simurgh_actor_restarts_total", "Panics of a task that the server has outlived.")
+        .by("actor", all.iter().map(|figures| (figures.service.name, figures.restarts)));
 }

@@ -4,19 +4,13 @@ use super::exposition::Exposition;
 use super::info_fields::InfoFields;
 use simurgh_kernel::time;
 use simurgh_node::Node;
-use simurgh_storage::{Database, Shard};
-use simurgh_store::shards::read_each;
-use std::time::Duration;
+use simurgh_store::shard::census::{Census, CensusDetail, DatabaseFigures, ShardFigures};
 
-/// After this wait for busy shards, the scrape goes on without the keyspace.
-const PATIENCE: Duration = Duration::from_millis(500);
 /// Databases from this number on share the label `other`.
 const DATABASES_MAX: usize = 64;
-/// Keys that each shard contributes to a database's average time to live.
-const TTL_SAMPLES: usize = 8;
 
 /// Type, name and description of a metric, and one shard's part of it.
-type ShardSum = (&'static str, &'static str, &'static str, fn(&Shard) -> u64);
+type ShardSum = (&'static str, &'static str, &'static str, fn(&ShardFigures) -> u64);
 
 const SUMS: [ShardSum; 8] = [
     ("counter", "redis_keyspace_hits_total", "Reads that found their key.", |shard| shard.stats.hits),
@@ -24,10 +18,10 @@ const SUMS: [ShardSum; 8] = [
     ("counter", "redis_expired_keys_total", "Expired keys.", |shard| shard.stats.expired),
     ("counter", "redis_expired_subkeys_total", "Expired hash fields.", |shard| shard.stats.expired_fields),
     ("counter", "redis_evicted_keys_total", "Evicted keys.", |shard| shard.stats.evicted),
-    ("gauge", "redis_total_watched_keys", "Keys under WATCH.", |shard| shard.watched_keys() as u64),
-    ("gauge", "redis_total_blocking_keys", "Keys that commands wait for.", |shard| shard.awaited_keys().0 as u64),
+    ("gauge", "redis_total_watched_keys", "Keys under WATCH.", |shard| shard.watched_keys as u64),
+    ("gauge", "redis_total_blocking_keys", "Keys that commands wait for.", |shard| shard.awaited_keys as u64),
     ("gauge", "redis_total_blocking_keys_on_nokey", "Keys whose deletion ends a wait.", |shard| {
-        shard.awaited_keys().1 as u64
+        shard.awaited_until_deleted as u64
     }),
 ];
 
@@ -40,12 +34,10 @@ struct DatabaseTotals {
 }
 
 impl DatabaseTotals {
-    fn add(&mut self, database: &Database, now_ms: i64) {
-        let counts = database.counts_at_most();
-        self.keys += counts.keys;
-        self.expiring += counts.expiring;
-        let ranks = (0..counts.expiring).step_by(counts.expiring.div_ceil(TTL_SAMPLES).max(1));
-        for at_ms in ranks.filter_map(|rank| database.nth_expiring(rank)?.expires_at()) {
+    fn add(&mut self, database: &DatabaseFigures, now_ms: i64) {
+        self.keys += database.counts.keys;
+        self.expiring += database.counts.expiring;
+        for at_ms in &database.expiries {
             self.sampled_keys += 1;
             self.sampled_ttl_seconds += at_ms.saturating_sub(now_ms).max(0) as f64 / 1e3;
         }
@@ -70,18 +62,17 @@ impl KeyspaceTotals {
         let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
         let (mut totals, now_ms) =
             (Self { databases, bytes: node.store.memory.index_bytes(), ..Self::default() }, time::wall_ms());
-        let (shards, _exact) = (&node.store.shards, node.store.prepare_figures().await);
-        let left = read_each(shards, shards.all(), PATIENCE, |shard| totals.add(shard, now_ms)).await;
-        left.is_empty().then_some(totals)
-    }
-
-    fn add(&mut self, shard: &Shard, now_ms: i64) {
-        self.sums.iter_mut().zip(SUMS).for_each(|(sum, (.., part))| *sum += part(shard));
-        self.bytes += shard.bytes();
-        self.engine_lookups += shard.stats.engine_lookups;
-        for (number, database) in shard.used_databases() {
-            self.databases[number.min(DATABASES_MAX)].add(database, now_ms);
+        let _exact = node.store.prepare_figures().await;
+        let census = Census::take(&node.store.shards, CensusDetail::Databases).await;
+        for shard in &census.shards {
+            totals.sums.iter_mut().zip(SUMS).for_each(|(sum, (.., part))| *sum += part(shard));
+            totals.bytes += shard.bytes;
+            totals.engine_lookups += shard.stats.engine_lookups;
         }
+        for (&number, database) in &census.databases {
+            totals.databases[number.min(DATABASES_MAX)].add(database, now_ms);
+        }
+        (census.stale_shards == 0).then_some(totals)
     }
 
     pub fn write(&self, info: &InfoFields<'_>, page: &mut Exposition) {

@@ -2,10 +2,10 @@
 
 use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
-use crate::lifecycle::BoxFuture;
+use crate::connection::serve_client;
+use crate::lifecycle::starting::StartingNode;
 use crate::lifecycle::stop::Running;
-use crate::lifecycle::{NodeOptions, StartError, StartingNode};
-use crate::session::connection::serve_client;
+use crate::lifecycle::{BoxFuture, NodeOptions, StartError};
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{AcceptedSocket, Listener};
 use simurgh_kernel::{random, time};
@@ -13,18 +13,18 @@ use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::listening::bind;
 use simurgh_node::registry::detached::DetachedConnection;
-use simurgh_storage::Shards;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::control::pause::WriteFence;
-use simurgh_store::persistence::{Store, discard_sync_files};
-use simurgh_store::shards::{HeldShards, hold_all};
+use simurgh_store::news::Topic;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::snapshotter::discard_sync_files;
+use simurgh_store::shard::{AllShards, ShardMessage};
 use simurgh_store::stream::StreamStart;
 use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, Release};
-use std::time::Duration;
 
 /// A node that has its data and its files, and has not touched a connection yet.
 pub struct PausedNode {
@@ -65,14 +65,14 @@ impl NodeImage {
         let store = starting.node.store.clone();
         store.pause.raise_fence(WriteFence::Upgrade);
         let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;
-        let supervisor = starting.listen(Vec::new()).await?;
+        starting.listen(Vec::new())?;
         store.replication.awaits_base.store(config.append_only && file.is_none(), Release);
         self.fill(&store, sink).await;
         // A process that was killed may have left these.
         let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
         discard_sync_files(&store).await;
         simurgh_store::persistence::last_snapshot::inherit(&store).await;
-        let running = starting.run(supervisor, (file, sealer), lock);
+        let running = starting.run((file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
         store.finish_base().await;
         Ok(running)
@@ -91,15 +91,12 @@ impl NodeImage {
     }
 
     async fn fill(&mut self, store: &Store, sink: Option<Arc<dyn RecordSink>>) {
-        let mut held = hold_all(&store.shards).await;
-        for (index, shard) in self.shards.drain(..).enumerate() {
-            store.memory.publish(&shard);
-            *held.get(index) = shard;
-        }
+        let mut held = store.shards.suspend().await;
+        held.send(ShardMessage::Load(std::mem::take(&mut self.shards)));
         store.scripting.take_from(&self.store.scripting);
         store.indexes.install(self.store.indexes.roster().catalog.clone());
         store.memory.startup.store(self.store.memory.startup.load(Relaxed), Relaxed);
-        store.persistence.state().last_save_s = self.last_save_s;
+        store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         store.stats.changes.add(self.unsaved_changes);
         let (lineage, backlog) = (self.stream.identity.lineage, std::mem::take(&mut self.stream.backlog));
         let replicated = self.stream.identity.is_replicated.then_some((lineage.id, self.stream.database));
@@ -121,10 +118,8 @@ impl PausedNode {
     pub fn resume(self) -> BoxFuture<'static, Running> {
         Box::pin(async move {
             let node = self.running.node.clone();
-            let mut held = hold_all(&node.store.shards).await;
-            let rebuild = |(index, connection)| {
-                reattach(&node, connection, index % node.process.cores, &mut HeldShards(&mut held))
-            };
+            let mut held = node.store.shards.suspend().await;
+            let rebuild = |(index, connection)| reattach(&node, connection, index % node.process.cores, &mut held);
             let clients: Vec<_> = self.connections.into_iter().enumerate().filter_map(rebuild).collect();
             drop(held);
             node.clients.skip_ids(self.last_client_id);
@@ -148,7 +143,7 @@ fn reattach(
     node: &Arc<Node>,
     connection: DetachedConnection,
     core: usize,
-    shards: &mut dyn Shards,
+    shards: &mut AllShards<'_>,
 ) -> Option<(Box<Client>, AcceptedSocket)> {
     let (socket, address) = AcceptedSocket::reattach(connection.socket).ok()?;
     node.clients.skip_ids(connection.id.saturating_sub(1));
@@ -156,7 +151,6 @@ fn reattach(
     shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
     let mut client = Box::new(Client::new(node.clone(), shared, simurgh_admin::dispatch));
     if client.reattach(connection.session, shards).is_none() {
-        client.session.watch.end(&node.store.layout, shards);
         node.forget_client(&client.shared);
         return None;
     }
@@ -174,11 +168,9 @@ impl Running {
     pub async fn until_healthy(&self) {
         let store = &self.node.store;
         self.pass_all_cores().await;
-        drop(hold_all(&store.shards).await);
+        drop(store.shards.suspend().await);
         let end = store.log.end();
         let is_behind = |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log.safe() < end);
-        while store.log.refuses() || is_behind(store.log.stage()) {
-            time::sleep(Duration::from_millis(5)).await;
-        }
+        store.news.until(Topic::Log, || !store.log.refuses() && !is_behind(store.log.stage())).await;
     }
 }

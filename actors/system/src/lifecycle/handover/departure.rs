@@ -11,8 +11,10 @@ use simurgh_node::registry::detached::DetachedConnection;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
 use simurgh_store::control::pause::WriteFence;
-use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome, SnapshotTarget, Store, SyncTransfer};
-use simurgh_store::shards::{HeldShards, ShardHold, hold_all};
+use simurgh_store::news::Topic;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::snapshotter::{SnapshotOutcome, SnapshotTarget, SyncTransfer};
+use simurgh_store::shard::{AllShards, ShardMessage};
 use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::mirror::StreamTail;
 use std::sync::Arc;
@@ -24,7 +26,6 @@ const QUEUED_PIECES: usize = 16;
 const LAST_REPLIES: Duration = Duration::from_millis(200);
 /// How long the pause may wait for reads that run on workers.
 const LAST_SEARCHES_NS: u64 = 3_000_000_000;
-const MOMENT: Duration = Duration::from_millis(1);
 const SNAPSHOT_ENDED: HandoverError = HandoverError::Busy("a stop or a reload has ended the copy of the data");
 const CHECKPOINT_FAILED: HandoverError = HandoverError::Busy("a checkpoint has failed. Mend what the log names");
 
@@ -103,12 +104,12 @@ impl Running {
 
     /// Whether a snapshot or a rewrite is under way. The copy and the pause wait for its end.
     pub fn is_snapshotting(&self) -> bool {
-        self.node.store.persistence.state().active.is_some()
+        self.node.store.snapshots.status().active.is_some()
     }
 
     /// Holds all shards, unless a snapshot or a slow command is under way.
-    async fn hold_at_rest(&self) -> Result<Option<ShardHold<'_>>, HandoverError> {
-        let held = time::timeout(LAST_REPLIES, hold_all(&self.node.store.shards)).await;
+    async fn hold_at_rest(&self) -> Result<Option<AllShards<'_>>, HandoverError> {
+        let held = time::timeout(LAST_REPLIES, self.node.store.shards.suspend()).await;
         self.check_movable()?;
         Ok(held.ok().filter(|_| !self.is_snapshotting()))
     }
@@ -121,10 +122,10 @@ impl Running {
             return if is_stored { Ok(DataCopy(None)) } else { Err(CHECKPOINT_FAILED) };
         }
         let mut held = loop {
-            match self.hold_at_rest().await? {
-                Some(held) => break held,
-                None => time::sleep(50 * MOMENT).await,
+            if let Some(held) = self.hold_at_rest().await? {
+                break held;
             }
+            self.node.store.news.until(Topic::State, || !self.is_snapshotting() || self.check_movable().is_err()).await;
         };
         let (store, changes) = (self.node.store.clone(), Arc::new(RecordQueue::default()));
         let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
@@ -135,7 +136,7 @@ impl Running {
             head: store.stream.head(),
             dialect: RdbDialect::Default,
         };
-        let (plan, ended) = store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SNAPSHOT_ENDED)?;
+        let (plan, ended) = store.begin_transfer(&mut held, transfer).ok_or(SNAPSHOT_ENDED)?;
         let tail = store.stream.set_mirror(Some(RecordMirror::to(changes.clone())), StreamTail::BACKLOG_BYTES_MAX);
         let position = Some(record("position", [number(tail.offset), number(tail.database), tail.backlog]));
         Ok(DataCopy(Some(MemoryCopy { store, position, plan, pieces, ended, changes })))
@@ -144,10 +145,12 @@ impl Running {
     /// Syncs the append-only file, so that little is left to sync during the pause.
     pub async fn sync_ahead(&self) {
         let (log, end) = (&self.node.store.log, self.node.store.log.end());
-        while log.synced() < end && log.stage() == AofStage::On && !log.refuses() {
-            log.want_synced(0, end);
-            time::sleep(MOMENT).await;
-        }
+        log.want_synced(0, end);
+        self.node
+            .store
+            .news
+            .until(Topic::Log, || log.synced() >= end || log.stage() != AofStage::On || log.refuses())
+            .await;
     }
 
     /// Holds all requests back, unless it returns false. After true, [`Self::hand_over`] must follow.
@@ -171,22 +174,17 @@ impl Running {
             return Err(Box::new(self));
         }
         store.shutdown.ask();
-        self.end_snapshots().await;
-        self.stop().await;
+        // A save point may have begun a snapshot during the pause. Its marks must leave the shards.
+        drop(store.snapshots.quiesce().await.suspend(&store.shards).await);
+        let aof = self.stop().await.aof;
         store.close_engine().await;
-        let aof = self.writing.lock().await.closed();
         if aof.is_none() && store.log.stage() != AofStage::Off {
             // Their replies would acknowledge writes that are not on the disk.
             connections.clear();
         }
         let mut image =
             NodeImage { aof, connections, last_client_id: self.node.clients.last_id(), ..NodeImage::of(store.clone()) };
-        let mut held = hold_all(&store.shards).await;
-        for (index, shard) in image.shards.iter_mut().enumerate() {
-            for database in 0..store.layout.databases {
-                shard.replace_database(database, held.get(index).take_database(database));
-            }
-        }
+        store.shards.suspend().await.send(ShardMessage::Surrender(&mut image.shards));
         Ok((image, self.lock))
     }
 
@@ -220,16 +218,5 @@ impl Running {
         }
         connections.sort_by_key(|connection| connection.id);
         connections
-    }
-
-    /// A save point may have begun a snapshot during the pause. Its marks must leave the shards.
-    async fn end_snapshots(&self) {
-        drop(hold_all(&self.node.store.shards).await);
-        while !self.node.store.persistence.state().is_at_rest() {
-            for job in [SnapshotJob::Save, SnapshotJob::Rewrite, SnapshotJob::FullSync] {
-                self.node.store.cancel_snapshot(job);
-            }
-            time::sleep(MOMENT).await;
-        }
     }
 }

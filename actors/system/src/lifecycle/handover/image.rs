@@ -10,8 +10,8 @@ use simurgh_scripting::{Script, sha1_hex};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_store::persistence::Store;
-use simurgh_store::persistence::recovery::ClosedAof;
 use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::log::ClosedAof;
 use simurgh_store::stream::mirror::StreamTail;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
@@ -50,7 +50,7 @@ impl NodeImage {
 
     /// The image of a store that does not run, still without keys and clients.
     pub(super) fn of(store: Arc<Store>) -> Self {
-        let state = store.persistence.state();
+        let state = store.snapshots.status();
         Self {
             settings: store.configuration.current().settings.clone(),
             shards: Shard::all(&store.layout),

@@ -2,9 +2,9 @@
 
 use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
-use crate::lifecycle::load_data;
+use crate::lifecycle::starting::StartingNode;
 use crate::lifecycle::stop::Running;
-use crate::lifecycle::{NodeOptions, StartError, StartingNode, open_configured_engine};
+use crate::lifecycle::{NodeOptions, StartError, load_data, open_configured_engine};
 use simurgh_engines::Error;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::time;
@@ -40,8 +40,8 @@ impl NodeImage {
         let mut starting = StartingNode::new(options, Some(&self.store), engine)?;
         let node = starting.node.clone();
         node.store.pause.raise_fence(WriteFence::Upgrade);
-        let started = async { Ok((load_data(&node, &starting.config).await?, starting.listen(Vec::new()).await?)) };
-        let (aof, supervisor) = match started.await {
+        let loaded = load_data(&node, &starting.config).await;
+        let aof = match loaded.and_then(|aof| starting.listen(Vec::new()).map(|()| aof)) {
             Ok(started) => started,
             Err(error) => {
                 // The next attempt must find the engine free.
@@ -50,10 +50,10 @@ impl NodeImage {
             }
         };
         std::mem::swap(&mut *node.store.scripting.cache(), &mut *self.store.scripting.cache());
-        node.store.persistence.state().last_save_s = self.last_save_s;
+        node.store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         if let Some(mirror) = sink.map(RecordMirror::to) {
             node.store.configuration.set_mirror(Some(mirror));
         }
-        Ok(starting.run(supervisor, aof, lock))
+        Ok(starting.run(aof, lock))
     }
 }

@@ -1,0 +1,111 @@
+//! Changes of role. The machine in `simurgh_cluster::role` decides, and this file performs its actions.
+
+use simurgh_cluster::role::{RoleAction, RoleEvent};
+use simurgh_kernel::rehearsal::testify;
+use simurgh_node::Node;
+use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_node::registry::tracking_mode::TrackingFlags;
+use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
+use simurgh_store::control::pause::WriteFence;
+use simurgh_store::facts::Demoted;
+use simurgh_store::news::Topic;
+use simurgh_store::shard::AllShards;
+use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::role_messages::RoleMessage;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The only way in which the role changes.
+pub(super) fn change_role(node: &Node, _held: &AllShards<'_>, event: RoleEvent) {
+    let was_primary = !node.store.replication.is_replica();
+    let actions = node.store.replication.advance_role(event);
+    for action in actions {
+        perform(node, action);
+    }
+    if was_primary && node.store.replication.is_replica() {
+        testify(|| Demoted);
+    }
+    node.store.replication.role_actor.send_once(RoleMessage::RoleChanged);
+    node.store.news.announce(Topic::State);
+}
+
+fn perform(node: &Node, action: RoleAction) {
+    let store = &node.store;
+    match action {
+        RoleAction::FenceWrites => {
+            tracing::info!("FAILOVER requested: writes wait until a replica has caught up");
+            store.pause.raise_fence(WriteFence::Failover);
+        }
+        RoleAction::LiftFence => store.pause.lift_fence(WriteFence::Failover),
+        RoleAction::EndWaits => end_waits(node),
+        RoleAction::RetryWaits => retry_waits(node),
+        RoleAction::CloseClients => close_clients(node),
+        RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
+        RoleAction::Follow(None) | RoleAction::TakeWrites => {}
+        RoleAction::DrawNewId => {
+            store.stream.end_relay();
+            tracing::info!("This server is now a primary, with replication id {}", store.stream.head().lineage.id);
+        }
+        RoleAction::Configure(primary) => note_replicaof(node, primary),
+        RoleAction::Warn(warning) => tracing::warn!("{warning}"),
+    }
+}
+
+/// Served on a replica, a waiting pop would change the data. A read goes on waiting if its client has sent READONLY.
+fn end_waits(node: &Node) {
+    for client in node.clients.all().iter().filter(|client| !(client.reads_on_replica() && client.waits_to_read())) {
+        client.unblock(WaitEnd::RoleChange);
+    }
+}
+
+/// Lets every waiting command look at its keys again.
+pub(crate) fn retry_waits(node: &Node) {
+    for client in node.clients.all().iter().filter(|client| client.is_blocked.load(Relaxed)) {
+        client.inbox.send(ConnectionMessage::Retry);
+    }
+}
+
+/// Closes the connections, so that their replies that wait for a quorum are never sent. The link to a primary stays.
+pub(crate) fn close_clients(node: &Node) {
+    if node.store.layout.hasher.is_for_cluster() {
+        return close_clients_in_doubt(node);
+    }
+    node.clients.all().iter().filter(|client| !must_stay(client)).for_each(|client| client.kill());
+}
+
+fn must_stay(client: &ClientShared) -> bool {
+    client.is_primary.load(Relaxed) || client.outlasts_role.load(Relaxed)
+}
+
+/// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those
+/// that would miss messages without noticing.
+fn close_clients_in_doubt(node: &Node) {
+    let store = &node.store;
+    let has_open_replies = store.stream.head().file_position > store.log.kept(Promise::Quorum)
+        || store.commitment.has_open_round(&store.log);
+    for client in node.clients.all().iter().filter(|client| !must_stay(client)) {
+        let wants_quorum = store.log.has_promised_quorum() || client.has_chosen_quorum.load(Relaxed);
+        let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
+        if is_observer || client.is_replica.load(Relaxed) || (wants_quorum && (has_open_replies || client.waits())) {
+            client.kill();
+        }
+    }
+}
+
+/// In cluster mode, ends the waits that an election has left open.
+pub(crate) fn redirect_waits(node: &Node) {
+    if node.store.layout.hasher.is_for_cluster() {
+        end_waits(node);
+    }
+}
+
+/// For CONFIG GET and CONFIG REWRITE.
+fn note_replicaof(node: &Node, primary: Option<HostPort>) {
+    let _alone = node.configuration.changing.lock();
+    let words = primary.map_or(["no".into(), "one".into()], |it| [it.host.into(), it.port.to_string().into()]);
+    let mut settings = node.configuration.current().settings.clone();
+    settings
+        .put(ConfigKey::ReplicaOf, Given::Words(&words), ConfigSource::Client)
+        .expect("any host and a valid port are accepted");
+    node.configuration.replace(settings);
+}

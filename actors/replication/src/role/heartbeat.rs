@@ -1,0 +1,43 @@
+//! A primary's timers: PINGs for replicas, and the lifetime of the backlog.
+
+use crate::file_backlog::index_increment;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_store::stream::peers::seconds_since;
+use std::time::Duration;
+
+const TICK: Duration = Duration::from_millis(250);
+
+#[derive(Debug, Default)]
+pub(super) struct Heartbeat {
+    /// `None` while there is no replica.
+    pinged_ns: Option<u64>,
+}
+
+impl Heartbeat {
+    /// Does what is due. Returns when to call again, unless the stream has no backlog.
+    pub fn beat(&mut self, node: &Node) -> Option<Duration> {
+        let store = &node.store;
+        if !store.stream.has_backlog() {
+            self.pinged_ns = None;
+            return None;
+        }
+        index_increment(store);
+        let (live, peers) = (node.configuration.current(), store.replication.peers());
+        let config = &live.config.replication;
+        if peers.replicas.is_empty() {
+            self.pinged_ns = None;
+            // The id of a group's epoch must stay.
+            let seconds = if store.commitment.is_in_group() { 0 } else { config.backlog_seconds };
+            if seconds > 0 && seconds_since(peers.alone_since_ns) >= seconds && store.stream.free_backlog() {
+                tracing::info!("Replication backlog freed after {seconds} seconds without replicas");
+            }
+        } else if seconds_since(*self.pinged_ns.get_or_insert_with(time::monotonic_ns)) >= config.ping_seconds
+            && !store.pause.is_fenced()
+        {
+            self.pinged_ns = Some(time::monotonic_ns());
+            store.stream.append_transient(&store.log, None, &[b"PING"]);
+        }
+        Some(TICK)
+    }
+}

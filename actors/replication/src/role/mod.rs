@@ -1,0 +1,147 @@
+//! The role's actor. Only this folder changes the role, by the pure machine `simurgh_cluster::role`. Others read what `Replication` publishes.
+//!
+//! It runs on the first connection core, as its children do: the link to a primary, and the tasks for slots.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `change` | performs the machine's actions |
+//! | `duty`, `urgent_hold` | the role that a group assigns, and the suspension of the shards for it |
+//! | `heartbeat` | PINGs, and the lifetime of the backlog |
+
+pub(crate) mod change;
+pub(crate) mod duty;
+mod heartbeat;
+pub(crate) mod urgent_hold;
+
+use crate::following::keep_following;
+use crate::primary_link::{LinkOrder, check_epoch};
+use crate::slots::SlotKeeper;
+use change::change_role;
+use duty::{DutyKeeper, restore_copy};
+use heartbeat::Heartbeat;
+use simurgh_cluster::role::{FailoverOrder, Role, RoleEvent};
+use simurgh_kernel::actor::{Actor, ChildTask};
+use simurgh_kernel::core::Core;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::client::Dispatch;
+use simurgh_protocol::planted;
+use simurgh_store::news::Topic;
+use simurgh_store::services;
+use simurgh_store::shard::AllShards;
+use simurgh_store::stream::role_messages::RoleMessage;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often a FAILOVER checks whether replicas have caught up.
+const CATCH_UP_TICK: Duration = Duration::from_millis(5);
+
+struct RoleActor {
+    node: Arc<Node>,
+    dispatch: Dispatch,
+    /// The link to the primary, and the epoch of the role that it serves.
+    link: Option<(u64, ChildTask)>,
+    timer: Option<ChildTask>,
+    heartbeat: Heartbeat,
+    duties: DutyKeeper,
+    slots: SlotKeeper,
+}
+
+/// Starts the actor on `core`.
+pub fn start(node: &Arc<Node>, dispatch: Dispatch, core: &Core) {
+    let (heartbeat, duties, slots) = Default::default();
+    let actor = RoleActor { node: node.clone(), dispatch, link: None, timer: None, heartbeat, duties, slots };
+    let mailbox = &node.store.replication.role_actor;
+    mailbox.send_once(RoleMessage::RoleChanged);
+    core.spawn(node.store.supervisor.actor(services::ROLE, mailbox, async { actor }));
+}
+
+/// Handles an event in the sender's thread. REPLICAOF must change the role before it answers, also inside a transaction, and a group
+/// must before the actor runs. What takes time, such as the link to a new primary, follows in the actor.
+pub fn handle_now(node: &Node, all: &AllShards<'_>, event: RoleEvent) {
+    change_role(node, all, event);
+}
+
+impl Actor for RoleActor {
+    type Message = RoleMessage;
+
+    async fn handle(&mut self, message: RoleMessage) {
+        let node = self.node.clone();
+        let is_news = !matches!(message, RoleMessage::Tick);
+        match message {
+            RoleMessage::Tick | RoleMessage::BacklogStarted => {}
+            RoleMessage::RoleChanged => self.renew_link(),
+            RoleMessage::TakeoverAnswered(epoch, event, _done) => {
+                let all = node.store.shards.suspend().await;
+                if check_epoch(&node, epoch).is_ok() {
+                    change_role(&node, &all, event);
+                }
+            }
+            RoleMessage::BatchAbandoned => restore_copy(&node.store).await,
+            RoleMessage::DutyAssigned(assignment) => {
+                // The duty may load the data, and the old link must not load a second copy beside it.
+                self.link.take_if(|_| node.store.is_unloaded());
+                self.duties.take_on(&node, assignment).await;
+                self.slots.review(&node).await;
+            }
+            RoleMessage::SlotsAssigned(assignment) => {
+                SlotKeeper::assign(&node, assignment).await;
+                self.slots.review(&node).await;
+            }
+            RoleMessage::Answer(client, outcome) => _ = client.send(outcome),
+        }
+        if is_news {
+            node.store.news.announce(Topic::State);
+        }
+        self.run_timers().await;
+    }
+}
+
+impl RoleActor {
+    /// Ends the link of an earlier epoch, and starts that of the present one.
+    fn renew_link(&mut self) {
+        let order = LinkOrder::of(&self.node, self.dispatch);
+        let epoch = order.as_ref().map(|order| order.epoch);
+        self.link.take_if(|(served, _)| Some(*served) != epoch);
+        if let Some(order) = order.filter(|_| self.link.is_none()) {
+            let link = self.node.store.supervisor.task(services::PRIMARY_LINK, keep_following(order));
+            self.link = epoch.zip(Some(ChildTask::spawn(link)));
+        }
+    }
+
+    /// Does what is due on a primary, and sets the timer for the next time. A node without replicas has no timer.
+    async fn run_timers(&mut self) {
+        let role = self.node.store.replication.peers().role().clone();
+        let pause = match role {
+            Role::Fenced(_) => {
+                advance_failover(&self.node).await;
+                Some(CATCH_UP_TICK)
+            }
+            Role::Primary => self.heartbeat.beat(&self.node),
+            Role::Handing { .. } | Role::Replica(_) | Role::Idle => None,
+        };
+        self.timer = pause.map(|pause| self.node.store.replication.role_actor.send_after(pause, RoleMessage::Tick));
+    }
+}
+
+/// FAILOVER: writes wait, so the offset stands still. Tells the machine when a replica has reached it, or the time is over.
+async fn advance_failover(node: &Node) {
+    let held = node.store.shards.suspend().await;
+    let (head, peers) = (node.store.stream.head(), node.store.replication.peers());
+    let Role::Fenced(FailoverOrder { target, deadline_ns, .. }) = peers.role().clone() else { return };
+    let caught_up = peers
+        .online()
+        .filter(|replica| replica.address.port != 0)
+        .filter(|replica| target.as_ref().is_none_or(|target| target.is_same(&replica.address)))
+        .find(|replica| {
+            planted!(StaleFailoverTarget, return true);
+            replica.applied == head.offset
+        })
+        .map(|replica| replica.address.clone());
+    drop(peers);
+    let is_late = deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
+    match caught_up.map(RoleEvent::TargetReady).or(is_late.then_some(RoleEvent::FailoverTimedOut)) {
+        Some(event) => change_role(node, &held, event),
+        None => node.store.request_acks(head.last_write),
+    }
+}

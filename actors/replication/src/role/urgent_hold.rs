@@ -1,0 +1,45 @@
+//! Takes all shards for a decision of the group, which must not wait for a script.
+
+use super::change::close_clients;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_store::control::pause::WriteFence;
+use simurgh_store::scripting::running::ScriptKind;
+use simurgh_store::shard::AllShards;
+use std::pin::pin;
+use std::time::Duration;
+
+/// Once the group has moved to another epoch, scripts get one `group-timeout-ms`. Then those that have only read are ended. One that
+/// has written cannot be, so a deposed primary at least stops taking writes and lets its clients go.
+pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
+    let store = &node.store;
+    let mut hold = pin!(store.shards.suspend());
+    let mut has_closed = false;
+    loop {
+        let patience = Duration::from_millis(node.configuration.current().config.group_timeout_ms);
+        if let Ok(held) = time::timeout(patience, &mut hold).await {
+            if !store.replication.is_replica() {
+                store.replication.note_applying(None);
+            }
+            return held;
+        }
+        let led = store.commitment.led().map(|start| start.epoch);
+        let own_epoch = led.or(store.replication.peers().member.map(|claim| claim.epoch));
+        let Some(view) = node.group.view().filter(|view| Some(view.epoch) != own_epoch) else { continue };
+        if led.is_some() {
+            store.replication.note_applying(Some(store.replication.epoch()));
+        }
+        for kind in [ScriptKind::Eval, ScriptKind::Function] {
+            if node.scripting.running.kill(kind).is_ok() {
+                tracing::warn!("A script that has only read is killed, because the group waits for this node");
+            }
+        }
+        let is_deposed = led.is_some() && view.primary().is_none_or(|primary| primary.id != view.own_id);
+        if is_deposed && !std::mem::replace(&mut has_closed, true) {
+            tracing::warn!("This node is no longer the primary, and takes part again once its script or command ends");
+            // The duty that follows the election lifts the fence.
+            store.pause.raise_fence(WriteFence::Switchover);
+            close_clients(node);
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Builds indexes: walks the keys of database 0 in steps, and queues copies of those that the indexes cover.
+//!
+//! The feed runs during the walk. A key's copies are queued with its shard held, so its newest copy is applied last.
+
+use crate::documents::read_keys;
+use simurgh_kernel::{core, time};
+use simurgh_node::Node;
+use simurgh_node::execution::eviction::make_room;
+use simurgh_search::Obstacle;
+use simurgh_storage::cold::LoadError;
+use simurgh_storage::feed::INDEXED_DATABASE;
+use simurgh_storage::{Key, SLOTS, Shards};
+use simurgh_store::indexes::{IndexWait, Member, read_document};
+use simurgh_store::persistence::Store;
+use simurgh_store::shard::ShardMessage;
+use simurgh_store::shard::documents::{CoveredKey, DocumentReader, DocumentWalk, ReadFailure};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// A build is ahead of the indexer by about so many bytes. Queries of other indexes wait for them.
+const AHEAD_BYTES_MAX: usize = 256 << 10;
+/// The pause after a failed read.
+const REST: Duration = Duration::from_secs(1);
+/// A build that takes longer is logged.
+const LOGGED_NS: u64 = 1_000_000_000;
+
+/// A read that has failed, with its key unless it has listed keys.
+struct FailedRead {
+    error: LoadError,
+    key: Option<CoveredKey>,
+}
+
+/// Queues the next keys. Returns their weight and the last ticket.
+async fn step(walk: &mut DocumentWalk, store: &Store) -> Result<(usize, u64), FailedRead> {
+    let mut listed = Ok(Default::default());
+    store
+        .shards
+        .ask(&[store.layout.shard_of_slot(walk.place.slot)], ShardMessage::ListDocuments(walk, &mut listed))
+        .await;
+    let (wanted, next) = listed.map_err(|error| FailedRead { error, key: None })?;
+    let keys: Vec<Key<'_>> = wanted.iter().map(|key| store.layout.hasher.key(&key.name)).collect();
+    let (mut weight, mut ticket) = (0, 0);
+    let reader = DocumentReader::Build { members: &walk.members, weight: &mut weight, ticket: &mut ticket };
+    if let Err(ReadFailure::Unreadable(place, error)) = read_keys(store, &keys, &walk.fields, reader).await {
+        return Err(FailedRead { error, key: Some(wanted[place].clone()) });
+    }
+    walk.place = next;
+    Ok((weight, ticket))
+}
+
+/// Goes on to the last key and ends the build, unless all its indexes end first.
+async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Result<(), FailedRead> {
+    let (store, mut ahead_bytes) = (&node.store, 0);
+    while walk.place.slot < SLOTS {
+        if walk.members.iter().all(|member| member.life.has_ended()) {
+            return Ok(());
+        }
+        let (weight, ticket) = step(walk, store).await?;
+        for Member { life, .. } in walk.members.iter() {
+            life.walked_slots.store(walk.place.slot, Relaxed);
+            *life.obstacle.lock() = None;
+        }
+        ahead_bytes += weight;
+        if ahead_bytes > AHEAD_BYTES_MAX {
+            store.indexes.backlog.wait(IndexWait::Ticket(ticket)).await;
+            ahead_bytes = 0;
+        }
+        if store.engine.is_some() {
+            make_room(node, &node.configuration.current());
+        }
+        core::yield_now().await;
+    }
+    store.indexes.add_built(&walk.members, walk.position);
+    let nanos = time::monotonic_ns() - began_ns;
+    for member in walk.members.iter().filter(|_| nanos >= LOGGED_NS) {
+        let name = member.definition.name().escape_ascii();
+        tracing::info!("The index {name} is built, in {:.1} seconds", nanos as f64 / 1e9);
+    }
+    Ok(())
+}
+
+/// Shows the failure in FT.INFO and in the errors of queries, and logs it once.
+fn report(walk: &DocumentWalk, FailedRead { error, key }: FailedRead) {
+    let obstacle = Obstacle { cause: error.to_string(), key: key.map(|key| key.name.into()) };
+    for Member { life, definition } in walk.members.iter() {
+        if life.obstacle.lock().replace(obstacle.clone()).as_ref() != Some(&obstacle) {
+            let name = definition.name().escape_ascii();
+            tracing::warn!("The build of the index {name} cannot go on for now, because {obstacle}");
+        }
+    }
+}
+
+/// Builds these indexes, unless they all end first. A key that cannot be read delays only the indexes that cover it.
+pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
+    let (store, began_ns) = (&node.store, time::monotonic_ns());
+    store.shards.suspend().await.send(ShardMessage::FeedIndexes);
+    let mut walks = VecDeque::from([DocumentWalk::new(members)]);
+    while let Some(mut walk) = walks.pop_front() {
+        let Err(failure) = finish(&mut walk, &node, began_ns).await else { continue };
+        let unhindered = failure.key.as_ref().and_then(|key| walk.split_off(key));
+        report(&walk, failure);
+        walks.push_back(walk);
+        match unhindered {
+            Some(walk) => walks.push_front(walk),
+            None => time::sleep(REST).await,
+        }
+        if store.engine.is_some() {
+            make_room(&node, &node.configuration.current());
+        }
+    }
+}
+
+/// Queues all keys of one index at once. All shards are held.
+pub(crate) fn run_in_hold(store: &Store, member: &Member, shards: &mut dyn Shards) -> Result<(), LoadError> {
+    let mut walk = DocumentWalk::new([member.clone()].into());
+    store.indexes.cover(shards);
+    while walk.place.slot < SLOTS {
+        let shard = shards.shard(store.layout.shard_of_slot(walk.place.slot));
+        let (wanted, next) = walk.list(shard)?;
+        let keys = wanted.iter().map(|key| store.layout.hasher.key(&key.name));
+        let copies = keys.map(|key| read_document(shard.database_mut(INDEXED_DATABASE), &key, &walk.fields));
+        let documents: Vec<_> = copies.collect::<Result<_, _>>()?;
+        if !documents.is_empty() {
+            store.indexes.add_walked(&walk.members, documents, shard);
+        }
+        walk.place = next;
+    }
+    store.indexes.add_built(&walk.members, walk.position);
+    Ok(())
+}

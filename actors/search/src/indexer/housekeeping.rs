@@ -1,0 +1,76 @@
+//! Once a second: ends idle cursors, and drops the TEMPORARY indexes that nobody has used.
+
+use crate::access::Failure;
+use crate::cluster;
+use crate::in_hold::walked_index_of;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_store::indexes::Member;
+use simurgh_store::persistence::Store;
+use simurgh_store::shard::documents::Doomed;
+use simurgh_store::shard::{AllShards, ShardMessage};
+use std::sync::Arc;
+use std::time::Duration;
+
+const TICK: Duration = Duration::from_secs(1);
+
+/// Runs for as long as the node does. It sleeps while there is neither an index nor a cursor.
+pub(crate) async fn run(node: Arc<Node>) {
+    let indexes = &node.store.indexes;
+    loop {
+        let changed = indexes.roster_changed.notified();
+        if indexes.roster().members.is_empty() && indexes.cursors.lock().count() == 0 {
+            changed.await;
+        }
+        time::sleep(TICK).await;
+        let roster = indexes.roster();
+        let ended = indexes.cursors.lock().take_ended(&roster.members);
+        drop(ended);
+        for member in &roster.members {
+            if is_due(&node, member) {
+                drop_temporary(&node, member).await;
+            }
+        }
+    }
+}
+
+/// Only a primary that sees the uses of an index ends it. On other nodes its clock stands still.
+fn is_due(node: &Node, member: &Member) -> bool {
+    let Some(seconds) = member.definition.temporary_seconds() else { return false };
+    let is_cluster = node.store.layout.hasher.is_for_cluster();
+    if node.store.replication.is_replica() || (is_cluster && !cluster::catalog::sees_all_uses(node, &member.definition))
+    {
+        member.life.renew();
+    }
+    let (store, life) = (&node.store, &member.life);
+    life.idle_ns() / 1_000_000_000 >= seconds.max(1)
+        && life.is_walked()
+        && !life.has_ended()
+        && !store.puts_off_changes()
+        && !store.shutdown.is_asked()
+}
+
+async fn drop_temporary(node: &Arc<Node>, member: &Member) {
+    let name = member.definition.name();
+    let outcome = if node.store.layout.hasher.is_for_cluster() {
+        cluster::catalog::drop_temporary(node, name).await
+    } else {
+        let mut held = node.store.shards.suspend().await;
+        if is_due(node, member) { drop_here(&node.store, member, &mut held) } else { Ok(()) }
+    };
+    if let Err(Failure::Error(error)) = outcome {
+        tracing::warn!("The temporary index {} cannot be dropped yet: {error}", name.escape_ascii());
+    }
+}
+
+fn drop_here(store: &Store, member: &Member, all: &mut AllShards<'_>) -> Result<(), Failure> {
+    let change = store.indexes.roster().catalog.apply(&[b"FT.DROPINDEX", member.definition.name()])?;
+    let index = walked_index_of(store, member)?;
+    let mut removed = Ok(());
+    all.send(ShardMessage::RemoveDocuments(&Doomed::of(&store.layout, &index, None), &mut removed));
+    removed?;
+    let record: Vec<&[u8]> = change.logged.iter().flatten().map(Vec::as_slice).collect();
+    all.send(ShardMessage::SetCatalog(&change.catalog));
+    all.send(ShardMessage::Record(&record));
+    Ok(())
+}

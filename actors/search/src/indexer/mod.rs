@@ -1,0 +1,98 @@
+//! The indexer: the actor that applies the queue of changes, and keeps the indexes tidy. It has a thread of its own.
+//!
+//! A query applies a short queue in its own thread, because waking the indexer would take longer.
+
+pub(crate) mod build;
+mod hints;
+mod housekeeping;
+
+pub use hints::save_hints_at_stop;
+
+use crate::cluster::catalog;
+use simurgh_kernel::actor::{Actor, ChildTask};
+use simurgh_kernel::core::{self, Core};
+use simurgh_node::Node;
+use simurgh_protocol::rarely;
+use simurgh_store::indexes::IndexerMessage;
+use simurgh_store::indexes::Roster;
+use simurgh_store::persistence::Store;
+use simurgh_store::services;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+/// About how long a step takes.
+const STEP: Duration = Duration::from_micros(500);
+/// While changes keep coming, the indexer looks for them at this interval instead of being woken for each.
+const LOOK: Duration = Duration::from_millis(1);
+
+struct Indexer {
+    node: Arc<Node>,
+    /// The roster at the last `Build`.
+    known: Arc<Roster>,
+    timer: ChildTask,
+}
+
+/// Starts the actor and its tasks on `thread`. The node's data must be loaded.
+pub fn start_indexer(node: &Arc<Node>, thread: &Core) {
+    let Store { supervisor, indexes, .. } = &*node.store;
+    let indexer = Indexer { node: node.clone(), known: Arc::default(), timer: ChildTask::default() };
+    indexes.indexer.send_once(IndexerMessage::Apply);
+    thread.spawn(supervisor.actor(services::INDEXER, &indexes.indexer, async { indexer }));
+    thread.spawn(supervisor.restarting(services::INDEX_HINTS, node.store.clone(), hints::keep_saving));
+    thread.spawn(supervisor.restarting(services::INDEX_EXPIRY, node.clone(), housekeeping::run));
+    if node.store.layout.hasher.is_for_cluster() {
+        thread.spawn(supervisor.restarting(services::CATALOG, node.clone(), catalog::follow_map));
+        thread.spawn(supervisor.restarting(services::CATALOG, node.clone(), catalog::report_flushes));
+    }
+}
+
+impl Actor for Indexer {
+    type Message = IndexerMessage;
+
+    async fn handle(&mut self, message: IndexerMessage) {
+        let indexes = &self.node.store.indexes;
+        match message {
+            IndexerMessage::Apply => self.apply().await,
+            IndexerMessage::Build => self.begin_builds(),
+            IndexerMessage::Rest => {
+                indexes.is_idle.store(true, SeqCst);
+                if indexes.has_work() {
+                    self.apply().await;
+                }
+            }
+        }
+    }
+}
+
+impl Indexer {
+    async fn apply(&mut self) {
+        let Store { indexes, memory, configuration, .. } = &*self.node.store;
+        let was_idle = indexes.is_idle.swap(false, SeqCst);
+        if was_idle {
+            rarely!(IndexerLagged if indexes.has_work(), simurgh_kernel::time::sleep(50 * LOOK).await);
+        }
+        indexes.backlog.set_memory_max(configuration.current().config.max_memory_bytes as usize);
+        if indexes.step(memory) {
+            core::rest_after(STEP).await;
+            indexes.give_way().await;
+            indexes.indexer.send_once(IndexerMessage::Apply);
+        } else {
+            self.timer = indexes.indexer.send_after(LOOK, IndexerMessage::Rest);
+        }
+    }
+
+    /// Indexes that appear together share one walk over the keys.
+    fn begin_builds(&mut self) {
+        let store = &self.node.store;
+        let roster = store.indexes.roster();
+        let unbuilt: Arc<[_]> = roster.members.iter().filter(|member| member.life.claim_walk()).cloned().collect();
+        if !unbuilt.is_empty() {
+            core::spawn(store.supervisor.task(services::INDEX_BUILD, build::run(self.node.clone(), unbuilt)));
+        }
+        for member in hints::with_graphs(&roster).filter(|member| self.known.place_of(member).is_none()) {
+            core::spawn(store.supervisor.task(services::INDEX_BUILD, hints::adopt(store.clone(), member.clone())));
+        }
+        self.known = roster;
+    }
+}

@@ -1,0 +1,139 @@
+//! What the log writer does when the disk refuses.
+//!
+//! A failed write leaves nothing in the file, so the same bytes are tried again, and write commands are refused meanwhile. A failed
+//! sync is never repeated, because the kernel may have dropped the pages and would report success (fsyncgate). If the disk is
+//! full, the file is abandoned and a rewrite replaces it from memory. Any other failed sync stops the node.
+
+use super::{AofWriter, append};
+use crate::persistence::AofLocation;
+use crate::persistence::snapshotter::SnapshotJob;
+use crate::stream::log::{AofEvent, AofStage};
+use simurgh_kernel::disk::{Failure, Sync};
+use simurgh_kernel::time;
+use simurgh_protocol::{planted, sometimes};
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+/// How long before a failed write is tried again.
+const RETRY: Duration = Duration::from_millis(500);
+/// The same while the node stops, and how often it is tried then.
+const RETRY_AT_STOP: Duration = Duration::from_millis(20);
+const TRIES_AT_STOP: u32 = 10;
+
+impl AofWriter {
+    /// Appends a group. When this returns, the group is in the file or the writer has no file any more.
+    pub(super) async fn append(&mut self, mut group: Vec<u8>, sync: Sync, wants_room: bool) {
+        let mut tries_at_stop = 0;
+        while let Some(file) = &mut self.file {
+            let (done, room) = append(file, group, sync, wants_room && self.has_space).await;
+            group = done.buffer;
+            match done.result {
+                Ok(()) => break,
+                Err(Failure::Write(_)) if room > 0 => self.has_space = false,
+                Err(Failure::Write(error)) => {
+                    planted!(WriteErrorIgnored, break);
+                    self.write_failed(&error, &mut tries_at_stop).await;
+                }
+                Err(failure @ (Failure::Sync(_) | Failure::Poisoned(_))) => {
+                    self.sync_failed(&failure).await;
+                    break;
+                }
+            }
+        }
+        if self.store.log.refuses() && !self.store.log.is_stalled() {
+            self.accept_writes();
+        }
+        self.keep(group);
+    }
+
+    /// Waits for the next attempt, or gives the file up if it is no longer needed or the node stops.
+    async fn write_failed(&mut self, error: &io::Error, tries_at_stop: &mut u32) {
+        if !self.store.log.stage().has_file() || *tries_at_stop == TRIES_AT_STOP {
+            self.collect_sync(true).await;
+            if let Some(file) = &mut self.file {
+                // What did fit may still reach the disk. No promise depends on it.
+                let _ = file.append(Vec::new(), Sync::Data).await;
+            }
+            return self.abandon_file(error);
+        }
+        if !self.store.log.refuses() {
+            let folder = AofLocation::of(&self.store).folder;
+            tracing::warn!(
+                "The append-only file in {folder} cannot be written: {error}. Write commands are refused until it can; \
+                 free space or repair the disk"
+            );
+        }
+        self.refuse_writes(error);
+        // A shutdown waits for a cancelled rewrite, which must therefore not wait for this disk.
+        self.cut.take_if(|cut| cut.is_needless());
+        self.store.log.drop_needless_cut();
+        let stops = self.store.shutdown.connections_gone();
+        *tries_at_stop += u32::from(stops);
+        time::sleep(if stops { RETRY_AT_STOP } else { RETRY }).await;
+    }
+
+    /// Abandons the file after a failed sync, or stops the node.
+    pub(super) async fn sync_failed(&mut self, failure: &Failure) {
+        let folder = AofLocation::of(&self.store).folder;
+        planted!(SyncErrorIgnored, return);
+        match failure {
+            _ if !self.store.log.stage().has_file() => {
+                tracing::warn!(
+                    "The closed append-only file in {folder} may lack its last records ({failure}). Check the disk"
+                );
+                self.file = None;
+            }
+            Failure::Sync(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+                tracing::error!(
+                    "The append-only file in {folder} cannot be synced: {error}. It will be rewritten from memory; free \
+                     enough space for the whole data set"
+                );
+                self.abandon_file(error);
+            }
+            Failure::Write(_) | Failure::Sync(_) | Failure::Poisoned(_) => {
+                if self.store.log.queued_bytes() > 0 {
+                    sometimes!(SyncErrorInGroupCommit);
+                }
+                let why = format!(
+                    "The append-only file in {folder} could not be synced ({failure}). Check the disk before a restart"
+                );
+                self.store.fail(&why).await;
+            }
+        }
+    }
+
+    /// Closes a file that may lack records. If replies depend on it, they wait for a new base.
+    fn abandon_file(&mut self, error: &io::Error) {
+        self.file = None;
+        let before = self.store.log.advance(AofEvent::FileLost);
+        if before.has_file() {
+            self.store.snapshots.cancel(SnapshotJob::Rewrite);
+        }
+        if before == AofStage::On {
+            sometimes!(FileAbandoned);
+            self.store.log.set_stalled(true);
+            self.refuse_writes(error);
+        }
+    }
+
+    /// Ends a stall once a new base is installed or `appendonly` is off.
+    pub(super) fn resume(&mut self, stage: AofStage) {
+        if self.store.log.is_stalled() && !stage.lacks_base() {
+            self.store.log.set_stalled(false);
+            self.accept_writes();
+            self.announce();
+        }
+    }
+
+    fn refuse_writes(&self, error: &io::Error) {
+        let log = &self.store.log;
+        log.set_refusal(Some(error.to_string()));
+        log.announce_attempt(log.end());
+    }
+
+    fn accept_writes(&self) {
+        sometimes!(Refusal);
+        tracing::info!("The append-only file no longer holds up write commands");
+        self.store.log.set_refusal(None);
+    }
+}

@@ -1,0 +1,150 @@
+//! The cut of a snapshot or a checkpoint: the moment whose contents it has.
+
+use super::{ActiveSnapshot, SnapshotJob, SnapshotOutcome, SyncTransfer};
+use crate::persistence::Store;
+use crate::shard::snapshot::SnapshotCut;
+use crate::shard::{AllShards, ShardMessage};
+use crate::stream::StreamHead;
+use crate::stream::log::{AofEvent, FsyncMode, NextIncrement, mode_of};
+use simurgh_kernel::lock::Lock;
+use simurgh_kernel::sync::oneshot;
+use simurgh_kernel::{rehearsal, time};
+use simurgh_search::Catalog;
+use simurgh_storage::cold::ColdExport;
+use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
+use std::sync::Arc;
+
+type IncrementSwitch = oneshot::Receiver<Result<NextIncrement, String>>;
+
+/// A snapshot that has begun: the cut is made, nothing is written.
+pub(crate) struct PendingSnapshot {
+    pub active: Arc<ActiveSnapshot>,
+    pub hints: Vec<DatabaseSizeHint>,
+    /// The source of each function library at the cut.
+    pub libraries: Vec<Arc<[u8]>>,
+    /// The definitions of indexes at the cut.
+    pub catalog: Catalog,
+    /// The position of the append-only file at the cut.
+    pub position: Option<u64>,
+    /// Where the change stream stood at the cut.
+    pub stream: StreamHead,
+    /// Other servers share that stream.
+    pub is_replicated: bool,
+    pub transfer: Option<SyncTransfer>,
+    /// The keys that a storage engine has to add.
+    pub cold: Lock<Option<ColdExport>>,
+    /// Changes of the keyspace before the cut.
+    pub changes: u64,
+    /// Yields the increment that takes the records after the cut.
+    pub switch: Option<IncrementSwitch>,
+    /// Reports the outcome.
+    pub ended: oneshot::Sender<SnapshotOutcome>,
+}
+
+/// Tells the outcome of a snapshot.
+pub type SnapshotEnd = oneshot::Receiver<SnapshotOutcome>;
+
+impl PendingSnapshot {
+    /// Fixes the current contents of the shards as the snapshot. Returns `None` if another snapshot is running, or the data is unloaded.
+    pub fn cut(
+        store: &Store,
+        all: &mut AllShards<'_>,
+        job: SnapshotJob,
+        transfer: Option<SyncTransfer>,
+    ) -> Option<(Self, SnapshotEnd)> {
+        let live = store.configuration.current();
+        if !store.snapshots.status().may_cut() || store.is_unloaded() {
+            return None;
+        }
+        let slots = transfer.as_ref().and_then(|transfer| transfer.slots.clone());
+        let format = match job {
+            _ if slots.is_some() => SnapshotFormat::Commands,
+            SnapshotJob::Rewrite if !live.config.aof_use_rdb_preamble => SnapshotFormat::Commands,
+            SnapshotJob::Rewrite | SnapshotJob::Save | SnapshotJob::FullSync => SnapshotFormat::Rdb,
+        };
+        let (now_ms, policy) = (time::wall_ms(), live.config.max_memory_policy);
+        let keeps_access = policy.is_lfu() || policy.is_lru() || policy.is_lrm();
+        let access = keeps_access.then_some((live.storage.access, now_ms));
+        let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &store.layout.hasher);
+        plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);
+        plan.slots = slots;
+        if rehearsal::is_on() {
+            // Simulated collections are small.
+            plan = plan.with_large_bytes(0);
+        }
+        let plan = Arc::new(plan);
+        store.memory.transient.add_snapshot(&plan);
+        let mut cut = SnapshotCut::default();
+        all.send(ShardMessage::Cut(&plan, &mut cut));
+        let SnapshotCut { hints, cold, keys } = cut;
+        let active = ActiveSnapshot { job, is_checkpoint: false, plan, began_ms: now_ms, keys_total: keys };
+        let (begun, waits) = Self::register(store, all, active, transfer);
+        Some((PendingSnapshot { hints, cold: Lock::new(cold), ..begun }, waits))
+    }
+
+    /// Enters a snapshot or a checkpoint in the queue, and notes all that it needs of its cut beside the keys.
+    pub fn register(
+        store: &Store,
+        _all: &AllShards<'_>,
+        active: ActiveSnapshot,
+        transfer: Option<SyncTransfer>,
+    ) -> (Self, SnapshotEnd) {
+        let active = Arc::new(active);
+        store.snapshots.change(|queue| queue.began(active.clone()));
+        let mode = mode_of(&store.configuration.current().config);
+        let switch =
+            if active.job == SnapshotJob::Rewrite { switch_increment(store, &active.plan, mode) } else { None };
+        let position = (store.log.mode() != FsyncMode::Off).then(|| store.log.end());
+        let stream = transfer.as_ref().map_or_else(|| store.stream.head(), |it| it.head);
+        let (ended, waits) = oneshot::channel();
+        let is_whole = active.plan.slots.is_none();
+        let libraries = store
+            .scripting
+            .libraries()
+            .all()
+            .filter(|_| is_whole)
+            .map(|library| library.source.clone().into())
+            .collect();
+        let begun = PendingSnapshot {
+            active,
+            hints: Vec::new(),
+            libraries,
+            catalog: if is_whole { store.indexes.roster().catalog.clone() } else { Catalog::default() },
+            position,
+            stream,
+            is_replicated: store.stream.is_continuable(),
+            transfer,
+            cold: Lock::default(),
+            changes: store.stats.changes.get(),
+            switch,
+            ended,
+        };
+        (begun, waits)
+    }
+
+    /// Takes it out of the queue, and reports its outcome.
+    pub fn end(self, store: &Store, outcome: SnapshotOutcome) {
+        store.snapshots.change(|queue| {
+            queue.ended(&self.active, &outcome, time::wall_ms(), self.changes);
+            // In the same step, so that a client that has waited for the first base finds no rewrite in progress.
+            if self.active.job == SnapshotJob::Rewrite && outcome.is_ok() {
+                store.log.advance(AofEvent::BaseInstalled);
+            }
+        });
+        // BGSAVE keeps no receiver.
+        let _ = self.ended.send(outcome);
+    }
+}
+
+/// Makes records go on in a new increment, if `appendonly` is on.
+fn switch_increment(store: &Store, plan: &Arc<SnapshotPlan>, mode: FsyncMode) -> Option<IncrementSwitch> {
+    let starts = store.log.advance(AofEvent::Cut).lacks_base();
+    let switch = (starts || store.log.mode() != FsyncMode::Off).then(|| store.log.cut(starts, plan.clone()));
+    if starts {
+        // The offset may not have counted the changes so far.
+        store.stream.begin_file();
+        // Only after the cut: a file that lacks changes must not get the stream's current offset.
+        store.log.set_mode(mode);
+    }
+    switch
+}

@@ -1,0 +1,68 @@
+//! FLUSHALL with save points: the empty keyspace reaches the disk before the reply, so that a crash cannot bring the keys back.
+//!
+//! The snapshotter may be busy with a rewrite or a full sync for minutes, so the client writes this small file itself.
+
+use super::{SnapshotJob, SnapshotMessage, keyless_snapshot};
+use crate::persistence::loading::disk_error;
+use crate::persistence::{Store, write_new};
+use crate::stream::log::AofStage;
+use simurgh_storage::aof::manifest::temporary_name;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The name under which the empty snapshot is written before it replaces `db_file_name`.
+pub fn flush_file_name(db_file_name: &str) -> String {
+    temporary_name(&format!("flush-{db_file_name}"))
+}
+
+impl Store {
+    /// After FLUSHALL: cancels a running save, which would bring the data back, and schedules a new one if there are save points.
+    /// Returns true if the reply must wait for [`Store::save_flush`], because a restart would find the flush in no append-only file.
+    #[cold]
+    pub fn flushed_all(&self) -> bool {
+        let has_save_points = !self.configuration.current().config.save_points.is_empty();
+        let stage = self.log.stage();
+        let must_wait = has_save_points && (stage == AofStage::Off || stage.lacks_base());
+        if let Some(engine) = &self.engine {
+            self.snapshots.cancel(SnapshotJob::Save);
+            engine.is_full.store(false, Relaxed);
+            engine.note_flush();
+            return must_wait;
+        }
+        let snapshot = must_wait.then(|| keyless_snapshot(self, true));
+        let mut unsaved = self.snapshots.unsaved_flush.lock();
+        self.snapshots.status().running(SnapshotJob::Save).inspect(|active| active.plan.cancel());
+        if must_wait {
+            *unsaved = snapshot;
+        }
+        if has_save_points {
+            self.snapshots.schedule(SnapshotJob::Save);
+            self.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
+        }
+        must_wait
+    }
+
+    /// Replaces the snapshot with an empty one, unless one from after the last FLUSHALL is there already. As in Redis, a failure
+    /// is only logged.
+    pub async fn save_flush(&self) {
+        if self.engine.is_some() {
+            self.checkpoint().await;
+            return;
+        }
+        let mut last = self.snapshots.last_snapshots.lock().await;
+        let Some(snapshot) = self.snapshots.unsaved_flush.lock().take() else { return };
+        let name = self.configuration.current().config.names.db_file_name.clone();
+        let temporary = flush_file_name(&name);
+        let replaced = async {
+            write_new(self.disk.as_ref(), &temporary, snapshot).await?;
+            last.replace(self, &temporary, &name).await.map_err(disk_error(&name))
+        };
+        if let Err(error) = replaced.await {
+            tracing::error!(
+                "FLUSHALL could not be saved, so a crash may bring the keys back: {error}. Check the data folder's space and \
+                 permissions, then run BGSAVE"
+            );
+            // The file may not exist.
+            let _ = self.disk.unlink(&temporary).await;
+        }
+    }
+}

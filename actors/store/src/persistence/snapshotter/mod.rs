@@ -1,0 +1,247 @@
+//! The snapshotter: the actor that writes saves, rewrites and transfers. `queue.rs` decides which may begin.
+//!
+//! BGSAVE must cut within its own hold of the shards, and answer at once. So the handle, [`Snapshots`], asks the queue in the sender's
+//! thread, and the message carries the cut. A cancellation sets a flag that the writing checks at each step.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `queue` | running, scheduled and past snapshots, and which is due |
+//! | `cut`, `writing`, `output` | the moment that a snapshot shows, its steps, and where its bytes go |
+//! | `rewrite` | a new base for the append-only file |
+//! | `transfer`, `sync_queue` | full syncs, and the replicas that share one |
+//! | `flush` | the empty snapshot after FLUSHALL |
+
+pub(crate) mod cut;
+mod flush;
+pub(crate) mod output;
+mod queue;
+pub(crate) mod rewrite;
+mod sync_queue;
+mod transfer;
+pub(crate) mod writing;
+
+pub use flush::flush_file_name;
+pub use output::SnapshotTarget;
+pub use queue::{ActiveSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotQueue};
+pub use rewrite::discard_leftovers;
+pub use sync_queue::{SnapshotShare, SyncSnapshot};
+pub use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file_name};
+
+use super::Store;
+use super::kept::KeptLog;
+use super::last_snapshot::LastSnapshots;
+use crate::news::{News, Topic};
+use crate::services;
+use crate::shard::{AllShards, ShardMailbox};
+use cut::{PendingSnapshot, SnapshotEnd};
+use queue::Circumstances;
+use simurgh_kernel::actor::{Actor, ChildTask, Mailbox};
+use simurgh_kernel::core::Core;
+use simurgh_kernel::lock::Lock;
+use simurgh_kernel::sync::{Mutex, MutexGuard};
+use simurgh_kernel::time;
+use simurgh_storage::snapshot::SnapshotPlan;
+use std::ops::Deref;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// How often the schedule is checked.
+const TICK: Duration = Duration::from_millis(100);
+
+enum SnapshotMessage {
+    /// Write this save, rewrite or transfer.
+    Write(Box<PendingSnapshot>),
+    /// Begin the snapshot that is due, if there is one.
+    BeginDue,
+}
+
+struct Snapshotter {
+    store: Arc<Store>,
+    timer: ChildTask,
+}
+
+/// Starts the actor on `thread`.
+pub fn start(store: &Arc<Store>, thread: &Core) {
+    let snapshotter = Snapshotter { store: store.clone(), timer: ChildTask::default() };
+    store.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
+    thread.spawn(store.supervisor.actor(services::SNAPSHOTTER, &store.snapshots.mailbox, async { snapshotter }));
+    thread.spawn(store.supervisor.restarting(services::LOG_PRUNER, store.clone(), KeptLog::prune));
+}
+
+impl Actor for Snapshotter {
+    type Message = SnapshotMessage;
+
+    async fn handle(&mut self, message: SnapshotMessage) {
+        let store = &self.store;
+        match message {
+            // The outcome is logged and reported there.
+            SnapshotMessage::Write(begun) => _ = writing::perform(store, *begun, None).await,
+            SnapshotMessage::BeginDue => {}
+        }
+        if due(store).is_some() {
+            let mut all = store.shards.suspend().await;
+            due(store).and_then(|job| store.begin_snapshot(&mut all, job));
+        }
+        self.timer = store.snapshots.mailbox.send_after(TICK, SnapshotMessage::BeginDue);
+    }
+}
+
+fn due(store: &Store) -> Option<SnapshotJob> {
+    let is_stopping = store.shutdown.is_asked() || store.replication.drain.running().is_some();
+    if is_stopping || store.loading.is_loading.load(Ordering::Acquire) || store.has_data_only_in_files() {
+        return None;
+    }
+    let now = Circumstances {
+        config: &store.configuration.current().config,
+        now_ms: time::wall_ms(),
+        changes: store.stats.changes.get(),
+        stage: store.log.stage(),
+        log_bytes: (store.files.bytes(), store.files.aof_base_size.load(Ordering::Relaxed)),
+        has_engine: store.engine.is_some(),
+        is_in_group: store.commitment.is_in_group(),
+        may_be_cut: store.commitment.may_be_cut(),
+    };
+    store.snapshots.status().due(&now)
+}
+
+/// The handle of the snapshotter.
+#[derive(Default)]
+pub struct Snapshots {
+    mailbox: Mailbox<SnapshotMessage>,
+    queue: Lock<SnapshotQueue>,
+    news: Arc<News>,
+    /// Two facts of the queue, for the request path.
+    save_failed: AtomicBool,
+    is_active: AtomicBool,
+    /// The snapshot of the empty keyspace after FLUSHALL, until it or a later snapshot is written.
+    unsaved_flush: Lock<Option<Vec<u8>>>,
+    quiet: Mutex<()>,
+    pub sync_queue: sync_queue::SyncQueue,
+    /// A caller waits for the first base, so `rdb-key-save-delay` does not apply.
+    pub(super) hurries: AtomicBool,
+    /// Held while the file that `dbfilename` names is replaced, so that an older state never follows a newer one.
+    pub(super) last_snapshots: Mutex<LastSnapshots>,
+}
+
+/// While this lives, only commands begin snapshots. One exists at a time, so two stops do not cancel each other's last files.
+pub struct Quiet<'a> {
+    snapshots: &'a Snapshots,
+    alone: Option<MutexGuard<'a, ()>>,
+}
+
+impl Snapshots {
+    pub(super) fn new(news: Arc<News>) -> Self {
+        Self { news, ..Self::default() }
+    }
+
+    /// The queue, to be read for a moment.
+    pub fn status(&self) -> impl Deref<Target = SnapshotQueue> {
+        self.queue.lock()
+    }
+
+    /// Changes the queue, and publishes the result.
+    fn change(&self, change: impl FnOnce(&mut SnapshotQueue)) {
+        let mut queue = self.queue.lock();
+        change(&mut queue);
+        self.save_failed.store(!queue.saves.is_ok, Ordering::Release);
+        self.is_active.store(queue.active.is_some(), Ordering::Release);
+        drop(queue);
+        self.news.announce(Topic::State);
+    }
+
+    /// Lets a save or a rewrite begin as soon as it can.
+    pub fn schedule(&self, job: SnapshotJob) {
+        self.queue.lock().set_scheduled(job, true);
+    }
+
+    /// Cancels a running or scheduled snapshot of this kind. Returns whether there was one.
+    pub fn cancel(&self, job: SnapshotJob) -> bool {
+        let mut queue = self.queue.lock();
+        if let Some(active) = queue.running(job).filter(|active| !active.plan.is_cancelled()) {
+            active.plan.cancel();
+            self.news.announce(Topic::State);
+        }
+        queue.set_scheduled(job, false) || queue.is_active(job)
+    }
+
+    pub async fn quiesce(&self) -> Quiet<'_> {
+        self.change(|queue| queue.quiescers += 1);
+        let mut quiet = Quiet { snapshots: self, alone: None };
+        quiet.alone = Some(self.quiet.lock().await);
+        quiet
+    }
+
+    /// Sets the times from which save points count, at a start.
+    pub fn count_from(&self, last_save_s: i64, last_checkpoint_s: i64) {
+        self.change(|queue| (queue.last_save_s, queue.last_checkpoint_s) = (last_save_s, last_checkpoint_s));
+    }
+
+    /// Whether the last snapshot failed.
+    #[inline]
+    pub fn save_failed(&self) -> bool {
+        self.save_failed.load(Ordering::Acquire)
+    }
+
+    /// Bytes that were handed over to the snapshot under way and wait to be written.
+    #[inline]
+    pub fn handed_bytes(&self) -> u64 {
+        if self.is_active.load(Ordering::Acquire) { self.handed_bytes_now() } else { 0 }
+    }
+
+    #[cold]
+    fn handed_bytes_now(&self) -> u64 {
+        self.status().active.as_ref().map_or(0, |active| active.plan.handed_bytes())
+    }
+}
+
+impl Quiet<'_> {
+    /// Cancels all snapshots and checkpoints, and suspends the shards once they have ended.
+    pub async fn suspend<'s>(&self, shards: &'s ShardMailbox) -> AllShards<'s> {
+        loop {
+            let changed = self.snapshots.news.next(Topic::State);
+            for job in [SnapshotJob::Save, SnapshotJob::FullSync, SnapshotJob::Rewrite] {
+                self.snapshots.cancel(job);
+            }
+            if let Some(all) = Some(shards.suspend().await).filter(|_| self.snapshots.status().is_at_rest()) {
+                return all;
+            }
+            changed.await;
+        }
+    }
+}
+
+impl Drop for Quiet<'_> {
+    fn drop(&mut self) {
+        self.snapshots.change(|queue| queue.quiescers -= 1);
+    }
+}
+
+impl Store {
+    /// Makes the cut of a save or a rewrite, and sends it to its actor. Returns `None` if another one is running.
+    pub fn begin_snapshot(&self, all: &mut AllShards<'_>, job: SnapshotJob) -> Option<SnapshotEnd> {
+        if let Some(engine) = self.engine.as_ref().filter(|_| job == SnapshotJob::Rewrite && !self.is_unloaded()) {
+            return engine.begin_checkpoint(self, all);
+        }
+        let (begun, ended) = PendingSnapshot::cut(self, all, job, None)?;
+        self.snapshots.mailbox.send(SnapshotMessage::Write(Box::new(begun)));
+        Some(ended)
+    }
+
+    /// The same for a replica, a migration or an upgrade.
+    pub fn begin_transfer(
+        &self,
+        all: &mut AllShards<'_>,
+        transfer: SyncTransfer,
+    ) -> Option<(Arc<SnapshotPlan>, SnapshotEnd)> {
+        let (begun, ended) = PendingSnapshot::cut(self, all, SnapshotJob::FullSync, Some(transfer))?;
+        let plan = begun.active.plan.clone();
+        self.snapshots.mailbox.send(SnapshotMessage::Write(Box::new(begun)));
+        Some((plan, ended))
+    }
+
+    /// Whether a transfer may begin now. [`Topic::State`] announces a change.
+    pub fn may_transfer(&self) -> bool {
+        self.snapshots.status().may_transfer(self.log.stage())
+    }
+}

@@ -1,0 +1,241 @@
+//! A rewrite: a snapshot becomes the new base, while records go to a new increment from the cut on.
+//!
+//! ```text
+//! cut       increments: old                     every record from here on belongs to the new increment
+//! switch    increments: old, new                the log writer: old synced, new begun, manifest on the disk, only then written to
+//! base      temp-...base.rdb                    the snapshotter: written and synced beside, renamed, directory synced
+//! rebase    base: new; history: old; increments: new         in one step, by a new manifest
+//! tidy up   history deleted or kept for replicas, then a manifest without it
+//! ```
+//!
+//! After a crash at any step, the manifest names a complete set of files; the next start sets other files aside. After `CONFIG
+//! SET appendonly yes`, no manifest names the increment until the first base is whole.
+
+use super::cut::PendingSnapshot;
+use super::output::failed;
+use super::{SnapshotError, SnapshotOutcome, SnapshotTarget};
+use crate::news::Topic;
+use crate::persistence::engine::Checkpoint;
+use crate::persistence::manifest_file::{
+    ManifestInstalled, announce_manifest, current_manifest, install_manifest, manifest_unsynced,
+};
+use crate::persistence::recovery::RecoveryError;
+use crate::persistence::{AofLocation, Store, last_snapshot};
+use crate::stream::log::{AofEvent, AofStage, NextIncrement, Promise};
+use simurgh_cluster::group::stall_ms;
+use simurgh_kernel::time;
+use simurgh_protocol::{planted, sometimes};
+use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
+use simurgh_storage::snapshot::SnapshotFormat;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// Writes the base and installs it. A failure goes to the append-only file's state machine at once, so that the log writer closes
+/// the temporary increment. The caller reports a success, together with the end of the job.
+pub(in crate::persistence) async fn rewrite(
+    store: &Arc<Store>,
+    begun: &mut PendingSnapshot,
+    checkpoint: Option<&mut Checkpoint<'_>>,
+) -> SnapshotOutcome {
+    let (place, mut created) = (AofLocation::of(store), Vec::new());
+    let outcome = rebase(store, &place, begun, checkpoint, &mut created).await;
+    let Err(error) = &outcome else {
+        forget_history(store, &place).await;
+        if store.log.stage() == AofStage::Starting {
+            last_snapshot::supersede(store, last_snapshot::id_in_manifest(store)).await;
+        }
+        return outcome;
+    };
+    sometimes!(RewriteCancelled if matches!(error, SnapshotError::Cancelled));
+    store.log.advance(match error {
+        SnapshotError::Cancelled => AofEvent::RewriteCancelled,
+        SnapshotError::Disk { .. } | SnapshotError::Switch(_) => AofEvent::RewriteFailed,
+    });
+    for path in created {
+        let _ = store.disk.unlink(&path).await;
+    }
+    outcome
+}
+
+/// Waits until the log writer has gone on in a new increment. There is none with `appendonly no`.
+async fn switched(begun: &mut PendingSnapshot) -> Result<Option<NextIncrement>, SnapshotError> {
+    let Some(switch) = begun.switch.take() else { return Ok(None) };
+    match switch.await {
+        Ok(Ok(switched)) => Ok(Some(switched)),
+        Ok(Err(error)) if !begun.active.plan.is_cancelled() => Err(SnapshotError::Switch(error)),
+        Ok(Err(_)) | Err(_) => Err(SnapshotError::Cancelled),
+    }
+}
+
+/// A base that holds uncommitted writes would cost a deposed primary a full sync. So the rewrite waits for their commit, for as long
+/// as a primary that is cut off needs to step down, and is given up if it does. Asynchronous writes never wait for a member, so the
+/// wait ends once they need the checkpoint.
+async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
+    let live = store.configuration.current();
+    if store.log.stage().lacks_base() {
+        return Ok(());
+    }
+    let holds_up_writes =
+        || !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config));
+    let is_committed = || store.log.kept(Promise::Quorum) >= begun.stream.file_position;
+    let is_given_up = || begun.active.plan.is_cancelled() || store.commitment.may_be_cut();
+    let patience = Duration::from_millis(2 * stall_ms(live.config.group_timeout_ms));
+    let _ =
+        time::timeout(patience, store.news.until(Topic::Log, || is_committed() || is_given_up() || holds_up_writes()))
+            .await;
+    if !is_committed() && is_given_up() { Err(SnapshotError::Cancelled) } else { Ok(()) }
+}
+
+/// The steps from the switch to the new manifest. `created` collects the paths to delete after a failure.
+async fn rebase(
+    store: &Arc<Store>,
+    place: &AofLocation,
+    begun: &mut PendingSnapshot,
+    mut checkpoint: Option<&mut Checkpoint<'_>>,
+    created: &mut Vec<String>,
+) -> SnapshotOutcome {
+    let is_by_primary = store.commitment.led().is_some();
+    let switched = switched(begun).await?;
+    let first_increment = switched.as_ref().filter(|it| !it.is_named).map(|it| it.increment.name.clone());
+    let temporary = |name: &str| place.path(&temporary_name(name));
+    created.extend(first_increment.as_deref().map(temporary));
+    let mut manifest = current_manifest(store, place).await.map_err(|error| failed(&place.folder, error))?;
+    let format = match begun.active.plan.format {
+        _ if checkpoint.is_some() => BaseFormat::Engine,
+        SnapshotFormat::Rdb => BaseFormat::Rdb,
+        SnapshotFormat::Commands => BaseFormat::Aof,
+    };
+    let mut base = manifest.next_base(&place.prefix, format);
+    created.push(temporary(&base.name));
+    let whole = match &mut checkpoint {
+        Some(checkpoint) => checkpoint.write_marker(&temporary(&base.name), begun).await?,
+        None => super::writing::write(store, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?,
+    };
+    base.whole = Some(whole);
+    if is_by_primary {
+        await_commit(store, begun).await?;
+    }
+    if first_increment.is_some() {
+        last_snapshot::forget(store).await.map_err(|error| failed(&place.folder, error))?;
+    }
+    announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
+    give_name(store, place, &base.name, created).await?;
+    // With `appendonly no` later changes are not stored, so the manifest names no stream.
+    manifest.lineage = begun.position.map(|_| store.stream.head().lineage);
+    replace(&mut manifest, base, switched.as_ref())
+        .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
+    if let Some(checkpoint) = checkpoint {
+        planted!(IncrementsDroppedEarly, install_manifest(store.disk.as_ref(), place, &manifest).await);
+        checkpoint.store_batch(&manifest, begun).await?;
+    }
+    // The first increment keeps its temporary name until its base is stored. After a crash, `rebuild-manifest` would otherwise
+    // replay it on an older checkpoint.
+    if let Some(name) = &first_increment {
+        give_name(store, place, name, created).await?;
+    }
+    match install_manifest(store.disk.as_ref(), place, &manifest).await {
+        ManifestInstalled::Yes => {}
+        ManifestInstalled::No(error) => return Err(failed(&place.folder, error)),
+        ManifestInstalled::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
+    }
+    store.files.aof_earlier_size.store(whole.bytes, Ordering::Relaxed);
+    store.files.aof_base_size.store(whole.bytes + store.files.aof_size.load(Ordering::Relaxed), Ordering::Relaxed);
+    *store.files.manifest() = Some(manifest);
+    Ok(())
+}
+
+/// Renames a file from its temporary name, and adds it to `created`.
+async fn give_name(store: &Store, place: &AofLocation, name: &str, created: &mut Vec<String>) -> SnapshotOutcome {
+    let path = place.path(name);
+    store.disk.rename(&place.path(&temporary_name(name)), &path).await.map_err(|error| failed(&path, error))?;
+    created.push(path);
+    Ok(())
+}
+
+/// Enters the new base, and marks the files that it replaces as history.
+fn replace(manifest: &mut Manifest, base: ManifestFile, switched: Option<&NextIncrement>) -> Option<()> {
+    let increments_from = match switched {
+        Some(switched) => {
+            if !switched.is_named {
+                manifest.push_increment(switched.increment.clone()).ok()?;
+            }
+            switched.increment.sequence
+        }
+        // Without an increment, the base holds everything.
+        None => u64::MAX,
+    };
+    manifest.replace_base(base, increments_from).ok()
+}
+
+/// Deletes the replaced files, then removes them from the manifest. The next start retries after a failure.
+async fn forget_history(store: &Store, place: &AofLocation) {
+    let Some(mut manifest) = store.files.manifest().clone() else { return };
+    let history = manifest.take_history();
+    if history.is_empty() {
+        return;
+    }
+    for file in &history {
+        if store.files.kept.keep(store, place, &file.name).await {
+            continue;
+        }
+        if let Err(error) = store.disk.unlink(&place.path(&file.name)).await
+            && error.kind() != std::io::ErrorKind::NotFound
+        {
+            tracing::warn!(
+                "{} was replaced by a rewrite but cannot be deleted: {error}. It is safe to delete it",
+                place.path(&file.name)
+            );
+            return;
+        }
+    }
+    match install_manifest(store.disk.as_ref(), place, &manifest).await {
+        ManifestInstalled::Yes => *store.files.manifest() = Some(manifest),
+        ManifestInstalled::No(error) => {
+            tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them")
+        }
+        // Either manifest describes the same data, because history files are not loaded.
+        ManifestInstalled::Unknown(error) => {
+            tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
+            *store.files.manifest() = Some(manifest);
+        }
+    }
+}
+
+/// Deletes replaced and temporary files of an interrupted rewrite. Recovery has already set aside any with data of their own.
+pub async fn discard_leftovers(store: &Store) -> Result<(), RecoveryError> {
+    let place = AofLocation::of(store);
+    forget_history(store, &place).await;
+    let temporary = temporary_name(&format!("{}.", place.prefix));
+    let failed = |error| RecoveryError::Disk { path: place.folder.clone(), error };
+    for name in store.disk.list(&place.folder).await.map_err(failed)? {
+        if name.starts_with(&temporary)
+            && [".manifest", ".base.rdb", ".base.aof", ".base.engine"].iter().any(|end| name.ends_with(end))
+        {
+            tracing::info!(file = %name, "deleting a temporary file of an unfinished rewrite");
+            store.disk.unlink(&place.path(&name)).await.map_err(failed)?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_base_replaces_everything_before_the_cut() {
+        let mut manifest =
+            Manifest::parse(b"file a.1.base.rdb seq 1 type b\nfile a.1.incr.aof seq 1 type i\n").unwrap();
+        let increment = manifest.next_increment("a", None);
+        let switched = NextIncrement { increment, is_named: false };
+        let base = manifest.next_base("a", BaseFormat::Rdb);
+        replace(&mut manifest, base, Some(&switched)).unwrap();
+        let expected = "file a.2.base.rdb seq 2 type b\nfile a.1.base.rdb seq 1 type h\nfile a.1.incr.aof seq 1 type h\n\
+                        file a.2.incr.aof seq 2 type i\n";
+        assert_eq!(String::from_utf8(manifest.lines()).unwrap(), expected);
+        let base = manifest.next_base("a", BaseFormat::Aof);
+        replace(&mut manifest, base, None).unwrap();
+        assert!(manifest.increments().is_empty() && manifest.history().len() == 4);
+    }
+}

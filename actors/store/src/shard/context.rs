@@ -1,0 +1,66 @@
+//! The parts of a node that the handlers of a shard use.
+
+use super::census::LastVisits;
+use crate::configuration::{Configuration, Live};
+use crate::control::debug::DebugSwitches;
+use crate::control::pause::Pause;
+use crate::control::shutdown::Shutdown;
+use crate::indexes::Indexes;
+use crate::memory::gauge::Gauge;
+use crate::memory::reaper::Reaper;
+use crate::stats::Stats;
+use crate::stream::peers::Replication;
+use simurgh_storage::{Effects, Layout, Shard, Shards};
+use std::sync::{Arc, Weak};
+
+/// Passes on what a message has changed. The node does that, because waiting commands and subscribers hear of it too.
+pub trait Committer: Send + Sync {
+    /// Tells storage which effects have a receiver.
+    fn prepare(&self, effects: &mut Effects);
+
+    /// Commits a change of the held shard `index`.
+    fn commit_change(&self, live: &Live, effects: &mut Effects, shards: &mut dyn Shards, index: usize);
+
+    /// Whether a client tracks keys, or listens to keyspace events.
+    fn has_listeners(&self) -> bool;
+}
+
+pub struct ShardContext {
+    pub(crate) layout: Layout,
+    pub(crate) configuration: Arc<Configuration>,
+    pub(crate) memory: Arc<Gauge>,
+    pub(crate) reaper: Arc<Reaper>,
+    pub(crate) stats: Arc<Stats>,
+    pub(crate) indexes: Arc<Indexes>,
+    pub(crate) replication: Arc<Replication>,
+    pub(crate) pause: Arc<Pause>,
+    pub(crate) shutdown: Arc<Shutdown>,
+    pub debug: Arc<DebugSwitches>,
+    pub last_visits: LastVisits,
+    /// `None` in an offline tool.
+    pub(crate) committer: Option<Weak<dyn Committer>>,
+    pub(crate) seed: u64,
+}
+
+impl ShardContext {
+    pub(super) fn committer(&self) -> Arc<dyn Committer> {
+        self.committer.as_ref().and_then(Weak::upgrade).expect("only a node that runs changes keys")
+    }
+
+    /// Makes and commits a change of shard `index` that no client has asked for.
+    pub(super) fn change<R>(
+        &self,
+        live: &Live,
+        shards: &mut dyn Shards,
+        index: usize,
+        change: impl FnOnce(&mut Shard, &mut Effects) -> R,
+    ) -> R {
+        let committer = self.committer();
+        let mut effects = Effects::default();
+        committer.prepare(&mut effects);
+        effects.lazy_free = live.config.replication.lazy_free;
+        let result = change(shards.shard(index), &mut effects);
+        committer.commit_change(live, &mut effects, shards, index);
+        result
+    }
+}

@@ -1,0 +1,129 @@
+//! Active defragmentation: while the allocator wastes much, walks the shards and moves values out of sparsely used pages.
+//!
+//! It holds one shard for `active-defrag-cycle-us`, and then rests so that it takes its share of one processor.
+
+use super::context::ShardContext;
+use super::{Progress, ShardMailbox, ShardMessage};
+use simurgh_kernel::{rehearsal, time};
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_storage::Shard;
+use simurgh_storage::defrag::DefragCursor;
+use simurgh_storage::values::relocation::Relocation;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// The rest behind a walk that has moved less than one allocation in [`FRUITLESS_SHARE`]. The waste is then not in the keyspace.
+const FRUITLESS_REST: Duration = Duration::from_secs(10);
+const FRUITLESS_SHARE: u64 = 100;
+/// The simulator's clock stands still during a hold, so there each step counts as this long.
+const STEP_NS: u64 = if rehearsal::is_on() { 50_000 } else { 0 };
+
+/// The share of a processor in percent for so much waste, if that is worth any.
+fn effort_for(settings: &ConfigValues, used_bytes: u64, wasted_bytes: u64) -> Option<u64> {
+    let number = |key| settings.number::<u64>(key);
+    let (lower, upper) = (number(ConfigKey::ActiveDefragThresholdLower), number(ConfigKey::ActiveDefragThresholdUpper));
+    let (least, most) = (number(ConfigKey::ActiveDefragCycleMin), number(ConfigKey::ActiveDefragCycleMax));
+    let excess = (wasted_bytes * 100 / used_bytes.max(1)).checked_sub(lower)?;
+    let more = (most.saturating_sub(least) * excess).checked_div(upper.saturating_sub(lower)).unwrap_or(most);
+    (wasted_bytes >= number(ConfigKey::ActiveDefragIgnoreBytes)).then(|| (least + more).min(most))
+}
+
+/// Begins a walk if one is due. The timer calls this once a second.
+pub fn begin_if_due(shards: &Arc<ShardMailbox>) {
+    let cx = &shards.context;
+    let settings = &cx.configuration.current().settings;
+    if !settings.on(ConfigKey::ActiveDefrag) || cx.stats.defrag.is_busy.load(Relaxed) {
+        return;
+    }
+    // The simulator has no allocator, and moves everything all the time.
+    let effort = cx.memory.allocator.map_or(Some(10), |allocator| {
+        let figures = (allocator.figures)();
+        effort_for(settings, figures.handed_out() as u64, figures.active.saturating_sub(figures.handed_out()) as u64)
+    });
+    if let Some(effort) = effort {
+        cx.stats.defrag.is_busy.store(true, Relaxed);
+        simurgh_kernel::core::spawn(walk(shards.clone(), effort));
+    }
+}
+
+async fn walk(shards: Arc<ShardMailbox>, effort: u64) {
+    let cx = &shards.context;
+    let relocation = Relocation::new(cx.memory.allocator.map_or(|_| true, |allocator| allocator.is_sparse));
+    let mut walk = Defragmentation { relocation, cursor: DefragCursor::default(), nanos: 0 };
+    cx.stats.defrag.begin(effort, time::monotonic_ns());
+    let (mut index, mut owed_ns) = (0, 0);
+    let is_wanted = || !cx.shutdown.is_asked() && cx.configuration.current().settings.on(ConfigKey::ActiveDefrag);
+    while index < cx.layout.shards && is_wanted() {
+        if shards.ask_steps(index, 1, ShardMessage::Defragment(&mut walk)).await == Progress::Done {
+            index += 1;
+            walk.cursor = DefragCursor::default();
+        }
+        owed_ns = rest(owed_ns + (walk.nanos * (100 - effort) / effort).cast_signed()).await;
+    }
+    cx.stats.defrag.end(time::monotonic_ns());
+    if walk.relocation.hits <= walk.relocation.misses / FRUITLESS_SHARE {
+        time::sleep(FRUITLESS_REST).await;
+    }
+    cx.stats.defrag.is_busy.store(false, Relaxed);
+}
+
+/// Rests for the time that is owed. Returns what is owed then, which is negative because a timer is coarse.
+async fn rest(owed_ns: i64) -> i64 {
+    const CREDIT_NS_MAX: i64 = 2_000_000;
+    let began_ns = time::monotonic_ns();
+    match u64::try_from(owed_ns) {
+        Ok(nanos @ 1..) => time::sleep(Duration::from_nanos(nanos)).await,
+        Ok(0) | Err(_) => simurgh_kernel::core::yield_now().await,
+    }
+    (owed_ns - (time::monotonic_ns() - began_ns).cast_signed()).max(-CREDIT_NS_MAX)
+}
+
+/// A walk over all shards.
+pub struct Defragmentation {
+    relocation: Relocation,
+    cursor: DefragCursor,
+    /// The time of the last step.
+    nanos: u64,
+}
+
+impl Defragmentation {
+    /// Returns whether the shard has more.
+    pub(super) fn step(&mut self, cx: &ShardContext, shard: &mut Shard) -> bool {
+        let settings = &cx.configuration.current().settings;
+        let elements = settings.number(ConfigKey::ActiveDefragMaxScanFields);
+        let ns_max = settings.number::<u64>(ConfigKey::ActiveDefragCycleUs) * 1000;
+        let Relocation { hits, misses, .. } = self.relocation;
+        let began_ns = time::monotonic_ns();
+        // From the thread's cache, a copy would get the place that the one before it has just left.
+        cx.memory.allocator.iter().for_each(|allocator| (allocator.use_thread_cache)(false));
+        let mut steps = 0;
+        let has_more = loop {
+            steps += 1;
+            let has_more = shard.defragment(&mut self.cursor, elements, &mut self.relocation);
+            self.nanos = time::monotonic_ns() - began_ns + steps * STEP_NS;
+            if !has_more || self.nanos >= ns_max {
+                break has_more;
+            }
+        };
+        cx.memory.allocator.iter().for_each(|allocator| (allocator.use_thread_cache)(true));
+        cx.stats.defrag.hits.add(self.relocation.hits - hits);
+        cx.stats.defrag.misses.add(self.relocation.misses - misses);
+        cx.stats.defrag.key_hits.add(std::mem::take(&mut self.cursor.key_hits));
+        cx.stats.defrag.key_misses.add(std::mem::take(&mut self.cursor.key_misses));
+        cx.stats.note_latency(&cx.configuration, "active-defrag-cycle", self.nanos);
+        has_more
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_effort_rises_with_the_waste_between_the_thresholds() {
+        let effort = |used: u64, wasted: u64| effort_for(&ConfigValues::default(), used << 20, wasted << 20);
+        assert_eq!([effort(10, 99), effort(2000, 199)], [None, None]);
+        assert_eq!([effort(2000, 200), effort(2000, 1100), effort(2000, 9000)], [Some(1), Some(13), Some(25)]);
+    }
+}

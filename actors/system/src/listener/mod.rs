@@ -1,0 +1,199 @@
+//! The listener task: accepts connections on one address and deals them out to the cores in turn.
+//!
+//! An `accept` error never stops the listener (CVE-2025-48367). An aborted connection is skipped, and without
+//! descriptors the listener retries after a pause.
+
+mod handshake;
+mod spare_seats;
+
+use crate::connection::serve;
+use handshake::handshake;
+use handshake::needs_tls;
+use simurgh_kernel::core::{self, Core};
+use simurgh_kernel::net::tls::CertificateFacts;
+use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt, is_exhausted};
+use simurgh_kernel::sync::mpsc;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::access::audit_line::AuditLine;
+use simurgh_node::listening::AcceptPause;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_store::news::Topic;
+use simurgh_store::services;
+use std::future::poll_fn;
+use std::io;
+use std::ops::ControlFlow;
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::task::Poll;
+use std::time::Duration;
+
+/// How long to wait when no descriptor or memory is left.
+const EXHAUSTED_PAUSE: Duration = Duration::from_millis(50);
+/// Requests wait for data files of up to this size to load, instead of getting `-LOADING`.
+const SMALL_DATA_BYTES: u64 = 32 << 20;
+/// How long they wait at most.
+const LOADING_WAIT: Duration = Duration::from_secs(5);
+
+struct ListenerState {
+    node: Arc<Node>,
+    listener: Arc<Listener>,
+    next: usize,
+}
+
+/// Starts a listener for each socket that the node gets.
+pub(crate) async fn serve_sockets(node: Arc<Node>, mut sockets: mpsc::UnboundedReceiver<Arc<Listener>>) {
+    while let Some(listener) = sockets.recv().await {
+        core::spawn(node.store.supervisor.restarting(services::LISTENER, (node.clone(), listener), listen));
+    }
+}
+
+async fn listen((node, listener): (Arc<Node>, Arc<Listener>)) {
+    let mut state = ListenerState { node, listener, next: 0 };
+    while state.accept().await.is_continue() {}
+}
+
+impl ListenerState {
+    /// Accepts a connection and assigns it to a core. Breaks if the socket was stopped.
+    async fn accept(&mut self) -> ControlFlow<()> {
+        match self.next_connection().await {
+            Ok((incoming, address)) => self.admit(incoming, address).await,
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return ControlFlow::Break(()),
+            Err(error) if is_exhausted(&error) => {
+                tracing::warn!(%error, "cannot accept connections for now; raise the limit of open files or lower maxclients");
+                time::sleep(EXHAUSTED_PAUSE).await;
+            }
+            Err(error) => tracing::debug!(%error, "a connection was gone before it was accepted"),
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Leaves connections in the queue of a service manager's socket while this node would refuse or close them.
+    async fn next_connection(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
+        let mut accepted = pin!(self.listener.accept());
+        poll_fn(|cx| {
+            let is_closed =
+                || self.node.store.shutdown.is_asked() || self.node.listening.gate.poll_open(cx).is_pending();
+            if self.listener.is_activated() && is_closed() { Poll::Pending } else { accepted.as_mut().poll(cx) }
+        })
+        .await
+    }
+
+    /// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
+    /// takes one descriptor, and leaves those that are reserved for snapshots.
+    async fn admit(&mut self, incoming: AcceptedSocket, address: PeerAddress) {
+        let node = &self.node;
+        let live = node.configuration.current();
+        let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
+        if !is_tls && is_protected_from(node, &remote) {
+            return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
+        }
+        let core = self.next % node.process.cores;
+        let limit = live.config.max_clients as usize;
+        let is_spare = node.clients.len() >= limit;
+        let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };
+        match node.clients.add(address, core, time::wall_ms(), limit + spare_seats) {
+            // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
+            Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+            Some(shared) => {
+                self.next = self.next.wrapping_add(1);
+                node.core(core).spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0));
+            }
+            // A TLS client cannot be told without a handshake.
+            None => turn_away(node, &remote, incoming.open().ok().filter(|_| !is_tls), FULL).await,
+        }
+    }
+}
+
+/// Leaves new connections to the next start, if a service manager owns the sockets.
+pub fn pause_accepting(node: &Node) -> AcceptPause {
+    node.listening.gate.pause()
+}
+
+/// Serves a connection whose bytes the caller relays from `address`. The caller has applied TLS and protected mode.
+pub(crate) async fn admit_relayed(
+    node: &Arc<Node>,
+    cores: &[Core],
+    incoming: AcceptedSocket,
+    address: PeerAddress,
+    certificate: Option<CertificateFacts>,
+) {
+    let (node, remote, core) = (node.clone(), address.remote.clone(), cores.len() - 1);
+    let limit = node.configuration.current().config.max_clients as usize;
+    match node.clients.add(address, core, time::wall_ms(), limit) {
+        Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+        Some(shared) => cores[core].spawn(async move {
+            let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
+            node.stats.total_connections_received.add(1);
+            serve(node, shared, stream, certificate);
+        }),
+        None => turn_away(&node, &remote, incoming.open().ok(), FULL).await,
+    }
+}
+
+/// Serves a connection on its core.
+async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedSocket, is_tls: bool, is_spare: bool) {
+    let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
+    let _ = stream.set_nodelay(true);
+    let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+    let opened = if is_tls { Box::pin(secure(&node, &shared, stream)).await } else { Some((stream, None)) };
+    let Some((mut stream, certificate)) = opened else { return node.clients.remove(shared.id) };
+    if is_spare && Box::pin(spare_seats::admit(&node, &shared, &mut stream)).await.is_none() {
+        node.clients.remove(shared.id);
+        return Box::pin(turn_away(&node, &shared.address.remote, Some(stream), FULL)).await;
+    }
+    node.stats.total_connections_received.add(1);
+    if is_loading_briefly(&node) {
+        let _ = time::timeout(LOADING_WAIT, node.store.news.until(Topic::State, || !is_loading_briefly(&node))).await;
+    }
+    serve(node, shared, stream, certificate);
+}
+
+/// Performs the TLS handshake. Protected mode is applied after it, so that the client can read the reason.
+async fn secure(
+    node: &Node,
+    shared: &ClientShared,
+    stream: NetStream,
+) -> Option<(NetStream, Option<CertificateFacts>)> {
+    let remote = &shared.address.remote;
+    match handshake(node, shared, stream).await {
+        Ok((stream, _)) if is_protected_from(node, remote) => turn_away(node, remote, Some(stream), PROTECTED).await,
+        Ok(secured) => return Some(secured),
+        Err(error) => record_rejection(node, remote, &format!("TLS handshake failed: {error}")),
+    }
+    None
+}
+
+fn is_protected_from(node: &Node, remote: &Address) -> bool {
+    let live = node.configuration.current();
+    live.config.protected_mode && live.settings.users.is_open() && !remote.is_local()
+}
+
+/// Whether data is loading and will be there in a moment. Test suites use a server as soon as its port is open.
+fn is_loading_briefly(node: &Node) -> bool {
+    node.store.loading.is_loading.load(Ordering::Acquire)
+        && node.store.loading.total_bytes.load(Ordering::Relaxed) <= SMALL_DATA_BYTES
+        && node.configuration.current().config.key_load_delay == 0
+}
+
+const FULL: &str = "ERR max number of clients reached";
+
+const PROTECTED: &str = "DENIED This server is in protected mode: it has no password, so it answers clients of this \
+machine alone. Set a password (requirepass), bind it to addresses that are safe and switch protected-mode off, or connect \
+over the loopback interface.";
+
+fn record_rejection(node: &Node, remote: &Address, reason: &str) {
+    tracing::debug!("closed the connection from {remote}: {reason}");
+    if let Some(trail) = &node.audit {
+        trail.record(AuditLine::rejected(remote, reason));
+    }
+}
+
+async fn turn_away(node: &Node, remote: &Address, stream: Option<NetStream>, reason: &str) {
+    node.stats.rejected_connections.add(1);
+    record_rejection(node, remote, reason);
+    let Some(mut stream) = stream else { return };
+    let _ = stream.write_all(format!("-{reason}\r\n").as_bytes()).await;
+    let _ = stream.flush().await;
+}
