@@ -195,9 +195,9 @@ impl Connection {
     pub async fn ask(&mut self, words: &[impl AsRef<[u8]>]) -> Result<Value> {
         self.send(words).await?;
         loop {
-            match self.read().await? {
-                Value::Push(_) => {}
-                reply => return Ok(reply),
+            let reply = self.read().await?;
+            if !matches!(reply, Value::Push(_)) {
+                return Ok(reply);
             }
         }
     }

@@ -6,8 +6,8 @@ use crate::{core, time};
 use ractor::{ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
@@ -54,6 +54,7 @@ pub struct ServiceFigures {
 
 #[derive(Debug, Default)]
 struct Child {
+    has_run: AtomicBool,
     running: AtomicU64,
     restarts: AtomicU64,
     actor: OnceLock<(ActorId, Arc<AtomicU64>)>,
@@ -76,6 +77,7 @@ impl Child {
         let mut asked = pin!(self.asked.notified());
         let seen = self.asked_panics.load(Relaxed);
         self.running.fetch_add(1, Relaxed);
+        self.has_run.store(true, Relaxed);
         let _life = Life(self);
         // A task keeps its waker, so later polls need not take the lock of `asked`.
         let _ = poll_fn(|cx| Poll::Ready(asked.as_mut().poll(cx))).await;
@@ -172,9 +174,9 @@ impl Supervisor {
         })
     }
 
-    /// The state of each service.
+    /// The state of each service that runs or has run.
     pub fn figures(&self) -> impl Iterator<Item = ServiceFigures> {
-        self.children.iter().map(|(service, child)| ServiceFigures {
+        self.children.iter().filter(|(_, child)| child.has_run.load(Relaxed)).map(|(service, child)| ServiceFigures {
             service: *service,
             running: child.running.load(Relaxed),
             backlog: child.actor.get().map_or(0, |(_, backlog)| backlog.load(Relaxed)),

@@ -287,10 +287,7 @@ impl Store {
     pub fn service_figures(&self) -> Vec<ServiceFigures> {
         let (running, backlog) = (self.layout.shards as u64, self.shards.backlog() as u64);
         let shards = ServiceFigures { service: services::SHARD, running, backlog, restarts: 0 };
-        [shards]
-            .into_iter()
-            .chain(self.supervisor.figures().filter(|figures| figures.running + figures.restarts > 0))
-            .collect()
+        [shards].into_iter().chain(self.supervisor.figures()).collect()
     }
 
     /// Stops the node, so that it acknowledges nothing that may be lost.
