@@ -6,6 +6,7 @@ use simurgh_group::changed_users;
 use simurgh_kernel::{process, random};
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::call_blocking;
+use simurgh_node::execution::revocation::recheck_user;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, Command, CommandSpec, Lookup, ServerCommand, check_arity, top_level};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
@@ -30,14 +31,14 @@ const PASSWORD_BITS: i64 = 256;
 
 /// ACL WHOAMI.
 pub fn whoami(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let name = client.user_name().to_vec();
+    let name = client.session.user_name().to_vec();
     client.reply.bulk(&name);
     Ok(())
 }
 
 /// ACL USERS.
 pub fn users(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let users = client.live.settings.users.iter();
+    let users = client.session.live.settings.users.iter();
     client.reply.array(users.len());
     users.for_each(|user| client.reply.bulk(user.name()));
     Ok(())
@@ -70,7 +71,7 @@ fn hexadecimal(bytes: &[u8]) -> String {
 
 /// ACL LIST.
 pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let users = client.live.settings.users.iter();
+    let users = client.session.live.settings.users.iter();
     client.reply.array(users.len());
     users.for_each(|user| client.reply.bulk(&user.line()));
     Ok(())
@@ -78,7 +79,7 @@ pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// ACL GETUSER username.
 pub fn getuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    match client.live.settings.users.get(args.at(2)) {
+    match client.session.live.settings.users.get(args.at(2)) {
         Some(user) => user.describe(&mut client.reply),
         None => client.reply.null(),
     }
@@ -106,13 +107,13 @@ pub fn genpass(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 pub fn dryrun(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let request = args.skip(3);
     let found = super::command::with_catalog(client, |catalog, _| catalog.lookup(request.at(0), request.get(1)));
-    let user = client.live.settings.users.get(args.at(2));
+    let user = client.session.live.settings.users.get(args.at(2));
     let user = user.ok_or_else(|| CommandError::repeats("ERR User '", args.at(2), "' not found"))?;
     match found {
         Lookup::Found(command) => {
             let spec = command.spec();
             check_arity(spec, request.len()).map_err(|_| CommandError::WrongArity(spec.name))?;
-            let request = client.acl_request(command, &request);
+            let request = client.session.acl_request(command, &request);
             match user.check(&request) {
                 Ok(()) => client.reply.ok(),
                 Err(denial) => client.reply.bulk(&denial.detailed(user.name(), &request)),
@@ -172,7 +173,7 @@ fn change_users(
         return give_order(client, Order::SetUsers { changes, seen: view.map_index }, count);
     }
     let count = client.node.change_users(Some(client.shared.id), edit)?;
-    client.recheck_user();
+    recheck_user(&mut client.session);
     match count {
         Some(count) => client.reply.count(count),
         None => client.reply.ok(),
@@ -192,7 +193,7 @@ pub fn deluser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 fn acl_file(client: &Client) -> Result<PathBuf, CommandError> {
     const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL file. Set aclfile and restart, or \
                            store the users in the configuration file with CONFIG REWRITE";
-    let name = client.live.settings.filled(ConfigKey::AclFile).ok_or(CommandError::Text(NO_FILE))?;
+    let name = client.live().settings.filled(ConfigKey::AclFile).ok_or(CommandError::Text(NO_FILE))?;
     Ok(OsString::from_vec(name).into())
 }
 

@@ -2,6 +2,7 @@
 //! (<https://redis.io/docs/latest/commands/?group=connection>). LIST and KILL have their own files.
 
 use simurgh_node::client::Client;
+use simurgh_node::client::reply_mode::ReplyMode;
 use simurgh_node::registry::inbox::WaitEnd;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -92,12 +93,12 @@ pub fn setinfo(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 /// CLIENT REPLY (ON | OFF | SKIP). OFF and SKIP are not answered themselves.
 pub fn reply(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if args.is(2, "ON") {
-        client.output.mode.on(&mut client.reply);
+        client.reply.step_mode(ReplyMode::on);
         client.reply.ok();
     } else if args.is(2, "OFF") {
-        client.output.mode.off(&client.reply);
+        client.reply.step_mode(ReplyMode::off);
     } else if args.is(2, "SKIP") {
-        client.output.mode.skip();
+        client.reply.mode.skip();
     } else {
         return Err(CommandError::Syntax);
     }

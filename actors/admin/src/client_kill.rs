@@ -5,7 +5,8 @@
 
 use crate::client_filter::Filter;
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::Close;
+use simurgh_node::client::reply_mode::ReplyMode;
+use simurgh_node::client::session::Close;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
@@ -14,7 +15,7 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let filter = if args.len() == 3 {
         Filter::at_address(args.at(2))
     } else {
-        Filter::of_kill(args, client.node.store.layout.databases)?.among(&client.live.settings.users)?
+        Filter::of_kill(args, client.node.store.layout.databases)?.among(&client.live().settings.users)?
     };
     client.publish();
     let (mut killed, mut kills_itself) = (0, false);
@@ -34,9 +35,9 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         client.reply.ok();
     }
     if kills_itself {
-        client.pending.close = Some(Close::AfterReply);
+        client.session.close = Some(Close::AfterReply);
         // Inside EXEC, later commands get no reply.
-        client.output.mode.off(&client.reply);
+        client.reply.step_mode(ReplyMode::off);
     }
     Ok(())
 }

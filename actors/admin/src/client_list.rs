@@ -83,7 +83,7 @@ fn chosen(client: &Client, args: &Args<'_>) -> Result<Vec<Arc<ClientShared>>, Co
         return Ok(ids.iter().filter_map(|id| u64::try_from(*id).ok().and_then(|id| clients.get(id))).collect());
     }
     let filter = Filter::of_list(args, client.node.store.layout.databases)
-        .and_then(|filter| filter.among(&client.live.settings.users));
+        .and_then(|filter| filter.among(&client.live().settings.users));
     let is_no_id = begins_with_ids && (ids.is_empty() || filter == Err(CommandError::Syntax));
     let filter = if is_no_id { Err(CommandError::Text("ERR Invalid client ID")) } else { filter }?;
     Ok(filter.select(clients, client.shared.id, client.batch.now_ms))

@@ -54,7 +54,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     let alone = node.configuration.changing.lock();
     let is_local = client.shared.address.remote.is_local();
     let change = node.configuration.current().settings.change(&words, is_local).map_err(refusal)?;
-    if !client.rules.is_nested && change.named.iter().all(|key| is_about_sockets(*key)) {
+    if !client.session.rules.is_nested && change.named.iter().all(|key| is_about_sockets(*key)) {
         drop(alone);
         return set_sockets(client, words.iter().map(|word| word.to_vec()).collect());
     }
@@ -62,11 +62,12 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     let switches_aof = change.changed.contains(&ConfigKey::AppendOnly);
     let undo = switches_aof.then(|| words_of(&node.configuration.current().settings, &change.changed));
     put_in_force(&node, change).map_err(refusal)?;
-    client.refresh();
+    client.session.refresh();
+    client.choose_expiry();
     match undo {
         Some(undo) if client.live().config.append_only => {
             start_aof(client, shards);
-            if !client.rules.is_nested {
+            if !client.session.rules.is_nested {
                 return LateReply::confirm(client, GivenUp::Never, confirm_aof(node.clone(), undo));
             }
         }
@@ -119,7 +120,7 @@ fn set_sockets(client: &mut Client, words: Vec<Vec<u8>>) -> Result<(), CommandEr
             return set_sockets(client, words);
         }
         prepared.and_then(|prepared| prepared.apply(&node)).map_err(refusal)?;
-        client.refresh();
+        client.session.refresh();
         client.reply.ok();
         Ok(())
     })
@@ -253,7 +254,7 @@ fn perform(node: &Node, effect: ConfigEffect, config: &Config) {
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
     client.node.store.enable_aof();
     // Half of a transaction must not be part of the base.
-    let may_begin = !client.rules.is_nested && client.node.store.log.stage() == AofStage::Scheduled;
+    let may_begin = !client.session.rules.is_nested && client.node.store.log.stage() == AofStage::Scheduled;
     if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
         tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
@@ -261,7 +262,7 @@ fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
 
 /// The append-only file ends behind the commands that preceded this one.
 fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
-    if !client.rules.is_nested {
+    if !client.session.rules.is_nested {
         client.commit_so_far(shards);
     }
     client.node.store.disable_aof();

@@ -1,8 +1,9 @@
 //! Connection commands: PING, ECHO, HELLO, AUTH, SELECT, RESET, QUIT.
 
 use simurgh_node::client::Client;
+use simurgh_node::client::reply_mode::ReplyMode;
+use simurgh_node::client::session::Close;
 use simurgh_node::client::transaction::end_watch;
-use simurgh_node::client::wait::Close;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::parse_i64;
@@ -44,7 +45,7 @@ pub fn echo(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 /// QUIT: closes once the replies so far have been sent.
 pub fn quit(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.reply.ok();
-    client.pending.close = Some(Close::AfterReply);
+    client.session.close = Some(Close::AfterReply);
     Ok(())
 }
 
@@ -74,7 +75,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
         client.session.is_monitor = false;
     }
     client.session.database = 0;
-    client.output.mode.reset(&mut client.reply);
+    client.reply.step_mode(ReplyMode::reset);
     client.session.no_touch = false;
     client.session.durability.reset();
     client.shared.no_touch.store(false, Relaxed);
@@ -85,7 +86,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     client.shared.texts().name = Vec::new();
     client.reply.set_protocol(Protocol::Resp2);
     client.shared.resp.store(2, Relaxed);
-    client.sign_out();
+    client.session.sign_out();
     client.reply.simple("RESET");
     Ok(())
 }
@@ -93,7 +94,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
 /// AUTH \[username\] password.
 pub fn auth(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (user, password) = match args.len() {
-        2 if client.live.settings.users.default_user().takes_any_password() => {
+        2 if client.live().settings.users.default_user().takes_any_password() => {
             return Err(CommandError::Text(
                 "ERR AUTH <password> called without any password configured for the default user. Are you sure your \
                  configuration is correct?",
@@ -103,7 +104,7 @@ pub fn auth(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         3 => (args.at(1), args.at(2)),
         _ => return Err(CommandError::Syntax),
     };
-    client.authenticate(args.at(0), user, password)?;
+    client.session.authenticate(args.at(0), user, password)?;
     client.reply.ok();
     Ok(())
 }
@@ -131,7 +132,7 @@ pub fn hello(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     }
     name.map(super::client::check_name).transpose()?;
     if let Some((user, password)) = credentials {
-        client.authenticate(args.at(0), user, password)?;
+        client.session.authenticate(args.at(0), user, password)?;
     }
     if !client.session.authenticated {
         return Err(CommandError::Text(
@@ -154,7 +155,7 @@ fn greet(client: &mut Client) {
     let version = client.live().config.names.advertised_version.clone();
     let id = i64::try_from(client.shared.id).unwrap_or(i64::MAX);
     let mode = if client.live().config.cluster.is_some() { "cluster" } else { "standalone" };
-    let reply = &mut client.reply;
+    let reply = &mut *client.reply;
     reply.map(7);
     reply.bulk(b"server");
     reply.bulk(b"redis");

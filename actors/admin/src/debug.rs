@@ -6,7 +6,7 @@ mod inspect;
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
-use simurgh_node::client::wait::{GivenUp, Wait};
+use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::config::memory_of;
 use simurgh_protocol::number::{parse_f64, parse_i64};
@@ -76,14 +76,14 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         }
         (b"PANIC-TASK", 3) => panic_task(client, args.at(2)),
         (b"PANIC-CONNECTION", 2) => {
-            client.pending.wait = Some(Wait::Panic);
+            client.pending.wait_for(async { simurgh_kernel::core::panic_as_asked() });
             Ok(())
         }
         (b"QUICKLIST-PACKED-THRESHOLD", 3) => {
             let bytes = memory_of(args.at(2)).filter(|bytes| *bytes < u64::from(u32::MAX));
             let bytes = bytes.ok_or(LIST_PLAIN_RANGE)?;
             client.node.configuration.debug(|debugged| debugged.list_plain = Some(bytes).filter(|bytes| *bytes > 0));
-            client.refresh();
+            client.session.refresh();
             client.reply.ok();
             Ok(())
         }
@@ -117,7 +117,7 @@ fn switch(name: &[u8]) -> Option<fn(&mut Client, bool)> {
         }
         b"SET-SKIP-CHECKSUM-VALIDATION" => Some(|client, any_sum| {
             client.node.configuration.debug(|debugged| debugged.any_sum = any_sum);
-            client.refresh();
+            client.session.refresh();
         }),
         _ => None,
     }
@@ -198,7 +198,7 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     let until_ns = time::monotonic_ns().saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX));
     client.node.debug.sleeps_until_ns.fetch_max(until_ns, Relaxed);
     if !time::stand_still(duration) {
-        client.pending.wait = Some(Wait::Sleep(duration));
+        client.pending.wait_for(async move { time::sleep(duration).await });
     }
     client.reply.ok();
     Ok(())
@@ -244,7 +244,7 @@ fn replicate(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
 /// Asks the connection to reload the keyspace, because a handler cannot read files. With `appendonly no`, an earlier
 /// rewrite may have left an append-only file with older data.
 fn load_anew(client: &mut Client, source: Reload) -> Result<(), CommandError> {
-    if client.session.transaction.is_some() || client.rules.is_nested {
+    if client.session.transaction.is_some() || client.session.rules.is_nested {
         return Err(CommandError::Text("ERR DEBUG RELOAD is not allowed between MULTI and EXEC"));
     }
     let store = client.node.store.clone();

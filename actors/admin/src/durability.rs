@@ -10,7 +10,7 @@ use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::durability::{Acknowledged, Durability, WAITAOF_OFF};
 use simurgh_node::client::late_reply::LateReply;
-use simurgh_node::client::wait::{Close, GivenUp};
+use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -45,7 +45,7 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
         4 if args.is(2, "NEXT") => Durability { next: mode_named(args, 3)?, ..client.session.durability },
         _ => return Err(CommandError::Syntax),
     };
-    if chosen.needs_aof() && client.node.store.log.stage().lacks_base() && !client.rules.is_nested {
+    if chosen.needs_aof() && client.node.store.log.stage().lacks_base() && !client.session.rules.is_nested {
         let base = wait_while(client.node.clone(), &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]);
         return LateReply::start(client, GivenUp::WhenKilled, base, move |client, ()| choose(client, chosen));
     }
@@ -101,7 +101,7 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) -> Result<(), Command
         wanted.position = client.session.durability.last_change;
         wanted.offset = client.node.store.stream.head().last_write;
     }
-    if wanted.is_met(&client.node) || client.rules.is_nested {
+    if wanted.is_met(&client.node) || client.session.rules.is_nested {
         return wanted.reply(&client.node, &mut client.reply);
     }
     if lacks_position {
@@ -111,7 +111,7 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) -> Result<(), Command
     LateReply::block_until(client, async move { wanted.reached(&node, &shared).await }, move |client| {
         // Like any blocked client, this one should look for the primary again.
         if wanted.is_outdated(&client.node) {
-            client.pending.close.get_or_insert(Close::AfterReply);
+            client.session.close_after_reply();
         }
         wanted.reply(&client.node, &mut client.reply)
     })

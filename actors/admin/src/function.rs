@@ -5,6 +5,7 @@
 
 use super::cluster::shared_libraries;
 use simurgh_node::client::Client;
+use simurgh_node::execution::admit::Admission;
 use simurgh_node::execution::script::run_script;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ConnectionCommand};
@@ -91,7 +92,7 @@ fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bo
     let found = client.node.scripting.function(args.at(1)).ok_or(CommandError::Text("ERR Function not found"))?;
     let function = found.function();
     let keys = key_count(args)?;
-    let rules = client.admit_script(function.flags, is_ro)?;
+    let rules = Admission::of(client).admit_script(function.flags, is_ro)?;
     args.with_words(|request| {
         let callable = Callable::Function { library: &found.library, name: &function.name, request };
         run_script(client, shards, callable, request[3..].split_at(keys), rules)
@@ -114,7 +115,7 @@ fn log_change<'a>(client: &mut Client, words: impl ExactSizeIterator<Item = &'a 
 
 /// A library that the primary has loaded must load here too, however slow this machine is.
 fn load_rules(client: &Client) -> LoadRules {
-    if client.rules.is_relayed {
+    if client.session.rules.is_relayed {
         return LoadRules::TRUSTED;
     }
     let is_local = client.shared.address.remote.is_local();

@@ -24,7 +24,7 @@ fn view(client: &Client) -> Result<Arc<GroupView>, CommandError> {
 }
 
 fn check_may_wait(client: &Client) -> Result<(), CommandError> {
-    if !client.rules.is_nested {
+    if !client.session.rules.is_nested {
         return Ok(());
     }
     Err(CommandError::Text("ERR this waits for the group, so it is not allowed in a transaction"))
@@ -74,7 +74,7 @@ pub(super) fn order_behind_fence(client: &mut Client, order: Order, fence: Write
 /// The same for an order that makes a primary close its clients. This client stays, unless an earlier reply may wait for a quorum.
 fn order_across_roles(client: &mut Client, order: Order) -> Result<(), CommandError> {
     check_may_wait(client)?;
-    client.shared.outlasts_role.store(client.output_waiting() == 0, Relaxed);
+    client.shared.outlasts_role.store(client.reply.waiting() == 0, Relaxed);
     let node = client.node.clone();
     let (answer, outcome) = oneshot::channel();
     core::spawn(async move {

@@ -19,7 +19,7 @@ pub fn start(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         return Err(IN_PROGRESS);
     }
     // The rest of this batch is tracked too.
-    client.refresh();
+    client.session.refresh();
     client.reply.ok();
     Ok(())
 }

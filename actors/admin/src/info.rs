@@ -13,7 +13,7 @@ mod server;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::Wait;
+use simurgh_node::client::wait::Attendant;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::shard::census::{Census, CensusDetail, ShardFigures};
@@ -128,6 +128,14 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
     if args.len() == 1 { section.is_default } else { args.from(1).any(is_named) }
 }
 
+async fn take_census(connection: &mut dyn Attendant, detail: CensusDetail) -> Option<()> {
+    let store = connection.client().node.store.clone();
+    let _exact = Box::pin(store.prepare_figures()).await;
+    let census = Census::take(&store.shards, detail).await;
+    connection.client().pending.census = Some(Box::new(census));
+    Some(())
+}
+
 /// INFO \[section ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
@@ -145,7 +153,7 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
         }
         (Some(_), Some(census)) => *census,
         (Some(detail), None) => {
-            client.pending.wait = Some(Wait::Census(detail));
+            client.pending.wait_and_repeat(move |connection| Box::pin(take_census(connection, detail)));
             return Ok(());
         }
     };

@@ -86,7 +86,7 @@ fn prepare(client: &Client, args: &Args<'_>, credentials: Range<usize>) -> Resul
     let target = MigrationTarget {
         address: HostPort { host: String::from_utf8_lossy(args.at(1)).into_owned(), port },
         signs_in: !credentials.is_empty(),
-        uses_tls: client.live.settings.on(ConfigKey::TlsCluster),
+        uses_tls: client.live().settings.on(ConfigKey::TlsCluster),
     };
     let mut greeting = Vec::new();
     if target.signs_in {

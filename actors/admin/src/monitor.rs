@@ -9,7 +9,7 @@ use simurgh_storage::Shards;
 
 /// MONITOR.
 pub fn monitor(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if client.rules.is_nested {
+    if client.session.rules.is_nested {
         return Err(CommandError::Text("ERR MONITOR isn't allowed for DENY BLOCKING client"));
     }
     // A second MONITOR is not answered.

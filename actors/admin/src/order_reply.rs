@@ -6,6 +6,7 @@ use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
+use simurgh_node::execution::revocation::recheck_user;
 use simurgh_protocol::CommandError;
 use simurgh_store::control::group::OrderOutcome;
 use std::sync::atomic::Ordering::Relaxed;
@@ -39,14 +40,15 @@ impl OrderReply {
         LateReply::start(client, GivenUp::Never, outcome, |client, outcome| {
             client.shared.outlasts_role.store(false, Relaxed);
             let written = self.write(client, outcome);
-            client.recheck_user();
+            recheck_user(&mut client.session);
             written.map_err(CommandError::Owned)
         })
     }
 
     fn write(self, client: &mut Client, outcome: Result<(), String>) -> Result<(), String> {
         if let (Err(error), Self::Written(bytes)) = (&outcome, &self) {
-            client.reply.truncate(client.reply.len().saturating_sub(*bytes));
+            let start = client.reply.len().saturating_sub(*bytes);
+            client.reply.truncate(start);
             return Err(format!("{error}. The transaction's other commands have run"));
         }
         outcome?;

@@ -61,9 +61,9 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
     }
     check_save(&node.store)?;
     // Half of a transaction must not be part of a snapshot.
-    if !client.rules.is_nested && begin(client, shards, SnapshotJob::Save).is_some() {
+    if !client.session.rules.is_nested && begin(client, shards, SnapshotJob::Save).is_some() {
         client.reply.simple("Background saving started");
-    } else if schedules || client.rules.is_nested {
+    } else if schedules || client.session.rules.is_nested {
         node.store.snapshots.schedule(SnapshotJob::Save);
         client.reply.simple("Background saving scheduled");
     } else {
@@ -95,7 +95,7 @@ pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shar
     if node.store.engine.is_none() && node.store.snapshots.status().is_active(SnapshotJob::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
-    if !client.rules.is_nested && begin(client, shards, SnapshotJob::Rewrite).is_some() {
+    if !client.session.rules.is_nested && begin(client, shards, SnapshotJob::Rewrite).is_some() {
         client.reply.simple("Background append only file rewriting started");
     } else {
         node.store.snapshots.schedule(SnapshotJob::Rewrite);

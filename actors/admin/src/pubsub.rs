@@ -5,6 +5,7 @@
 
 use simurgh_cluster::group::relay;
 use simurgh_node::client::Client;
+use simurgh_node::execution::slot_load::note_shard_messages;
 use simurgh_node::observers::Observers;
 use simurgh_node::observers::pubsub::{Published, Publisher};
 use simurgh_node::registry::subscriptions::SubscriptionKind;
@@ -26,7 +27,7 @@ fn words(kind: SubscriptionKind) -> (&'static str, &'static str) {
 }
 
 fn confirm(client: &mut Client, word: &str, name: Option<&[u8]>, count: usize) {
-    client.out_of_band(|reply| {
+    client.reply.out_of_band(|reply| {
         reply.push(3);
         reply.bulk(word.as_bytes());
         match name {
@@ -55,7 +56,7 @@ fn end(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(
         if args.len() > 1 { args.from(1).collect() } else { all.iter().map(|name| &name[..]).collect() };
     for name in &named {
         if node.observers.pubsub.unsubscribe(&node.store.layout.hasher, kind, name, &client.shared) {
-            client.take_pushes_first();
+            client.reply.take_pushes_first(&client.session, &client.pending);
         }
         let count = client.shared.subscriptions.told(kind);
         confirm(client, words(kind).1, Some(name), count);
@@ -73,7 +74,7 @@ pub(crate) fn reset(client: &mut Client) {
     if client.session.is_subscriber {
         client.node.observers.pubsub.unsubscribe_all(&client.node.store.layout.hasher, &client.shared);
         client.session.is_subscriber = false;
-        client.take_pushes_first();
+        client.reply.take_pushes_first(&client.session, &client.pending);
     }
 }
 
@@ -99,7 +100,7 @@ pub fn punsubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shar
 
 /// SSUBSCRIBE shardchannel \[shardchannel ...\].
 pub fn ssubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if client.rules.is_nested {
+    if client.session.rules.is_nested {
         return Err(CommandError::Text("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"));
     }
     begin(client, args, SubscriptionKind::ShardChannel)
@@ -127,13 +128,13 @@ pub fn spublish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -
     client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
     relay(client, args, true)?;
     let receivers = send(client, args, Observers::shard_publish);
-    client.note_shard_messages(args, receivers);
+    note_shard_messages(&mut client.session, args, receivers);
     Ok(())
 }
 
 /// In a cluster, passes a message on to the nodes that the change stream does not bring it to.
 fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), CommandError> {
-    let is_in_cluster = client.live().config.cluster.is_some() && !client.rules.is_relayed;
+    let is_in_cluster = client.live().config.cluster.is_some() && !client.session.rules.is_relayed;
     let Some(routes) = is_in_cluster.then(|| client.node.slots.routes()).flatten() else { return Ok(()) };
     let (map, replication) = (&routes.assignment.map, &client.node.store.replication);
     let (is_for_others, is_for_own, epoch) =
@@ -144,7 +145,7 @@ fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), C
     if args.at(1).len() + args.at(2).len() > relay::RELAYED_BYTES_MAX {
         return Err(CommandError::Text("ERR a message in a cluster must fit into 1 GiB"));
     }
-    let waits = client.promise() == Some(Promise::Quorum) && !is_for_own;
+    let waits = client.session.promise() == Some(Promise::Quorum) && !is_for_own;
     let embargo = client.publisher().embargo.filter(|_| waits).map(|embargo| (embargo, epoch));
     let frame = relay::encode(map.id, is_sharded, args.at(1), args.at(2));
     let (bytes, bytes_max) = (frame.len(), client.live().settings.number(ConfigKey::ClusterLinkSendbufLimit));
@@ -159,7 +160,7 @@ fn send(client: &mut Client, args: &Args<'_>, send: Send) -> usize {
     let sender = client.publisher();
     let published = send(&client.node.observers, &client.live().config, args.at(1), args.at(2), &sender);
     if published.to_sender {
-        client.expect_pushes();
+        client.reply.pushes.expect();
     }
     client.reply.count(published.receivers);
     published.receivers

@@ -76,7 +76,7 @@ fn change_role(client: &Client, shards: &mut dyn Shards, event: RoleEvent) {
 
 /// Promotes the node in the middle of a hold of all shards.
 pub(super) fn promote(client: &mut Client, shards: &mut dyn Shards) {
-    if !client.rules.is_nested {
+    if !client.session.rules.is_nested {
         client.commit_so_far(shards);
     }
     change_role(client, shards, RoleEvent::PromotionAsked);

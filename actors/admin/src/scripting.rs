@@ -2,6 +2,7 @@
 //! logged between MULTI and EXEC.
 
 use simurgh_node::client::Client;
+use simurgh_node::execution::admit::Admission;
 use simurgh_node::execution::script::run_script;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -107,6 +108,6 @@ fn run(
     (callable, flags, key_count): (Callable<'_>, ScriptFlags, usize),
     is_ro: bool,
 ) -> Result<(), CommandError> {
-    let rules = client.admit_script(flags, is_ro)?;
+    let rules = Admission::of(client).admit_script(flags, is_ro)?;
     args.with_words(|request| run_script(client, shards, callable, request[3..].split_at(key_count), rules))
 }

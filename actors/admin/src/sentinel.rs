@@ -5,10 +5,12 @@ use simurgh_cluster::group::Order;
 use simurgh_cluster::group::sentinel::{self, AskedPort, Question};
 use simurgh_group::SentinelRoute;
 use simurgh_node::client::Client;
+use simurgh_node::client::session::Close;
 use simurgh_node::client::transaction::Transaction;
-use simurgh_node::client::wait::Close;
+use simurgh_node::client::wait::uninterrupted;
 use simurgh_protocol::command::{Command, ServerCommand, TableError};
 use simurgh_protocol::{Args, CommandError};
+use simurgh_replication::switch_over;
 use simurgh_storage::Shards;
 
 /// SENTINEL subcommand \[group-name\].
@@ -27,8 +29,8 @@ pub fn sentinel(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     let question = Question::parse(args.at(1)).filter(|question| args.len() == 2 + usize::from(question.takes_name()));
     let question = question.ok_or_else(|| super::wrong_subcommand(args, "GROUP"))?;
-    if question.is_for_another_node(&view) && !client.rules.is_nested {
-        client.pending.close = Some(Close::AfterReply);
+    if question.is_for_another_node(&view) && !client.session.rules.is_nested {
+        client.session.close = Some(Close::AfterReply);
         return Ok(());
     }
     let view = SentinelRoute::new(&client.live().config, &client.shared.address.local).adapt(view);
@@ -54,4 +56,24 @@ pub(super) fn check_transaction(client: &Client, transaction: &Transaction) -> R
 pub(super) fn imitates_event(client: &Client, channel: &[u8], text: &[u8]) -> bool {
     sentinel::is_event_channel(channel)
         && client.node.group.view().is_some_and(|view| sentinel::names_group(&view, text))
+}
+
+/// Delays the EXEC with which Sentinel promotes this replica, once. Any other REPLICAOF NO ONE leaves the primary alone.
+pub(crate) fn begins_switchover(client: &mut Client) -> bool {
+    let Some(transaction) = &mut client.session.transaction else { return false };
+    let is_sentinel = |name: &[u8]| name.starts_with(b"sentinel-") && name.ends_with(b"-cmd");
+    let begins = client.node.store.replication.is_replica()
+        && !client.node.store.commitment.is_in_group()
+        && !(transaction.is_aborted || transaction.has_waited)
+        && transaction.commands().next().is_some_and(|(command, args)| {
+            matches!(command.spec().name, "replicaof" | "slaveof") && args.is(1, "NO") && args.is(2, "ONE")
+        })
+        && client.session.watch.is_empty()
+        && is_sentinel(&client.shared.texts().name);
+    if begins {
+        transaction.has_waited = true;
+        let node = client.node.clone();
+        client.pending.wait_and_repeat(|_| Box::pin(uninterrupted(async move { switch_over(&node).await })));
+    }
+    begins
 }

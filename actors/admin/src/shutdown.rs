@@ -57,7 +57,7 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 fn stop(client: &mut Client, saves: bool, is_forced: bool, is_now: bool) -> Result<(), CommandError> {
     let (node, shared) = (client.node.clone(), client.shared.clone());
     shared.note_paused(true);
-    shared.outlasts_role.store(client.awaited_of_group().is_none(), Relaxed);
+    shared.outlasts_role.store(client.reply.holds.awaited_of_group().is_none(), Relaxed);
     let stopping = async move {
         let stops = node.store.prepare_stop(saves, is_forced, is_now).await;
         shared.outlasts_role.store(false, Relaxed);

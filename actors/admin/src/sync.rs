@@ -3,7 +3,6 @@
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
 use simurgh_node::client::Client;
-use simurgh_node::client::wait::Wait;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -11,6 +10,7 @@ use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::persistence::Store;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::peers::SyncRequest;
+use std::future::poll_fn;
 
 /// REPLCONF \[option value ...\].
 pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -22,7 +22,7 @@ pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     for at in (1..args.len()).step_by(2) {
         // These get no reply, except that the array of EXEC must be complete.
-        if (args.is(at, "ACK") || args.is(at, "GETACK")) && !client.rules.is_nested {
+        if (args.is(at, "ACK") || args.is(at, "GETACK")) && !client.session.rules.is_nested {
             return Ok(());
         }
         client.session.replica.get_or_insert_default().profile.announce(args.at(at), args.at(at + 1))?;
@@ -109,6 +109,6 @@ fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), Comma
         return Err(CommandError::Text("ERR Filtered replica requires EOF capability"));
     }
     replica.request = request;
-    client.pending.wait = Some(Wait::Replicate);
+    client.pending.wait(|connection| Box::pin(poll_fn(|cx| connection.poll_become_link(cx).map(Some))));
     Ok(())
 }

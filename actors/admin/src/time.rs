@@ -27,5 +27,5 @@ fn is_frozen(client: &Client) -> bool {
     let is_busy = client.origin() == Origin::Script
         && time::wall_us().abs_diff(client.batch.now_us) / 1000 >= frozen_ms
         && client.node.scripting.running.of(client.shared.id).is_some_and(|it| it.own_ns() / 1_000_000 >= frozen_ms);
-    client.rules.is_nested && !is_busy
+    client.session.rules.is_nested && !is_busy
 }

@@ -5,6 +5,7 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::execution::redirect::redirect;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::lineage::ReplicationId;
@@ -68,7 +69,7 @@ fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {
         client.reply.ok();
         Ok(())
     } else if is_replica {
-        Err(client.redirect().unwrap_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
+        Err(redirect(&client.session).unwrap_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
     } else {
         Err(CommandError::Text("ERR the token is not in this primary's history; its writes may be lost"))
     }

@@ -9,6 +9,8 @@ use simurgh_cluster::group::Order;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
+use simurgh_node::execution::admit::Admission;
+use simurgh_node::execution::permission::note_refusal;
 use simurgh_node::execution::residence::Residence;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::{Args, CommandError, planted};
@@ -84,13 +86,16 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
 
 /// EXEC.
 pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if super::sentinel::begins_switchover(client) {
+        return Ok(());
+    }
     let has_engine = client.node.store.engine.is_some();
     planted!(ExecWithoutKeys, let has_engine = false);
-    let loaded = if has_engine { Residence(client).load_transaction(args, shards) } else { Ok(()) };
+    let loaded = if has_engine { Residence(&client.session).load_transaction(args, shards) } else { Ok(()) };
     let Some(transaction) = client.session.transaction.take() else {
         return Err(CommandError::Text("ERR EXEC without MULTI"));
     };
-    client.read_clock();
+    client.batch.read_clock();
     let failed = watch_failed(client, shards);
     end_watch(client, shards);
     if transaction.is_aborted {
@@ -111,16 +116,16 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     loaded?;
     let mark = client.reply.len();
     client.reply.array(transaction.len());
-    let outer_rules = std::mem::replace(&mut client.rules, Rules::TRANSACTION);
-    client.batch.exec_length = Some(transaction.len());
+    let outer_rules = std::mem::replace(&mut client.session.rules, Rules::TRANSACTION);
+    client.session.exec_length = Some(transaction.len());
     client.effects.begin_transaction();
     let request = std::mem::take(&mut client.effects.request);
     for (index, (command, args)) in transaction.commands().enumerate() {
         client.effects.request = transaction.request_buffer(index);
-        match client.admit(command, &args) {
+        match Admission::of(client).admit(command, &args) {
             Ok(()) => client.execute(command, &args, None, None, shards),
             Err(error) => {
-                client.note_refusal(Lookup::Found(command), &args, &error);
+                note_refusal(&client.session, Lookup::Found(command), &args, &error);
                 client.refuse(Lookup::Found(command), &error.into());
             }
         }
@@ -129,11 +134,11 @@ pub fn exec(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     // The size of the whole reply includes the strings that its commands have attached.
     client.effects.has_unusual_reply = client.reply.attached_bytes() > 0;
     client.effects.end_transaction();
-    client.batch.exec_length = None;
-    client.rules = outer_rules;
-    match client.pending.map_changes.take() {
+    client.session.exec_length = None;
+    client.session.rules = outer_rules;
+    match client.session.map_changes.take() {
         Some(gathered) => {
-            let written = if client.output.mode.is_silent() { 0 } else { client.reply.len() - mark };
+            let written = if client.reply.mode.is_silent() { 0 } else { client.reply.len() - mark };
             order_with_reply(client, Order::Change(gathered.0), OrderReply::Written(written))
         }
         None => Ok(()),

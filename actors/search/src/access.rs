@@ -73,7 +73,7 @@ impl Failure {
             Self::OutOfMemory => CommandError::Owned(SearchError::OutOfMemory.to_string()),
             Self::Denied(index) => {
                 client.node.stats.acl_access_denied_key.add(1);
-                client.record_refusal("key", &index, client.user_name());
+                client.session.record_refusal("key", &index, client.session.user_name());
                 CommandError::Text(DENIED)
             }
         }

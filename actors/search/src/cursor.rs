@@ -35,7 +35,7 @@ pub fn read_cursor(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
     let (id, cursor) = take(client, args)?;
     let mut cursor =
         cursor.ok_or_else(|| CommandError::Owned(format!("Cursor not found, id: {}", id.cast_signed())))?;
-    if !client.rules.is_nested {
+    if !client.session.rules.is_nested {
         DeferredRead::hold_reply(client, cursor.position);
     }
     if cursor.rows.write_next(id, count, &mut client.reply) {

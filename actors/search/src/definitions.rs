@@ -27,7 +27,7 @@ pub fn change(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         return Err(CommandError::Text("Cannot create index on db != 0"));
     }
     let words = OwnedWords::new(access.words(args));
-    if client.live().config.cluster.is_some() && !client.rules.is_relayed {
+    if client.live().config.cluster.is_some() && !client.session.rules.is_relayed {
         return cluster::catalog::change(client, access, words);
     }
     as_one_record(client, |client| change_here(client, &access, &words, shards))
@@ -88,7 +88,7 @@ fn put_in_force(client: &mut Client, catalog: Catalog, record: &[&[u8]], shards:
 
 /// `FT._SETCATALOG commands`: a primary in a cluster has taken over the catalog of the map.
 pub fn set_catalog(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if !client.rules.is_relayed {
+    if !client.session.rules.is_relayed {
         return Err(CommandError::Text("ERR only a primary sends this command"));
     }
     let catalog =

@@ -156,7 +156,7 @@ pub fn query(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         settings: settings::in_force(client.live()),
         seed: client.random.next_u64(),
     });
-    if client.rules.is_nested {
+    if client.session.rules.is_nested {
         let found = query.run_in_hold(client, shards);
         // The reply waits as that of any hold. A cursor's rows may show all that the log has by the commit.
         return reply(client, found, client.node.store.log.end());

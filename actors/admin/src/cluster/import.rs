@@ -7,7 +7,7 @@ use simurgh_cluster::migration::MARK_REPLY;
 use simurgh_kernel::rehearsal;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
-use simurgh_node::client::state::ImportSession;
+use simurgh_node::client::session::ImportSession;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted, rarely};
@@ -90,7 +90,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     client.shared.is_migration.store(true, Relaxed);
     // CLIENT LIST shows this as the flag I.
     client.shared.is_import_source.store(true, Relaxed);
-    client.rules = Rules::IMPORT;
+    client.session.rules = Rules::IMPORT;
     client.reply.ok();
     Ok(())
 }
@@ -116,6 +116,6 @@ fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(
         });
     }
     planted!(MarkBeforeCommit, return Ok(()));
-    client.hold_from(start, head.file_position, Promise::Quorum);
+    client.reply.holds.add(&client.session, start, head.file_position, Promise::Quorum);
     Ok(())
 }

@@ -5,8 +5,7 @@ use simurgh_cluster::HashSlot;
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_storage::Shards;
-use simurgh_storage::{Class, Database, slot_for};
+use simurgh_storage::{Class, Database, Shards, slot_for};
 
 /// CLUSTER KEYSLOT key.
 pub fn keyslot(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -35,7 +34,8 @@ pub fn count(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     number(args.at(2))?;
     let slot = parse_slot(args.at(2)).map_err(|_| CommandError::Text("ERR Invalid slot"))?;
     let count = database_of(client, slot, shards).len_of_slot(slot_for(slot));
-    client.reply.count(if is_leftover(client, slot) { 0 } else { count });
+    let count = if is_leftover(client, slot) { 0 } else { count };
+    client.reply.count(count);
     Ok(())
 }
 

@@ -26,7 +26,7 @@ use super::group::give_order;
 use simurgh_cluster::HashSlot;
 use simurgh_cluster::group::{ClusterMap, GroupView, MapChange, NodeId, Order};
 use simurgh_node::client::Client;
-use simurgh_node::client::state::Asking;
+use simurgh_node::client::session::Asking;
 use simurgh_protocol::command::Origin;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -59,7 +59,7 @@ fn find_node(view: &GroupView, id: &[u8], unknown: &'static str) -> Result<NodeI
 /// and what changes nothing needs no entry. The changes of a transaction become one entry, which EXEC waits for.
 fn change_map(client: &mut Client, changes: Vec<MapChange>) -> Result<(), CommandError> {
     let view = view(client)?;
-    let gathered = client.pending.map_changes.as_deref();
+    let gathered = client.session.map_changes.as_deref();
     let before = gathered.map_or_else(|| map_of(&view), |(_, map)| Ok(map))?;
     let after = before
         .changed_by(view.map_index + 1, view.own_id, &changes)
@@ -72,8 +72,8 @@ fn change_map(client: &mut Client, changes: Vec<MapChange>) -> Result<(), Comman
     if client.origin() != Origin::Transaction {
         return give_order(client, Order::Change(changes), None);
     }
-    let earlier = client.pending.map_changes.take().map(|gathered| gathered.0).unwrap_or_default();
-    client.pending.map_changes = Some(Box::new(([earlier, changes].concat(), after)));
+    let earlier = client.session.map_changes.take().map(|gathered| gathered.0).unwrap_or_default();
+    client.session.map_changes = Some(Box::new(([earlier, changes].concat(), after)));
     client.reply.ok();
     Ok(())
 }

@@ -13,7 +13,9 @@ use simurgh_store::scripting::functions::{Collision, Libraries, LoadRules, regis
 
 pub fn is_on(client: &Client) -> bool {
     let live = client.live();
-    live.config.cluster.is_some() && live.settings.on(ConfigKey::ClusterSharedFunctions) && !client.rules.is_relayed
+    live.config.cluster.is_some()
+        && live.settings.on(ConfigKey::ClusterSharedFunctions)
+        && !client.session.rules.is_relayed
 }
 
 fn share(client: &mut Client, changes: SharedTexts, reply: OrderReply) -> Result<(), CommandError> {

@@ -141,7 +141,7 @@ fn assign(
     to: NodeId,
     shards: &mut dyn Shards,
 ) -> Result<(), CommandError> {
-    let map = client.pending.map_changes.as_deref().map_or_else(|| map_of(view), |(_, map)| Ok(map))?;
+    let map = client.session.map_changes.as_deref().map_or_else(|| map_of(view), |(_, map)| Ok(map))?;
     let own = map.group_of(view.own_id).map(|(_, group)| group);
     let owned_in_epoch = own.filter(|group| group.slots.contains(slot)).map(GroupRecord::epoch);
     let has_other_owner = owned_in_epoch.is_none() && map.owner_of(slot).is_some();

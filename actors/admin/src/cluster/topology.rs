@@ -5,14 +5,13 @@ use simurgh_cluster::group::{GroupView, SlotMap, cluster_id};
 use simurgh_group::announced_ports;
 use simurgh_node::client::Client;
 use simurgh_node::execution::routing::client_route;
-use simurgh_protocol::Reply;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::Shards;
 use std::sync::Arc;
 
 fn with_map(client: &mut Client, write: impl FnOnce(SlotMap<'_>, &mut Reply)) -> Result<(), CommandError> {
-    let (view, route) = (with_present_ports(client, view(client)?), client_route(client));
+    let (view, route) = (with_present_ports(client, view(client)?), client_route(&client.session));
     write(SlotMap { view: &view, route: &route }, &mut client.reply);
     Ok(())
 }

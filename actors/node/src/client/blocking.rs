@@ -15,10 +15,11 @@ pub fn call_blocking<T: Send + 'static>(
     call: impl FnOnce() -> T + Send + 'static,
     finish: impl FnOnce(&mut Client, T) -> Result<(), CommandError> + Send + 'static,
 ) -> Result<(), CommandError> {
-    if client.rules.is_nested {
+    if client.session.rules.is_nested {
         return finish(client, call());
     }
     LateReply::start(client, GivenUp::WhenKilled, blocking::run(call), move |client, result| {
-        finish(client, result).inspect_err(|_| client.audit("failed", |line| line.text("command", command.spec().name)))
+        finish(client, result)
+            .inspect_err(|_| client.session.audit("failed", |line| line.text("command", command.spec().name)))
     })
 }

@@ -1,6 +1,7 @@
 //! One client's part in client-side caching: the keys that it reads, and the invalidations that it gets.
 
-use crate::client::Client;
+use crate::client::pushes::Pushes;
+use crate::client::session::Session;
 use crate::registry::tracking_mode::TrackingFlags;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, KeyFlags, Lookup, keys};
@@ -14,10 +15,10 @@ pub struct CachingState {
     pub is_opted: bool,
 }
 
-impl Client {
+impl Session {
     /// Whether the client's mode requires that the keys of this command are tracked.
     pub(crate) fn tracks(&self, command: Command) -> bool {
-        let (mode, caching) = (self.shared.tracking.get(), &self.session.caching);
+        let (mode, caching) = (self.shared.tracking.get(), &self.caching);
         let is_left_out =
             if caching.is_opted { mode.has(TrackingFlags::OPTOUT) } else { mode.has(TrackingFlags::OPTIN) };
         // A script's reads are tracked by its commands, not by its declared keys.
@@ -25,9 +26,9 @@ impl Client {
         caching.tracks_reads && reads && !is_left_out
     }
 
-    /// Tracks the keys that a command read, if the client's mode requires it.
+    /// Tracks the keys that a command read, if the client's mode requires it. A full table may push an invalidation.
     #[cold]
-    pub(crate) fn remember_keys(&mut self, command: Command, args: &Args<'_>) {
+    pub(crate) fn remember_keys(&self, pushes: &mut Pushes, command: Command, args: &Args<'_>) {
         if !self.tracks(command) {
             return;
         }
@@ -35,38 +36,20 @@ impl Client {
         for key in keys.iter().filter(|key| !key.flags.contains(KeyFlags::NOT_KEY)) {
             self.node.observers.track_read(args.at(key.index), self.shared.id);
         }
-        if let Some(last) = keys.last() {
-            let (node, live) = (self.node.clone(), self.live().clone());
-            if node.observers.shrink_table(&live.config, args.at(last.index), self.shared.id) {
-                self.expect_pushes();
-            }
+        if let Some(last) = keys.last()
+            && self.node.observers.shrink_table(&self.live.config, args.at(last.index), self.shared.id)
+        {
+            pushes.expect();
         }
     }
 
     /// Clears CLIENT CACHING after the request or transaction that it applied to.
     #[inline]
     pub(crate) fn forget_caching(&mut self, found: Lookup) {
-        if !self.session.caching.is_opted || self.session.transaction.is_some() {
+        if !self.caching.is_opted || self.transaction.is_some() {
             return;
         }
         let is_client_command = matches!(found, Lookup::Found(command) if command.spec().name.starts_with("client|"));
-        self.session.caching.is_opted = is_client_command;
-    }
-
-    /// Sends pending invalidations, from eviction or a full table, before the next command's reply.
-    #[cold]
-    pub(crate) fn tell_before(&mut self) {
-        let (node, live) = (self.node.clone(), self.live().clone());
-        node.observers.shrink_table(&live.config, b"", self.shared.id);
-        if self.shared.tracking.get().has(TrackingFlags::ON) {
-            self.take_pushes();
-        }
-    }
-
-    /// Decides whether storage notes changed keys. Call it after every shard that is taken: until that moment another
-    /// client may have begun to track and read a key there.
-    #[inline]
-    pub fn notice_trackers(&mut self) {
-        self.effects.watching = self.node.observers.tracking.is_active();
+        self.caching.is_opted = is_client_command;
     }
 }

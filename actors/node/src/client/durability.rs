@@ -1,6 +1,6 @@
 //! What a client is promised beyond `appendfsync`, and what WAIT and WAITAOF wait for.
 
-use crate::client::Client;
+use crate::client::session::Session;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
@@ -66,25 +66,25 @@ impl Durability {
     }
 }
 
-impl Client {
-    /// Whether [`Client::note_write`] must hear of each write.
+impl Session {
+    /// Whether [`Session::note_write`] must hear of each write.
     #[inline]
     pub(crate) fn notes_writes(&self) -> bool {
-        self.session.durability.next.is_some() || self.waives_quorum()
+        self.durability.next.is_some() || self.waives_quorum()
     }
 
     /// Whether the client's choice gives it less than the quorum that other clients get.
     #[inline]
     fn waives_quorum(&self) -> bool {
-        matches!(self.session.durability.in_force(), Some(DurabilityLevel::Local(_)))
-            && self.live().config.waits_for_quorum
+        matches!(self.durability.in_force(), Some(DurabilityLevel::Local(_)))
+            && self.live.config.waits_for_quorum
             && self.node.store.commitment.is_in_group()
     }
 
     /// A write command has changed something.
     #[cold]
     pub(crate) fn note_write(&mut self) {
-        self.session.durability.note_write();
+        self.durability.note_write();
         if !self.waives_quorum() {
             return;
         }

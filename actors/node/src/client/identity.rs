@@ -4,15 +4,14 @@ use crate::access::audit_line::AuditLine;
 use crate::access::log::Attempt;
 use crate::access::member::{MemberLogin, UNKNOWN_MEMBER, accepted_secrets};
 use crate::access::tls::{certified_names, certified_user};
-use crate::client::Client;
-use crate::client::wait::Close;
+use crate::client::session::{Close, Session};
 use crate::registry::line::line;
 use simurgh_cluster::group::PeerTicket;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::time;
-use simurgh_protocol::CommandError;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER, MEMBER_LOGIN, MEMBER_USER, PEER_LOGIN, PEER_USER, UserSeat};
 use simurgh_protocol::command::Origin;
+use simurgh_protocol::{CommandError, Reply};
 use simurgh_store::stats::hot_keys::HotKeySession;
 use simurgh_store::stats::slot_loads::RequestLoad;
 use std::sync::Arc;
@@ -38,49 +37,49 @@ pub struct ClientIdentity {
 }
 
 /// Only a primary logs a wrong proof. A true node may come to a former primary that has restarted.
-fn record_wrong_proof(client: &Client, user: &AclUser) {
-    if client.node.store.commitment.led().is_some() {
-        client.node.stats.acl_access_denied_auth.add(1);
-        client.record_refusal("auth", b"AUTH", user.name());
+fn record_wrong_proof(session: &Session, user: &AclUser) {
+    if session.node.store.commitment.led().is_some() {
+        session.node.stats.acl_access_denied_auth.add(1);
+        session.record_refusal("auth", b"AUTH", user.name());
     }
 }
 
-fn sign_in_peer(client: &mut Client, password: &[u8]) -> Result<(), CommandError> {
-    let is_valid = client.node.group.view().is_some_and(|view| {
-        accepted_secrets(&client.live.settings).any(|secret| PeerTicket::is_valid(&view, &secret, password))
+fn sign_in_peer(session: &mut Session, password: &[u8]) -> Result<(), CommandError> {
+    let is_valid = session.node.group.view().is_some_and(|view| {
+        accepted_secrets(&session.live.settings).any(|secret| PeerTicket::is_valid(&view, &secret, password))
     });
     if !is_valid {
-        record_wrong_proof(client, &PEER_USER);
+        record_wrong_proof(session, &PEER_USER);
         return Err(CommandError::Text("WRONGPASS that proof is for another process, or their group-secret differs"));
     }
-    client.sign_in(PEER_USER.clone(), "group-secret")
+    session.sign_in(PEER_USER.clone(), "group-secret")
 }
 
 /// A member that is not vetted is not logged, because a true one may come before its first beacon.
-fn sign_in_member(client: &mut Client, password: &[u8]) -> Result<(), CommandError> {
-    let login = MemberLogin::verify(&client.node.group, &client.live.settings, password);
+fn sign_in_member(session: &mut Session, password: &[u8]) -> Result<(), CommandError> {
+    let login = MemberLogin::verify(&session.node.group, &session.live.settings, password);
     if login.is_none() {
-        record_wrong_proof(client, &MEMBER_USER);
+        record_wrong_proof(session, &MEMBER_USER);
     }
-    let login = login.filter(|login| login.is_vetted(&client.node.group)).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
-    client.shared.member.get_or_init(|| login);
-    if login.has_secret { client.sign_in(MEMBER_USER.clone(), "group-secret") } else { Ok(()) }
+    let login = login.filter(|login| login.is_vetted(&session.node.group)).ok_or(CommandError::Text(UNKNOWN_MEMBER))?;
+    session.shared.member.get_or_init(|| login);
+    if login.has_secret { session.sign_in(MEMBER_USER.clone(), "group-secret") } else { Ok(()) }
 }
 
-impl Client {
+impl Session {
     pub fn user_name(&self) -> &[u8] {
-        self.session.identity.user.as_deref().map_or(DEFAULT_USER, AclUser::name)
+        self.identity.user.as_deref().map_or(DEFAULT_USER, AclUser::name)
     }
 
     /// Whether the connection is or was signed in. Replies from before a RESET may still wait, so RESET keeps the output limit.
     pub fn has_ever_authenticated(&self) -> bool {
-        self.session.authenticated || self.session.identity.has_signed_out
+        self.authenticated || self.identity.has_signed_out
     }
 
     /// Gives a new connection its user: the one that its certificate names, or else `default`.
-    pub fn identify(&mut self, certificate: Option<CertificateFacts>) {
+    pub fn identify(&mut self, certificate: Option<CertificateFacts>, reply: &mut Reply) {
         self.sign_out();
-        self.audit("connect", |line| line.literal("authenticated", self.session.authenticated));
+        self.audit("connect", |line| line.literal("authenticated", self.authenticated));
         if self.shared.member.get().is_some_and(|login| login.has_secret) {
             return self.sign_in(MEMBER_USER.clone(), "group-secret").expect("members have no limit");
         }
@@ -91,8 +90,8 @@ impl Client {
             return self.record_refusal("tls-cert", b"", names.first().map_or(&[], Vec::as_slice));
         };
         if let Err(error) = self.sign_in(user, "certificate") {
-            error.reply(&mut self.reply);
-            self.pending.close = Some(Close::AfterReply);
+            error.reply(reply);
+            self.close = Some(Close::AfterReply);
         }
     }
 
@@ -101,7 +100,7 @@ impl Client {
         self.sign_out();
         let Some(name) = name else { return Some(()) };
         let user = self.live.settings.users.get(name)?.clone();
-        self.session.identity.seat = Some(user.limits.resume_seat());
+        self.identity.seat = Some(user.limits.resume_seat());
         self.switch_to(user);
         self.audit("auth", |line| line.text("method", "upgrade"));
         Some(())
@@ -124,13 +123,13 @@ impl Client {
     }
 
     fn sign_in(&mut self, user: Arc<AclUser>, method: &str) -> Result<(), CommandError> {
-        let identity = &self.session.identity;
+        let identity = &self.identity;
         if identity.seat.is_none() || !identity.user.as_ref().is_some_and(|before| before.is_same_as(&user)) {
             let seat = user
                 .limits
                 .take_seat()
                 .inspect_err(|_| self.record_refusal("limit", b"maxconnections", user.name()))?;
-            self.session.identity.seat = Some(seat);
+            self.identity.seat = Some(seat);
         }
         self.switch_to(user);
         self.audit("auth", |line| line.text("method", method));
@@ -140,15 +139,15 @@ impl Client {
     /// Returns to the default user. That signs in too if the user needs no password and has room for a connection.
     pub fn sign_out(&mut self) {
         let user = self.live.settings.users.default_user().clone();
-        self.session.identity.has_signed_out |= self.session.identity.seat.take().is_some();
+        self.identity.has_signed_out |= self.identity.seat.take().is_some();
         if self.live.settings.users.is_open() {
-            self.session.identity.seat = user.limits.take_seat().ok();
+            self.identity.seat = user.limits.take_seat().ok();
         }
         self.switch_to(user);
     }
 
     fn switch_to(&mut self, user: Arc<AclUser>) {
-        self.session.authenticated = self.session.identity.seat.is_some();
+        self.authenticated = self.identity.seat.is_some();
         *self.shared.user() = Some(user.clone());
         self.adopt(user);
         // A concurrent change of this user either finds the connection under its name, or is seen here.
@@ -156,7 +155,7 @@ impl Client {
     }
 
     fn adopt(&mut self, user: Arc<AclUser>) {
-        let identity = &mut self.session.identity;
+        let identity = &mut self.identity;
         identity.is_restricted = !user.is_unrestricted();
         identity.hot_keys = self.node.stats.hot_keys.running(&self.node.configuration);
         identity.is_metered = user.limits.is_set() || self.node.audit.is_some() || identity.hot_keys.is_some();
@@ -166,7 +165,7 @@ impl Client {
 
     /// Meters the client if the node keeps the loads of slots.
     pub(crate) fn follow_slot_stats(&mut self) {
-        let identity = &mut self.session.identity;
+        let identity = &mut self.identity;
         let is_on = self.live.config.cluster.as_ref().is_some_and(|cluster| cluster.keeps_slot_stats);
         identity.request_load = is_on.then(|| identity.request_load.take().unwrap_or_default());
         identity.is_metered = is_on || (identity.is_metered && identity.user.is_some());
@@ -175,9 +174,9 @@ impl Client {
     /// Takes the user's present version from a new configuration. If it is gone, the rest of a transaction is refused.
     #[cold]
     pub(super) fn follow_user(&mut self) {
-        let Some(before) = &self.session.identity.user else { return };
+        let Some(before) = &self.identity.user else { return };
         let present = self.live.settings.users.successor_of(before).cloned().unwrap_or_else(|| {
-            self.pending.close.get_or_insert(Close::AfterReply);
+            self.close.get_or_insert(Close::AfterReply);
             Arc::new(before.without_permissions())
         });
         self.adopt(present);
@@ -186,7 +185,7 @@ impl Client {
     /// Enters a refusal into ACL LOG and the audit trail.
     #[cold]
     pub fn record_refusal(&self, reason: &'static str, object: &[u8], user: &[u8]) {
-        let in_multi = self.origin() == Origin::Transaction || self.session.transaction.is_some();
+        let in_multi = self.origin() == Origin::Transaction || self.transaction.is_some();
         let context = if self.origin() == Origin::Script {
             "lua"
         } else if in_multi {

@@ -73,7 +73,7 @@ fn select(
     query: &LabelQuery,
 ) -> Result<Selection, CommandError> {
     if !can_answer_alone(client) {
-        return Err(if client.rules.is_nested { SHARDED } else { CommandError::ClusterDown });
+        return Err(if client.session.rules.is_nested { SHARDED } else { CommandError::ClusterDown });
     }
     let may_read = may_read(client, args);
     client.with_context(shards, None, |cx| Selection::take(cx, query, None, &may_read))
@@ -82,7 +82,7 @@ fn select(
 /// Tells whether the client's user may see a key that this request has found.
 pub fn may_read<'a>(client: &Client, args: &Args<'a>) -> impl Fn(&[u8]) -> bool + use<'a> {
     let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
-    let request = command_of(args).map(|command| client.acl_request(command, args));
+    let request = command_of(args).map(|command| client.session.acl_request(command, args));
     move |key| user.as_ref().is_none_or(|user| request.as_ref().is_some_and(|it| user.allows_found_key(it, key)))
 }
 

@@ -1,33 +1,24 @@
 //! Commands that have had their effect and answer later, such as SAVE and WAIT. Only their own client waits.
 //!
-//! The handler hands over a future, and the connection awaits it. Every such reply is written by [`LateReply::conclude`], which obeys
+//! The handler hands over a future, and the connection awaits it. Every such reply is written by `LateReply::conclude`, which obeys
 //! CLIENT REPLY and counts errors.
 
 use super::Client;
-use super::deferred::{Conclusion, Work};
+use super::deferred::Conclusion;
 use super::durability::UNBLOCKED;
-use super::wait::{GivenUp, Wait};
+use super::wait::GivenUp;
 use crate::registry::inbox::WaitEnd;
-use simurgh_kernel::lock::Lock;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Command;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::Poll;
 
-/// The work of [`Wait::Reply`].
+/// How the reply that a client waits for is to be written and counted.
 pub struct LateReply {
-    /// The lock only lets the client be shared between threads.
-    work: Lock<Option<Work>>,
     /// It is filled in when its handler returns.
     pub(crate) command: Option<Command>,
     is_silent: bool,
-}
-
-impl std::fmt::Debug for LateReply {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.command.fmt(formatter)
-    }
 }
 
 impl LateReply {
@@ -40,14 +31,15 @@ impl LateReply {
         answer: impl FnOnce(&mut Client, T) -> Result<(), CommandError> + Send + 'static,
     ) -> Result<(), CommandError> {
         // An `async` block would keep room for `work` twice.
-        let work = Box::pin(work);
-        let work: Work = Box::pin(async move {
-            let result = work.await;
-            Box::new(move |client: &mut Client| answer(client, result)) as Conclusion
+        let mut work = Box::pin(work);
+        client.pending.late = Some(Self { command: None, is_silent: client.reply.mode.is_silent() });
+        client.pending.wait(move |connection| {
+            Box::pin(async move {
+                let result = connection.attend(work.as_mut(), given_up).await?;
+                Self::conclude(connection.client(), Box::new(move |client| answer(client, result)));
+                Some(())
+            })
         });
-        let is_silent = client.output.mode.is_silent();
-        client.pending.late = Some(Box::new(Self { work: Lock::new(Some(work)), command: None, is_silent }));
-        client.pending.wait = Some(Wait::Reply(given_up));
         Ok(())
     }
 
@@ -89,13 +81,8 @@ impl LateReply {
         })
     }
 
-    /// What the connection awaits.
-    pub fn take_work(client: &Client) -> Option<Work> {
-        client.pending.late.as_ref()?.work.lock().take()
-    }
-
     /// Writes the reply.
-    pub fn conclude(client: &mut Client, conclusion: Conclusion) {
+    fn conclude(client: &mut Client, conclusion: Conclusion) {
         let Some(late) = client.pending.late.take() else { return };
         let mark = client.reply.len();
         if let Err(error) = conclusion(client) {

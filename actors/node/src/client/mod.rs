@@ -1,20 +1,24 @@
 //! A client: all state of a connection except its socket.
 //!
+//! Its parts own their state: the [`Session`], the input (`incoming.rs`), the [`Output`] and the waits ([`Pending`]). Only the steps
+//! that run a command take the whole client.
+//!
 //! A client travels. If a shard is busy, the whole client joins that shard's queue, runs on the thread that holds the shard, and
 //! returns through its inbox. A client is in one place at a time, so nothing is copied and no reply overtakes another.
 
 use crate::client::incoming::LentIncoming;
-use crate::client::output::OutputState;
+use crate::client::output::Output;
 use crate::client::rules::Rules;
-use crate::client::state::{BatchState, HoldState, Outbox, ScriptState, SessionState};
-use crate::client::transaction::Transaction;
+use crate::client::session::Session;
+use crate::client::state::{BatchState, HoldState, Outbox, ScriptState};
 use crate::client::wait::Pending;
 use crate::node::Node;
+use crate::observers::pubsub::Publisher;
 use crate::registry::shared::ClientShared;
+use crate::registry::tracking_mode::TrackingFlags;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Origin};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::resp::Limits;
 use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::{Effects, Random, Shards};
@@ -33,13 +37,14 @@ pub mod incoming;
 pub mod label_query;
 pub mod late_reply;
 pub mod output;
+pub mod reply_holds;
 pub mod reply_mode;
 pub mod rules;
+pub mod session;
 pub mod state;
 pub mod transaction;
 pub mod wait;
 
-mod publish;
 mod pushes;
 
 /// Runs a command that is no data command. A pointer, because EXEC and scripts are such commands and execute others.
@@ -51,12 +56,7 @@ pub struct Client {
     /// The part that other threads may read.
     pub shared: Arc<ClientShared>,
     pub dispatch: Dispatch,
-    /// The configuration, as of `generation`.
-    pub live: Arc<Live>,
-    generation: u64,
-    /// The rules for the command that runs now, or runs next.
-    pub rules: &'static Rules,
-    pub session: SessionState,
+    pub session: Session,
     pub incoming: LentIncoming,
     pub batch: BatchState,
     pub hold: HoldState,
@@ -65,9 +65,7 @@ pub struct Client {
     /// What its commands have changed since the last commit.
     pub effects: Effects,
     pub outbox: Outbox,
-    /// The replies that wait to be sent.
-    pub reply: Reply,
-    pub output: OutputState,
+    pub reply: Output,
     pub random: Random,
 }
 
@@ -90,30 +88,21 @@ impl Client {
         dispatch: Dispatch,
         rules: &'static Rules,
     ) -> Self {
-        // The generation is read first, so a change between the two reads is noticed by the first batch.
-        let (generation, live) = (node.configuration.generation(), node.configuration.current());
         shared.fixed_memory.fetch_add(size_of::<Self>(), Relaxed);
-        let mut effects = Effects::default();
-        effects.lazy_free = live.config.replication.lazy_free;
-        let authenticated = !rules.checks_requests || live.settings.users.is_open();
         let mut reply = Reply::default();
         reply.set_watch(&node.store.memory.large_replies.watch());
         Self {
-            rules,
-            session: SessionState { authenticated, ..SessionState::default() },
+            session: Session::new(node.clone(), shared.clone(), rules),
             incoming: LentIncoming::default(),
             batch: BatchState { now_ms: time::wall_ms(), now_us: time::wall_us(), ..BatchState::default() },
             hold: HoldState::default(),
             script: ScriptState::default(),
             pending: Pending::default(),
-            effects,
+            effects: Effects::default(),
             outbox: Outbox::default(),
-            reply,
-            output: OutputState::default(),
+            reply: Output::new(reply),
             random: Random::new(node.store.seed ^ shared.id.wrapping_mul(0x9e37_79b9_7f4a_7c15)),
             dispatch,
-            live,
-            generation,
             node,
             shared,
         }
@@ -128,19 +117,13 @@ impl Client {
     /// The origin of the command that runs now.
     #[inline]
     pub fn origin(&self) -> Origin {
-        self.rules.origin
+        self.session.rules.origin
     }
 
     /// The configuration in force for this batch.
     #[must_use]
     pub fn live(&self) -> &Arc<Live> {
-        &self.live
-    }
-
-    /// The parser's current limits.
-    pub fn limits(&self) -> Limits {
-        let bulk_max = i64::try_from(self.live.storage_for(self.origin()).bulk_max).unwrap_or(i64::MAX);
-        Limits { bulk_max, unauthenticated: !self.session.authenticated }
+        &self.session.live
     }
 
     /// Whether a request is ready to run. Parses the next batch once the last one is done.
@@ -159,8 +142,8 @@ impl Client {
     /// Parses the next batch from the read buffer.
     #[inline(always)]
     pub fn parse(&mut self) {
-        self.refresh();
-        let limits = self.limits();
+        self.session.refresh();
+        let limits = self.session.limits();
         if self.node.configuration.renames.is_empty() {
             self.incoming.parse(&self.node.store.layout, limits);
         } else {
@@ -178,30 +161,13 @@ impl Client {
         }
     }
 
-    /// Adopts a newer configuration, if there is one.
-    #[inline]
-    pub fn refresh(&mut self) {
-        let generation = self.node.configuration.generation();
-        if generation != self.generation {
-            self.adopt_configuration(generation);
-        }
-    }
-
-    #[cold]
-    fn adopt_configuration(&mut self, generation: u64) {
-        self.live = self.node.configuration.current();
-        self.effects.lazy_free = self.live.config.replication.lazy_free;
-        self.generation = generation;
-        self.follow_user();
-    }
-
     /// Whether the next request may be executed before the replies so far are sent.
     #[inline]
     pub(crate) fn may_continue(&self) -> bool {
-        self.pending.wait.is_none()
-            && self.pending.close.is_none()
+        !self.pending.has_wait()
+            && self.session.close.is_none()
             && self.pending.blocked.is_none()
-            && self.reply.len() < self.output.end
+            && self.reply.len() < self.reply.due_at
     }
 
     /// Whether the client is in a blocking command.
@@ -209,8 +175,65 @@ impl Client {
         self.pending.blocked.is_some()
     }
 
-    /// Bytes of what MULTI has queued.
-    pub fn transaction_memory(&self) -> usize {
-        self.session.transaction.as_ref().map_or(0, Transaction::memory)
+    /// Marks the reply at `begin` as independent of the keyspace.
+    pub fn note_keyless(&mut self, begin: usize) {
+        let begin = self.hold.keyless.filter(|(_, end)| *end == begin).map_or(begin, |(before, _)| before);
+        self.hold.keyless = Some((begin, self.reply.len()));
+    }
+
+    /// Puts the pushes from the inbox behind the replies so far. Not within a command.
+    pub fn take_pushes(&mut self) {
+        self.reply.take_pushes(&self.session, &self.pending);
+    }
+
+    /// This client as the source of a message.
+    pub fn publisher(&mut self) -> Publisher {
+        self.reply.pushes.publisher(&self.session, self.script.in_turns)
+    }
+
+    /// Sends pending invalidations, from eviction or a full table, before the next command's reply.
+    #[inline]
+    pub(crate) fn tell_before(&mut self) {
+        if self.node.observers.tracking.is_active() {
+            std::hint::cold_path();
+            self.node.observers.shrink_table(&self.session.live.config, b"", self.shared.id);
+            if self.shared.tracking.get().has(TrackingFlags::ON) {
+                self.take_pushes();
+            }
+        }
+    }
+
+    /// Decides whether storage notes changed keys. Call it after every shard that is taken: until that moment another
+    /// client may have begun to track and read a key there.
+    #[inline]
+    pub fn notice_trackers(&mut self) {
+        self.effects.watching = self.node.observers.tracking.is_active();
+    }
+
+    /// Copies the client's figures to the registry. Called after each batch, and before a command reads them there.
+    #[inline(always)]
+    pub fn publish(&self) {
+        self.session.publish();
+        self.reply.publish(&self.shared);
+    }
+
+    /// Updates the shared figures of the input buffer.
+    #[inline(always)]
+    pub fn publish_input(&self) {
+        let (shared, shown) = (&self.shared, self.incoming.shown_bytes());
+        shared.query_buffer.store(shown as u64, Relaxed);
+        shared.query_buffer_free.store((self.incoming.memory() - shown) as u64, Relaxed);
+    }
+
+    /// Adds the commands executed since the last time to the counters that others read.
+    pub(crate) fn publish_commands(&mut self) {
+        let commands = std::mem::take(&mut self.batch.commands);
+        if commands > 0 {
+            self.node.stats.total_commands_processed.add(commands);
+            simurgh_kernel::core::note_work(commands);
+            // Only this client writes the counter, so no atomic addition is needed.
+            let shared = &self.shared.commands;
+            shared.store(shared.load(Relaxed) + commands, Relaxed);
+        }
     }
 }

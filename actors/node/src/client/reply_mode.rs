@@ -24,7 +24,7 @@ impl ReplyMode {
 
     /// A request begins.
     #[inline]
-    pub fn begin(&mut self, reply: &Reply) {
+    pub fn begin(&mut self, reply: &mut Reply) {
         if self.is_silent() {
             self.silent_from = Some(reply.len());
         }
@@ -47,7 +47,7 @@ impl ReplyMode {
     }
 
     /// CLIENT REPLY OFF; also once no reply may follow before the connection closes.
-    pub fn off(&mut self, reply: &Reply) {
+    pub fn off(&mut self, reply: &mut Reply) {
         self.is_off = true;
         self.silent_from.get_or_insert(reply.len());
     }
@@ -76,11 +76,11 @@ mod tests {
     fn replies(requests: &str) -> String {
         let (mut mode, mut reply) = (ReplyMode::default(), Reply::default());
         for request in requests.split(' ') {
-            mode.begin(&reply);
+            mode.begin(&mut reply);
             for command in request.split('+') {
                 match command {
                     "on" => mode.on(&mut reply),
-                    "off" => mode.off(&reply),
+                    "off" => mode.off(&mut reply),
                     "skip" => mode.skip(),
                     "reset" => mode.reset(&mut reply),
                     _ => {}

@@ -1,85 +1,19 @@
-//! The parts of a client's state, by how long they live: a connection, a batch, a hold, a script.
+//! The parts of a client's state, besides its session, by how long they live: a batch, a hold, a script.
 
-use crate::client::caching::CachingState;
-use crate::client::durability::Durability;
-use crate::client::identity::ClientIdentity;
-use crate::client::transaction::{Transaction, WatchedKeys};
 use crate::long_jobs::Standing;
 use crate::observers::tracking::Changed;
 use crate::registry::inbox::ServedCommand;
-use simurgh_cluster::SlotSet;
-use simurgh_cluster::group::GroupId;
+use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::Command;
 use simurgh_storage::Discarded;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::contention::Contention;
+use simurgh_store::stats::Stats;
 use simurgh_store::stream::log::Promise;
-use simurgh_store::stream::peers::ReplicaCandidate;
 
-/// What commands have set for the connection.
-#[derive(Debug, Default)]
-pub struct SessionState {
-    /// SELECT.
-    pub database: usize,
-    /// The client may do more than authenticate.
-    pub authenticated: bool,
-    pub identity: ClientIdentity,
-    /// CLIENT NO-TOUCH.
-    pub no_touch: bool,
-    pub is_monitor: bool,
-    pub is_subscriber: bool,
-    /// Set from the first REPLCONF on.
-    pub replica: Option<Box<ReplicaCandidate>>,
-    /// Between MULTI and EXEC.
-    pub transaction: Option<Transaction>,
-    pub watch: WatchedKeys,
-    pub durability: Durability,
-    pub caching: CachingState,
-    pub asking: Asking,
-    /// The running request's keys have been looked up for its route.
-    pub is_routed: bool,
-    /// In cluster mode, the state in which a request has last waited for a route until its time was up.
-    pub awaited_in_vain: Option<RouteState>,
-    /// The client is the source of a migration to this node.
-    pub import: Option<Box<ImportSession>>,
-}
-
-/// ASKING, which holds for the next request, or for the next transaction.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Asking {
-    #[default]
-    No,
-    /// The running request is ASKING itself.
-    Sent,
-    InForce,
-}
-
-impl Asking {
-    pub fn after_request(self, is_in_transaction: bool) -> Self {
-        if self == Self::Sent || (self == Self::InForce && is_in_transaction) { Self::InForce } else { Self::No }
-    }
-}
-
-/// What decides where a request in cluster mode is served.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RouteState {
-    /// The version of the node's routes.
-    pub version: u64,
-    /// The number of groups that a redirect can name.
-    pub targets: Option<usize>,
-    pub is_primary: bool,
-    pub hears_majority: bool,
-}
-
-/// A migration that a client brings (`execution/slot_import.rs`).
-#[derive(Debug)]
-pub struct ImportSession {
-    pub cluster: GroupId,
-    pub number: u64,
-    pub slots: SlotSet,
-    /// How often the shards had been flushed when it began.
-    pub flushes: u64,
-}
+/// A request sees a reading of the wall clock that is at most about this old.
+const CLOCK_AGE_NS_MAX: u64 = 1_000_000;
 
 /// The batch of requests that is running.
 #[derive(Debug, Default)]
@@ -94,8 +28,6 @@ pub struct BatchState {
     pub ticks: u64,
     /// Executed commands that the shared counters still lack.
     pub commands: u64,
-    /// Within EXEC, the number of its commands.
-    pub exec_length: Option<usize>,
     /// The cycle counter when a hold with a time limit began. A hold has one if it serves requests of several shards, or
     /// follows a wait in the queue.
     pub limited_since: Option<u64>,
@@ -109,6 +41,25 @@ pub struct BatchState {
     pub venue: Venue,
     /// It outlasts the batch.
     pub standing: Standing,
+}
+
+impl BatchState {
+    /// Reads the wall clock again if its last reading is old at `ticks`.
+    #[inline]
+    pub(crate) fn keep_time(&mut self, ticks: u64) {
+        if time::ticks_to_ns(self.clock_ticks, ticks) >= CLOCK_AGE_NS_MAX {
+            self.read_clock();
+        }
+    }
+
+    /// Each script and transaction does this with its shards held, so that TIME grows in the order in which they run. Within a batch
+    /// the time never goes back.
+    #[cold]
+    pub fn read_clock(&mut self) {
+        self.now_us = self.now_us.max(time::wall_us());
+        self.now_ms = self.now_us.div_euclid(1000);
+        self.clock_ticks = time::ticks();
+    }
 }
 
 /// Where the next request runs (`execution/long_command.rs`).
@@ -141,6 +92,15 @@ pub struct HoldState {
     pub keyless: Option<(usize, usize)>,
     /// What the client waits for behind the commit, because of a flush.
     pub index_wait: Option<IndexWait>,
+    /// The replies wait for the empty snapshot of a FLUSHALL.
+    pub has_flushed: bool,
+}
+
+impl HoldState {
+    /// Holds the latest reply until this log position is safe.
+    pub(crate) fn wait_for_position(&mut self, position: u64) {
+        self.waits_for = self.waits_for.max(position);
+    }
 }
 
 /// Whether there is room for the next command.
@@ -255,10 +215,30 @@ pub struct ScriptRules {
 }
 
 /// The errors that the reply of a script holds.
+///
+/// A script's own error counts as an error. An error from one of its commands is already counted, so it only marks the
+/// script's call as failed.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ScriptErrors {
-    /// Errors that came from the script's commands.
-    pub of_commands: u32,
-    /// The script raised an error itself.
-    pub has_own: bool,
+    of_commands: u32,
+    has_own: bool,
+}
+
+impl ScriptErrors {
+    /// `of_command` means that one of the script's commands returned the error.
+    pub(crate) fn note(&mut self, stats: &Stats, line: &[u8], of_command: bool) {
+        if of_command {
+            self.of_commands = self.of_commands.saturating_add(1);
+        } else {
+            self.has_own = true;
+            stats.count_error(line);
+        }
+    }
+
+    /// Counts failures of the command that ran the script: one for each command's error, and one for all its own errors.
+    #[inline]
+    pub(crate) fn settle(&mut self, stats: &Stats, command: Command) {
+        let errors = std::mem::take(self);
+        (0..errors.of_commands + u32::from(errors.has_own)).for_each(|_| stats.commands.failed(command));
+    }
 }

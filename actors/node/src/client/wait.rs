@@ -1,31 +1,34 @@
-//! The reasons for which a client's next request has to wait.
+//! What keeps a client from beginning its next request.
+//!
+//! A request that has to wait leaves a [`Wait`]: a future that its connection runs once the hold has ended. No shard is held
+//! meanwhile, so only that client waits. The wait gets the connection as an [`Attendant`], and says how closely to watch it.
+//!
+//! | the request | begins its wait with | example |
+//! | --- | --- | --- |
+//! | has done nothing, and runs again | [`Pending::wait_and_repeat`], or a [`DeferredRead`] | cold keys, an election, a query |
+//! | has had its effect, and replies later | [`LateReply`] | SAVE, WAIT |
+//! | has its reply | [`Pending::wait`] | the empty snapshot of FLUSHALL |
+//!
+//! A blocking command is no such wait, because other clients run it: see `execution/blocking.rs`.
 
+use crate::client::Client;
 use crate::client::deferred::DeferredRead;
 use crate::client::late_reply::LateReply;
-use crate::client::state::RouteState;
-use crate::long_jobs::JobKind;
 use crate::readers::ReadTurn;
-use simurgh_cluster::group::{ClusterMap, MapChange};
-use simurgh_storage::ViewRead;
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::blocking::{Waiter, WaiterState};
 use simurgh_storage::walk::Walk;
-use simurgh_store::indexes::IndexWait;
+use simurgh_store::control::pause::{Pause, Paused};
 use simurgh_store::persistence::engine::Loads;
-use simurgh_store::shard::census::{Census, CensusDetail};
+use simurgh_store::shard::census::Census;
 use simurgh_store::stream::throttle::WriterWait;
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::task::{Context, Poll};
 
-/// How a connection ends.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Close {
-    /// Once everything written so far has been sent.
-    AfterReply,
-    /// At once.
-    Now,
-}
-
-/// When a wait ends without its result, and the connection closes. Each value includes those before it.
+/// When a wait ends without its result. Each value includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GivenUp {
     /// The work must not stop halfway.
@@ -38,59 +41,62 @@ pub enum GivenUp {
     WhenInputEnds,
 }
 
-/// Asynchronous work that the connection must finish before the next request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wait {
-    /// DEBUG SLEEP: blocks the whole core, as in Redis.
-    Sleep(Duration),
-    /// SAVE, WAIT and the like: a [`LateReply`].
-    Reply(GivenUp),
-    /// FLUSHALL: the empty snapshot. The reply is written already, and leaves afterwards.
-    Flush,
-    /// PSYNC, SYNC: the connection serves a replica until it ends.
-    Replicate,
-    /// Sentinel's EXEC that promotes this replica: the primary's FAILOVER. The EXEC runs afterwards.
-    Switchover,
-    /// In cluster mode: a change of this state, such as a primary for the request's slot. The request runs afterwards.
-    Route(RouteState),
-    /// With a storage engine: the cold keys of the request, or an overdue checkpoint. The request runs afterwards.
-    Residence,
-    /// INFO: the figures of the shards. The INFO runs afterwards.
-    Census(CensusDetail),
-    /// A query: its [`DeferredRead`]. The request runs again afterwards, and replies.
-    Deferred,
-    /// A write has left the indexes too far behind. Its reply is written already.
-    Indexes(IndexWait),
-    /// VSIM: the search of its view, which also ends the request.
-    View,
-    /// A script or a long command: a free place on its core. The request runs afterwards.
-    Place(JobKind),
-    /// DEBUG PANIC-CONNECTION: panics in the connection's task.
-    Panic,
+/// The connection of a waiting client.
+pub trait Attendant: Send {
+    fn client(&mut self) -> &mut Client;
+
+    /// Sends and receives without executing, as far as `given_up` allows. Ready when the wait is to be given up.
+    fn poll_given_up(&mut self, cx: &mut Context<'_>, given_up: GivenUp) -> Poll<()>;
+
+    /// Sends the replies so far. Ready when the connection ends, and gives its socket to a link to a replica if it can.
+    fn poll_become_link(&mut self, cx: &mut Context<'_>) -> Poll<()>;
 }
 
-/// What keeps a client from beginning its next request.
-#[derive(Debug, Default)]
+impl dyn Attendant + '_ {
+    /// Awaits `work`, unless the connection ends first in a way that gives it up.
+    pub fn attend<T>(
+        &mut self,
+        mut work: Pin<&mut (dyn Future<Output = T> + Send)>,
+        given_up: GivenUp,
+    ) -> impl Future<Output = Option<T>> {
+        poll_fn(move |cx| match work.as_mut().poll(cx) {
+            Poll::Ready(result) => Poll::Ready(Some(result)),
+            Poll::Pending => self.poll_given_up(cx, given_up).map(|()| None),
+        })
+    }
+}
+
+/// A wait under way. After `None` the connection closes.
+pub type Waiting<'a> = Pin<Box<dyn Future<Output = Option<()>> + Send + 'a>>;
+
+/// The body of a wait that needs no client and is never given up.
+pub async fn uninterrupted(work: impl Future<Output = ()>) -> Option<()> {
+    work.await;
+    Some(())
+}
+
+/// A wait that has not begun.
+pub type Wait = Box<dyn FnOnce(&mut dyn Attendant) -> Waiting<'_> + Send>;
+
+struct QueuedWait {
+    begin: Wait,
+    repeats_request: bool,
+    next: Option<Box<QueuedWait>>,
+}
+
+/// The waits of a client, and their results.
+#[derive(Default)]
 pub struct Pending {
-    /// The connection is closing.
-    pub close: Option<Close>,
-    /// The connection has to await this first.
-    pub wait: Option<Wait>,
-    /// The pins of the next request's large values, once it has had its [`Wait::Residence`].
-    pub fetched: Option<Loads>,
-    /// A FLUSHALL of the current hold needs [`Wait::Flush`].
-    pub has_flushed: bool,
-    /// What a later request of that hold waits for.
-    pub after_flush: Option<Wait>,
-    pub late: Option<Box<LateReply>>,
-    /// The changes of the cluster that the running EXEC has gathered, and the map that they will make.
-    pub map_changes: Option<Box<(Vec<MapChange>, ClusterMap)>>,
-    /// The result of [`Wait::Census`], until its request ends.
+    /// The newest comes first. A commit adds those of earlier writes after the hold's last request has added its own.
+    waits: Option<Box<QueuedWait>>,
+    /// The pins of the next request's large values, once it has waited for its cold keys.
+    pub(crate) fetched: Option<Loads>,
+    pub(crate) late: Option<LateReply>,
+    /// The figures of the shards that INFO has waited for, until its request ends.
     pub census: Option<Box<Census>>,
-    /// The work of [`Wait::Deferred`] and then its result, until its request ends.
-    pub deferred: Option<Box<DeferredRead>>,
-    /// The work of [`Wait::View`].
-    pub view: Option<Box<PendingView>>,
+    pub(crate) deferred: Option<Box<DeferredRead>>,
+    /// The next request has taken a view, and has not replied yet.
+    pub(crate) has_view: bool,
     /// The turn that the next request has waited for, on its way to its view.
     pub(crate) turn: Option<ReadTurn>,
     /// A command waits for a key.
@@ -98,27 +104,56 @@ pub struct Pending {
     /// The client has written while a replica was too far behind.
     pub throttled: Option<WriterWait>,
     /// KEYS or SCAN has further steps to take.
-    pub walking: Option<Box<Walking>>,
+    pub(crate) walking: Option<Box<Walking>>,
 }
 
 impl Pending {
+    /// Adds a wait that the connection runs before the next request.
+    pub fn wait(&mut self, begin: impl FnOnce(&mut dyn Attendant) -> Waiting<'_> + Send + 'static) {
+        self.waits =
+            Some(Box::new(QueuedWait { begin: Box::new(begin), repeats_request: false, next: self.waits.take() }));
+    }
+
+    /// The same for a request that has done nothing yet, and is admitted again afterwards.
+    pub fn wait_and_repeat(&mut self, begin: impl FnOnce(&mut dyn Attendant) -> Waiting<'_> + Send + 'static) {
+        self.waits =
+            Some(Box::new(QueuedWait { begin: Box::new(begin), repeats_request: true, next: self.waits.take() }));
+    }
+
+    /// Adds an [`uninterrupted`] wait. Earlier replies leave afterwards.
+    pub fn wait_for(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+        self.wait(|_| Box::pin(uninterrupted(work)));
+    }
+
+    #[inline]
+    pub fn has_wait(&self) -> bool {
+        self.waits.is_some()
+    }
+
+    /// Whether the running request has begun [`Pending::wait_and_repeat`].
+    #[inline]
+    pub(crate) fn repeats_request(&self) -> bool {
+        self.waits.as_ref().is_some_and(|wait| wait.repeats_request)
+    }
+
+    /// Takes the wait that is due.
+    pub fn next_wait(&mut self) -> Option<Wait> {
+        let wait = self.waits.take()?;
+        self.waits = wait.next;
+        Some(wait.begin)
+    }
+
     /// Whether the last request has run and waits for its reply, so that the next one has not begun.
     #[inline]
     pub fn is_answer_due(&self) -> bool {
         self.blocked.is_some() || self.late.is_some()
     }
-}
 
-/// The view that the next request has taken.
-#[derive(Debug)]
-pub struct PendingView {
-    pub(crate) read: Box<dyn ViewRead>,
-    /// The estimate of its work.
-    pub(crate) steps: usize,
-    /// Only a search that needs a worker has one.
-    pub(crate) turn: Option<ReadTurn>,
-    /// What an earlier write of the same hold has to wait for.
-    pub(crate) next_wait: Option<Wait>,
+    /// Whether a walk must yield the core before its next step.
+    #[inline]
+    pub(crate) fn is_walk_paused(&self) -> bool {
+        self.walking.as_ref().is_some_and(|walking| walking.is_paused)
+    }
 }
 
 /// The state of a blocking command.
@@ -134,6 +169,18 @@ pub struct KeyWait {
 }
 
 impl KeyWait {
+    /// When the command times out or runs again, whichever comes first.
+    pub fn alarm_ns(&self) -> Option<u64> {
+        self.deadline_ns.into_iter().chain(self.waiter.retry_ns()).min()
+    }
+
+    /// Whether a pause holds back the next try of the command.
+    #[cold]
+    pub fn is_held_back(&self, pause: &Pause) -> bool {
+        let writes = Command::Data(self.waiter.command).spec().flags.contains(CommandFlags::WRITE);
+        pause.at(time::wall_ms).is_some_and(|paused| paused == Paused::All || writes)
+    }
+
     /// Whether another client may have run the command already, and its reply will enter this client's cache.
     pub(crate) fn has_tracked_reply_due(&self) -> bool {
         self.waiter.terms.is_tracked && self.waiter.state() != WaiterState::Waiting

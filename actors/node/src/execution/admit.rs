@@ -1,23 +1,33 @@
 //! Admission: every check that may refuse a command, in the order in which Redis makes them.
 //!
-//! The client's `Rules` choose the checks. A new rule is one flag in `SpecialCases` and one line in [`Client::admit`].
+//! The client's `Rules` choose the checks. A new rule is one flag in `SpecialCases` and one line in [`Admission::admit`].
 //! Checks change no state, so a request may be checked twice. `refusal.rs` counts and answers refusals.
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
+use crate::client::output::Output;
 use crate::client::rules::WriteChecks;
-use crate::client::state::{ImportSession, Room, ScriptRules};
+use crate::client::session::{ImportSession, Session};
+use crate::client::state::{Room, ScriptRules, ScriptState};
 use crate::client::transaction::Transaction;
 use crate::execution::cases::SpecialCases;
+use crate::execution::mixed_group::check_old_peers;
+use crate::execution::permission::check_permission;
+use crate::execution::redirect::{awaits_failover, check_redirect};
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
-use crate::execution::role_rules::{check_from_primary, is_unhindered_primary};
+use crate::execution::role_rules::{
+    check_freshness, check_from_primary, check_role, check_script_role, has_role_rules, is_unhindered_primary,
+    must_await_snapshot,
+};
 use crate::execution::routing::Router;
+use crate::execution::user_limits::check_limits;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_scripting::ScriptFlags;
+use simurgh_storage::Effects;
 use simurgh_store::control::pause::Paused;
 use simurgh_store::scripting::intent::may_write;
 
@@ -32,14 +42,29 @@ const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemo
 /// A script's records join the stream together, so they stay in memory until the script ends.
 const SCRIPT_CHANGES_MAX: usize = 512 << 20;
 
-type Admission = Result<(), CommandError>;
+type Verdict = Result<(), CommandError>;
 
 #[inline]
-fn refuse_if(condition: bool, text: &'static str) -> Admission {
+fn refuse_if(condition: bool, text: &'static str) -> Verdict {
     if condition { Err(CommandError::Text(text)) } else { Ok(()) }
 }
 
-impl Client {
+/// The parts of a client that decide whether its command may run.
+pub struct Admission<'a> {
+    pub(super) session: &'a Session,
+    pub(super) room: Room,
+    pub(super) reply: &'a Output,
+    script: &'a ScriptState,
+    effects: &'a Effects,
+}
+
+impl<'a> Admission<'a> {
+    #[inline(always)]
+    pub fn of(client: &'a Client) -> Self {
+        let Client { session, batch, reply, script, effects, .. } = client;
+        Self { session, room: batch.room, reply, script, effects }
+    }
+
     /// The command that a request names, if it exists, has the right number of arguments and is admitted.
     #[inline]
     pub(super) fn admit_request(&self, found: Lookup, args: &Args<'_>) -> Result<Command, Refusal> {
@@ -55,24 +80,24 @@ impl Client {
     }
 
     /// Whether a command with the right number of arguments may run now, or be queued by MULTI.
-    pub fn admit(&self, command: Command, args: &Args<'_>) -> Admission {
+    pub fn admit(&self, command: Command, args: &Args<'_>) -> Verdict {
         self.admit_given(self.special_cases(), command, args)
     }
 
-    /// As [`Client::admit`], for cases that the caller has read. Other threads may have changed them since.
+    /// As [`Admission::admit`], for cases that the caller has read. Other threads may have changed them since.
     #[inline]
-    pub(super) fn admit_given(&self, cases: SpecialCases, command: Command, args: &Args<'_>) -> Admission {
+    pub(super) fn admit_given(&self, cases: SpecialCases, command: Command, args: &Args<'_>) -> Verdict {
         let flags = command.spec().flags;
-        match self.origin() {
+        match self.session.origin() {
             Origin::Script => self.check_script_call(command)?,
             Origin::Primary => return check_from_primary(command),
-            Origin::Import => return ImportSession::of(self).admit(self, command, args),
+            Origin::Import => return ImportSession::of(self.session).admit(self, command, args),
             Origin::Client | Origin::Transaction | Origin::Replay | Origin::Timer => {}
         }
         if cases.is_empty() {
             return Ok(());
         }
-        let for_request = |case| self.rules.checks_requests && cases.contains(case);
+        let for_request = |case| self.session.rules.checks_requests && cases.contains(case);
         refuse_if(
             for_request(SpecialCases::UNAUTHENTICATED) && !flags.contains(CommandFlags::NO_AUTH),
             "NOAUTH Authentication required.",
@@ -82,42 +107,42 @@ impl Client {
             "ERR Command not allowed inside a transaction",
         )?;
         if cases.contains(SpecialCases::RESTRICTED) {
-            self.check_permission(command, args)?;
+            check_permission(self.session, command, args)?;
         }
         if cases.contains(SpecialCases::METERED) {
-            self.check_limits(command)?;
+            check_limits(self.session, command, self.checks_writes())?;
         }
         if cases.contains(SpecialCases::ROLE)
-            && let Some(router) = Router::of(self)
+            && let Some(router) = Router::of(self.session)
         {
             router.check(command, args)?;
         }
         if for_request(SpecialCases::ROLE) {
-            self.check_redirect(command, args)?;
+            check_redirect(self.session, command, args)?;
         }
         refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(command), OUT_OF_MEMORY)?;
         if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(command) {
             self.check_disk()?;
         }
         if cases.contains(SpecialCases::ENGINE) && self.begins_to_write(command) {
-            Residence(self).check_write(self.needs_memory(command))?;
+            Residence(self.session).check_write(self.needs_memory(command))?;
         }
-        let role_may_refuse = cases.contains(SpecialCases::ROLE) && !is_unhindered_primary(self);
+        let role_may_refuse = cases.contains(SpecialCases::ROLE) && !is_unhindered_primary(self.session);
         if role_may_refuse && self.begins_to_write(command) {
-            self.check_role()?;
+            check_role(self.session)?;
         }
         if cases.contains(SpecialCases::OLD_PEERS) {
-            self.check_old_peers(command, args)?;
+            check_old_peers(self.session, command, args)?;
         }
         if for_request(SpecialCases::SUBSCRIBED) {
             self.check_subscriber(command)?;
         }
         if role_may_refuse {
-            self.check_freshness(command)?;
+            check_freshness(self.session, command)?;
         }
         refuse_if(
             for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING)
-                || role_may_refuse && self.rules.checks_requests && self.must_await_snapshot(command),
+                || role_may_refuse && self.session.rules.checks_requests && must_await_snapshot(self.session, command),
             "LOADING Redis is loading the dataset in memory",
         )?;
         let uses_keys = flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::REPLICATED);
@@ -129,16 +154,16 @@ impl Client {
 
     /// Whether a script with these flags may begin, and what its commands may do. `is_ro` is true for EVAL_RO and FCALL_RO.
     pub fn admit_script(&self, flags: ScriptFlags, is_ro: bool) -> Result<ScriptRules, CommandError> {
-        if self.has_role_rules() {
-            self.check_script_role(flags)?;
+        if has_role_rules(self.session) {
+            check_script_role(self.session, flags)?;
         }
-        let is_full = self.batch.room == Room::None || Residence(self).is_full();
+        let is_full = self.room == Room::None || Residence(self.session).is_full();
         let has_no_room = is_full && !(flags.are_given && flags.allow_oom);
         if flags.are_given && !flags.no_writes {
             refuse_if(is_ro, "ERR Can not execute a script with write flag using *_ro command.")?;
             self.check_disk()?;
             if !self.effects.is_halfway() {
-                Residence(self).check_write(has_no_room)?;
+                Residence(self.session).check_write(has_no_room)?;
             }
             refuse_if(has_no_room, OUT_OF_MEMORY)?;
         }
@@ -146,38 +171,37 @@ impl Client {
         Ok(ScriptRules { reads_only: is_ro || (flags.are_given && flags.no_writes), has_no_room, has_one_slot })
     }
 
-    /// Whether the command would be the first write of its request. A transaction or a script that has begun to write must
-    /// be able to finish.
-    fn begins_to_write(&self, command: Command) -> bool {
-        let writes = command.spec().flags.contains(CommandFlags::WRITE);
-        match self.rules.write_checks {
-            WriteChecks::EachRequest => writes || self.transaction_run_by(command).is_some_and(Transaction::writes),
-            WriteChecks::UntilFirstWrite => writes && !self.script.has_written,
+    /// Whether memory, disk and role may refuse a write. A transaction or a script that has begun to write must be able to finish.
+    fn checks_writes(&self) -> bool {
+        match self.session.rules.write_checks {
+            WriteChecks::EachRequest => true,
+            WriteChecks::UntilFirstWrite => !self.script.has_written,
             WriteChecks::AsAWhole => false,
         }
+    }
+
+    /// Whether the command would be the first write of its request.
+    fn begins_to_write(&self, command: Command) -> bool {
+        let writes = command.spec().flags.contains(CommandFlags::WRITE);
+        self.checks_writes() && (writes || self.session.transaction_run_by(command).is_some_and(Transaction::writes))
     }
 
     /// Whether the command is refused while memory is full.
     pub(super) fn needs_memory(&self, command: Command) -> bool {
         let grows = command.spec().flags.contains(CommandFlags::DENYOOM);
-        match self.rules.write_checks {
+        match self.session.rules.write_checks {
             WriteChecks::EachRequest => {
-                grows || self.transaction_run_by(command).is_some_and(Transaction::needs_memory)
+                grows || self.session.transaction_run_by(command).is_some_and(Transaction::needs_memory)
             }
             WriteChecks::UntilFirstWrite => grows && self.script.rules.has_no_room && !self.script.has_written,
             WriteChecks::AsAWhole => false,
         }
     }
 
-    /// The client's transaction, if the command is EXEC.
-    pub(super) fn transaction_run_by(&self, command: Command) -> Option<&Transaction> {
-        self.session.transaction.as_ref().filter(|_| command == Command::EXEC)
-    }
-
-    fn check_script_call(&self, command: Command) -> Admission {
+    fn check_script_call(&self, command: Command) -> Verdict {
         let flags = command.spec().flags;
         refuse_if(
-            flags.contains(CommandFlags::NOSCRIPT) && !self.node.scripting.may_call(command),
+            flags.contains(CommandFlags::NOSCRIPT) && !self.session.node.scripting.may_call(command),
             "ERR This Redis command is not allowed from script",
         )?;
         refuse_if(
@@ -191,21 +215,25 @@ impl Client {
     }
 
     /// Refuses a write while the append-only file or snapshots fail.
-    pub(super) fn check_disk(&self) -> Admission {
+    pub(super) fn check_disk(&self) -> Verdict {
         if self.effects.is_halfway() {
             return Ok(());
         }
-        if let Some(why) = self.node.store.log.refusal() {
+        if let Some(why) = self.session.node.store.log.refusal() {
             return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
         }
-        if self.node.store.is_stopped_by_failed_save(&self.live().config) { Err(SAVE_FAILED) } else { Ok(()) }
+        if self.session.node.store.is_stopped_by_failed_save(&self.session.live.config) {
+            Err(SAVE_FAILED)
+        } else {
+            Ok(())
+        }
     }
 
     /// In RESP2 a subscriber could not tell the replies of most commands from messages.
-    fn check_subscriber(&self, command: Command) -> Admission {
+    fn check_subscriber(&self, command: Command) -> Verdict {
         if self.reply.protocol() == Protocol::Resp3
             || command.has(CommandTraits::RUNS_SUBSCRIBED)
-            || !self.shared.subscriptions.any()
+            || !self.session.shared.subscriptions.any()
         {
             return Ok(());
         }
@@ -214,27 +242,27 @@ impl Client {
             command.spec().name
         )))
     }
+}
 
-    /// Whether CLIENT PAUSE holds a request back. What would be refused anyway is refused at once.
-    #[inline]
-    pub fn is_held_back(&self, incoming: &Incoming, next: &Prepared) -> bool {
-        self.node.store.pause.at(time::wall_ms).is_some_and(|paused| self.waits_for_end_of(paused, incoming, next))
+/// Whether CLIENT PAUSE holds a request back. What would be refused anyway is refused at once.
+#[inline]
+pub fn is_held_back(session: &Session, incoming: &Incoming, next: &Prepared) -> bool {
+    session.node.store.pause.at(time::wall_ms).is_some_and(|paused| waits_for_end_of(session, paused, incoming, next))
+}
+
+#[cold]
+fn waits_for_end_of(session: &Session, paused: Paused, incoming: &Incoming, next: &Prepared) -> bool {
+    let Lookup::Found(command) = next.found else { return false };
+    let spec = command.spec();
+    let is_refused = check_arity(spec, next.request.args_count).is_err()
+        || (!session.authenticated && !spec.flags.contains(CommandFlags::NO_AUTH));
+    if is_refused || session.is_monitor {
+        return false;
     }
-
-    #[cold]
-    fn waits_for_end_of(&self, paused: Paused, incoming: &Incoming, next: &Prepared) -> bool {
-        let Lookup::Found(command) = next.found else { return false };
-        let spec = command.spec();
-        let is_refused = check_arity(spec, next.request.args_count).is_err()
-            || (!self.session.authenticated && !spec.flags.contains(CommandFlags::NO_AUTH));
-        if is_refused || self.session.is_monitor {
-            return false;
-        }
-        match (paused, &self.session.transaction) {
-            (Paused::All, _) => true,
-            (Paused::Writes, _) if self.awaits_failover(command, &incoming.args(next)) => true,
-            (Paused::Writes, Some(transaction)) if command == Command::EXEC => transaction.may_write(),
-            (Paused::Writes, _) => may_write(&self.node.scripting, command, &incoming.args(next)),
-        }
+    match (paused, &session.transaction) {
+        (Paused::All, _) => true,
+        (Paused::Writes, _) if awaits_failover(session, command, &incoming.args(next)) => true,
+        (Paused::Writes, Some(transaction)) if command == Command::EXEC => transaction.may_write(),
+        (Paused::Writes, _) => may_write(&session.node.scripting, command, &incoming.args(next)),
     }
 }

@@ -5,12 +5,14 @@
 
 use super::cases::SpecialCases;
 use super::long_command::may_be_long;
+use super::permission::plainly_permitted;
 use super::residence::Residence;
 use super::resident_reads::ResidentReads;
 use super::routing::Router;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::Asking;
+use crate::client::session::Asking;
+use crate::execution::admit::Admission;
 use simurgh_kernel::time;
 use simurgh_protocol::command::Command;
 use simurgh_protocol::{ShardSet, planted};
@@ -26,7 +28,7 @@ const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING
 /// The next requests, as far as the plain ones among them are admitted.
 #[inline]
 pub(super) fn admit_run<'a>(client: &mut Client, incoming: &'a Incoming, held: &mut ShardHold<'_>) -> &'a [Prepared] {
-    let cases = client.special_cases();
+    let cases = Admission::of(client).special_cases();
     if cases.contains(SpecialCases::ENGINE) {
         admit_resident(client, incoming, held, cases - SpecialCases::ENGINE)
     } else {
@@ -49,7 +51,7 @@ fn admit_resident<'a>(
     let admitted = RunAdmission { client, incoming, cases }.admit(held);
     let ready = match ResidentReads(client).begin(admitted, incoming, held) {
         [] => {
-            let ready = Residence(client).ready(admitted, incoming, held);
+            let ready = Residence(&client.session).ready(admitted, incoming, held);
             // The check's time must not count for the first request, because a slow request ends the run.
             client.batch.ticks = time::ticks();
             ready
@@ -75,7 +77,8 @@ impl<'a> RunAdmission<'_, 'a> {
         if self.cases.is_empty() {
             self.compared(|| self.incoming.waiting())
         } else if self.cases == SpecialCases::RESTRICTED
-            && let permitted @ [_, ..] = self.compared(|| self.client.plainly_permitted(self.incoming, held.set()))
+            && let permitted @ [_, ..] =
+                self.compared(|| plainly_permitted(&self.client.session, self.incoming, held.set()))
         {
             permitted
         } else if ADMISSION_ONLY.contains(self.cases) {
@@ -94,7 +97,7 @@ impl<'a> RunAdmission<'_, 'a> {
             return &[];
         }
         let waiting = self.incoming.waiting();
-        let router = Router::of(self.client);
+        let router = Router::of(&self.client.session);
         let mut count = 0;
         loop {
             if let Some(router) = &router {
@@ -112,7 +115,7 @@ impl<'a> RunAdmission<'_, 'a> {
     fn admit_by_slots(&self, router: &Router<'_>, requests: &'a [Prepared], held: ShardSet) -> &'a [Prepared] {
         match &self.client.session.import {
             _ if self.cases.contains(SpecialCases::OLD_PEERS) => &[],
-            Some(import) => import.plainly_covered(self.client, requests, held),
+            Some(import) => import.plainly_covered(&Admission::of(self.client), requests, held),
             None if self.cases == SpecialCases::ROLE => router.plainly_served(requests, held),
             None => &[],
         }
@@ -122,7 +125,7 @@ impl<'a> RunAdmission<'_, 'a> {
     #[inline(never)]
     fn is_admitted(&self, next: &Prepared) -> bool {
         let Some(command) = next.plain else { return false };
-        self.client.admit_given(self.cases, Command::Data(command), &self.incoming.args(next)).is_ok()
+        Admission::of(self.client).admit_given(self.cases, Command::Data(command), &self.incoming.args(next)).is_ok()
     }
 
     /// Returns the requests that `short_cut` admits. With debug assertions, stops the node if `admit` refuses one of them.

@@ -3,15 +3,17 @@
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::{Lack, Room, ScriptAttempt, Venue};
-use crate::client::wait::Wait;
+use crate::client::wait::{Attendant, GivenUp};
+use crate::execution::admit::{Admission, is_held_back};
 use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
 use crate::execution::long_command::run_on_worker;
 use crate::execution::owed_turns;
 use crate::execution::plain::run_plain;
+use crate::execution::prefetch::prefetch;
 use crate::execution::script::turns::run_in_turns;
 use crate::execution::walk::walk_through_hold;
-use crate::execution::wide_hold::shards_to_ask_for;
-use crate::long_jobs::JobKind;
+use crate::execution::wide_hold::{is_in_the_way, shards_to_ask_for};
+use crate::long_jobs::{JobKind, Standing};
 use crate::node::Node;
 use simurgh_kernel::queued_lock::Entered;
 use simurgh_kernel::time;
@@ -19,6 +21,7 @@ use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, CommandTraits, Lookup, Origin};
 use simurgh_protocol::knobs::Knob;
 use simurgh_store::shard::hold::{HeldShards, NoShards, ShardHold};
+use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -40,7 +43,7 @@ pub enum Ran {
 /// Executes the client's parsed requests.
 pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
     client.begin_batch();
-    if let Some(wanted) = client.shards_to_retry() {
+    if let Some(wanted) = client.pending.blocked.as_ref().filter(|it| it.retries).map(|it| it.waiter.terms.shards) {
         client = match enter(node, wanted, client) {
             Ran::Here(client) => client,
             elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,
@@ -48,14 +51,15 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
     }
     if client.pending.walking.is_none() {
         client.run_ahead(node);
-        if client.is_walk_paused() {
+        if client.pending.is_walk_paused() {
             return Ran::Busy(client);
         }
     }
     while client.may_continue() {
-        let Some(next) = client.incoming.peek().filter(|next| !client.is_held_back(&client.incoming, next)) else {
+        let Some(next) = client.incoming.peek() else { break };
+        if is_held_back(&client.session, &client.incoming, next) {
             break;
-        };
+        }
         if client.incoming.is_outdated(next, &node.scripting) {
             client.incoming.find_plugins(&node.scripting, &node.store.layout);
             continue;
@@ -67,7 +71,8 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
         }
         client.make_room();
         if let Room::Awaited(index) = client.batch.room {
-            wanted |= client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.live, index.into());
+            wanted |=
+                client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.session.live, index.into());
         }
         if wanted.is_empty() {
             client.run_without_shards();
@@ -91,7 +96,7 @@ fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
             let mut client = Client::from_job(job);
             client.widen(node, &mut held);
             match run_with(client, &mut held) {
-                Some(client) if client.is_walk_paused() => Ran::Busy(client),
+                Some(client) if client.pending.is_walk_paused() => Ran::Busy(client),
                 Some(client) => Ran::Here(client),
                 None => Ran::Away,
             }
@@ -105,9 +110,7 @@ fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
 pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
     if let Room::Awaited(index) = client.batch.room {
         client.batch.room = evict_awaited(&client.node, held, index.into());
-        if client.node.observers.tracking.is_active() {
-            client.tell_before();
-        }
+        client.tell_before();
     }
     if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
         return run_in_fibers(client, held);
@@ -149,18 +152,28 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
 fn finds_place(client: &mut Client, kind: JobKind) -> bool {
     let must_wait = !client.node.long_jobs.lane(&client.shared, kind).admits(&mut client.batch.standing);
     if must_wait {
-        client.pending.wait = Some(Wait::Place(kind));
+        client.pending.wait_and_repeat(move |connection| Box::pin(wait_for_place(connection, kind)));
         (client.batch.room, client.batch.limited_since) = (Room::Unknown, None);
     }
     !must_wait
 }
 
+async fn wait_for_place(connection: &mut dyn Attendant, kind: JobKind) -> Option<()> {
+    let client = connection.client();
+    let lane = client.node.long_jobs.lane(&client.shared, kind).clone();
+    // The requests of a client that has left run at once. Later they could pop a job that was pushed after it left.
+    if connection.attend(pin!(lane.until_free()), GivenUp::WhenInputEnds).await.is_none() {
+        connection.client().batch.standing = Standing::Leaving;
+    }
+    Some(())
+}
+
 /// Whether full memory could refuse the client's next request, or a command within it.
 fn may_grow_data(client: &Client) -> bool {
     let Some(Lookup::Found(command)) = client.incoming.peek().map(|next| next.found) else { return false };
-    client.needs_memory(command)
+    Admission::of(client).needs_memory(command)
         || command.has(CommandTraits::RUNS_SCRIPT | CommandTraits::REPLICATED)
-        || client.transaction_run_by(command).is_some_and(|queued| queued.needs_fiber() && queued.may_write())
+        || client.session.transaction_run_by(command).is_some_and(|queued| queued.needs_fiber() && queued.may_write())
         || client.origin() == Origin::Import
 }
 
@@ -179,22 +192,20 @@ impl Client {
         if still_until_ns > 0 {
             stand_still(&self.node, still_until_ns);
         }
-        self.refresh();
+        self.session.refresh();
         self.batch.now_us = time::wall_us();
         self.batch.now_ms = self.batch.now_us.div_euclid(1000);
         self.shared.last_interaction_ms.store(self.batch.now_ms, Relaxed);
         self.publish_input();
-        if self.node.observers.tracking.is_active() {
-            self.tell_before();
-        }
+        self.tell_before();
         self.batch.ticks = time::ticks();
         self.batch.clock_ticks = self.batch.ticks;
         // A refusal must not rest on what was found before a pause or another wait.
         if self.batch.room == Room::None {
             self.batch.room = Room::Unknown;
         }
-        self.limit_replies();
-        self.output.end = self.reply.len()
+        self.reply.limit(&self.session);
+        self.reply.due_at = self.reply.len()
             + if self.session.authenticated { Knob::OutputStep.or(OUTPUT_STEP) } else { OUTPUT_STEP_UNAUTHENTICATED };
     }
 
@@ -211,16 +222,14 @@ impl Client {
     /// Evicts keys for the next request, if memory is full. No shard may be held.
     #[inline]
     fn make_room(&mut self) {
-        if self.live.config.max_memory_bytes > 0 && self.batch.room == Room::Unknown {
+        if self.session.live.config.max_memory_bytes > 0 && self.batch.room == Room::Unknown {
             self.batch.room = if may_grow_data(self) {
-                make_room_for_growth(&self.node, &self.live)
+                make_room_for_growth(&self.node, &self.session.live)
             } else {
-                make_room(&self.node, &self.live);
+                make_room(&self.node, &self.session.live);
                 Room::Enough
             };
-            if self.node.observers.tracking.is_active() {
-                self.tell_before();
-            }
+            self.tell_before();
         }
     }
 
@@ -245,7 +254,7 @@ impl Client {
         let mut lent = std::mem::take(&mut self.incoming);
         let incoming = &mut *lent;
         if incoming.is_fresh() {
-            self.prefetch(incoming.ahead(), held);
+            prefetch(&self.session, incoming.ahead(), held);
         }
         while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_gate())) {
             if self.node.owed_turns.any() {
@@ -270,7 +279,7 @@ impl Client {
                     incoming.widen_next(*lacking);
                 } else if self.script.attempt == ScriptAttempt::Repeated(Lack::Gate) {
                     incoming.widen_next(ShardSet::GATE);
-                } else if self.script.attempt.is_repeated() && self.pending.wait.is_none() {
+                } else if self.script.attempt.is_repeated() && !self.pending.has_wait() {
                     self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
                     incoming.widen_next(self.node.locks.all());
                 }
@@ -287,17 +296,17 @@ impl Client {
     /// point never misses one. Eviction needs the shards released.
     #[inline]
     fn may_run_held(&self, incoming: &Incoming, next: &Prepared, set: ShardSet) -> bool {
-        let max = self.live.config.max_memory_bytes as usize;
+        let max = self.session.live.config.max_memory_bytes as usize;
         self.may_continue()
             && if self.is_ordinary() {
                 next.placement.is_within(&set)
             } else {
                 set.covers(self.shards_wanted_by_state(next))
             }
-            && !self.is_in_the_way()
+            && !is_in_the_way(&self.batch)
             && matches!(self.batch.venue, Venue::Here | Venue::Away)
             && (self.script.in_turns || !self.needs_fiber(next))
-            && !self.is_held_back(incoming, next)
+            && !is_held_back(&self.session, incoming, next)
             && (max == 0 || self.batch.room != Room::Unknown || !self.node.store.exceeds_memory(max))
     }
 
@@ -305,7 +314,7 @@ impl Client {
     pub(super) fn continues_with_other_shards(&self, held: &ShardHold<'_>) -> bool {
         self.incoming
             .peek()
-            .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || self.is_in_the_way())
+            .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || is_in_the_way(&self.batch))
     }
 
     /// Whether the next request runs to its end on this thread, in one hold.

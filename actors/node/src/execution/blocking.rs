@@ -10,19 +10,27 @@
 
 use crate::client::Client;
 use crate::client::durability::{ROLE_CHANGED, UNBLOCKED};
-use crate::client::state::Served;
-use crate::client::wait::{Close, KeyWait};
-use crate::execution::accounting::{Sizes, encoded_bytes};
+use crate::client::session::Session;
+use crate::client::state::{Outbox, Served};
+use crate::client::wait::KeyWait;
+use crate::execution::accounting::{Sizes, count_command, encoded_bytes};
+use crate::execution::admit::Admission;
 use crate::execution::execute::HandlerCall;
+use crate::execution::hot_keys::note_hot_keys;
+use crate::execution::permission::{denial_error, record_denial};
+use crate::execution::redirect::redirect;
+use crate::execution::role_rules::check_role;
 use crate::execution::routing::Router;
+use crate::execution::slot_load::note_slot_load;
+use crate::execution::user_limits::meter_late_reply;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
 use simurgh_kernel::{rehearsal, time};
+use simurgh_protocol::acl::Denial;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
 use simurgh_storage::blocking::{BlockRequest, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, WaitCursor};
-use simurgh_store::control::pause::Paused;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::placement::place;
 use simurgh_store::stream::log::Promise;
@@ -49,31 +57,59 @@ fn writes(waiter: &Waiter) -> bool {
     Command::Data(waiter.command).spec().flags.contains(CommandFlags::WRITE)
 }
 
+fn tell(node: &Node, client: u64, message: ConnectionMessage) {
+    if let Some(shared) = node.clients.get(client) {
+        shared.inbox.send(message);
+    }
+}
+
+/// Sends the served waiters their replies, which wait for log `position`.
+pub(super) fn deliver_served(node: &Node, outbox: &mut Outbox, position: u64) {
+    for Served { client, command } in outbox.served.drain(..) {
+        tell(node, client, ConnectionMessage::Served { command, position });
+    }
+}
+
+/// Counts a command whose wait has ended, like one that did not wait.
+fn count_waiter(session: &Session, waiter: &Waiter, nanos: u64, reply: u64) {
+    let sender = session.node.clients.get(waiter.terms.client).unwrap_or_else(|| session.shared.clone());
+    let (command, args) = (Command::Data(waiter.command), waiter.args());
+    let sizes = Sizes { request: encoded_bytes(&args) as u64, reply };
+    count_command(session, &sender, (command, &args), sizes, nanos, true);
+}
+
+/// A client that cannot follow a redirect is closed, so that it looks for the primary again.
+fn report_role_change(session: &mut Session, reply: &mut Reply, waiter: &Waiter) {
+    if let Some(redirect) = Router::of(session).map(|router| router.redirect(waiter)).or_else(|| redirect(session)) {
+        redirect.reply(reply);
+    } else {
+        reply.error(ROLE_CHANGED);
+        session.close_after_reply();
+    }
+}
+
+/// Answers a waiting command that has lost its permission.
+fn refuse_waiter(client: &mut Client, waiter: &Waiter, denial: Denial) {
+    let request = client.session.acl_request(Command::Data(waiter.command), &waiter.args());
+    client.refuse(Lookup::Found(request.command), &denial_error(&client.session, denial, &request).into());
+    record_denial(&client.session, denial, &request);
+}
+
 impl Client {
-    /// The deadline of the client's blocking command, if any.
-    pub fn wait_deadline(&self) -> Option<u64> {
-        self.pending.blocked.as_ref().and_then(|wait| wait.deadline_ns)
-    }
-
-    /// When the blocking command times out or runs again, whichever comes first.
-    pub fn wait_alarm(&self) -> Option<u64> {
-        let wait = self.pending.blocked.as_ref()?;
-        wait.deadline_ns.into_iter().chain(wait.waiter.retry_ns()).min()
-    }
-
-    /// Handles [`Client::wait_alarm`]. Returns the waiter to dequeue if the wait has timed out.
+    /// Handles [`KeyWait::alarm_ns`]. Returns the waiter to dequeue if the wait has timed out.
     pub fn end_or_retry_wait(&mut self) -> Option<Arc<Waiter>> {
-        // A retry that waits for a pause would not time out.
-        let may_retry = !self.is_retry_held_back();
         let wait = self.pending.blocked.as_mut()?;
         // Another client may have moved the retry since the alarm was set, so only the clock tells a timeout.
         let is_timeout =
             wait.deadline_ns.is_some_and(|at| wait.waiter.retry_ns().is_none() || at <= time::monotonic_ns());
         if is_timeout {
-            return self.give_up_wait();
+            // A command that is being served right now keeps its reply.
+            let is_over = wait.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
+            return if is_over { self.end_wait(WaitEnd::Timeout) } else { None };
         }
         wait.waiter.set_retry_ns(Some(time::monotonic_in(HELD_BACK_RETRY_MS)));
-        wait.retries |= may_retry;
+        // A retry that waits for a pause would not time out.
+        wait.retries |= !wait.is_held_back(&self.node.store.pause);
         None
     }
 
@@ -90,7 +126,7 @@ impl Client {
             database: self.session.database,
             protocol: self.reply.protocol(),
             no_touch: self.session.no_touch,
-            is_tracked: self.tracks(Command::Data(command)),
+            is_tracked: self.session.tracks(Command::Data(command)),
             shards: place(Command::Data(command), args, &self.node.store.layout).shards(),
         };
         let retry_ns = block.retry_in_ms.map(time::monotonic_in);
@@ -107,34 +143,24 @@ impl Client {
         }
         let deadline_ns = waiter.deadline_ms.map(|at| time::monotonic_in(at.saturating_sub(self.batch.now_ms)));
         self.pending.blocked =
-            Some(KeyWait { waiter, deadline_ns, is_silent: self.output.mode.is_silent(), retries: false });
+            Some(KeyWait { waiter, deadline_ns, is_silent: self.reply.mode.is_silent(), retries: false });
         // The command is counted when it is answered.
         self.batch.commands = self.batch.commands.saturating_sub(1);
-    }
-
-    /// The shards that the client wants for another try.
-    pub(crate) fn shards_to_retry(&self) -> Option<ShardSet> {
-        self.pending.blocked.as_ref().filter(|wait| wait.retries).map(|wait| wait.waiter.terms.shards)
-    }
-
-    /// Whether a pause holds back the client's next try of its blocked command.
-    #[cold]
-    pub fn is_retry_held_back(&self) -> bool {
-        let (Some(wait), Some(paused)) = (&self.pending.blocked, self.node.store.pause.at(time::wall_ms)) else {
-            return false;
-        };
-        paused == Paused::All || writes(&wait.waiter)
     }
 
     /// Retries the blocked command with its shards held, then serves the waiters behind it.
     #[cold]
     pub(super) fn retry(&mut self, held: &mut ShardHold<'_>) {
-        let is_held_back = self.is_retry_held_back();
-        let Some(wait) = self.pending.blocked.as_mut().filter(|_| !is_held_back) else { return };
+        let Some(wait) = self.pending.blocked.as_mut().filter(|wait| !wait.is_held_back(&self.node.store.pause)) else {
+            return;
+        };
         wait.retries = false;
         let waiter = wait.waiter.clone();
         // No admitted write stands behind a timed retry, so it needs its own admission.
-        if waiter.retry_ns().is_some() && writes(&waiter) && self.check_disk().and(self.check_role()).is_err() {
+        if waiter.retry_ns().is_some()
+            && writes(&waiter)
+            && Admission::of(self).check_disk().and(check_role(&self.session)).is_err()
+        {
             return waiter.set_retry_ns(Some(time::monotonic_in(HELD_BACK_RETRY_MS)));
         }
         self.node.owed_turns.settle(&waiter);
@@ -150,7 +176,7 @@ impl Client {
     #[cold]
     pub(crate) fn serve_ready(&mut self, held: &mut ShardHold<'_>) {
         // The waking command may have been slow, and its keys may have expired since.
-        self.read_clock();
+        self.batch.read_clock();
         while let Some(ready) = self.effects.ready.pop_front() {
             let key = self.node.store.layout.hasher.key(&ready.key);
             let index = self.node.store.layout.shard_of(&key);
@@ -177,7 +203,7 @@ impl Client {
             sometimes!(RetryOfWaiter);
             planted!(ForgottenRetry, return false);
             self.node.owed_turns.owe(waiter);
-            self.tell(waiter, ConnectionMessage::Retry);
+            tell(&self.node, waiter.terms.client, ConnectionMessage::Retry);
             return false;
         }
         if let Some(command) = self.run_waiting(waiter, held) {
@@ -189,23 +215,17 @@ impl Client {
         true
     }
 
-    fn tell(&self, waiter: &Waiter, message: ConnectionMessage) {
-        if let Some(shared) = self.node.clients.get(waiter.terms.client) {
-            shared.inbox.send(message);
-        }
-    }
-
     /// Runs a blocked command. Returns its reply, or `None` if it stays blocked or its wait has ended.
     fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<ServedCommand> {
         // During a failover's last step, a pop would no longer reach the new primary.
         let replication = &self.node.store.replication;
         let is_demoted = replication.is_replica() && replication.peers().role().is_failing_over();
-        let is_frozen = Router::of(self).is_some_and(|router| !router.may_run(waiter));
+        let is_frozen = Router::of(&self.session).is_some_and(|router| !router.may_run(waiter));
         if is_demoted || is_frozen || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
             return None;
         }
         sometimes!(WaiterOfOtherDatabase if waiter.terms.database != self.session.database);
-        let own = std::mem::replace(&mut self.reply, Reply::new(waiter.terms.protocol));
+        let own = std::mem::replace(&mut *self.reply, Reply::new(waiter.terms.protocol));
         let database = std::mem::replace(&mut self.session.database, waiter.terms.database);
         let no_touch = std::mem::replace(&mut self.session.no_touch, waiter.terms.no_touch);
         // The source of an import sees expired keys, but the clients that it serves do not.
@@ -217,14 +237,14 @@ impl Client {
         let succeeded =
             rehearsal::without_stops(|| HandlerCall::new(waiter.command, &waiter.args()).run(self, &mut shards));
         let nanos = time::ticks_to_ns(started, time::ticks());
-        let mut reply = std::mem::replace(&mut self.reply, own);
+        let mut reply = std::mem::replace(&mut *self.reply, own);
         (self.session.database, self.session.no_touch) = (database, no_touch);
         (self.effects.shows_expired, self.effects.has_unusual_reply) = (shows_expired, false);
         if let Some(block) = self.effects.block.take() {
             waiter.set_retry_ns(block.retry_in_ms.map(time::monotonic_in));
             waiter.turn(WaiterState::Served, WaiterState::Waiting);
             // The waiter's timeout may have passed meanwhile.
-            self.tell(waiter, ConnectionMessage::Look);
+            tell(&self.node, waiter.terms.client, ConnectionMessage::Look);
             return None;
         }
         waiter.turn(WaiterState::Served, WaiterState::Ended);
@@ -233,28 +253,11 @@ impl Client {
         if waiter.terms.is_tracked {
             waiter.keys.iter().for_each(|key| self.node.observers.track_read(key, waiter.terms.client));
         }
-        self.count_waiter(waiter, nanos, reply.len() as u64);
+        count_waiter(&self.session, waiter, nanos, reply.len() as u64);
         if !succeeded {
             self.node.stats.failed_after_wait(waiter.command, reply.bytes());
         }
         Some(ServedCommand { reply: std::mem::take(reply.buffer()), nanos, succeeded })
-    }
-
-    /// Counts a command whose wait has ended, like one that did not wait.
-    fn count_waiter(&self, waiter: &Waiter, nanos: u64, reply: u64) {
-        let sender = self.node.clients.get(waiter.terms.client).unwrap_or_else(|| self.shared.clone());
-        let (command, args) = (Command::Data(waiter.command), waiter.args());
-        let sizes = Sizes { request: encoded_bytes(&args) as u64, reply };
-        self.count_command(&sender, (command, &args), sizes, nanos, true);
-    }
-
-    /// Sends the served waiters their replies, which wait for log `position`.
-    pub(crate) fn deliver_served(&mut self, position: u64) {
-        for Served { client, command } in self.outbox.served.drain(..) {
-            if let Some(shared) = self.node.clients.get(client) {
-                shared.inbox.send(ConnectionMessage::Served { command, position });
-            }
-        }
     }
 
     /// Takes the reply of the command that another client has run. Its changes have joined the stream up to `position`.
@@ -265,8 +268,8 @@ impl Client {
         if is_write {
             self.session.durability.logged(position);
         }
-        if let Some(promise) = self.promise().filter(|_| !wait.is_silent) {
-            self.hold_from(self.reply.len(), position, promise);
+        if let Some(promise) = self.session.promise().filter(|_| !wait.is_silent) {
+            self.reply.holds.add(&self.session, self.reply.len(), position, promise);
         }
         self.answer_served(served);
     }
@@ -276,7 +279,7 @@ impl Client {
             client.reply.encoded(&served.reply);
             if served.succeeded && writes(waiter) {
                 planted!(UnfinishedWaiter, return);
-                client.note_write();
+                client.session.note_write();
             }
         });
     }
@@ -290,19 +293,19 @@ impl Client {
         self.batch.commands += 1;
         self.publish_commands();
         // The limit may have been lifted during the wait.
-        self.refresh();
-        self.limit_replies();
+        self.session.refresh();
+        self.reply.limit(&self.session);
         let (command, mark) = (Command::Data(waiter.command), self.reply.len());
         answer(self, &waiter);
         if self.session.identity.is_metered {
-            if !self.meter_late_reply(command, mark) {
+            if !meter_late_reply(&self.session, &mut self.reply, command, mark) {
                 self.node.stats.failed_after_wait(waiter.command, &self.reply.bytes()[mark..]);
             }
             let args = waiter.args();
             let sizes = Sizes { request: encoded_bytes(&args) as u64, reply: self.reply.size_from(mark) as u64 };
-            self.note_hot_keys(command, &args, sizes.reply, nanos);
+            note_hot_keys(self, command, &args, sizes.reply, nanos);
             // In whole microseconds, so that its sum with the waking command is that of INFO commandstats.
-            self.note_slot_load(command, &args, sizes, nanos - nanos % 1000);
+            note_slot_load(&mut self.session, command, &args, sizes, nanos - nanos % 1000, &self.effects);
         }
         if is_silent {
             self.reply.truncate(mark);
@@ -311,42 +314,26 @@ impl Client {
         Some(waiter)
     }
 
-    /// Ends the wait at its timeout. Returns the waiter to dequeue, unless it is being served right now.
-    fn give_up_wait(&mut self) -> Option<Arc<Waiter>> {
-        let is_over = self.pending.blocked.as_ref()?.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
-        if is_over { self.end_wait(WaitEnd::Timeout) } else { None }
-    }
-
-    /// A client that cannot follow a redirect is closed, so that it looks for the primary again.
-    fn report_role_change(&mut self, waiter: &Waiter) {
-        if let Some(redirect) = Router::of(self).map(|router| router.redirect(waiter)).or_else(|| self.redirect()) {
-            redirect.reply(&mut self.reply);
-        } else {
-            self.reply.error(ROLE_CHANGED);
-            self.pending.close.get_or_insert(Close::AfterReply);
-        }
-    }
-
     /// The wait has ended without a reply of its own.
     pub fn end_wait(&mut self, ending: WaitEnd) -> Option<Arc<Waiter>> {
         self.answer_wait(0, |client, waiter| {
             let mark = client.reply.len();
             match ending {
-                WaitEnd::Denied(denial) => return client.refuse_waiter(waiter, denial),
+                WaitEnd::Denied(denial) => return refuse_waiter(client, waiter, denial),
                 WaitEnd::Timeout => {
                     // A deposed primary does not know what has been pushed meanwhile.
-                    if client.promise() == Some(Promise::Quorum) {
-                        client.hold_until_confirmed(mark);
+                    if client.session.promise() == Some(Promise::Quorum) {
+                        client.reply.holds.add_confirmation(&client.session, mark);
                     }
                     client.reply.null_array();
                 }
                 WaitEnd::Error => client.reply.error(UNBLOCKED),
-                WaitEnd::RoleChange => client.report_role_change(waiter),
+                WaitEnd::RoleChange => report_role_change(&mut client.session, &mut client.reply, waiter),
             }
             if matches!(ending, WaitEnd::Error | WaitEnd::RoleChange) {
                 client.node.stats.failed_after_wait(waiter.command, &client.reply.bytes()[mark..]);
             }
-            client.count_waiter(waiter, 0, (client.reply.len() - mark) as u64);
+            count_waiter(&client.session, waiter, 0, (client.reply.len() - mark) as u64);
         })
     }
 
@@ -383,9 +370,7 @@ impl Node {
         let key = self.store.layout.hasher.key(key);
         if let Some(first) = shard.next_waiter(database, &key, &mut WaitCursor::default()) {
             self.owed_turns.owe(&first);
-            if let Some(shared) = self.clients.get(first.terms.client) {
-                shared.inbox.send(ConnectionMessage::Retry);
-            }
+            tell(self, first.terms.client, ConnectionMessage::Retry);
         }
     }
 }

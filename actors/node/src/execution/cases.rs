@@ -1,7 +1,8 @@
 //! The special cases that a request may have to consider, as one word of flags.
 
-use crate::client::Client;
 use crate::client::state::Room;
+use crate::execution::admit::Admission;
+use crate::execution::role_rules::has_role_rules;
 use std::sync::atomic::Ordering;
 
 bitflags::bitflags! {
@@ -39,27 +40,27 @@ bitflags::bitflags! {
     }
 }
 
-impl Client {
+impl Admission<'_> {
     /// The cases that apply now.
     #[inline(always)]
     pub(crate) fn special_cases(&self) -> SpecialCases {
-        let (session, store) = (&self.session, &self.node.store);
+        let (session, store) = (self.session, &self.session.node.store);
         let mut cases = SpecialCases::empty();
         cases.set(SpecialCases::UNAUTHENTICATED, !session.authenticated);
         cases.set(SpecialCases::RESTRICTED, session.identity.is_restricted);
         cases.set(SpecialCases::METERED, session.identity.is_metered);
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
-        cases.set(SpecialCases::OUT_OF_MEMORY, self.batch.room == Room::None);
+        cases.set(SpecialCases::OUT_OF_MEMORY, self.room == Room::None);
         cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.snapshots.save_failed());
-        cases.set(SpecialCases::ROLE, self.has_role_rules());
+        cases.set(SpecialCases::ROLE, has_role_rules(session));
         cases.set(SpecialCases::OLD_PEERS, store.replication.has_old_peers.load(Ordering::Relaxed));
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
         cases.set(SpecialCases::LOADING, store.loading.is_loading.load(Ordering::Acquire));
-        cases.set(SpecialCases::MONITORED, self.node.observers.monitors.has_any());
+        cases.set(SpecialCases::MONITORED, session.node.observers.monitors.has_any());
         cases.set(SpecialCases::PAUSED, store.pause.is_active());
-        cases.set(SpecialCases::SILENT, self.output.mode.is_silent());
+        cases.set(SpecialCases::SILENT, self.reply.mode.is_silent());
         cases.set(SpecialCases::CACHING, session.caching.tracks_reads || session.caching.is_opted);
-        cases.set(SpecialCases::NOTED_WRITES, self.notes_writes());
+        cases.set(SpecialCases::NOTED_WRITES, session.notes_writes());
         cases.set(SpecialCases::ENGINE, store.layout.tier.is_some());
         cases
     }

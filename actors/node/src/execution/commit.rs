@@ -10,7 +10,8 @@
 //! A shard sets the flags of WATCH itself, as part of the change (`Shard::key_changed`).
 
 use crate::client::Client;
-use crate::client::wait::{Pending, Wait};
+use crate::execution::admit::Admission;
+use crate::execution::blocking::deliver_served;
 use crate::execution::cases::SpecialCases;
 use crate::execution::hold::assert_committed;
 use crate::node::Node;
@@ -21,6 +22,7 @@ use simurgh_protocol::command::{Categories, Command, Origin};
 use simurgh_protocol::{ShardSet, planted, sometimes};
 use simurgh_storage::{Effects, Shards};
 use simurgh_store::configuration::Live;
+use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::context::Committer;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::stream::embargo::Embargo;
@@ -113,19 +115,20 @@ impl Client {
     #[cold]
     fn announce_news(&mut self, mark: usize, sender: u64) {
         let author = Author { origin: self.origin(), client: sender, runner: self.publisher() };
-        match self.node.observers.announce(&self.live, &mut self.effects, &author, &mut self.outbox.changed_keys) {
+        let live = &self.session.live;
+        match self.node.observers.announce(live, &mut self.effects, &author, &mut self.outbox.changed_keys) {
             Heard::Nothing => {}
-            Heard::Flush if author.origin == Origin::Client && !self.output.mode.is_silent() => {
-                self.take_pushes_at(mark)
+            Heard::Flush if author.origin == Origin::Client && !self.reply.mode.is_silent() => {
+                self.reply.take_pushes_at(&self.session, &self.pending, mark)
             }
-            Heard::Flush | Heard::Change => self.expect_pushes(),
+            Heard::Flush | Heard::Change => self.reply.pushes.expect(),
         }
     }
 
     /// Sends the keys that the batch has changed so far to the clients that track by prefix.
     #[cold]
     pub(super) fn broadcast_changes(&mut self) {
-        if self.node.observers.broadcast(&self.live.config, &mut self.outbox.changed_keys, self.shared.id) {
+        if self.node.observers.broadcast(&self.session.live.config, &mut self.outbox.changed_keys, self.shared.id) {
             self.take_pushes();
         }
     }
@@ -138,9 +141,9 @@ impl Client {
             self.serve_ready(held);
             confined_to = None;
         }
-        if self.live.config.max_memory_bytes > 0 {
+        if self.session.live.config.max_memory_bytes > 0 {
             let changed = confined_to.map_or(held.set(), |own| own & held.set());
-            self.node.commit_memory(&mut HeldShards(held), changed, self.live.config.max_memory_bytes as usize);
+            self.node.commit_memory(&mut HeldShards(held), changed, self.session.live.config.max_memory_bytes as usize);
         }
     }
 
@@ -165,7 +168,7 @@ impl Client {
     #[inline]
     fn commit_flush(&mut self) {
         if self.effects.take_flushed_all() {
-            self.pending.has_flushed |= self.node.store.flushed_all() && !self.rules.is_relayed;
+            self.hold.has_flushed |= self.node.store.flushed_all() && !self.session.rules.is_relayed;
         }
     }
 
@@ -190,7 +193,8 @@ impl Client {
             return;
         }
         // A message keeps its place among uncommitted writes. As a first record it must not let writes pass a failing disk.
-        let may_write = !shards.held().is_empty() && !self.special_cases().contains(SpecialCases::DISK_FAILING);
+        let may_write =
+            !shards.held().is_empty() && !Admission::of(self).special_cases().contains(SpecialCases::DISK_FAILING);
         if self.effects.has_records() || (self.effects.is_in_transaction() && may_write) {
             self.effects.record(self.session.database, words);
         } else {
@@ -205,16 +209,17 @@ impl Client {
         if !self.outbox.changed_keys.is_empty() && !self.continues_with_other_shards(held) {
             self.broadcast_changes();
         }
-        self.follow_up();
+        self.reply.follow_up(&self.session, &self.pending);
         self.commit_upheaval(&mut HeldShards(held));
         self.commit_flush();
-        if std::mem::take(&mut self.pending.has_flushed) {
-            self.pending.after_flush = self.pending.wait.replace(Wait::Flush);
+        if std::mem::take(&mut self.hold.has_flushed) {
+            let store = self.node.store.clone();
+            self.pending.wait_for(async move { store.save_flush().await });
         }
         // A write that has chosen less than a quorum gets it, unless another reply follows in this hold.
         let is_waived =
             |promise: &Promise| *promise == Promise::Quorum && self.hold.chosen_until == Some(self.reply.len());
-        let promise = self.promise().filter(|promise| !is_waived(promise)).max(self.hold.promise);
+        let promise = self.session.promise().filter(|promise| !is_waived(promise)).max(self.hold.promise);
         planted!(EarlyReply, let promise = None);
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
         let has_written = self.effects.has_uncommitted_changes();
@@ -234,11 +239,11 @@ impl Client {
                 walking.seen_position = walking.seen_position.max(needed);
             }
             // The reply of a view is written later, behind the same position.
-            if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start || self.pending.view.is_some()) {
-                self.hold_from(reply_start, needed, promise);
+            if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start || self.pending.has_view) {
+                self.reply.holds.add(&self.session, reply_start, needed, promise);
                 // The acknowledgements of a write confirm the primary too.
                 if promise == Promise::Quorum && change.is_none() {
-                    self.hold_until_confirmed(reply_start);
+                    self.reply.holds.add_confirmation(&self.session, reply_start);
                 }
             }
         }
@@ -256,9 +261,9 @@ impl Client {
         }
         if !self.outbox.served.is_empty() {
             planted!(HastyServing, let needed = 0);
-            self.deliver_served(needed);
+            deliver_served(&self.node, &mut self.outbox, needed);
         }
-        self.settle_messages(Some(held));
+        self.reply.pushes.settle(&self.session, Some(held));
     }
 }
 
@@ -277,25 +282,26 @@ pub fn catch_up_indexes(client: &mut Client, shards: &mut dyn Shards) {
 #[inline(never)]
 pub(super) fn await_indexes_before_exec(client: &mut Client, command: Command) {
     if command.spec().categories.contains(Categories::SEARCH)
-        && !client.rules.is_relayed
-        && client.pending.wait.is_none()
+        && !client.session.rules.is_relayed
+        && let Some(wait) = client.node.store.indexes.wait_before_hold()
     {
-        client.pending.wait = client.node.store.indexes.wait_before_hold().map(Wait::Indexes);
+        await_indexes(client, wait);
     }
+}
+
+fn await_indexes(client: &mut Client, wait: IndexWait) {
+    let indexes = client.node.store.indexes.clone();
+    client.pending.wait_for(async move { indexes.backlog.wait(wait).await });
 }
 
 #[inline(never)]
 fn commit_to_indexes(client: &mut Client, held: &mut ShardHold<'_>) {
     let backlog = client.node.store.indexes.commit(&mut HeldShards(held));
-    let Some(wait) = client.hold.index_wait.take().or(backlog).filter(|_| !client.rules.is_relayed) else { return };
-    let Pending { wait: first, after_flush, blocked, view, .. } = &mut client.pending;
-    let place = match view {
-        Some(view) => &mut view.next_wait,
-        None if *first == Some(Wait::Flush) => after_flush,
-        None => first,
+    let Some(wait) = client.hold.index_wait.take().or(backlog).filter(|_| !client.session.rules.is_relayed) else {
+        return;
     };
-    if blocked.is_none() {
+    if client.pending.blocked.is_none() {
         sometimes!(WriterAwaitedIndexes);
-        place.get_or_insert(Wait::Indexes(wait));
+        await_indexes(client, wait);
     }
 }

@@ -2,6 +2,9 @@
 
 use crate::client::Client;
 use crate::client::incoming::Incoming;
+use crate::client::reply_mode::ReplyMode;
+use crate::client::session::Session;
+use crate::node::Node;
 use crate::registry::detached::DetachedSession;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::registry::tracking_mode::TrackingFlags;
@@ -42,180 +45,159 @@ fn block_option(args: &Args<'_>) -> Option<usize> {
     found
 }
 
-impl Client {
-    /// A client that caches must be closed: the next process does not know its keys, and the close makes it drop them.
-    pub fn can_detach(&self) -> bool {
-        let caches = self.shared.tracking.get().has(TrackingFlags::ON)
-            || self.shared.subscriptions.contains(SubscriptionKind::Channel, b"__redis__:invalidate");
-        let is_closing = self.pending.close.is_some() || self.incoming.error.is_some();
-        !(caches || is_closing || self.session.is_monitor || self.session.replica.is_some())
-    }
+/// A client that caches must be closed: the next process does not know its keys, and the close makes it drop them.
+pub fn can_detach(client: &Client) -> bool {
+    let caches = client.shared.tracking.get().has(TrackingFlags::ON)
+        || client.shared.subscriptions.contains(SubscriptionKind::Channel, b"__redis__:invalidate");
+    let is_closing = client.session.close.is_some() || client.incoming.error.is_some();
+    !(caches || is_closing || client.session.is_monitor || client.session.replica.is_some())
+}
 
-    /// `waiter` is a blocking command that has to run again until `deadline_ns`.
-    /// The replies may be sent once the append-only file is synced.
-    pub fn detach(&mut self, waiter: Option<&Waiter>, deadline_ns: Option<u64>) -> DetachedSession {
-        let mut input = Vec::new();
-        if let Some(waiter) = waiter {
-            let args = waiter.args();
-            let (mut words, timeout): (Vec<_>, _) = (args.from(0).collect(), remaining_timeout(&args, deadline_ns));
-            if let Some((index, text)) = &timeout {
-                words[*index] = text.as_bytes();
-            }
-            self.encode_as_sent(words, &mut input);
+/// `waiter` is a blocking command that has to run again until `deadline_ns`.
+/// The replies may be sent once the append-only file is synced.
+pub fn detach(client: &mut Client, waiter: Option<&Waiter>, deadline_ns: Option<u64>) -> DetachedSession {
+    let mut input = Vec::new();
+    if let Some(waiter) = waiter {
+        let args = waiter.args();
+        let (mut words, timeout): (Vec<_>, _) = (args.from(0).collect(), remaining_timeout(&args, deadline_ns));
+        if let Some((index, text)) = &timeout {
+            words[*index] = text.as_bytes();
         }
-        for request in self.incoming.waiting() {
-            if matches!(request.found, Lookup::UnknownCommand) {
-                encode_command(&mut input, self.incoming.args(request).from(0));
-            } else {
-                self.encode_as_sent(self.incoming.args(request).from(0).collect(), &mut input);
-            }
-        }
-        input.extend_from_slice(self.incoming.unparsed());
-        DetachedSession {
-            user: self.session.authenticated.then(|| self.user_name().to_vec()),
-            setup: self.setup_commands(),
-            is_transaction_aborted: self.session.transaction.as_ref().is_some_and(|transaction| transaction.is_aborted),
-            input,
-            output: self.take_output(),
+        encode_as_sent(&client.node, words, &mut input);
+    }
+    for request in client.incoming.waiting() {
+        if matches!(request.found, Lookup::UnknownCommand) {
+            encode_command(&mut input, client.incoming.args(request).from(0));
+        } else {
+            encode_as_sent(&client.node, client.incoming.args(request).from(0).collect(), &mut input);
         }
     }
-
-    /// A parsed request has its command's original name, which `rename-command` may have replaced.
-    fn encode_as_sent<'a>(&'a self, mut words: Vec<&'a [u8]>, out: &mut Vec<u8>) {
-        let mut renames = self.node.configuration.renames.pairs();
-        if let Some((_, name)) = renames.find(|(original, _)| original.as_bytes().eq_ignore_ascii_case(words[0])) {
-            words[0] = name;
-        }
-        encode_command(out, words.into_iter());
+    input.extend_from_slice(client.incoming.unparsed());
+    client.take_pushes();
+    DetachedSession {
+        user: client.session.authenticated.then(|| client.session.user_name().to_vec()),
+        setup: setup_commands(&client.session, client.reply.mode),
+        is_transaction_aborted: client.session.transaction.as_ref().is_some_and(|transaction| transaction.is_aborted),
+        input,
+        output: client.reply.take_unsent(),
     }
+}
 
-    fn take_output(&mut self) -> Vec<u8> {
-        self.take_pushes();
-        let mut output = Vec::with_capacity(self.output_waiting());
-        while self.output.sent < self.reply.len() {
-            let before = output.len();
-            self.reply
-                .slices(self.output.sent, self.reply.len())
-                .iter()
-                .for_each(|slice| output.extend_from_slice(slice));
-            self.output.sent += self.reply.consume_slices(self.output.sent, output.len() - before);
-        }
-        output
+/// A parsed request has its command's original name, which `rename-command` may have replaced.
+fn encode_as_sent<'a>(node: &'a Node, mut words: Vec<&'a [u8]>, out: &mut Vec<u8>) {
+    let mut renames = node.configuration.renames.pairs();
+    if let Some((_, name)) = renames.find(|(original, _)| original.as_bytes().eq_ignore_ascii_case(words[0])) {
+        words[0] = name;
     }
+    encode_command(out, words.into_iter());
+}
 
-    fn setup_commands(&self) -> Vec<u8> {
-        let (shared, session, texts, mut setup) = (&self.shared, &self.session, self.shared.texts(), Vec::new());
-        let mut add = |is_needed: bool, words: &[&[u8]]| {
-            if is_needed {
-                encode_command(&mut setup, words.iter().copied());
-            }
-        };
-        add(shared.resp.load(Relaxed) == 3, &[b"HELLO", b"3"]);
-        add(session.database != 0, &[b"SELECT", session.database.to_string().as_bytes()]);
-        add(!texts.name.is_empty(), &[b"CLIENT", b"SETNAME", &texts.name]);
-        add(!texts.lib_name.is_empty(), &[b"CLIENT", b"SETINFO", b"LIB-NAME", &texts.lib_name]);
-        add(!texts.lib_ver.is_empty(), &[b"CLIENT", b"SETINFO", b"LIB-VER", &texts.lib_ver]);
-        add(session.no_touch, &[b"CLIENT", b"NO-TOUCH", b"ON"]);
-        add(shared.no_evict.load(Relaxed), &[b"CLIENT", b"NO-EVICT", b"ON"]);
-        add(shared.may_redirect.load(Relaxed), &[b"CLIENT", b"CAPA", b"REDIRECT"]);
-        add(shared.reads_on_replica(), &[b"READONLY"]);
-        add(shared.is_import_source.load(Relaxed), &[b"CLIENT", b"IMPORT-SOURCE", b"ON"]);
-        session
-            .durability
-            .lasting
-            .into_iter()
-            .for_each(|mode| add(true, &[b"CLIENT", b"DURABILITY", mode.name().as_bytes()]));
-        session
-            .durability
-            .next
-            .into_iter()
-            .for_each(|mode| add(true, &[b"CLIENT", b"DURABILITY", b"NEXT", mode.name().as_bytes()]));
-        for (command, kind) in [
-            ("SUBSCRIBE", SubscriptionKind::Channel),
-            ("PSUBSCRIBE", SubscriptionKind::Pattern),
-            ("SSUBSCRIBE", SubscriptionKind::ShardChannel),
-        ] {
-            shared.subscriptions.names(kind).iter().for_each(|name| add(true, &[command.as_bytes(), name]));
+fn setup_commands(session: &Session, mode: ReplyMode) -> Vec<u8> {
+    let shared = &session.shared;
+    let texts = shared.texts();
+    let mut setup = Vec::new();
+    let mut add = |is_needed: bool, words: &[&[u8]]| {
+        if is_needed {
+            encode_command(&mut setup, words.iter().copied());
         }
-        add(!session.watch.is_empty(), &[b"WATCH", WATCHED_KEY]);
-        let mut later_mode = self.output.mode;
-        later_mode.end(&mut Reply::default());
-        add(
-            self.output.mode.is_silent(),
-            &[b"CLIENT", b"REPLY", if later_mode.is_silent() { b"OFF" } else { b"SKIP" }],
+    };
+    add(shared.resp.load(Relaxed) == 3, &[b"HELLO", b"3"]);
+    add(session.database != 0, &[b"SELECT", session.database.to_string().as_bytes()]);
+    add(!texts.name.is_empty(), &[b"CLIENT", b"SETNAME", &texts.name]);
+    add(!texts.lib_name.is_empty(), &[b"CLIENT", b"SETINFO", b"LIB-NAME", &texts.lib_name]);
+    add(!texts.lib_ver.is_empty(), &[b"CLIENT", b"SETINFO", b"LIB-VER", &texts.lib_ver]);
+    add(session.no_touch, &[b"CLIENT", b"NO-TOUCH", b"ON"]);
+    add(shared.no_evict.load(Relaxed), &[b"CLIENT", b"NO-EVICT", b"ON"]);
+    add(shared.may_redirect.load(Relaxed), &[b"CLIENT", b"CAPA", b"REDIRECT"]);
+    add(shared.reads_on_replica(), &[b"READONLY"]);
+    add(shared.is_import_source.load(Relaxed), &[b"CLIENT", b"IMPORT-SOURCE", b"ON"]);
+    if let Some(level) = session.durability.lasting {
+        add(true, &[b"CLIENT", b"DURABILITY", level.name().as_bytes()]);
+    }
+    if let Some(level) = session.durability.next {
+        add(true, &[b"CLIENT", b"DURABILITY", b"NEXT", level.name().as_bytes()]);
+    }
+    for (command, kind) in [
+        ("SUBSCRIBE", SubscriptionKind::Channel),
+        ("PSUBSCRIBE", SubscriptionKind::Pattern),
+        ("SSUBSCRIBE", SubscriptionKind::ShardChannel),
+    ] {
+        shared.subscriptions.names(kind).iter().for_each(|name| add(true, &[command.as_bytes(), name]));
+    }
+    add(!session.watch.is_empty(), &[b"WATCH", WATCHED_KEY]);
+    let mut later_mode = mode;
+    later_mode.end(&mut Reply::default());
+    add(mode.is_silent(), &[b"CLIENT", b"REPLY", if later_mode.is_silent() { b"OFF" } else { b"SKIP" }]);
+    add(session.transaction.is_some(), &[b"MULTI"]);
+    for (_, args) in session.transaction.iter().flat_map(|transaction| transaction.commands()) {
+        encode_command(&mut setup, args.from(0));
+    }
+    setup
+}
+
+/// Brings a new client into the state of `session`, with all shards held. After `None` the connection must be closed.
+pub fn reattach(client: &mut Client, session: DetachedSession, all: &mut AllShards<'_>) -> Option<()> {
+    let shards = &mut HeldShards(all.for_requests(&client.node.locks));
+    let restored = restore_session(client, session, shards);
+    if restored.is_none() {
+        client.session.watch.end(&client.node.store.layout, shards);
+    }
+    restored
+}
+
+fn restore_session(client: &mut Client, session: DetachedSession, shards: &mut dyn Shards) -> Option<()> {
+    client.session.resume_identity(session.user.as_deref())?;
+    run_setup(client, session.setup, shards)?;
+    client.reply.step_mode(ReplyMode::end);
+    if let Some(transaction) = &mut client.session.transaction {
+        transaction.is_aborted = session.is_transaction_aborted;
+    }
+    for index in client.session.watch.shards().iter() {
+        shards.shard(index).key_changed(client.session.database, WATCHED_KEY);
+    }
+    *client.reply.buffer() = session.output;
+    if !session.input.is_empty() {
+        client.incoming.buffer = session.input;
+    }
+    client.publish();
+    (!client.pending.has_wait()).then_some(())
+}
+
+/// Restores a choice that its command would check against today's settings. Returns false for other commands.
+fn restore_choice(session: &mut Session, command: Command, args: &Args<'_>) -> bool {
+    match command.spec().name {
+        "client|import-source" => session.shared.is_import_source.store(true, Relaxed),
+        "client|durability" => {
+            let mode = DurabilityLevel::ALL.into_iter().find(|mode| mode.name().as_bytes() == args.at(args.len() - 1));
+            let durability = &mut session.durability;
+            *(if args.is(2, "NEXT") { &mut durability.next } else { &mut durability.lasting }) = mode;
+        }
+        _ => return false,
+    }
+    true
+}
+
+/// The commands were admitted when the client sent them, and EXEC admits the queued ones again.
+fn run_setup(client: &mut Client, setup: Vec<u8>, shards: &mut dyn Shards) -> Option<()> {
+    let mut incoming = Incoming::default();
+    incoming.buffer = setup;
+    while !incoming.buffer.is_empty() {
+        incoming.parse(
+            &client.node.store.layout,
+            Limits { unauthenticated: false, bulk_max: simurgh_storage::LENGTH_MAX as i64 },
         );
-        add(session.transaction.is_some(), &[b"MULTI"]);
-        for (_, args) in session.transaction.iter().flat_map(|transaction| transaction.commands()) {
-            encode_command(&mut setup, args.from(0));
-        }
-        setup
-    }
-
-    /// Brings a new client into the state of `session`, with all shards held. After `None` the connection must be closed.
-    pub fn reattach(&mut self, session: DetachedSession, all: &mut AllShards<'_>) -> Option<()> {
-        let shards = &mut HeldShards(all.for_requests(&self.node.locks));
-        let restored = self.restore_session(session, shards);
-        if restored.is_none() {
-            self.session.watch.end(&self.node.store.layout, shards);
-        }
-        restored
-    }
-
-    fn restore_session(&mut self, session: DetachedSession, shards: &mut dyn Shards) -> Option<()> {
-        self.resume_identity(session.user.as_deref())?;
-        self.run_setup(session.setup, shards)?;
-        self.output.mode.end(&mut self.reply);
-        if let Some(transaction) = &mut self.session.transaction {
-            transaction.is_aborted = session.is_transaction_aborted;
-        }
-        for index in self.session.watch.shards().iter() {
-            shards.shard(index).key_changed(self.session.database, WATCHED_KEY);
-        }
-        *self.reply.buffer() = session.output;
-        if !session.input.is_empty() {
-            self.incoming.buffer = session.input;
-        }
-        self.publish();
-        self.pending.wait.is_none().then_some(())
-    }
-
-    /// Restores a choice that its command would check against today's settings. Returns false for other commands.
-    fn restore_choice(&mut self, command: Command, args: &Args<'_>) -> bool {
-        match command.spec().name {
-            "client|import-source" => self.shared.is_import_source.store(true, Relaxed),
-            "client|durability" => {
-                let mode =
-                    DurabilityLevel::ALL.into_iter().find(|mode| mode.name().as_bytes() == args.at(args.len() - 1));
-                let durability = &mut self.session.durability;
-                *(if args.is(2, "NEXT") { &mut durability.next } else { &mut durability.lasting }) = mode;
+        incoming.find_plugins(&client.node.scripting, &client.node.store.layout);
+        incoming.peek()?;
+        while let Some(request) = incoming.peek() {
+            let Lookup::Found(command) = request.found else { return None };
+            if client.session.transaction.is_some() {
+                client.queue(command, &incoming.args(request), &request.placement);
+            } else if !restore_choice(&mut client.session, command, &incoming.args(request)) {
+                (client.dispatch)(client, command, &incoming.args(request), shards).ok()?;
             }
-            _ => return false,
+            incoming.advance();
         }
-        true
+        incoming.release();
     }
-
-    /// The commands were admitted when the client sent them, and EXEC admits the queued ones again.
-    fn run_setup(&mut self, setup: Vec<u8>, shards: &mut dyn Shards) -> Option<()> {
-        let mut incoming = Incoming::default();
-        incoming.buffer = setup;
-        while !incoming.buffer.is_empty() {
-            incoming.parse(
-                &self.node.store.layout,
-                Limits { unauthenticated: false, bulk_max: simurgh_storage::LENGTH_MAX as i64 },
-            );
-            incoming.find_plugins(&self.node.scripting, &self.node.store.layout);
-            incoming.peek()?;
-            while let Some(request) = incoming.peek() {
-                let Lookup::Found(command) = request.found else { return None };
-                if self.session.transaction.is_some() {
-                    self.queue(command, &incoming.args(request), &request.placement);
-                } else if !self.restore_choice(command, &incoming.args(request)) {
-                    (self.dispatch)(self, command, &incoming.args(request), shards).ok()?;
-                }
-                incoming.advance();
-            }
-            incoming.release();
-        }
-        Some(())
-    }
+    Some(())
 }

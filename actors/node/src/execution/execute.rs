@@ -2,18 +2,19 @@
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
+use crate::client::reply_mode::ReplyMode;
 use crate::client::rules::Expiry;
 use crate::client::state::ScriptAttempt;
 use crate::client::transaction::end_watch;
-use crate::client::wait::Wait;
-use crate::execution::accounting::Sizes;
+use crate::execution::admit::Admission;
 use crate::execution::commit::await_indexes_before_exec;
 use crate::execution::long_command::execute_in_fiber;
 use crate::execution::partners::widens_transaction;
+use crate::execution::permission::note_refusal;
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
-use crate::execution::route_wait::RouteWait;
-use crate::execution::routing::Router;
+use crate::execution::route_wait::route_again;
+use crate::execution::user_limits::{meter, narrow_reply};
 use crate::execution::view::{self, may_take_view};
 use crate::node::Node;
 use simurgh_kernel::{rehearsal, time};
@@ -65,26 +66,25 @@ impl Client {
     pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
         let args = incoming.args(next);
         // Each step begins anew, because earlier replies may have been sent since the last one.
-        self.output.mode.begin(&self.reply);
+        self.reply.step_mode(ReplyMode::begin);
         if self.pending.walking.is_none() {
             let last = if let Lookup::Found(command) = next.found { command.index() as u32 + 1 } else { 0 };
             self.shared.last_command.store(last, Relaxed);
-            let mut admission = self.admit_request(next.found, &args);
+            let mut admission = Admission::of(self).admit_request(next.found, &args);
             if matches!(
                 admission,
                 Err(Refusal::Command(
                     CommandError::ClusterDown | CommandError::SlotInTransit | CommandError::SlotIsMoving
                 ))
             ) {
-                let Some(routed) = self.route_again(next.found, &args, shards) else { return false };
+                let Some(routed) = route_again(self, next.found, &args, shards) else { return false };
                 admission = routed;
             }
             match admission.and_then(|command| Ok(Residence::check_fetched(self).map(|()| command)?)) {
-                Ok(command) if self.queues(command) => {
+                Ok(command) if self.session.queues(command) => {
                     self.queue(command, &args, &next.placement);
                     await_indexes_before_exec(self, command);
                 }
-                Ok(Command::EXEC) if self.begins_switchover() => return false,
                 Ok(command)
                     if self.node.store.layout.tier.is_some()
                         && Residence::begins_wait(self, command, &args, shards) =>
@@ -101,7 +101,7 @@ impl Client {
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
                 Err(refusal) => {
                     self.pending.fetched = None;
-                    self.note_refusal(next.found, &args, &refusal);
+                    note_refusal(&self.session, next.found, &args, &refusal);
                     self.refuse(next.found, &refusal);
                     // The reply tells that a key is missing, so it waits as that of a read does.
                     if matches!(&refusal, Refusal::Command(CommandError::Routing(text)) if text.starts_with("ASK")) {
@@ -120,46 +120,15 @@ impl Client {
         !self.runs_again() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
     }
 
-    /// Admits a request whose slot is moving, or has no primary for now. Returns `None` if the client waits first.
-    #[cold]
-    fn route_again(
-        &mut self,
-        found: Lookup,
-        args: &Args<'_>,
-        shards: &mut dyn Shards,
-    ) -> Option<Result<Command, Refusal>> {
-        let seen = RouteWait::observe(self);
-        let mut admission = self.admit_request(found, args);
-        if let (Err(Refusal::Command(CommandError::SlotIsMoving)), Lookup::Found(command)) = (&admission, found) {
-            let routed = Router::of(self).map_or(Ok(()), |router| router.check_with_keys(command, args, shards));
-            self.session.is_routed = true;
-            admission = routed.map_err(Refusal::from).and_then(|()| self.admit_request(found, args));
-            self.session.is_routed = false;
-        }
-        if let Err(Refusal::Command(error @ (CommandError::ClusterDown | CommandError::SlotInTransit))) = &admission
-            && RouteWait::is_due(self, error)
-        {
-            self.pending.wait = Some(Wait::Route(seen));
-            return None;
-        }
-        Some(admission)
-    }
-
     /// Whether the command has done nothing yet, and runs again after a wait or with more shards.
     #[inline]
     fn runs_again(&self) -> bool {
-        matches!(self.pending.wait, Some(Wait::Census(_) | Wait::Deferred)) || self.effects.lacking.is_some()
-    }
-
-    /// Whether MULTI queues the command.
-    #[inline]
-    pub(super) fn queues(&self, command: Command) -> bool {
-        self.session.transaction.is_some() && !command.has(CommandTraits::RUNS_IN_MULTI)
+        self.pending.repeats_request() || self.effects.lacking.is_some()
     }
 
     #[inline(never)]
     pub(super) fn queue(&mut self, command: Command, args: &Args<'_>, placement: &Placement) {
-        let selected = self.acl_request(command, args).selected_database();
+        let selected = self.session.acl_request(command, args).selected_database();
         let (Some(transaction), node) = (&mut self.session.transaction, &self.node) else { return };
         transaction.database = selected.or(transaction.database);
         // Within a transaction, these could neither wait for more shards nor begin again.
@@ -184,7 +153,7 @@ impl Client {
         shards: &mut dyn Shards,
     ) {
         let mark = self.reply.len();
-        let outer_end = self.session.identity.is_metered.then(|| self.narrow_reply(command));
+        let outer_end = self.session.identity.is_metered.then(|| narrow_reply(&self.session, &mut self.reply, command));
         let succeeded = if let Command::Data(command) = command {
             self.batch.commands += 1;
             let call = HandlerCall { command, args, raw, first_hash };
@@ -195,20 +164,19 @@ impl Client {
         outer_end.into_iter().for_each(|end| self.reply.give_up_at(end));
         planted!(ReadExpires, {
             let is_pfcount = command == Command::Data(DataCommand::Pfcount);
-            if is_pfcount && !self.rules.is_relayed && self.node.store.stream.is_relay() {
+            if is_pfcount && !self.session.rules.is_relayed && self.node.store.stream.is_relay() {
                 let (database, name) = (self.session.database, args.at(1).into());
                 self.node.note_local_key(simurgh_store::stream::peers::LocalKey { database, name }, shards);
             }
         });
         if self.script.attempt.is_abandoned() || self.runs_again() {
-            assert!(self.effects.lacking.is_none() || self.batch.exec_length.is_none(), "EXEC holds all that it needs");
             if self.effects.lacking.is_some() {
+                assert!(self.session.exec_length.is_none(), "EXEC holds all that it needs");
                 self.reply.truncate(mark);
             }
             self.batch.commands -= 1;
         } else {
-            let succeeded =
-                if self.session.identity.is_metered { self.meter(command, args, mark, succeeded) } else { succeeded };
+            let succeeded = meter(&self.session, &mut self.reply, command, args, mark, succeeded);
             self.conclude(command, args, raw, Outcome { reply_start: mark, succeeded }, shards);
         }
     }
@@ -227,7 +195,7 @@ impl Client {
         let result = loaded.and_then(|()| (self.dispatch)(self, command, args, shards));
         // The time of EXEC or a script includes that of its commands.
         self.batch.ticks = started;
-        self.settle_script_errors(command);
+        self.script.errors.settle(&self.node.stats, command);
         if let Some(late) = &mut self.pending.late {
             late.command = Some(command);
         }
@@ -257,7 +225,7 @@ impl Client {
         let mut attached = 0;
         if std::mem::take(&mut self.effects.has_unusual_reply) {
             attached = self.reply.attached_after(mark);
-            self.output.end = self.output.end.saturating_sub(attached);
+            self.reply.due_at = self.reply.due_at.saturating_sub(attached);
             if let Command::Data(command) = command
                 && let Some(block) = self.effects.block.take()
             {
@@ -267,33 +235,28 @@ impl Client {
         if !succeeded {
             self.node.stats.count_error(&self.reply.bytes()[mark.min(self.reply.len())..]);
         }
-        if self.notes_writes() && succeeded && self.has_written(command) {
-            self.note_write();
+        let is_write = || command.spec().flags.contains(CommandFlags::WRITE) && self.effects.changed();
+        if self.session.notes_writes() && succeeded && is_write() && !self.is_waiting() {
+            self.session.note_write();
         }
         self.announce(mark, self.shared.id);
         if self.session.caching.tracks_reads {
-            self.remember_keys(command, args);
+            self.session.remember_keys(&mut self.reply.pushes, command, args);
         }
         // A command begins where the one before it ended, so each reads the cycle counter once.
         let started = std::mem::replace(&mut self.batch.ticks, time::ticks());
-        let request = raw.map_or_else(|| self.request_bytes(args), |raw| raw.len() as u64);
-        let sizes = Sizes { request, reply: (self.reply.len().saturating_sub(mark) + attached) as u64 };
-        self.called(command, args, sizes, time::ticks_to_ns(started, self.batch.ticks), succeeded);
+        let reply_bytes = self.reply.len().saturating_sub(mark) + attached;
+        self.called((command, args, raw), reply_bytes, time::ticks_to_ns(started, self.batch.ticks), succeeded);
     }
 
-    /// Whether the command that has just succeeded is a write that has changed something, and has its reply.
-    fn has_written(&self, command: Command) -> bool {
-        command.spec().flags.contains(CommandFlags::WRITE) && self.effects.changed() && !self.is_waiting()
-    }
-
-    /// Sets how the next commands treat expired keys and access fields.
+    /// Sets how the next commands treat expired and deleted keys, and access fields.
     #[inline]
     pub fn choose_expiry(&mut self) {
         let effects = &mut self.effects;
-        match self.rules.expiry {
+        match self.session.rules.expiry {
             Expiry::ByNode => {
                 // A replica leaves expiry to its primary, as `import-mode` does to its source.
-                effects.is_importing = self.live.config.import_mode | self.node.store.replication.is_replica();
+                effects.is_importing = self.session.live.config.import_mode | self.node.store.replication.is_replica();
                 effects.keeps_expired = effects.is_importing || self.node.store.pause.is_active();
                 effects.shows_expired = effects.is_importing && self.shared.is_import_source.load(Relaxed);
             }
@@ -309,7 +272,8 @@ impl Client {
                 effects.shows_expired = true;
             }
         }
-        let stamps_changes = self.live.config.max_memory_policy.is_lrm();
+        effects.lazy_free = self.session.live.config.replication.lazy_free;
+        let stamps_changes = self.session.live.config.max_memory_policy.is_lrm();
         let writes_expire = effects.is_importing || effects.keeps_expired;
         planted!(StalePause, let writes_expire = effects.is_importing);
         effects.rules =
@@ -340,7 +304,7 @@ impl Client {
             effects: &mut self.effects,
             database: self.session.database,
             now_ms: self.batch.now_ms,
-            settings: self.live.storage_for(self.rules.origin),
+            settings: self.session.live.storage_for(self.session.rules.origin),
             layout: &self.node.store.layout,
             random: &mut self.random,
             first_hash,

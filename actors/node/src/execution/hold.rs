@@ -11,7 +11,9 @@
 //! that function has work.
 
 use crate::client::Client;
-use crate::client::state::{Asking, HoldState, Room, Venue};
+use crate::client::reply_mode::ReplyMode;
+use crate::client::session::Asking;
+use crate::client::state::{HoldState, Room, Venue};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup, Origin};
 use simurgh_protocol::{ShardSet, planted};
@@ -19,30 +21,27 @@ use simurgh_storage::Effects;
 use simurgh_store::shard::hold::ShardHold;
 use simurgh_store::stream::log::FsyncMode;
 
-/// A request sees a reading of the wall clock that is at most about this old.
-const CLOCK_AGE_NS_MAX: u64 = 1_000_000;
-
 impl Client {
     /// The client has got its shards, perhaps after a long time in a queue.
     #[inline]
     pub(super) fn begin_hold(&mut self) {
         self.hold = HoldState { reply_start: self.reply.len(), ..HoldState::default() };
         self.node.prepare_effects(&mut self.effects);
-        if self.rules.is_relayed {
+        if self.session.rules.is_relayed {
             // Only the append-only file needs the records.
             self.effects.recording = self.node.store.log.mode() != FsyncMode::Off;
         }
         self.choose_expiry();
-        self.keep_time(time::ticks());
+        self.batch.keep_time(time::ticks());
     }
 
     /// Ends a request that has been answered or refused, or that has begun to wait for a key. A request that waits ends once more
     /// with its reply. `held` is the hold that it ran in, with the shards of its own keys.
     #[inline(never)]
     pub(super) fn end_request(&mut self, found: Lookup, held: Option<(&mut ShardHold<'_>, ShardSet)>) {
-        self.output.mode.end(&mut self.reply);
-        self.follow_up();
-        self.forget_caching(found);
+        self.reply.step_mode(ReplyMode::end);
+        self.reply.follow_up(&self.session, &self.pending);
+        self.session.forget_caching(found);
         if self.session.durability.is_next_used {
             self.keep_promise();
             self.hold.chosen_until = Some(self.reply.len());
@@ -55,7 +54,7 @@ impl Client {
         self.pending.deferred = None;
         self.batch.room = Room::Unknown;
         self.batch.venue = if self.batch.venue == Venue::Away { Venue::Done } else { Venue::Here };
-        self.keep_time(self.batch.ticks);
+        self.batch.keep_time(self.batch.ticks);
         let Some((held, own)) = held else { return };
         // Only a data command is known to change nothing but the shards of its own keys.
         let is_data = matches!(found, Lookup::Found(Command::Data(_)));
@@ -83,7 +82,7 @@ impl Client {
 
     /// As [`Client::end_hold`], behind a request that needed no shard.
     pub(super) fn end_without_hold(&mut self) {
-        self.settle_messages(None);
+        self.reply.pushes.settle(&self.session, None);
         self.assert_nothing_left();
     }
 
@@ -93,25 +92,8 @@ impl Client {
         let has_promised = self.reply.len() > self.hold.reply_start || self.effects.has_records();
         planted!(LatePromise, let has_promised = false);
         if has_promised {
-            self.hold.promise = self.hold.promise.max(self.promise());
+            self.hold.promise = self.hold.promise.max(self.session.promise());
         }
-    }
-
-    /// Reads the wall clock again if its last reading is old at `ticks`.
-    #[inline]
-    fn keep_time(&mut self, ticks: u64) {
-        if time::ticks_to_ns(self.batch.clock_ticks, ticks) >= CLOCK_AGE_NS_MAX {
-            self.read_clock();
-        }
-    }
-
-    /// Each script and transaction does this with its shards held, so that TIME grows in the order in which they run. Within a batch
-    /// the time never goes back.
-    #[cold]
-    pub fn read_clock(&mut self) {
-        self.batch.now_us = self.batch.now_us.max(time::wall_us());
-        self.batch.now_ms = self.batch.now_us.div_euclid(1000);
-        self.batch.clock_ticks = time::ticks();
     }
 
     #[inline(always)]
@@ -119,8 +101,8 @@ impl Client {
         assert_committed(&self.effects);
         debug_assert!(self.outbox.served.is_empty(), "a served command's reply is left over");
         debug_assert!(self.outbox.discarded.is_empty(), "a value to be freed is left over");
-        debug_assert!(self.output.pushes.are_settled(), "a push or an embargo is left over");
-        debug_assert!(!self.output.is_lent, "the replies are still lent to a script");
+        debug_assert!(self.reply.pushes.are_settled(), "a push or an embargo is left over");
+        debug_assert!(!self.reply.is_lent(), "the replies are still lent to a script");
         debug_assert!(self.origin() != Origin::Transaction, "a transaction outlasts its hold");
         debug_assert!(
             self.origin() != Origin::Script && !self.script.attempt.is_abandoned(),

@@ -2,7 +2,7 @@
 //!
 //! Such a node would stop following at that write. Without a majority of followers, no later write would commit.
 
-use crate::client::Client;
+use crate::client::session::Session;
 use simurgh_protocol::command::{Command, CommandFlags, Origin};
 use simurgh_protocol::data_types::{DataType, Release};
 use simurgh_protocol::{Args, CommandError};
@@ -29,15 +29,13 @@ fn writes_new_type(command: Command, args: &Args<'_>) -> bool {
     DataType::of_command(spec).is_some_and(is_new)
 }
 
-impl Client {
-    /// Refuses a write of a new type on a primary whose group may have older nodes.
-    #[cold]
-    pub(super) fn check_old_peers(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
-        let replication = &self.node.store.replication;
-        let is_refused = replication.has_old_peers.load(Relaxed)
-            && writes_new_type(command, args)
-            && !replication.is_replica()
-            && self.origin() != Origin::Replay;
-        if is_refused { Err(UPGRADE_FIRST) } else { Ok(()) }
-    }
+/// Refuses a write of a new type on a primary whose group may have older nodes.
+#[cold]
+pub(super) fn check_old_peers(session: &Session, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+    let replication = &session.node.store.replication;
+    let is_refused = replication.has_old_peers.load(Relaxed)
+        && writes_new_type(command, args)
+        && !replication.is_replica()
+        && session.origin() != Origin::Replay;
+    if is_refused { Err(UPGRADE_FIRST) } else { Ok(()) }
 }

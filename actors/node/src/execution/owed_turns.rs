@@ -36,12 +36,14 @@ pub(super) fn serve_before(
 fn first_owed(client: &Client, incoming: &Incoming, next: &Prepared, held: &mut ShardHold<'_>) -> Option<Arc<Waiter>> {
     let (Lookup::Found(command), args) = (next.found, incoming.args(next)) else { return None };
     // During a pause a read must cause no pop.
-    if client.queues(command) || client.node.store.pause.is_active() || check_arity(command.spec(), args.len()).is_err()
+    if client.session.queues(command)
+        || client.node.store.pause.is_active()
+        || check_arity(command.spec(), args.len()).is_err()
     {
         return None;
     }
     let mut owed = None;
-    Residence(client).each_key(command, &args, &mut |database, key, _, _| {
+    Residence(&client.session).each_key(command, &args, &mut |database, key, _, _| {
         let (index, mut cursor) = (client.node.store.layout.shard_of(&key), WaitCursor::default());
         if owed.is_none() && held.has(index) && held.get(index).is_awaited(database, key.bytes) {
             let mut waiters = std::iter::from_fn(|| held.get(index).next_waiter(database, &key, &mut cursor));

@@ -28,7 +28,7 @@ pub(super) fn widens_transaction(client: &mut Client, args: &Args<'_>, shards: &
     }
     let restores = |command| matches!(command, Command::Data(DataCommand::Restore | DataCommand::RestoreAsking));
     let mut may_meet_rule = transaction.commands().any(|(command, _)| restores(command));
-    Residence(client).each_key(Command::EXEC, args, &mut |database, key, _, _| {
+    Residence(&client.session).each_key(Command::EXEC, args, &mut |database, key, _, _| {
         let index = layout.shard_of(&key);
         may_meet_rule |= !held.has(index) || may_have_partners(shards.shard(index).database(database), &key);
     });

@@ -29,7 +29,7 @@ pub(super) fn run_plain(client: &mut Client, incoming: &mut Incoming, held: &mut
     });
     if let Some(slide) = &run.source.slide {
         client.batch.slides = false;
-        client.wait_for_position(slide.seen_position);
+        client.hold.wait_for_position(slide.seen_position);
     }
     let done = run.end(client, requests, unusual, &mut HeldShards(held));
     if client.batch.skips_loads {
@@ -63,7 +63,7 @@ impl<'a> Pipeline<'a> {
             held: held.set_with_gate(),
             left_ns: if client.batch.limited_since.is_some() { WIDE_NS_MAX } else { u64::MAX },
             slide: client.batch.slides.then(|| Slide::new(&client.node)),
-            memory_max: client.live.config.max_memory_bytes as usize,
+            memory_max: client.session.live.config.max_memory_bytes as usize,
         }
     }
 

@@ -6,6 +6,7 @@
 use super::wide_hold::hold_width;
 use crate::client::Client;
 use crate::client::incoming::AHEAD_MAX;
+use crate::client::session::Session;
 use crate::node::Node;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use simurgh_storage::{BucketHint, Layout};
@@ -49,80 +50,73 @@ impl<'a> KeysByShard<'a> {
     }
 }
 
-impl Client {
-    /// Prefetches for a batch without holding more than a few shards at a time.
-    #[inline(never)]
-    pub(super) fn prefetch_shard_by_shard(&mut self, node: &Node) {
-        let lists = KeysByShard::new(self.incoming.ahead(), &node.store.layout);
-        let busy = self.visit_shards(node, &lists, lists.shards, false);
-        if !busy.is_empty() {
-            self.batch.contention.note_collision();
-            self.visit_shards(node, &lists, busy, true);
-        }
-        self.incoming.forget_ahead();
+/// Prefetches for a batch without holding more than a few shards at a time.
+#[inline(never)]
+pub(super) fn prefetch_shard_by_shard(client: &mut Client, node: &Node) {
+    let lists = KeysByShard::new(client.incoming.ahead(), &node.store.layout);
+    let busy = visit_shards(&client.session, &lists, lists.shards, false);
+    if !busy.is_empty() {
+        client.batch.contention.note_collision();
+        visit_shards(&client.session, &lists, busy, true);
     }
+    client.incoming.forget_ahead();
+}
 
-    /// Prefetches for the keys of `shards`, and returns those that were busy. A patient visit waits a moment for a busy shard, until
-    /// one outlasts that: a script may hold it for seconds.
-    fn visit_shards(
-        &self,
-        node: &Node,
-        lists: &KeysByShard<'_>,
-        mut shards: ShardSet,
-        mut is_patient: bool,
-    ) -> ShardSet {
-        let (mut busy, mut hashes) = (ShardSet::EMPTY, [0; AHEAD_MAX]);
-        let group_shards = hold_width(node).div_ceil(2);
-        let mut later = shards.iter();
+/// Prefetches for the keys of `shards`, and returns those that were busy. A patient visit waits a moment for a busy shard, until
+/// one outlasts that: a script may hold it for seconds.
+fn visit_shards(session: &Session, lists: &KeysByShard<'_>, mut shards: ShardSet, mut is_patient: bool) -> ShardSet {
+    let node = &*session.node;
+    let (mut busy, mut hashes) = (ShardSet::EMPTY, [0; AHEAD_MAX]);
+    let group_shards = hold_width(node).div_ceil(2);
+    let mut later = shards.iter();
+    later.by_ref().take(group_shards).for_each(|shard| node.locks.prefetch(shard));
+    while !shards.is_empty() {
         later.by_ref().take(group_shards).for_each(|shard| node.locks.prefetch(shard));
-        while !shards.is_empty() {
-            later.by_ref().take(group_shards).for_each(|shard| node.locks.prefetch(shard));
-            let (mut held, mut keys, mut taken) = (node.locks.hold_nothing(), 0, 0);
-            while keys < VISITED_KEYS
-                && taken < group_shards
-                && let Some(shard) = shards.pop_first()
-            {
-                let waits = is_patient && taken == 0;
-                if if waits { held.try_take_soon(shard) } else { held.try_take(shard) } {
-                    keys += lists.copy(shard, &mut hashes[keys..]);
-                    taken += 1;
-                } else if is_patient && !waits {
-                    // It is waited for once nothing else is held.
-                    shards.insert(shard);
-                    break;
-                } else {
-                    busy.insert(shard);
-                    is_patient = false;
-                }
+        let (mut held, mut keys, mut taken) = (node.locks.hold_nothing(), 0, 0);
+        while keys < VISITED_KEYS
+            && taken < group_shards
+            && let Some(shard) = shards.pop_first()
+        {
+            let waits = is_patient && taken == 0;
+            if if waits { held.try_take_soon(shard) } else { held.try_take(shard) } {
+                keys += lists.copy(shard, &mut hashes[keys..]);
+                taken += 1;
+            } else if is_patient && !waits {
+                // It is waited for once nothing else is held.
+                shards.insert(shard);
+                break;
+            } else {
+                busy.insert(shard);
+                is_patient = false;
             }
-            self.prefetch(&hashes[..keys], &mut held);
         }
-        busy
+        prefetch(session, &hashes[..keys], &mut held);
     }
+    busy
+}
 
-    /// Prefetches the buckets of those keys whose shards are held, and then their entries.
-    #[inline(never)]
-    pub fn prefetch(&self, hashes: &[u64], held: &mut ShardHold<'_>) {
-        let (shard, layout, database) = (held.states(), &self.node.store.layout, self.session.database);
-        for hashes in hashes.chunks(PREFETCHED_TOGETHER) {
-            let mut hints = [BucketHint::default(); PREFETCHED_TOGETHER];
-            for (hint, &hash) in hints.iter_mut().zip(hashes) {
-                if let Some(shard) = shard(layout.shard_of_hash(hash)) {
-                    *hint = shard.database(database).prefetch_bucket(hash);
-                }
+/// Prefetches the buckets of those keys whose shards are held, and then their entries.
+#[inline(never)]
+pub(super) fn prefetch(session: &Session, hashes: &[u64], held: &mut ShardHold<'_>) {
+    let (shard, layout, database) = (held.states(), &session.node.store.layout, session.database);
+    for hashes in hashes.chunks(PREFETCHED_TOGETHER) {
+        let mut hints = [BucketHint::default(); PREFETCHED_TOGETHER];
+        for (hint, &hash) in hints.iter_mut().zip(hashes) {
+            if let Some(shard) = shard(layout.shard_of_hash(hash)) {
+                *hint = shard.database(database).prefetch_bucket(hash);
             }
-            // In a full table, up to a quarter of the keys lie in a chained bucket and need a further round.
-            let mut chained = 0u64;
-            for (index, (hint, &hash)) in hints.iter_mut().zip(hashes).enumerate() {
-                if let Some(next) = hint.prefetch_entry(hash) {
-                    (*hint, chained) = (next, chained | 1 << index);
-                }
+        }
+        // In a full table, up to a quarter of the keys lie in a chained bucket and need a further round.
+        let mut chained = 0u64;
+        for (index, (hint, &hash)) in hints.iter_mut().zip(hashes).enumerate() {
+            if let Some(next) = hint.prefetch_entry(hash) {
+                (*hint, chained) = (next, chained | 1 << index);
             }
-            while chained != 0 {
-                let index = chained.trailing_zeros() as usize;
-                chained &= chained - 1;
-                hints[index].prefetch_entry(hashes[index]);
-            }
+        }
+        while chained != 0 {
+            let index = chained.trailing_zeros() as usize;
+            chained &= chained - 1;
+            hints[index].prefetch_entry(hashes[index]);
         }
     }
 }

@@ -3,8 +3,10 @@
 
 use crate::client::rules::Rules;
 use crate::client::{Client, Dispatch};
+use crate::execution::admit::Admission;
 use crate::execution::eviction::make_room;
 use crate::execution::execute::Outcome;
+use crate::execution::prefetch::prefetch;
 use crate::execution::primary_run::{CommandLookup, PrimaryCommand};
 use crate::execution::refusal::Refusal;
 use crate::node::Node;
@@ -35,7 +37,7 @@ impl PrimarySession {
 
     /// The configuration in force for this batch.
     pub fn live(&self) -> &Live {
-        &self.client.live
+        &self.client.session.live
     }
 
     /// The core that runs the session.
@@ -46,14 +48,14 @@ impl PrimarySession {
     /// Prefetches the keys with these hashes.
     pub fn prefetch(&self, hashes: &[u64], all: &mut AllShards<'_>) {
         let held = all.for_requests(&self.client.node.locks);
-        self.client.prefetch(hashes, held);
+        prefetch(&self.client.session, hashes, held);
     }
 
     /// No shard is held yet.
     pub fn begin_batch(&mut self) {
         self.client.begin_batch();
-        self.client.follow_slot_stats();
-        make_room(&self.client.node, &self.client.live);
+        self.client.session.follow_slot_stats();
+        make_room(&self.client.node, &self.client.session.live);
     }
 
     pub fn begin_hold(&mut self) {
@@ -106,16 +108,16 @@ impl PrimarySession {
     pub(super) fn admit(&self, found: Lookup, args: &Args<'_>) -> Result<Command, Refusal> {
         let Lookup::Found(command) = found else { return Err(TableError::unknown_command(args).into()) };
         check_arity(command.spec(), args.len())?;
-        self.client.admit(command, args)?;
+        Admission::of(&self.client).admit(command, args)?;
         Ok(command)
     }
 
     /// Waiting commands belong to ordinary clients: they may wait on, and they see no expired key.
     fn serve_readers(&mut self, held: &mut ShardHold<'_>) {
-        self.client.rules = Rules::CLIENT;
+        self.client.session.rules = Rules::CLIENT;
         self.client.choose_expiry();
         self.client.serve_ready(held);
-        self.client.rules = Rules::PRIMARY;
+        self.client.session.rules = Rules::PRIMARY;
     }
 
     #[cold]
@@ -126,7 +128,8 @@ impl PrimarySession {
             );
             simurgh_kernel::core::abort_node();
         }
-        let (errors, config) = (&self.client.node.stats.unexpected_error_replies, &self.client.live.config.replication);
+        let (errors, config) =
+            (&self.client.node.stats.unexpected_error_replies, &self.client.session.live.config.replication);
         // A writable replica is meant to differ, so a local write must not be able to stop it.
         let stops = config.stops_on_error && config.is_read_only;
         errors.add(1);

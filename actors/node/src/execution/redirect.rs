@@ -2,7 +2,7 @@
 //!
 //! The rules are Valkey's. Writes are always redirected, and reads unless the client has sent READONLY.
 
-use crate::client::Client;
+use crate::client::session::Session;
 use simurgh_cluster::role::Role;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::{Args, CommandError, planted};
@@ -11,36 +11,34 @@ use std::sync::atomic::Ordering::Relaxed;
 
 const NO_PRIMARY: CommandError = CommandError::Text("MASTERDOWN This node knows of no primary in its group.");
 
-impl Client {
-    /// The error that names the primary, if there is one and the client follows redirects.
-    #[cold]
-    pub fn redirect(&self) -> Option<CommandError> {
-        let peers = self.node.store.replication.peers();
-        let upstream = peers.upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed))?;
-        if *peers.role() == Role::Idle {
-            return Some(NO_PRIMARY);
-        }
-        Some(CommandError::Redirect(upstream.address.to_string()))
+/// The error that names the primary, if there is one and the client follows redirects.
+#[cold]
+pub fn redirect(session: &Session) -> Option<CommandError> {
+    let peers = session.node.store.replication.peers();
+    let upstream = peers.upstream.as_ref().filter(|_| session.shared.may_redirect.load(Relaxed))?;
+    if *peers.role() == Role::Idle {
+        return Some(NO_PRIMARY);
     }
+    Some(CommandError::Redirect(upstream.address.to_string()))
+}
 
-    /// Refuses a request that belongs on the primary.
-    pub(super) fn check_redirect(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
-        self.belongs_on_primary(command, args).then(|| self.redirect()).flatten().map_or(Ok(()), Err)
-    }
+/// Refuses a request that belongs on the primary.
+pub(super) fn check_redirect(session: &Session, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+    belongs_on_primary(session, command, args).then(|| redirect(session)).flatten().map_or(Ok(()), Err)
+}
 
-    /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
-    pub(super) fn awaits_failover(&self, command: Command, args: &Args<'_>) -> bool {
-        planted!(EarlyRedirect, return false);
-        self.belongs_on_primary(command, args) && self.node.store.replication.peers().role().is_failing_over()
-    }
+/// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
+pub(super) fn awaits_failover(session: &Session, command: Command, args: &Args<'_>) -> bool {
+    planted!(EarlyRedirect, return false);
+    belongs_on_primary(session, command, args) && session.node.store.replication.peers().role().is_failing_over()
+}
 
-    fn belongs_on_primary(&self, command: Command, args: &Args<'_>) -> bool {
-        if !self.shared.may_redirect.load(Relaxed) || !self.node.store.replication.is_replica() {
-            return false;
-        }
-        let is_read = |command: Command| command.spec().flags.contains(CommandFlags::READONLY);
-        declares_writes(&self.node.scripting, command, args)
-            || self.transaction_run_by(command).is_some_and(|transaction| transaction.writes())
-            || (!self.shared.reads_on_replica() && self.commands_run_by(command).any(is_read))
+fn belongs_on_primary(session: &Session, command: Command, args: &Args<'_>) -> bool {
+    if !session.shared.may_redirect.load(Relaxed) || !session.node.store.replication.is_replica() {
+        return false;
     }
+    let is_read = |command: Command| command.spec().flags.contains(CommandFlags::READONLY);
+    declares_writes(&session.node.scripting, command, args)
+        || session.transaction_run_by(command).is_some_and(|transaction| transaction.writes())
+        || (!session.shared.reads_on_replica() && session.commands_run_by(command).any(is_read))
 }

@@ -2,9 +2,12 @@
 
 use crate::client::Client;
 use crate::client::incoming::Prepared;
-use crate::client::wait::Close;
+use crate::client::reply_mode::ReplyMode;
+use crate::client::session::{Close, Session};
+use crate::execution::admit::Admission;
+use crate::execution::permission::note_refusal;
 use simurgh_protocol::command::{Command, CommandFlags, Lookup, TableError};
-use simurgh_protocol::{CommandError, ShardSet};
+use simurgh_protocol::{CommandError, Reply, ShardSet};
 
 /// Why a request may not run.
 #[derive(Debug, thiserror::Error)]
@@ -27,6 +30,42 @@ fn seeks_primary(client: &Client, refusal: &Refusal) -> bool {
         && client.node.group.was_named_primary(client.shared.connected_ms)
 }
 
+fn answer_refusal(session: &mut Session, reply: &mut Reply, found: Lookup, refusal: &Refusal) {
+    let is_exec = matches!(found, Lookup::Found(command) if command == Command::EXEC);
+    if is_exec {
+        let text = refusal.to_string();
+        let reason = text.strip_prefix("ERR ").unwrap_or(&text);
+        session.transaction = None;
+        // Clients follow a redirect only if the error begins with it.
+        let is_redirect = matches!(
+            refusal,
+            Refusal::Command(
+                CommandError::Redirect(_)
+                    | CommandError::Routing(_)
+                    | CommandError::ClusterDown
+                    | CommandError::SlotInTransit
+            )
+        );
+        let front = if is_redirect { "" } else { "EXECABORT Transaction discarded because of: " };
+        reply.error(format_args!("{front}{reason}"));
+        return;
+    }
+    if let Some(transaction) = &mut session.transaction {
+        transaction.abort();
+    }
+    match refusal {
+        Refusal::Table(error) => error.reply(reply),
+        Refusal::Command(error) => error.reply(reply),
+        Refusal::Http => {
+            tracing::warn!(
+                client = session.shared.id,
+                "closed: a browser may have been tricked into sending HTTP here"
+            );
+            session.close = Some(Close::Now);
+        }
+    }
+}
+
 impl Client {
     /// Replies with the error, and aborts an open transaction.
     #[cold]
@@ -35,50 +74,14 @@ impl Client {
             self.node.stats.commands.rejected(command);
         }
         let mark = self.reply.len();
-        self.answer_refusal(found, refusal);
+        answer_refusal(&mut self.session, &mut self.reply, found, refusal);
         if seeks_primary(self, refusal) {
-            self.pending.close.get_or_insert(Close::AfterReply);
+            self.session.close_after_reply();
         }
         if self.reply.len() > mark {
             self.node.stats.count_error(&self.reply.bytes()[mark..]);
         }
         self.note_keyless(mark);
-    }
-
-    fn answer_refusal(&mut self, found: Lookup, refusal: &Refusal) {
-        let is_exec = matches!(found, Lookup::Found(command) if command == Command::EXEC);
-        if is_exec {
-            let text = refusal.to_string();
-            let reason = text.strip_prefix("ERR ").unwrap_or(&text);
-            self.session.transaction = None;
-            // Clients follow a redirect only if the error begins with it.
-            let is_redirect = matches!(
-                refusal,
-                Refusal::Command(
-                    CommandError::Redirect(_)
-                        | CommandError::Routing(_)
-                        | CommandError::ClusterDown
-                        | CommandError::SlotInTransit
-                )
-            );
-            let front = if is_redirect { "" } else { "EXECABORT Transaction discarded because of: " };
-            self.reply.error(format_args!("{front}{reason}"));
-            return;
-        }
-        if let Some(transaction) = &mut self.session.transaction {
-            transaction.abort();
-        }
-        match refusal {
-            Refusal::Table(error) => error.reply(&mut self.reply),
-            Refusal::Command(error) => error.reply(&mut self.reply),
-            Refusal::Http => {
-                tracing::warn!(
-                    client = self.shared.id,
-                    "closed: a browser may have been tricked into sending HTTP here"
-                );
-                self.pending.close = Some(Close::Now);
-            }
-        }
     }
 
     /// Refuses the next request if it needs one of the `busy` shards of slow scripts. If all shards are busy, requests
@@ -88,7 +91,7 @@ impl Client {
         let Some(next @ Prepared { found: Lookup::Found(command), .. }) = self.incoming.peek().copied() else {
             return false;
         };
-        let wanted = if self.queues(command) { next.placement.shards() } else { self.shards_wanted(&next) };
+        let wanted = if self.session.queues(command) { next.placement.shards() } else { self.shards_wanted(&next) };
         let wanted = wanted | self.batch.room.awaited_shards();
         if (!wanted.meets(busy) && !busy.covers(self.node.locks.all()))
             || self.pending.walking.is_some()
@@ -96,12 +99,12 @@ impl Client {
         {
             return false;
         }
-        let refusal = match self.admit_request(next.found, &self.incoming.args(&next)) {
+        let refusal = match Admission::of(self).admit_request(next.found, &self.incoming.args(&next)) {
             Err(refusal) => refusal,
             Ok(_) => self.node.scripting.running.busy_error(wanted).into(),
         };
-        self.output.mode.begin(&self.reply);
-        self.note_refusal(next.found, &self.incoming.args(&next), &refusal);
+        self.reply.step_mode(ReplyMode::begin);
+        note_refusal(&self.session, next.found, &self.incoming.args(&next), &refusal);
         self.refuse(next.found, &refusal);
         self.end_request(next.found, None);
         self.incoming.advance();

@@ -2,10 +2,10 @@
 //!
 //! This only spares other clients a stall. A command that still finds a key cold reads it itself (`storage::residence`).
 
-use super::cases::SpecialCases;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::wait::Wait;
+use crate::client::session::Session;
+use crate::client::wait::Attendant;
 use crate::execution::dropping::drop_everything;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup, OtherDatabases};
 use simurgh_protocol::number::parse_i64;
@@ -41,7 +41,7 @@ fn counts_keys(command: Command) -> bool {
 }
 
 /// The keys of one client's requests, as far as a storage engine cares.
-pub struct Residence<'a>(pub &'a Client);
+pub struct Residence<'a>(pub &'a Session);
 
 impl<'a> Residence<'a> {
     /// Calls `with` for the database, the key and the need of each key that a command will use. EXEC uses those of its transaction.
@@ -53,7 +53,7 @@ impl<'a> Residence<'a> {
     ) where
         'a: 'k,
     {
-        let (layout, mut database) = (&self.0.node.store.layout, self.0.session.database);
+        let (layout, mut database) = (&self.0.node.store.layout, self.0.database);
         let terms = page_terms(&self.0.live.config, false);
         let mut of_command = |command: Command, args: &Args<'k>| {
             database = database_after(command, args, database, layout.databases);
@@ -99,11 +99,11 @@ impl<'a> Residence<'a> {
         incoming: &Incoming,
         held: &mut ShardHold<'_>,
     ) -> &'r [Prepared] {
-        let (client, set) = (self.0, held.set());
-        let Some(engine) = client.node.store.engine.as_ref().filter(|_| !client.live.config.engine_drops_keys) else {
+        let (session, set) = (self.0, held.set());
+        let Some(engine) = session.node.store.engine.as_ref().filter(|_| !session.live.config.engine_drops_keys) else {
             return &[];
         };
-        let hinders_writes = engine.hinders_writes(&client.live.config) || self.has_no_cache();
+        let hinders_writes = engine.hinders_writes(&session.live.config) || self.has_no_cache();
         let mut may_run = |next: &Prepared, data: DataCommand| {
             let (command, args) = (Command::Data(data), incoming.args(next));
             if hinders_writes && data.spec().flags.contains(CommandFlags::WRITE) {
@@ -112,9 +112,9 @@ impl<'a> Residence<'a> {
             match next.placement {
                 Placement::Key(place) if data.spec().other_databases == OtherDatabases::None => {
                     let (key, shard) = (Key { bytes: args.at(1), hash: place.hash }, held.get(place.shard()));
-                    let database = shard.database(client.session.database);
+                    let database = shard.database(session.database);
                     let request =
-                        || PageRequest { command, args, word: 1, terms: page_terms(&client.live.config, false) };
+                        || PageRequest { command, args, word: 1, terms: page_terms(&session.live.config, false) };
                     self.overwrites_unread(command, &args)
                         || database.is_plainly_readable(&key)
                         || is_ready(database, &key, need_of(command, &args), &request())
@@ -134,8 +134,8 @@ impl<'a> Residence<'a> {
 
     /// Whether an admitted request must wait first.
     pub(super) fn must_wait(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-        let (client, config) = (self.0, &self.0.live.config);
-        let Some(engine) = &client.node.store.engine else { return false };
+        let config = &self.0.live.config;
+        let Some(engine) = &self.0.node.store.engine else { return false };
         let uses_keys = matches!(command, Command::Data(_) | Command::EXEC) || command.spec().has_keys();
         (config.engine_drops_keys && uses_keys)
             || (engine.delays_writes(config) && !engine.is_failing() && self.may_write(command, args))
@@ -173,15 +173,15 @@ impl<'a> Residence<'a> {
     /// The keys of the next request, and then those of the data commands behind it.
     ///
     /// The later commands are not admitted yet, so their large values stay on the disk, and a restricted user gets none of their keys.
-    fn wanted_keys(&self, command: Command) -> WantedValues<'a> {
-        let (incoming, mut wanted) = (&self.0.incoming, WantedValues::default());
+    fn wanted_keys(&self, incoming: &'a Incoming, command: Command) -> WantedValues<'a> {
+        let mut wanted = WantedValues::default();
         let Some((first, later)) = incoming.waiting().split_first() else { return wanted };
         self.each_key(command, &incoming.args(first), &mut |database, key, need, request| {
             wanted.add(WantedPages { database, key, request, is_due: true }, need);
         });
         wanted.own_keys = wanted.keys.len();
         let looks_ahead = matches!(command, Command::Data(_))
-            && !self.0.special_cases().contains(SpecialCases::RESTRICTED)
+            && !self.0.identity.is_restricted
             && !self.0.live.config.engine_drops_keys;
         for (next, data) in later.iter().map_while(|next| Some((next, next.plain.filter(|_| looks_ahead)?))) {
             self.each_key(Command::Data(data), &incoming.args(next), &mut |database, key, need, request| {
@@ -191,17 +191,19 @@ impl<'a> Residence<'a> {
         wanted
     }
 
-    /// Performs [`Wait::Residence`]. The request then runs, and reports a failed read itself.
-    pub async fn wait(client: &mut Client) {
+    /// Fetches what the next request needs. It then runs, and reports a failed read itself.
+    async fn wait(connection: &mut dyn Attendant) -> Option<()> {
+        let client = connection.client();
         let node = client.node.clone();
         let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
-        let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return };
-        let is_delayed = engine.delays_writes(&client.live.config) && Residence(client).may_write(command, &args);
-        let wanted = Residence(client).wanted_keys(command);
+        let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return Some(()) };
+        let is_delayed =
+            engine.delays_writes(&client.session.live.config) && Residence(&client.session).may_write(command, &args);
+        let wanted = Residence(&client.session).wanted_keys(&client.incoming, command);
         if is_delayed {
             engine.catch_up(&node.store).await;
         }
-        if client.live.config.engine_drops_keys {
+        if client.session.live.config.engine_drops_keys {
             drop_everything(&node.store).await;
         }
         let (unread, _) = fetch_small(&node.store, engine, &wanted.keys, None).await;
@@ -216,6 +218,7 @@ impl<'a> Residence<'a> {
             loads.exact_counts = Some(engine.make_counts_exact(&node.store).await);
         }
         client.pending.fetched = Some(loads);
+        Some(())
     }
 
     /// Refuses a request whose wait has found that it needs too many pages, so that it does not load them again with its shard held.
@@ -227,9 +230,10 @@ impl<'a> Residence<'a> {
     /// Begins that wait if the request needs it, and has not just had it. Returns whether it did.
     #[inline(never)]
     pub(super) fn begins_wait(client: &mut Client, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-        let must_wait = client.pending.fetched.take().is_none() && Residence(client).must_wait(command, args, shards);
+        let must_wait =
+            client.pending.fetched.take().is_none() && Residence(&client.session).must_wait(command, args, shards);
         if must_wait {
-            client.pending.wait = Some(Wait::Residence);
+            client.pending.wait_and_repeat(|connection| Box::pin(Residence::wait(connection)));
         }
         must_wait
     }
@@ -268,7 +272,8 @@ impl<'a> Residence<'a> {
         }
         // A command that is about to be refused, such as WATCH in a transaction, does not hold its keys.
         let (layout, held, mut are_held) = (&client.node.store.layout, shards.held(), true);
-        Residence(client).each_key(command, args, &mut |_, key, _, _| are_held &= held.has(layout.shard_of(&key)));
+        Residence(&client.session)
+            .each_key(command, args, &mut |_, key, _, _| are_held &= held.has(layout.shard_of(&key)));
         if !are_held {
             return Ok(());
         }

@@ -17,7 +17,7 @@ impl ResidentReads<'_> {
     #[inline(never)]
     pub fn begin<'r>(self, requests: &'r [Prepared], incoming: &Incoming, held: &mut ShardHold<'_>) -> &'r [Prepared] {
         let (client, set) = (self.0, held.set());
-        if client.live.config.engine_drops_keys {
+        if client.session.live.config.engine_drops_keys {
             return &[];
         }
         let is_resident_read = |next: &&Prepared| match (next.plain, next.placement) {

@@ -3,8 +3,7 @@
 //! The client that makes the change ends those before it replies. Another connection may begin one at the same moment
 //! with its old permissions, so each affected connection also checks itself when its batch has ended.
 
-use crate::client::Client;
-use crate::client::wait::Close;
+use crate::client::session::Session;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, WaitEnd};
 use crate::registry::shared::ClientShared;
@@ -15,16 +14,14 @@ use simurgh_protocol::config::ConfigValues;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-impl Client {
-    /// Ends what this connection's user may no longer do.
-    pub fn recheck_user(&mut self) {
-        self.refresh();
-        let Some(user) = &self.session.identity.user else { return };
-        self.node.end_denied_wait(&self.shared, user);
-        if !self.node.may_listen(&self.shared, user) {
-            self.node.observers.forget(&self.shared);
-            self.pending.close.get_or_insert(Close::AfterReply);
-        }
+/// Ends what this connection's user may no longer do.
+pub fn recheck_user(session: &mut Session) {
+    session.refresh();
+    let Some(user) = &session.identity.user else { return };
+    session.node.end_denied_wait(&session.shared, user);
+    if !session.node.may_listen(&session.shared, user) {
+        session.node.observers.forget(&session.shared);
+        session.close_after_reply();
     }
 }
 

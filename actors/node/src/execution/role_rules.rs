@@ -1,7 +1,7 @@
 //! The admission rules of replication: what a replica refuses, and when a primary has too few replicas.
 
-use crate::client::Client;
-use crate::client::wait::Wait;
+use crate::client::session::Session;
+use crate::execution::redirect::redirect;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Senders};
 use simurgh_scripting::ScriptFlags;
@@ -32,146 +32,112 @@ pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
 /// Whether the node is a primary on which no rule of this file refuses a command. `admit` skips these rules then,
 /// and a run of commands asks once for all of them.
 #[inline]
-pub(super) fn is_unhindered_primary(client: &Client) -> bool {
-    let replication = &client.node.store.replication;
+pub(super) fn is_unhindered_primary(session: &Session) -> bool {
+    let replication = &session.node.store.replication;
     !replication.is_replica()
         && !replication.awaits_base.load(Acquire)
-        && client.live.config.replication.replicas_min == 0
+        && session.live.config.replication.replicas_min == 0
         && replication.old_data.get() == OldData::Served
 }
 
-impl Client {
-    /// Whether any rule of this file or of `routing.rs` may refuse a command.
-    #[inline]
-    pub(super) fn has_role_rules(&self) -> bool {
-        let replication = &self.node.store.replication;
-        replication.is_replica() | replication.awaits_base.load(Relaxed) | self.live.config.restricts_primary
-    }
+/// Whether any rule of this file or of `routing.rs` may refuse a command.
+#[inline]
+pub(super) fn has_role_rules(session: &Session) -> bool {
+    let replication = &session.node.store.replication;
+    replication.is_replica() | replication.awaits_base.load(Relaxed) | session.live.config.restricts_primary
+}
 
-    /// Delays the EXEC with which Sentinel promotes this replica, once. Any other REPLICAOF NO ONE leaves the primary alone.
-    #[inline(never)]
-    pub(super) fn begins_switchover(&mut self) -> bool {
-        let Some(transaction) = &mut self.session.transaction else { return false };
-        let is_sentinel = |name: &[u8]| name.starts_with(b"sentinel-") && name.ends_with(b"-cmd");
-        let begins = self.node.store.replication.is_replica()
-            && !self.node.store.commitment.is_in_group()
-            && !(transaction.is_aborted || transaction.has_waited)
-            && transaction.commands().next().is_some_and(|(command, args)| {
-                matches!(command.spec().name, "replicaof" | "slaveof") && args.is(1, "NO") && args.is(2, "ONE")
-            })
-            && self.session.watch.is_empty()
-            && is_sentinel(&self.shared.texts().name);
-        if begins {
-            (transaction.has_waited, self.pending.wait) = (true, Some(Wait::Switchover));
+/// Whether this node takes a write in its role.
+#[cold]
+pub(super) fn check_role(session: &Session) -> Result<(), CommandError> {
+    let (store, config) = (&session.node.store, &session.live.config.replication);
+    if store.replication.is_replica() {
+        return if config.is_read_only { Err(READ_ONLY) } else { Ok(()) };
+    }
+    // A crash would bring back the data from before the sync, without this write.
+    if store.awaits_base() {
+        return Err(NO_BASE);
+    }
+    if store.replication.peers().good(config.lag_seconds_max) < config.replicas_min { Err(NO_REPLICAS) } else { Ok(()) }
+}
+
+/// Refuses a command for which a replica's data is too old. A transaction or script is judged once, when it begins.
+pub(super) fn check_freshness(session: &Session, command: Command) -> Result<(), CommandError> {
+    if is_stale(session) {
+        check_stale(session, command)?;
+    }
+    if session.rules.checks_requests && lags(session) && session.commands_run_by(command).any(uses_data) {
+        return Err(redirect(session).unwrap_or(LAGGING));
+    }
+    if session.rules.checks_requests
+        && !may_see_copy(session)
+        && session
+            .commands_run_by(command)
+            .any(|command| uses_data(command) || command.has(CommandTraits::REVEALS_FUNCTIONS))
+    {
+        return Err(redirect(session).unwrap_or(NOT_IN_STEP));
+    }
+    Ok(())
+}
+
+fn uses_data(command: Command) -> bool {
+    command.spec().flags.contains(CommandFlags::READONLY)
+        || command.has(CommandTraits::RUNS_SCRIPT)
+        || command.has(CommandTraits::REVEALS_KEYS)
+}
+
+/// Whether this node's data is good enough for the client. Only a replica in a group has doubts.
+pub(super) fn may_see_copy(session: &Session) -> bool {
+    let store = &session.node.store;
+    !(store.commitment.is_in_group() && store.replication.is_replica())
+        || match store.commitment.copy() {
+            CopyState::Unknown => false,
+            CopyState::Doubtful => session.promise() < Some(Promise::Quorum),
+            CopyState::Current => true,
         }
-        begins
-    }
+}
 
-    /// Whether this node takes a write in its role.
-    #[cold]
-    pub(super) fn check_role(&self) -> Result<(), CommandError> {
-        let (store, config) = (&self.node.store, &self.live.config.replication);
-        if store.replication.is_replica() {
-            return if config.is_read_only { Err(READ_ONLY) } else { Ok(()) };
-        }
-        // A crash would bring back the data from before the sync, without this write.
-        if store.awaits_base() {
-            return Err(NO_BASE);
-        }
-        if store.replication.peers().good(config.lag_seconds_max) < config.replicas_min {
-            Err(NO_REPLICAS)
-        } else {
-            Ok(())
-        }
-    }
+/// Whether `repl-diskless-load` refuses the command until the primary's snapshot is loaded.
+pub(super) fn must_await_snapshot(session: &Session, command: Command) -> bool {
+    let old_data = session.node.store.replication.old_data.get();
+    old_data != OldData::Served
+        && session.commands_run_by(command).any(|command| old_data.refuses(command.spec().flags))
+}
 
-    /// Refuses a command for which a replica's data is too old. A transaction or script is judged once, when it begins.
-    pub(super) fn check_freshness(&self, command: Command) -> Result<(), CommandError> {
-        if self.is_stale() {
-            self.check_stale(command)?;
-        }
-        if self.rules.checks_requests
-            && self.lags()
-            && self.commands_run_by(command).any(|command| self.uses_data(command))
-        {
-            return Err(self.redirect().unwrap_or(LAGGING));
-        }
-        if self.rules.checks_requests
-            && !self.may_see_copy()
-            && self
-                .commands_run_by(command)
-                .any(|command| self.uses_data(command) || command.has(CommandTraits::REVEALS_FUNCTIONS))
-        {
-            return Err(self.redirect().unwrap_or(NOT_IN_STEP));
-        }
-        Ok(())
-    }
+/// Whether `replica-max-lag-ms` refuses reads now.
+pub(super) fn lags(session: &Session) -> bool {
+    let (replication, max) = (&session.node.store.replication, session.live.config.replication.read_lag_ms_max);
+    max > 0 && replication.is_replica() && replication.lag_ms().is_none_or(|lag| lag > max)
+}
 
-    fn uses_data(&self, command: Command) -> bool {
-        command.spec().flags.contains(CommandFlags::READONLY)
-            || command.has(CommandTraits::RUNS_SCRIPT)
-            || command.has(CommandTraits::REVEALS_KEYS)
-    }
+/// Whether `replica-serve-stale-data no` refuses reads now.
+fn is_stale(session: &Session) -> bool {
+    !session.live.config.replication.serves_stale_data && session.node.store.replication.peers().is_link_down()
+}
 
-    /// Whether this node's data is good enough for the client. Only a replica in a group has doubts.
-    pub(super) fn may_see_copy(&self) -> bool {
-        let store = &self.node.store;
-        !(store.commitment.is_in_group() && store.replication.is_replica())
-            || match store.commitment.copy() {
-                CopyState::Unknown => false,
-                CopyState::Doubtful => self.promise() < Some(Promise::Quorum),
-                CopyState::Current => true,
-            }
+/// On a stale replica, refuses the commands that lack the flag `stale`. A transaction is judged as a whole.
+#[cold]
+fn check_stale(session: &Session, command: Command) -> Result<(), CommandError> {
+    let mut commands = session.commands_run_by(command);
+    if session.origin() == Origin::Transaction
+        || commands.all(|command| command.spec().flags.contains(CommandFlags::STALE))
+    {
+        return Ok(());
     }
+    Err(if session.origin() == Origin::Script {
+        CommandError::Text("ERR Can not execute the command on a stale replica")
+    } else {
+        LINK_DOWN
+    })
+}
 
-    /// Whether `repl-diskless-load` refuses the command until the primary's snapshot is loaded.
-    pub(super) fn must_await_snapshot(&self, command: Command) -> bool {
-        let old_data = self.node.store.replication.old_data.get();
-        old_data != OldData::Served
-            && self.commands_run_by(command).any(|command| old_data.refuses(command.spec().flags))
+/// The same rules for a script as a whole.
+pub(super) fn check_script_role(session: &Session, flags: ScriptFlags) -> Result<(), CommandError> {
+    if flags.no_cluster && session.live.config.cluster.is_some() {
+        return Err(CommandError::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
     }
-
-    /// Whether `replica-max-lag-ms` refuses reads now.
-    pub(super) fn lags(&self) -> bool {
-        let (replication, max) = (&self.node.store.replication, self.live.config.replication.read_lag_ms_max);
-        max > 0 && replication.is_replica() && replication.lag_ms().is_none_or(|lag| lag > max)
+    if flags.are_given && !flags.no_writes {
+        check_role(session)?;
     }
-
-    /// The command, and those of the transaction if it is EXEC.
-    pub(super) fn commands_run_by(&self, command: Command) -> impl Iterator<Item = Command> {
-        let queued = self.transaction_run_by(command).into_iter().flat_map(|transaction| transaction.commands());
-        queued.map(|(command, _)| command).chain([command])
-    }
-
-    /// Whether `replica-serve-stale-data no` refuses reads now.
-    fn is_stale(&self) -> bool {
-        !self.live.config.replication.serves_stale_data && self.node.store.replication.peers().is_link_down()
-    }
-
-    /// On a stale replica, refuses the commands that lack the flag `stale`. A transaction is judged as a whole.
-    #[cold]
-    fn check_stale(&self, command: Command) -> Result<(), CommandError> {
-        let mut commands = self.commands_run_by(command);
-        if self.origin() == Origin::Transaction
-            || commands.all(|command| command.spec().flags.contains(CommandFlags::STALE))
-        {
-            return Ok(());
-        }
-        Err(if self.origin() == Origin::Script {
-            CommandError::Text("ERR Can not execute the command on a stale replica")
-        } else {
-            LINK_DOWN
-        })
-    }
-
-    /// The same rules for a script as a whole.
-    pub(super) fn check_script_role(&self, flags: ScriptFlags) -> Result<(), CommandError> {
-        if flags.no_cluster && self.live.config.cluster.is_some() {
-            return Err(CommandError::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
-        }
-        if flags.are_given && !flags.no_writes {
-            self.check_role()?;
-        }
-        if self.is_stale() && !(flags.are_given && flags.allow_stale) { Err(LINK_DOWN) } else { Ok(()) }
-    }
+    if is_stale(session) && !(flags.are_given && flags.allow_stale) { Err(LINK_DOWN) } else { Ok(()) }
 }

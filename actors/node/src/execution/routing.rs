@@ -3,11 +3,11 @@
 //! `Ownership` decides. A primary asks it only for keys of several slots, or of a slot that the node's table does not show as
 //! served.
 
-use crate::client::Client;
 use crate::client::incoming::Prepared;
-use crate::client::state::{Asking, ScriptRules};
+use crate::client::session::{Asking, Session};
+use crate::client::state::ScriptRules;
 use crate::execution::residence::database_after;
-use crate::execution::role_rules::is_unhindered_primary;
+use crate::execution::role_rules::{is_unhindered_primary, lags, may_see_copy};
 use crate::execution::route_wait::RouteWait;
 use simurgh_cluster::group::{ClientRoute, EndpointType, GroupId, SlotMap};
 use simurgh_cluster::{ClusterHealth, HashSlot, RoutedRequest, RoutingError, SlotAccess, Standing};
@@ -54,47 +54,47 @@ pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k
 }
 
 /// How the client reaches the cluster.
-pub fn client_route(client: &Client) -> ClientRoute {
-    let settings = &client.live().settings;
+pub fn client_route(session: &Session) -> ClientRoute {
+    let settings = &session.live.settings;
     let endpoint_type = match settings.choice(ConfigKey::ClusterPreferredEndpointType) {
         "hostname" => EndpointType::Hostname,
         "unknown-endpoint" => EndpointType::Unknown,
         _ => EndpointType::Ip,
     };
-    let Address::Tcp(local) = &client.shared.address.local else {
+    let Address::Tcp(local) = &session.shared.address.local else {
         return ClientRoute { endpoint_type, ..ClientRoute::default() };
     };
     let is_announced =
         [ConfigKey::ClusterAnnounceIp, ConfigKey::ReplicaAnnounceIp].iter().any(|key| settings.filled(*key).is_some());
     let ip = local.ip().to_canonical();
-    let is_tls = local.port() == client.live().config.tls_port;
+    let is_tls = local.port() == session.live.config.tls_port;
     ClientRoute { endpoint_type, is_tls, is_ipv6: ip.is_ipv6(), own_host: (!is_announced).then(|| ip.to_string()) }
 }
 
 /// Whether this node is a replica of a cluster whose keys the client may read.
-pub fn reads_replica(client: &Client, routes: &Routes) -> bool {
-    Router::of(client).is_some_and(|router| router.standing(routes) == Standing::ReadableReplica)
+pub fn reads_replica(session: &Session, routes: &Routes) -> bool {
+    Router::of(session).is_some_and(|router| router.standing(routes) == Standing::ReadableReplica)
 }
 
 /// Judges the requests of one client on a node in cluster mode.
 pub(super) struct Router<'a> {
-    client: &'a Client,
+    session: &'a Session,
     config: &'a ClusterConfig,
 }
 
 impl<'a> Router<'a> {
     /// `None` unless the node has `cluster-enabled yes`.
     #[inline]
-    pub fn of(client: &'a Client) -> Option<Self> {
-        client.live().config.cluster.as_ref().map(|config| Self { client, config })
+    pub fn of(session: &'a Session) -> Option<Self> {
+        session.live.config.cluster.as_ref().map(|config| Self { session, config })
     }
 
     /// The first of these requests, as far as a primary takes them with any arguments. The client's only special case must be
     /// its role.
     #[inline]
     pub fn plainly_served<'r>(&self, requests: &'r [Prepared], held: ShardSet) -> &'r [Prepared] {
-        let node = &self.client.node;
-        if !is_unhindered_primary(self.client) {
+        let node = &self.session.node;
+        if !is_unhindered_primary(self.session) {
             return &[];
         }
         let is_served = |next: &&Prepared| {
@@ -105,15 +105,15 @@ impl<'a> Router<'a> {
     }
 
     fn is_primary(&self) -> bool {
-        !self.client.node.store.replication.is_replica()
+        !self.session.node.store.replication.is_replica()
     }
 
     /// Whether a command may run, or be queued by MULTI. A script's keys are judged by [`Router::check_script_call`].
     #[inline(never)]
     pub fn check(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         self.check_change_of_database(command, args)?;
-        if self.client.rules.checks_requests {
-            if !self.client.session.is_routed {
+        if self.session.rules.checks_requests {
+            if !self.session.is_routed {
                 let mut needs_keys = false;
                 self.check_request(command, args, |_| {
                     needs_keys = true;
@@ -123,7 +123,7 @@ impl<'a> Router<'a> {
                     return Err(CommandError::SlotIsMoving);
                 }
             }
-            if self.client.queues(command) {
+            if self.session.queues(command) {
                 return Ok(());
             }
         }
@@ -132,12 +132,12 @@ impl<'a> Router<'a> {
 
     /// Keys of an open slot move database by database. One that enters another database could stay behind, or exist on both sides.
     fn check_change_of_database(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
-        let is_other = |index: usize| parse_i64(args.at(index)) != Some(self.client.session.database as i64);
+        let is_other = |index: usize| parse_i64(args.at(index)) != Some(self.session.database as i64);
         let others = command.spec().other_databases;
         let changes = others == OtherDatabases::MovesTo
             || (others == OtherDatabases::CopiesTo && others.words(args).any(is_other));
         let is_open = |routes: Arc<Routes>| routes.ownership.open.contains_key(&HashSlot::of_key(args.at(1)));
-        if changes && self.config.databases > 1 && self.client.node.slots.routes().is_some_and(is_open) {
+        if changes && self.config.databases > 1 && self.session.node.slots.routes().is_some_and(is_open) {
             return Err(self.reply_for(Some(RoutingError::TryAgain)));
         }
         Ok(())
@@ -149,30 +149,29 @@ impl<'a> Router<'a> {
         &self,
         command: Command,
         args: &Args<'_>,
+        now_ms: i64,
         shards: &mut dyn Shards,
     ) -> Result<(), CommandError> {
-        let (layout, client) = (&self.client.node.store.layout, self.client);
+        let (layout, session) = (&self.session.node.store.layout, self.session);
         let databases = self.databases_of_keys(command);
         self.check_request(command, args, |name| {
             let key = layout.hasher.key(name);
             let index = layout.shard_of(&key);
-            let own = [client.session.database];
+            let own = [session.database];
             !shards.held().has(index)
                 || databases.get(name).map_or(&own[..], Vec::as_slice).iter().all(|database| {
                     let database = shards.shard(index).database_mut(*database);
                     // The command reports a key that cannot be read.
                     database.load(&key, Need::Head).is_err()
-                        || database
-                            .get(&key)
-                            .is_some_and(|it| it.expires_at().is_none_or(|at| at > client.batch.now_ms))
+                        || database.get(&key).is_some_and(|it| it.expires_at().is_none_or(|at| at > now_ms))
                 })
         })
     }
 
     /// For EXEC, the databases in which its transaction uses each key.
     fn databases_of_keys(&self, command: Command) -> BTreeMap<&'a [u8], Vec<usize>> {
-        let (mut databases, mut selected) = (BTreeMap::<_, Vec<_>>::new(), self.client.session.database);
-        for (command, args) in self.client.transaction_run_by(command).into_iter().flat_map(|it| it.commands()) {
+        let (mut databases, mut selected) = (BTreeMap::<_, Vec<_>>::new(), self.session.database);
+        for (command, args) in self.session.transaction_run_by(command).into_iter().flat_map(|it| it.commands()) {
             selected = database_after(command, &args, selected, self.config.databases as usize);
             let mut keys = Vec::new();
             add_keys(command, &args, &mut keys);
@@ -190,20 +189,20 @@ impl<'a> Router<'a> {
         args: &Args<'_>,
         exists: impl FnMut(&[u8]) -> bool,
     ) -> Result<(), CommandError> {
-        let (client, flags) = (self.client, command.spec().flags);
-        if client.node.store.loading.is_loading.load(Acquire) && !flags.contains(CommandFlags::LOADING) {
+        let (session, flags) = (self.session, command.spec().flags);
+        if session.node.store.loading.is_loading.load(Acquire) && !flags.contains(CommandFlags::LOADING) {
             return Ok(());
         }
         let mut keys = Vec::new();
         add_keys(command, args, &mut keys);
-        let transaction = client.transaction_run_by(command);
+        let transaction = session.transaction_run_by(command);
         for (command, args) in transaction.into_iter().flat_map(|transaction| transaction.commands()) {
             add_keys(command, &args, &mut keys);
         }
         if keys.is_empty() {
             let may_write = flags.contains(CommandFlags::WRITE) || command.has(CommandTraits::RUNS_SCRIPT);
-            let must_wait = (args.is(0, "CLUSTER") && !client.queues(command) && RouteWait::is_starting(client))
-                || (may_write && RouteWait::awaits_own_election(client));
+            let must_wait = (args.is(0, "CLUSTER") && !session.queues(command) && RouteWait::is_starting(session))
+                || (may_write && RouteWait::awaits_own_election(session));
             return if must_wait { Err(CommandError::ClusterDown) } else { Ok(()) };
         }
         if self.is_plainly_served(&keys) {
@@ -216,20 +215,22 @@ impl<'a> Router<'a> {
             is_channel(command) || transaction.is_some_and(|it| !it.writes() && it.commands().all(uses_no_keys));
         let access = match command {
             // An arbiter has no link to the primary, so it hears no messages.
-            _ if has_only_channels && !client.live().settings.on(ConfigKey::GroupArbiter) => SlotAccess::Channel,
+            _ if has_only_channels && !session.live.settings.on(ConfigKey::GroupArbiter) => SlotAccess::Channel,
             _ if command.spec().name == "migrate" => SlotAccess::Migrate,
-            _ if declares_writes(&client.node.scripting, command, args)
+            _ if declares_writes(&session.node.scripting, command, args)
                 || transaction.is_some_and(|it| it.writes()) =>
             {
                 SlotAccess::Write
             }
             Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => SlotAccess::Read,
         };
-        let is_asking = client.session.asking != Asking::No || flags.contains(CommandFlags::ASKING);
+        let is_asking = session.asking != Asking::No || flags.contains(CommandFlags::ASKING);
         // Read before the routes, because MULTI queues without a shard, and the map may change in between.
-        let is_expected = client.node.slots.is_expected(HashSlot::of_key(keys[0]));
+        let is_expected = session.node.slots.is_expected(HashSlot::of_key(keys[0]));
         self.route(&keys, access, is_asking, exists).map_err(|error| match error {
-            Some(RoutingError::Moved(..)) if is_expected && RouteWait::is_due(client, &CommandError::SlotInTransit) => {
+            Some(RoutingError::Moved(..))
+                if is_expected && RouteWait::is_due(session, &CommandError::SlotInTransit) =>
+            {
                 CommandError::SlotInTransit
             }
             error => self.reply_for(error),
@@ -239,7 +240,9 @@ impl<'a> Router<'a> {
     fn is_plainly_served(&self, keys: &[&[u8]]) -> bool {
         let mut slots = keys.iter().map(|key| HashSlot::of_key(key));
         self.is_primary()
-            && slots.next().is_some_and(|first| self.client.node.slots.serves(first) && slots.all(|slot| slot == first))
+            && slots
+                .next()
+                .is_some_and(|first| self.session.node.slots.serves(first) && slots.all(|slot| slot == first))
     }
 
     /// `Err(None)` on a node that is part of no cluster.
@@ -250,7 +253,7 @@ impl<'a> Router<'a> {
         is_asking: bool,
         exists: impl FnMut(&[u8]) -> bool,
     ) -> Result<(), Option<RoutingError<GroupId>>> {
-        let (routes, settings) = (self.client.node.slots.routes().ok_or(None)?, &self.client.live().settings);
+        let (routes, settings) = (self.session.node.slots.routes().ok_or(None)?, &self.session.live.settings);
         let health = match routes.assignment.is_cluster_down {
             true => ClusterHealth::Down {
                 allows_reads: settings.on(ConfigKey::ClusterAllowReadsWhenDown),
@@ -266,15 +269,15 @@ impl<'a> Router<'a> {
     }
 
     fn standing(&self, routes: &Routes) -> Standing {
-        let client = self.client;
+        let session = self.session;
         // The copy is that of another group from CLUSTER REPLICATE until the full sync.
         let has_own_copy =
-            || client.node.store.stream.head().place().is_some_and(|it| it.group == routes.assignment.group);
+            || session.node.store.stream.head().place().is_some_and(|it| it.group == routes.assignment.group);
         if self.is_primary() {
             Standing::Primary
-        } else if client.shared.reads_on_replica()
-            && client.may_see_copy()
-            && !client.lags()
+        } else if session.shared.reads_on_replica()
+            && may_see_copy(session)
+            && !lags(session)
             && !routes.assignment.is_behind
             && has_own_copy()
         {
@@ -287,7 +290,7 @@ impl<'a> Router<'a> {
     /// A redirect to a group without a primary is `ClusterDown`, for which a request waits.
     fn reply_for(&self, error: Option<RoutingError<GroupId>>) -> CommandError {
         let redirect = |word: &str, slot: HashSlot, group: GroupId| {
-            let (view, route) = (self.client.node.group.view()?, client_route(self.client));
+            let (view, route) = (self.session.node.group.view()?, client_route(self.session));
             Some(CommandError::Routing(format!(
                 "{word} {slot} {}",
                 SlotMap { view: &view, route: &route }.target_in(group)?
@@ -310,7 +313,7 @@ impl<'a> Router<'a> {
     pub fn may_run(&self, waiter: &Waiter) -> bool {
         let mut keys = Vec::new();
         add_keys(Command::Data(waiter.command), &waiter.args(), &mut keys);
-        self.client.node.slots.routes().is_some_and(|routes| {
+        self.session.node.slots.routes().is_some_and(|routes| {
             let is_usable = |slot| {
                 !routes.ownership.frozen.contains(slot)
                     && (routes.ownership.owns(slot) || routes.ownership.open.contains_key(&slot))
@@ -329,7 +332,7 @@ impl<'a> Router<'a> {
     /// A pattern may form keys of any slot, and those of other groups would count as missing.
     fn may_sort_across_slots(&self) -> bool {
         self.config.allows_cross_slot
-            && self.client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded())
+            && self.session.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded())
     }
 
     /// Refuses a command that reaches into another database or, by a pattern, into another slot.
@@ -424,8 +427,8 @@ pub(super) struct ScriptSlots {
 impl ScriptSlots {
     /// For a script with these rules and declared keys.
     #[inline]
-    pub fn new(client: &Client, rules: ScriptRules, keys: &[&[u8]]) -> Self {
-        let Some(router) = Router::of(client) else { return Self::default() };
+    pub fn new(session: &Session, rules: ScriptRules, keys: &[&[u8]]) -> Self {
+        let Some(router) = Router::of(session) else { return Self::default() };
         let moving_keys =
             if router.is_plainly_served(keys) { Vec::new() } else { keys.iter().map(|key| key.to_vec()).collect() };
         Self { has_one: rules.has_one_slot, first: keys.first().map(|key| HashSlot::of_key(key)), moving_keys }

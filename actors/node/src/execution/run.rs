@@ -10,9 +10,7 @@ use crate::node::Node;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
-use simurgh_storage::Context;
-use simurgh_storage::Shards;
-use simurgh_storage::effort;
+use simurgh_storage::{Context, Shards, effort};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A slower command ends the run, so that the latency monitor sees it and the next command gets a fresh time.
@@ -59,13 +57,13 @@ pub(super) struct Run<S> {
 impl<'a, S: Source<'a>> Run<S> {
     #[inline]
     pub fn begin(client: &Client, source: S) -> Self {
-        let config = &client.live.config;
+        let config = &client.session.live.config;
         let large_reply_end = client.reply.len().saturating_add(config.large_reply_bytes_least as usize);
         Self {
             source,
             slow_ns: config.slowlog_microseconds_least.unwrap_or(u64::MAX).min(UNNOTICED_NS / 1000) * 1000,
             large_request: config.large_request_bytes_least,
-            reply_end: client.output.end.min(large_reply_end),
+            reply_end: client.reply.due_at.min(large_reply_end),
             tracks_latency: config.latency_tracking,
             done: 0,
             ticks: client.batch.ticks,

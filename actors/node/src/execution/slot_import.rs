@@ -1,9 +1,12 @@
 //! The target's side of a migration. Under `Rules::IMPORT` the source may write the arriving slots, and nothing else.
 
-use crate::client::Client;
 use crate::client::incoming::Prepared;
-use crate::client::state::{ImportSession, Room};
+use crate::client::session::{ImportSession, Session};
+use crate::client::state::Room;
+use crate::execution::admit::Admission;
+use crate::execution::mixed_group::check_old_peers;
 use crate::execution::residence::Residence;
+use crate::execution::role_rules::check_role;
 use crate::execution::routing::add_keys;
 use simurgh_cluster::HashSlot;
 use simurgh_protocol::command::{Command, OtherDatabases, Senders};
@@ -14,28 +17,28 @@ use simurgh_store::shard::placement::Placement;
 
 impl ImportSession {
     /// The migration of a connection that runs under `Rules::IMPORT`.
-    pub(super) fn of(client: &Client) -> &Self {
-        client.session.import.as_ref().expect("the rules of an import come with its session")
+    pub(super) fn of(session: &Session) -> &Self {
+        session.import.as_ref().expect("the rules of an import come with its session")
     }
 
     /// Whether this node still takes the migration's commands. The caller holds a shard, so the answer lasts.
-    pub(crate) fn check_running(&self, client: &Client) -> Result<(), CommandError> {
-        let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id == self.cluster);
+    pub(crate) fn check_running(&self, admission: &Admission<'_>) -> Result<(), CommandError> {
+        let routes = admission.session.node.slots.routes().filter(|routes| routes.assignment.map.id == self.cluster);
         if routes.is_none_or(|routes| routes.running(self.number).is_none()) {
             return Err(CommandError::Text("ERR the migration has ended"));
         }
-        if client.batch.room == Room::None {
+        if admission.room == Room::None {
             return Err(CommandError::Text("OOM the slots do not fit into maxmemory"));
         }
-        Residence(client).check_write(true)?;
-        client.check_disk().and(client.check_role())
+        Residence(admission.session).check_write(true)?;
+        admission.check_disk().and(check_role(admission.session))
     }
 
     /// The first of these requests, as far as each changes one key of the arriving slots.
     #[inline(never)]
     pub(super) fn plainly_covered<'r>(
         &self,
-        client: &Client,
+        admission: &Admission<'_>,
         requests: &'r [Prepared],
         held: ShardSet,
     ) -> &'r [Prepared] {
@@ -46,16 +49,22 @@ impl ImportSession {
                 && Command::Data(command).may_come_from(Senders::IMPORT)
         };
         let count = requests.iter().take_while(is_covered).count();
-        if count > 0 && self.check_running(client).is_ok() { &requests[..count] } else { &[] }
+        if count > 0 && self.check_running(admission).is_ok() { &requests[..count] } else { &[] }
     }
 
     /// Takes the place of all other rules. The source has applied them, and CLUSTER SYNCSLOTS has needed a permission.
     #[cold]
-    pub(super) fn admit(&self, client: &Client, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
-        self.check_running(client)?;
-        client.check_old_peers(command, args)?;
+    pub(super) fn admit(
+        &self,
+        admission: &Admission<'_>,
+        command: Command,
+        args: &Args<'_>,
+    ) -> Result<(), CommandError> {
+        self.check_running(admission)?;
+        check_old_peers(admission.session, command, args)?;
         if command.spec().other_databases == OtherDatabases::Selects {
-            let databases = client.live().config.cluster.as_ref().map_or(0, |cluster| i64::from(cluster.databases));
+            let databases =
+                admission.session.live.config.cluster.as_ref().map_or(0, |cluster| i64::from(cluster.databases));
             let is_there = parse_i64(args.at(1)).is_some_and(|number| number < databases);
             return if is_there {
                 Ok(())

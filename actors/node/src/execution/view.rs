@@ -7,12 +7,12 @@
 //!
 //! The read takes effect when it takes the view. Its client does nothing else until the reply, and its pushes wait.
 
-use super::accounting::Sizes;
 use super::execute::{HandlerCall, Outcome};
+use super::user_limits::{meter, narrow_reply};
 use crate::client::Client;
 use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::client::incoming::{Incoming, LentIncoming, Prepared};
-use crate::client::wait::{PendingView, Wait};
+use crate::client::wait::Attendant;
 use crate::readers::{ReadTurn, ReadWork};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{blocking, rehearsal, time};
@@ -50,14 +50,13 @@ pub(super) fn begin(client: &mut Client, call: &HandlerCall<'_>, shards: &mut dy
         client.with_context(shards, call.first_hash, |cx| simurgh_storage::execute(call.command, cx, args, call.raw));
     client.effects.wants_view = false;
     if let Some(read) = client.effects.view.take() {
-        wait_for_search(client, PendingView { read, steps, turn, next_wait: None });
+        wait_for_search(client, PendingView { read, steps, turn });
         if client.session.caching.tracks_reads {
-            client.remember_keys(command, args);
+            client.session.remember_keys(&mut client.reply.pushes, command, args);
         }
         return false;
     }
-    let is_metered = client.session.identity.is_metered;
-    let succeeded = if is_metered { client.meter(command, args, reply_start, succeeded) } else { succeeded };
+    let succeeded = meter(&client.session, &mut client.reply, command, args, reply_start, succeeded);
     client.conclude(command, args, call.raw, Outcome { reply_start, succeeded }, shards);
     true
 }
@@ -82,19 +81,29 @@ fn take_turn(client: &mut Client, steps: usize) -> Option<ReadTurn> {
     turn
 }
 
+/// The view that the next request has taken.
+struct PendingView {
+    read: Box<dyn ViewRead>,
+    /// The estimate of its work.
+    steps: usize,
+    /// Only a search that needs a worker has one.
+    turn: Option<ReadTurn>,
+}
+
 fn wait_for_search(client: &mut Client, view: PendingView) {
-    client.pending.view = Some(Box::new(view));
-    client.pending.wait = Some(Wait::View);
+    client.pending.has_view = true;
+    client.pending.wait(|connection| Box::pin(search_view(connection, view)));
     // The commit tells the hold's last reply by the length of the buffer, which lacks this one.
     (client.hold.keyless, client.hold.chosen_until) = (None, None);
 }
 
-/// Performs [`Wait::View`].
-pub async fn perform(client: &mut Client) {
-    let Some(view) = client.pending.view.take() else { return };
+async fn search_view(connection: &mut dyn Attendant, view: PendingView) -> Option<()> {
+    let client = connection.client();
+    client.pending.has_view = false;
     let (command, reply_start) = (next_request(&client.incoming).0, client.reply.len());
-    let outer_end = client.session.identity.is_metered.then(|| client.narrow_reply(command));
-    let (incoming, reply) = (std::mem::take(&mut client.incoming), std::mem::take(&mut client.reply));
+    let outer_end =
+        client.session.identity.is_metered.then(|| narrow_reply(&client.session, &mut client.reply, command));
+    let (incoming, reply) = (std::mem::take(&mut client.incoming), std::mem::take(&mut *client.reply));
     let mut search = Search { read: view.read, incoming, reply, succeeded: false, nanos: 0 };
     if let Some(_turn) = view.turn {
         // The view keeps the old versions of the pages that are written meanwhile.
@@ -106,7 +115,7 @@ pub async fn perform(client: &mut Client) {
     }
     outer_end.into_iter().for_each(|end| search.reply.give_up_at(end));
     search.end(client, reply_start);
-    client.pending.wait = view.next_wait;
+    Some(())
 }
 
 fn next_request(incoming: &Incoming) -> (Command, &Prepared) {
@@ -139,10 +148,11 @@ impl Search {
 
     /// Gives the buffers back, and ends the request.
     fn end(mut self, client: &mut Client, reply_start: usize) {
-        client.reply = std::mem::take(&mut self.reply);
-        self.count(client, reply_start);
-        client.batch.ticks = time::ticks();
-        client.end_request(Lookup::Found(next_request(&self.incoming).0), None);
+        *client.reply = self.reply;
+        let (command, next) = next_request(&self.incoming);
+        let request = (command, &self.incoming.args(next), self.incoming.raw(next));
+        client.count_long_read(request, Outcome { reply_start, succeeded: self.succeeded }, self.nanos);
+        client.end_request(Lookup::Found(command), None);
         self.incoming.advance();
         client.incoming = self.incoming;
         client.take_pushes();
@@ -150,19 +160,5 @@ impl Search {
         if let Some(garbage) = self.read.release() {
             client.node.store.reaper.free(garbage);
         }
-    }
-
-    fn count(&self, client: &mut Client, reply_start: usize) {
-        let (command, next) = next_request(&self.incoming);
-        let (args, raw) = (self.incoming.args(next), self.incoming.raw(next));
-        let is_metered = client.session.identity.is_metered;
-        let succeeded =
-            if is_metered { client.meter(command, &args, reply_start, self.succeeded) } else { self.succeeded };
-        if !succeeded {
-            client.node.stats.count_error(&client.reply.bytes()[reply_start.min(client.reply.len())..]);
-        }
-        let request = raw.map_or_else(|| client.request_bytes(&args), |raw| raw.len() as u64);
-        let sizes = Sizes { request, reply: client.reply.len().saturating_sub(reply_start) as u64 };
-        client.called(command, &args, sizes, self.nanos, succeeded);
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::client::Client;
 use crate::client::wait::Walking;
-use crate::execution::accounting::Sizes;
+use crate::execution::execute::Outcome;
 use crate::execution::wide_hold::is_crowded;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup};
@@ -36,12 +36,6 @@ pub(super) fn walk_through_hold(client: &mut Client, held: &mut ShardHold<'_>) {
 }
 
 impl Client {
-    /// Whether a walk must yield the core before its next step.
-    #[inline]
-    pub(crate) fn is_walk_paused(&self) -> bool {
-        self.pending.walking.as_ref().is_some_and(|walking| walking.is_paused)
-    }
-
     /// Begins a walk, if the request asks for one.
     pub(crate) fn begins_walk(&mut self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
         let place = (self.session.database, &self.node.store.layout);
@@ -72,23 +66,11 @@ impl Client {
         }
         let mark = self.reply.len();
         walking.walk.finish(&mut self.reply);
-        self.wait_for_position(walking.seen_position);
+        self.hold.wait_for_position(walking.seen_position);
         if let Lookup::Found(command) = found {
-            self.walked(command, args, mark, walking.nanos);
+            self.batch.commands += 1;
+            self.count_long_read((command, args, None), Outcome { reply_start: mark, succeeded: true }, walking.nanos);
         }
         true
-    }
-
-    /// A walk has ended, which took so long in all and whose reply begins at `mark`.
-    fn walked(&mut self, command: Command, args: &Args<'_>, mark: usize, nanos: u64) {
-        let succeeded = !self.session.identity.is_metered || self.meter(command, args, mark, true);
-        if !succeeded {
-            self.node.stats.count_error(&self.reply.bytes()[mark..]);
-        }
-        let reply = (self.reply.len() - mark) as u64;
-        self.batch.commands += 1;
-        self.batch.ticks = time::ticks();
-        let sizes = Sizes { request: self.request_bytes(args), reply };
-        self.called(command, args, sizes, nanos, succeeded);
     }
 }

@@ -11,7 +11,11 @@
 //! | crowded | the batch has waited in the queue twice, among wide requests | all shards of the rest of the batch, after one more wait |
 
 use crate::client::Client;
-use crate::client::state::Venue;
+use crate::client::incoming::Incoming;
+use crate::client::session::Session;
+use crate::client::state::{BatchState, Venue};
+use crate::execution::admit::Admission;
+use crate::execution::prefetch::prefetch_shard_by_shard;
 use crate::node::Node;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
@@ -51,8 +55,30 @@ pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardS
         return needed;
     }
     client.batch.limited_since = Some(client.batch.ticks);
-    let later = if client.pending.walking.is_some() { node.locks.all() } else { client.shards_of_batch() };
+    let later = if client.pending.walking.is_some() { node.locks.all() } else { shards_of_batch(&client.incoming) };
     needed | (later - node.locks.held_for_long())
+}
+
+fn shards_of_batch(incoming: &Incoming) -> ShardSet {
+    let mut wanted = ShardSet::EMPTY;
+    for next in incoming.waiting() {
+        match &next.placement {
+            Placement::Key(key) => wanted.insert(key.shard()),
+            Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
+        }
+    }
+    wanted
+}
+
+/// Where replies wait long for the disk, a read must not wait for the changes of other shards than its own.
+fn may_hold_widely(session: &Session) -> bool {
+    session.promise().is_none_or(|promise| promise == Promise::Attempted) && !session.node.scripting.running.is_busy()
+}
+
+/// Whether the hold may keep others waiting, and has lasted long enough.
+#[inline]
+pub(super) fn is_in_the_way(batch: &BatchState) -> bool {
+    batch.limited_since.is_some_and(|since| time::ticks_to_ns(since, batch.ticks) > WIDE_NS_MAX)
 }
 
 impl Client {
@@ -80,30 +106,14 @@ impl Client {
         }
         let waiting_count = self.incoming.waiting().len();
         let is_calm = self.batch.contention.begin_batch() && waiting_count <= Knob::WholeBatch.or(usize::MAX);
-        if is_calm && self.may_hold_widely(node) {
-            if let Some(held) = &mut node.locks.try_hold(self.shards_of_batch()) {
+        if is_calm && may_hold_widely(&self.session) {
+            if let Some(held) = &mut node.locks.try_hold(shards_of_batch(&self.incoming)) {
                 self.batch.limited_since = Some(self.batch.ticks);
                 return self.run_held(held);
             }
             self.batch.contention.note_collision();
         }
-        self.prefetch_shard_by_shard(node);
-    }
-
-    fn shards_of_batch(&self) -> ShardSet {
-        let mut wanted = ShardSet::EMPTY;
-        for next in self.incoming.waiting() {
-            match &next.placement {
-                Placement::Key(key) => wanted.insert(key.shard()),
-                Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
-            }
-        }
-        wanted
-    }
-
-    /// Where replies wait long for the disk, a read must not wait for the changes of other shards than its own.
-    fn may_hold_widely(&self, node: &Node) -> bool {
-        self.promise().is_none_or(|promise| promise == Promise::Attempted) && !node.scripting.running.is_busy()
+        prefetch_shard_by_shard(self, node);
     }
 
     /// Lets the hold of the next request serve later ones too.
@@ -116,13 +126,14 @@ impl Client {
 
     #[inline(never)]
     fn take_later_shards(&mut self, node: &Node, held: &mut ShardHold<'_>) {
-        if !self.may_hold_widely(node) {
+        if !may_hold_widely(&self.session) {
             return;
         }
         self.batch.limited_since = Some(time::ticks());
         let waiting = self.incoming.waiting();
         // A slide gives up shards before the commit, which would leave their changed keys unindexed.
-        if waiting[0].plain.is_some() && self.special_cases().is_empty() && !node.store.indexes.is_fed() {
+        if waiting[0].plain.is_some() && Admission::of(self).special_cases().is_empty() && !node.store.indexes.is_fed()
+        {
             self.batch.slides = true;
             return;
         }
@@ -137,11 +148,5 @@ impl Client {
                 sometimes!(WidenedHold);
             }
         }
-    }
-
-    /// Whether the hold may keep others waiting, and has lasted long enough.
-    #[inline]
-    pub(super) fn is_in_the_way(&self) -> bool {
-        self.batch.limited_since.is_some_and(|since| time::ticks_to_ns(since, self.batch.ticks) > WIDE_NS_MAX)
     }
 }

@@ -52,7 +52,7 @@ async fn order(node: &Node, change: MapChange) -> Result<(), String> {
 
 /// The handler of a client's change.
 pub(crate) fn change(client: &mut Client, access: Access, words: OwnedWords) -> Result<(), CommandError> {
-    if client.rules.is_nested {
+    if client.session.rules.is_nested {
         return Err(NESTED);
     }
     let (node, choice) = (client.node.clone(), Choice::of(client));

@@ -51,7 +51,7 @@ impl Claim {
 
 /// Whether this node is a replica of a cluster that the client may read.
 pub(crate) fn reads_replica(client: &Client) -> bool {
-    client.node.slots.routes().is_some_and(|routes| routing::reads_replica(client, &routes))
+    client.node.slots.routes().is_some_and(|routes| routing::reads_replica(&client.session, &routes))
 }
 
 /// The slots that the keys of an index can have. A prefix with a hash tag has one.

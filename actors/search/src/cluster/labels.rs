@@ -26,7 +26,7 @@ type Question = (Share, usize, Choice, Option<usize>);
 /// Whether a client's query needs other nodes.
 #[must_use]
 pub fn is_spread(client: &Client) -> bool {
-    !client.rules.is_nested && client.node.slots.routes().is_some() && !can_answer_alone(client)
+    !client.session.rules.is_nested && client.node.slots.routes().is_some() && !can_answer_alone(client)
 }
 
 /// A client's query on its way through the groups.

@@ -24,8 +24,6 @@ const POOLED: usize = 4;
 const REPLY_KEPT: usize = 64 * 1024;
 /// The same for a client that has no request under way.
 const LISTENER_REPLY_KEPT: usize = 128;
-/// Room for so many holds is kept, because each logged write needs one.
-const HOLDS_KEPT: usize = 4;
 
 /// The buffers of an active connection.
 struct Buffers {
@@ -76,7 +74,7 @@ pub(crate) fn trim_sent_output(client: &mut Client) {
     if client.reply.capacity() > kept_bytes && !client.node.debug.keeps_reply_buffers.load(Relaxed) {
         *client.reply.buffer() = Vec::new();
         client.reply.note_progress();
-        client.output.holds.shrink_to(HOLDS_KEPT);
+        client.reply.holds.shrink();
     }
 }
 
@@ -108,7 +106,7 @@ pub(crate) fn take_buffers_back(client: &mut Client) {
         if client.reply.is_empty() {
             trim_sent_output(client);
         }
-        client.publish_output();
+        client.reply.publish(&client.shared);
         return client.publish_input();
     }
     let is_given_back = !client.node.debug.keeps_reply_buffers.load(Relaxed);

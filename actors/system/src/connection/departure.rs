@@ -1,7 +1,8 @@
 //! A connection's part in an upgrade: it gives its socket away between two requests, or sends its last replies and closes.
 
 use super::Connection;
-use simurgh_node::client::wait::Close;
+use simurgh_node::client::session::Close;
+use simurgh_node::execution::detached::{can_detach, detach};
 use simurgh_node::registry::detached::DetachedConnection;
 use simurgh_storage::blocking::Waiter;
 use std::future::poll_fn;
@@ -12,19 +13,19 @@ use std::task::Poll;
 impl Connection {
     /// The node is about to stop, so nothing is removed from its shards.
     pub(super) async fn depart(mut self) -> Option<DetachedConnection> {
-        while self.client.as_ref()?.pending.wait.is_some() {
+        while self.client.as_ref()?.pending.has_wait() {
             self.perform_wait().await;
         }
-        let deadline_ns = self.client.as_ref()?.wait_deadline();
+        let deadline_ns = self.client.as_ref()?.pending.blocked.as_ref().and_then(|wait| wait.deadline_ns);
         let waiter = self.interrupt_blocking_command().await;
         let client = self.client.as_mut()?;
-        client.refresh();
-        if self.shared.close_asap.load(Relaxed) || client.pending.close == Some(Close::Now) {
+        client.session.refresh();
+        if self.shared.close_asap.load(Relaxed) || client.session.close == Some(Close::Now) {
             return None;
         }
-        if client.can_detach() && self.stream.can_detach() {
+        if can_detach(client) && self.stream.can_detach() {
             let (socket, leftovers) = self.stream.detach().await.ok()?;
-            let mut session = client.detach(waiter.as_deref(), deadline_ns);
+            let mut session = detach(client, waiter.as_deref(), deadline_ns);
             session.input.extend(leftovers.unread);
             session.output.splice(..0, leftovers.unsent);
             return Some(DetachedConnection {
@@ -35,7 +36,7 @@ impl Connection {
             });
         }
         client.take_pushes();
-        client.pending.close.get_or_insert(Close::AfterReply);
+        client.session.close_after_reply();
         poll_fn(|cx| match self.shared.poll_killed(cx.waker()) {
             Poll::Ready(()) => Poll::Ready(None),
             Poll::Pending => self.poll_write(cx).map(|_| None),
@@ -50,7 +51,7 @@ impl Connection {
             let wait = client.pending.blocked.as_ref()?;
             if wait.waiter.end() {
                 if wait.is_silent {
-                    client.pending.close = Some(Close::AfterReply);
+                    client.session.close = Some(Close::AfterReply);
                 }
                 return client.abandon_wait();
             }

@@ -36,21 +36,21 @@ const SHOWN: usize = 64;
 /// Before a send: whether the pending output is within the limit.
 #[inline]
 pub(crate) fn may_send(node: &Node, client: &Client) -> bool {
-    (client.output_waiting() <= OUTPUT_UNCOUNTED && !client.reply.is_stopped()) || may_send_much(node, client)
+    (client.reply.waiting() <= OUTPUT_UNCOUNTED && !client.reply.is_stopped()) || may_send_much(node, client)
 }
 
 #[inline(never)]
 fn may_send_much(node: &Node, client: &Client) -> bool {
-    let (shared, waiting) = (&client.shared, client.output_waiting().saturating_sub(OUTPUT_UNCOUNTED));
+    let (shared, waiting) = (&client.shared, client.reply.waiting().saturating_sub(OUTPUT_UNCOUNTED));
     let limit = output_limit(
         &client.live().config,
         client.session.is_monitor,
         shared.subscriptions.any(),
-        client.has_ever_authenticated(),
+        client.session.has_ever_authenticated(),
     );
     let exceeded = client.reply.is_stopped() || (limit.hard_bytes > 0 && waiting as u64 > limit.hard_bytes);
     if exceeded {
-        client.publish_output();
+        client.reply.publish(&client.shared);
         let of_all = clients_max(&client.live().config) as u64;
         if client.reply.is_stopped() && of_all > 0 && (limit.hard_bytes == 0 || of_all < limit.hard_bytes) {
             node.clients.note_eviction(shared);
@@ -64,12 +64,12 @@ fn may_send_much(node: &Node, client: &Client) -> bool {
 /// After a send: whether the remaining output is within the limits.
 #[inline]
 pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
-    let waiting = client.output_waiting() as u64;
+    let waiting = client.reply.waiting() as u64;
     if waiting == 0 && client.shared.output.load(Relaxed) == 0 {
         return true;
     }
-    client.publish_output();
-    client.shared.has_ever_authenticated.store(client.has_ever_authenticated(), Relaxed);
+    client.reply.publish(&client.shared);
+    client.shared.has_ever_authenticated.store(client.session.has_ever_authenticated(), Relaxed);
     measure(node, client);
     node.clients.may_stay(client.live(), &client.shared)
 }
@@ -78,7 +78,7 @@ pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
 #[inline(always)]
 fn buffers_of(client: &Client) -> u64 {
     let replies = client.reply.capacity().min(client.reply.len() + client.reply.attached_bytes() + COUNTED_ROOM_MAX);
-    (client.incoming.memory() + replies + client.transaction_memory()) as u64
+    (client.incoming.memory() + replies + client.session.transaction_memory()) as u64
 }
 
 /// Memory of a client: itself, its buffers and what belongs to it.
@@ -138,7 +138,7 @@ pub(crate) fn check_arrived(node: &Node, client: &mut Client) -> bool {
 /// Publishes an idle client's figures. Returns whether its query buffer is within the limit.
 #[inline(always)]
 pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
-    let (pending, queued) = (client.incoming.pending_bytes(), client.transaction_memory());
+    let (pending, queued) = (client.incoming.pending_bytes(), client.session.transaction_memory());
     let shared = &client.shared;
     measure(node, client);
     let max = client.live().config.client_query_buffer_bytes_max;

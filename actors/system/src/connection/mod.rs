@@ -7,7 +7,6 @@
 mod buffers;
 mod departure;
 mod limits;
-mod long_reads;
 mod relocation;
 mod sample;
 mod socket;
@@ -20,9 +19,11 @@ use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::{core, time};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::DeferredRead;
-use simurgh_node::client::wait::Close;
+use simurgh_node::client::session::Close;
+use simurgh_node::execution::admit::is_held_back;
 use simurgh_node::execution::batch::{Ran, run_batch};
 use simurgh_node::execution::blocking::leave_shards;
+use simurgh_node::execution::revocation::recheck_user;
 use simurgh_node::registry::detached::DetachedSender;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_node::registry::shared::ClientShared;
@@ -52,7 +53,7 @@ pub(crate) fn serve(
     certificate: Option<CertificateFacts>,
 ) {
     let mut client = Box::new(Client::new(node, shared, simurgh_admin::dispatch));
-    client.identify(certificate);
+    client.session.identify(certificate, &mut client.reply);
     serve_client(client, stream);
 }
 
@@ -202,7 +203,7 @@ impl Connection {
                 let _ = collector.send(detached);
             }
         } else if let Some(mut client) = self.client.take() {
-            if client.sendable() < client.output_waiting() {
+            if client.reply.sendable(&client.session) < client.reply.waiting() {
                 sometimes!(UnsentReply);
             }
             let replica = client.session.replica.take().filter(|_| self.becomes_link);
@@ -243,7 +244,7 @@ impl Connection {
                     messages.into_iter().for_each(|message| self.accept(message));
                     if let Some(client) = &mut self.client {
                         client.take_pushes();
-                        client.publish_output();
+                        client.reply.publish(&client.shared);
                     }
                     if !SAMPLING && self.sample.is_some() && !self.is_killed {
                         return LoopEnd::Switch;
@@ -291,10 +292,10 @@ impl Connection {
     /// if the peer has gone altogether, an item popped for it would be lost.
     async fn close_after_replies(&mut self) {
         let Some(client) = &mut self.client else { return };
-        if let Some(awaited) = client.awaited_of_group().filter(|_| client.pending.close.is_none()) {
+        if let Some(awaited) = client.reply.holds.awaited_of_group().filter(|_| client.session.close.is_none()) {
             core::spawn(limits::close_unless_kept(self.node.clone(), self.shared.clone(), awaited));
         }
-        client.pending.close.get_or_insert(Close::AfterReply);
+        client.session.close_after_reply();
         client.incoming.discard();
         self.shared.note_paused(false);
         if let Some(waiter) = client.abandon_wait() {
@@ -308,7 +309,7 @@ impl Connection {
             (ConnectionMessage::Back(job), _) => {
                 let mut client = Client::from_job(job);
                 client.end_batch();
-                self.has_more = client.is_output_due();
+                self.has_more = client.reply.is_due();
                 self.client = Some(client);
                 std::mem::take(&mut self.early).into_iter().for_each(|message| self.accept(message));
             }
@@ -319,7 +320,7 @@ impl Connection {
             (ConnectionMessage::Sample, _) => _ = self.sample.get_or_insert_default(),
             (message, None) => self.early.push(message),
             (ConnectionMessage::Served { command, position }, Some(client)) => client.accept_served(command, position),
-            (ConnectionMessage::UserChanged, Some(client)) => client.recheck_user(),
+            (ConnectionMessage::UserChanged, Some(client)) => recheck_user(&mut client.session),
             (ConnectionMessage::Retry, Some(client)) => {
                 if let Some(wait) = &mut client.pending.blocked {
                     wait.retries = true;
@@ -334,7 +335,7 @@ impl Connection {
     fn poll_in_turn<const SAMPLING: bool>(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
         let event = self.poll_event::<SAMPLING>(cx);
         if event.is_pending() {
-            let awaits_server = self.client.as_ref().is_none_or(|client| client.is_output_held());
+            let awaits_server = self.client.as_ref().is_none_or(|client| client.reply.is_held());
             self.shared.awaits_server.store(awaits_server, Relaxed);
             self.turn.end();
         }
@@ -349,7 +350,7 @@ impl Connection {
             ready!(self.poll_throttle(cx));
         }
         let Some(client) = &self.client else { return Poll::Pending };
-        let has_output = !client.reply.is_empty() || !client.output.holds.is_empty() || client.pending.close.is_some();
+        let has_output = !client.reply.is_empty() || !client.reply.holds.is_empty() || client.session.close.is_some();
         let written = match has_output {
             true if SAMPLING => self.poll_write_sampled(cx),
             true => self.poll_write(cx),
@@ -360,7 +361,7 @@ impl Connection {
             Poll::Ready(Ok(true)) => return Poll::Ready(ConnectionEvent::Finished),
             Poll::Ready(Ok(false)) | Poll::Pending => {}
         }
-        if self.has_more && self.client.as_ref().is_some_and(|client| !client.must_pause()) {
+        if self.has_more && self.client.as_ref().is_some_and(|client| !client.reply.must_pause(&client.session)) {
             self.has_more = false;
             return Poll::Ready(ConnectionEvent::Resume);
         }
@@ -381,7 +382,8 @@ impl Connection {
     /// Ready when the client has waited for a key for as long as it wanted to.
     #[inline(always)]
     fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Some(deadline_ns) = self.client.as_ref().and_then(|client| client.wait_alarm()) else {
+        let Some(deadline_ns) = self.client.as_ref().and_then(|client| client.pending.blocked.as_ref()?.alarm_ns())
+        else {
             self.timeout = None;
             return Poll::Pending;
         };
@@ -400,35 +402,38 @@ impl Connection {
     fn execute(&mut self) -> Executed {
         loop {
             let Some(client) = self.client.as_deref_mut() else { return Executed::All };
-            if client.pending.close == Some(Close::Now) || !limits::may_send(&self.node, client) {
+            if client.session.close == Some(Close::Now) || !limits::may_send(&self.node, client) {
                 return Executed::UntilClose;
             }
-            if client.pending.wait.is_some() {
+            if client.pending.has_wait() {
                 return Executed::UntilWait;
             }
-            if self.has_more || client.pending.close.is_some() {
+            if self.has_more || client.session.close.is_some() {
                 return Executed::All;
             }
             if self.shared.close_asap.load(Relaxed) {
                 return Executed::UntilClose;
             }
-            match client.pending.blocked.as_ref().map(|wait| wait.retries) {
-                Some(true) if client.is_retry_held_back() => {
+            match &client.pending.blocked {
+                Some(wait) if !wait.retries => return Executed::All,
+                Some(wait) if wait.is_held_back(&self.node.store.pause) => {
                     self.wait_for_end_of_pause();
                     return Executed::All;
                 }
-                Some(true) => {}
-                Some(false) => return Executed::All,
-                None if client.must_pause() => {
+                Some(_) => {}
+                None if client.reply.must_pause(&client.session) => {
                     // A slow reader must not keep the turn of a long read.
                     DeferredRead::give_up(client);
                     self.has_more = true;
                     return Executed::All;
                 }
-                None if client.has_request() => {}
-                None => return rest(&self.node, client),
+                None => {
+                    if !client.has_request() {
+                        return rest(&self.node, client);
+                    }
+                }
             }
-            if client.incoming.peek().is_some_and(|next| client.is_held_back(&client.incoming, next)) {
+            if client.incoming.peek().is_some_and(|next| is_held_back(&client.session, &client.incoming, next)) {
                 DeferredRead::give_up(client);
                 self.wait_for_end_of_pause();
                 return Executed::All;
@@ -442,7 +447,7 @@ impl Connection {
                     self.client.insert(client).end_batch();
                     return Executed::UntilOthersAreDue;
                 }
-                Some(Ran::Here(client)) => self.has_more = self.client.insert(client).is_output_due(),
+                Some(Ran::Here(client)) => self.has_more = self.client.insert(client).reply.is_due(),
             }
         }
     }
@@ -461,10 +466,10 @@ impl Connection {
 #[inline]
 fn rest(node: &Node, client: &mut Client) -> Executed {
     if let Some(error) = client.incoming.error {
-        if !client.output.mode.is_silent() {
+        if !client.reply.mode.is_silent() {
             client.reply.error(error);
         }
-        client.pending.close = Some(Close::AfterReply);
+        client.session.close = Some(Close::AfterReply);
         client.incoming.discard();
     }
     // A client in the middle of a long request is not idle.

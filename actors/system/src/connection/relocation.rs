@@ -13,7 +13,7 @@ impl Connection {
     pub(super) fn take_destination(&mut self) -> Option<usize> {
         let client = self.client.as_ref()?;
         let core = self.destination.take()?;
-        let is_ending = self.is_killed || self.at_end || client.pending.close.is_some();
+        let is_ending = self.is_killed || self.at_end || client.session.close.is_some();
         let is_waiting = client.is_waiting() || self.ended_wait.is_some() || self.pause.is_some();
         (!is_ending && !is_waiting && self.sample.is_none()).then_some(core)
     }
@@ -26,7 +26,7 @@ impl Connection {
         (self.rest, self.timeout) = (None, None);
         // Requests may have arrived, and the new task must leave its own waker wherever this one has.
         self.has_more = true;
-        self.client.iter_mut().for_each(|client| client.forget_wakers());
+        self.client.iter_mut().for_each(|client| client.reply.holds.forget_wakers());
         node.core(core).spawn(self.arrive(registered));
     }
 

@@ -52,7 +52,7 @@ impl BatchSample {
 
 /// Whether the client waits or closes by its own request, as after BLPOP or WAIT. That time is not the server's latency.
 fn is_suspended(client: &Client) -> bool {
-    client.is_waiting() || client.pending.wait.is_some() || client.pending.close.is_some()
+    client.is_waiting() || client.pending.has_wait() || client.session.close.is_some()
 }
 
 impl Connection {
@@ -72,7 +72,7 @@ impl Connection {
     pub(super) fn execute_sampled(&mut self) -> Executed {
         if let (Some(sample), Some(client)) = (&mut self.sample, &mut self.client) {
             if sample.phase == SamplePhase::Received {
-                let may_run = !self.has_more && !is_suspended(client) && !client.must_pause();
+                let may_run = !self.has_more && !is_suspended(client) && !client.reply.must_pause(&client.session);
                 sample.phase =
                     if may_run && sample.parse(client) { SamplePhase::Executing } else { SamplePhase::AwaitingInput };
             } else if sample.phase == SamplePhase::Executing {
@@ -95,7 +95,7 @@ impl Connection {
             self.sample = None;
         } else if matches!(executed, Executed::All) {
             sample.phase =
-                SamplePhase::Replying { end: self.out_total + client.output_waiting() as u64, is_held: false };
+                SamplePhase::Replying { end: self.out_total + client.reply.waiting() as u64, is_held: false };
             self.sample_output();
         }
     }
@@ -116,7 +116,7 @@ impl Connection {
         let (Some(sample), Some(client)) = (&mut self.sample, &self.client) else { return };
         let SamplePhase::Replying { end, .. } = sample.phase else { return };
         sample.lap(RequestStage::Send);
-        sample.phase = SamplePhase::Replying { end, is_held: client.is_output_held() };
+        sample.phase = SamplePhase::Replying { end, is_held: client.reply.is_held() };
         if self.out_total >= end {
             self.node.stats.traces.record(std::mem::take(&mut sample.trace));
             self.sample = None;

@@ -63,22 +63,22 @@ impl Connection {
     pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
         loop {
             let client = self.client.as_mut().expect("the caller has looked");
-            let sendable = client.sendable();
+            let sendable = client.reply.sendable(&client.session);
             if sendable == 0 {
-                if client.output.holds.is_empty() {
+                if client.reply.holds.is_empty() {
                     limits::check_output(&self.node, client);
                     return self.poll_sent(cx);
                 }
-                ready!(client.poll_hold(cx.waker()));
+                ready!(client.reply.holds.poll_first(&client.session, cx.waker()));
                 continue;
             }
-            if client.takes_leave_with(sendable) {
+            if client.session.close.is_some() && client.reply.ends_with(sendable) {
                 // Unregister first, so that the client is unlisted on every core once its last reply arrives.
                 self.node.forget_client(&self.shared);
             }
-            match client.poll_send(&mut self.stream, cx, sendable.min(LARGE_WRITE)) {
+            match client.reply.poll_send(&mut self.stream, cx, sendable.min(LARGE_WRITE)) {
                 Poll::Pending => {
-                    client.seal_output(sendable);
+                    client.reply.seal_sendable(sendable);
                     return if limits::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
                 }
                 Poll::Ready(Ok(count)) if count > 0 => {
@@ -92,8 +92,8 @@ impl Connection {
                     if client.reply.is_empty() {
                         trim_sent_output(client);
                     }
-                    client.publish_output();
-                    if client.reply.is_empty() && client.output.holds.is_empty() {
+                    client.reply.publish(&client.shared);
+                    if client.reply.is_empty() && client.reply.holds.is_empty() {
                         return self.poll_sent(cx);
                     }
                     if count >= LARGE_WRITE {
@@ -108,7 +108,7 @@ impl Connection {
     /// All output is written. Ready with `true` if the connection is to close, once a ring has passed the output on.
     #[inline]
     fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
-        if self.client.as_ref().is_none_or(|client| client.pending.close.is_none()) {
+        if self.client.as_ref().is_none_or(|client| client.session.close.is_none()) {
             return Poll::Ready(Ok(false));
         }
         Pin::new(&mut self.stream).poll_flush(cx).map(|flushed| flushed.map(|()| true).map_err(drop))
@@ -185,15 +185,17 @@ impl Connection {
         if self.at_end {
             return Poll::Pending;
         }
-        if client.pending.close.is_some() {
+        if client.session.close.is_some() {
             return self.poll_discard(cx);
         }
-        let is_congested = self.node.store.is_congested() || client.output.outruns_group(&self.node.store.log);
+        let is_congested = self.node.store.is_congested() || client.reply.holds.outruns_group(&self.node.store.log);
         if is_congested && !self.shared.waits() {
             take_buffers_back(client);
             return self.poll_again_soon(cx);
         }
-        if client.must_pause() && client.incoming.pending_bytes() as u64 >= paused_input_max(&client.live().config) {
+        if client.reply.must_pause(&client.session)
+            && client.incoming.pending_bytes() as u64 >= paused_input_max(&client.live().config)
+        {
             return Poll::Pending;
         }
         // The end of the connection lies behind all its input, and must be seen before the client gets an element.
@@ -220,7 +222,7 @@ impl Connection {
             }
             // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
             Poll::Ready(Ok(0))
-                if (client.output_waiting() > 0 || Pin::new(&mut self.stream).poll_flush(cx).is_pending())
+                if (client.reply.waiting() > 0 || Pin::new(&mut self.stream).poll_flush(cx).is_pending())
                     && !self.node.store.log.refuses() =>
             {
                 self.at_end = true;

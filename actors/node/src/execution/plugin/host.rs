@@ -4,7 +4,9 @@ use super::fuel::LuaFuel;
 use super::patch::{Patch, overlay};
 use super::turns::PluginTurns;
 use crate::client::Client;
+use crate::execution::admit::Admission;
 use crate::execution::execute::HandlerCall;
+use crate::execution::permission::note_refusal;
 use simurgh_kernel::rehearsal;
 use simurgh_protocol::command::{
     Command, CommandFlags, CommandTraits, DataCommand, Lookup, Senders, check_arity, with_name,
@@ -12,9 +14,8 @@ use simurgh_protocol::command::{
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{CallError, Host, LogLevel, PLUGIN_BYTES_MAX, PluginError, PluginHost, TypedKey};
-use simurgh_storage::CollectionKind;
 use simurgh_storage::values::plugin::{PluginValue, VALUE_BYTES_MAX};
-use simurgh_storage::{Shards, effort};
+use simurgh_storage::{CollectionKind, Shards, effort};
 use simurgh_store::scripting::write_script_log;
 use simurgh_store::shard::placement::place;
 use std::rc::Rc;
@@ -188,7 +189,7 @@ impl<'a> CommandHost<'a> {
         if !command.spec().has_keys() {
             return Ok(());
         }
-        let request = self.client.acl_request(command, args);
+        let request = self.client.session.acl_request(command, args);
         let shards = place(command, args, &self.client.node.store.layout).shards();
         if request.find_key(|key| self.index_of(args.at(key.index)).is_none()).is_some()
             || !self.shards.held().covers(shards)
@@ -226,8 +227,8 @@ impl<'a> CommandHost<'a> {
         check_arity(command.spec(), args.len()).map_err(|error| CallError::Refused(error.to_string()))?;
         self.check_reach(command, args)?;
         self.count_call(command, args)?;
-        self.client.admit(command, args).map_err(|error| {
-            self.client.note_refusal(found, args, &error);
+        Admission::of(self.client).admit(command, args).map_err(|error| {
+            note_refusal(&self.client.session, found, args, &error);
             self.client.node.stats.commands.rejected(command);
             CallError::Refused(error.to_string())
         })?;
@@ -237,12 +238,12 @@ impl<'a> CommandHost<'a> {
     /// Runs an admitted command with `reply` in the place of the client's replies.
     fn execute(&mut self, command: Command, args: &Args<'_>, reply: &mut Reply) {
         // A script around the plug-in has taken the replies already.
-        let lent = (!self.client.output.is_lent).then(|| self.client.lend_replies());
-        std::mem::swap(&mut self.client.reply, reply);
+        let lent = (!self.client.reply.is_lent()).then(|| self.client.reply.lend());
+        std::mem::swap(&mut *self.client.reply, reply);
         self.client.execute(command, args, None, None, self.shards);
-        std::mem::swap(&mut self.client.reply, reply);
+        std::mem::swap(&mut *self.client.reply, reply);
         if let Some(lent) = lent {
-            self.client.take_replies_back(lent);
+            self.client.reply.take_back(lent);
         }
     }
 }
@@ -279,7 +280,7 @@ impl Host for CommandHost<'_> {
     }
 
     fn is_permitted(&self, command: Command, args: &Args<'_>) -> bool {
-        let request = self.client.acl_request(command, args);
+        let request = self.client.session.acl_request(command, args);
         self.client.session.identity.user.as_ref().is_none_or(|user| user.check(&request).is_ok())
     }
 

@@ -133,7 +133,7 @@ impl Nesting {
     fn begin(client: &mut Client, writes: bool) -> Self {
         let script = &mut client.script;
         let nesting = Self {
-            outer_rules: std::mem::replace(&mut client.rules, Rules::SCRIPT),
+            outer_rules: std::mem::replace(&mut client.session.rules, Rules::SCRIPT),
             // A guest in WebAssembly has its core's engine to itself, so no long command may suspend it.
             in_turns: std::mem::take(&mut script.in_turns),
             rules: script.rules,
@@ -156,7 +156,7 @@ impl Nesting {
         script.rules = self.rules;
         script.has_written = self.has_written;
         script.in_turns = self.in_turns;
-        client.rules = self.outer_rules;
+        client.session.rules = self.outer_rules;
         if self.has_begun_transaction {
             client.effects.end_transaction();
         }

@@ -4,6 +4,8 @@
 
 use crate::client::Client;
 use crate::client::state::ScriptRules;
+use crate::execution::admit::Admission;
+use crate::execution::permission::note_refusal;
 use crate::execution::routing::{Router, ScriptSlots};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_kernel::time;
@@ -11,8 +13,7 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Na
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply, planted};
-use simurgh_scripting::Watchdog;
-use simurgh_scripting::{CallError, Host, LogLevel};
+use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
 use simurgh_storage::Shards;
 use simurgh_store::scripting::write_script_log;
 use simurgh_store::shard::placement::place;
@@ -55,7 +56,7 @@ impl<'a> ScriptHost<'a> {
         watcher: Rc<ScriptWatchdog>,
     ) -> Self {
         (client.script.rules, client.script.has_written) = (rules, false);
-        let slot = ScriptSlots::new(client, rules, keys);
+        let slot = ScriptSlots::new(&client.session, rules, keys);
         let looked_ticks = client.batch.ticks;
         Self { client, shards, watcher, slot, calls: 0, looked_ticks, has_acted: false, restarts: false }
     }
@@ -71,13 +72,14 @@ impl<'a> ScriptHost<'a> {
             }
         };
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
-        let admitted = self.client.admit(command, args).and_then(|()| {
-            Router::of(self.client).map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
+        let admitted = Admission::of(self.client).admit(command, args).and_then(|()| {
+            Router::of(&self.client.session)
+                .map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
         });
         match admitted {
             Ok(()) => Ok(command),
             Err(error) => {
-                self.client.note_refusal(Lookup::Found(command), args, &error);
+                note_refusal(&self.client.session, Lookup::Found(command), args, &error);
                 Err(self.refuse(Some(command), error.to_string().into()))
             }
         }
@@ -137,9 +139,9 @@ impl<'a> ScriptHost<'a> {
         let large_replies = &self.client.node.store.memory.large_replies;
         reply.set_watch(self.client.script.call_watch.get_or_insert_with(|| large_replies.watch_for_calls()));
         loop {
-            std::mem::swap(&mut self.client.reply, reply);
+            std::mem::swap(&mut *self.client.reply, reply);
             self.client.execute(command, args, None, placement.first_hash(), self.shards);
-            std::mem::swap(&mut self.client.reply, reply);
+            std::mem::swap(&mut *self.client.reply, reply);
             let Some(partners) = self.client.effects.lacking.take() else { break };
             self.reach(*partners - self.shards.held())?;
         }
@@ -166,12 +168,12 @@ impl Host for ScriptHost<'_> {
     }
 
     fn is_permitted(&self, command: Command, args: &Args<'_>) -> bool {
-        let request = self.client.acl_request(command, args);
+        let request = self.client.session.acl_request(command, args);
         self.client.session.identity.user.as_ref().is_none_or(|user| user.check(&request).is_ok())
     }
 
     fn note_error(&mut self, line: &[u8], of_command: bool) {
-        self.client.note_script_error(line, of_command);
+        self.client.script.errors.note(&self.client.node.stats, line, of_command);
     }
 
     fn log(&mut self, level: LogLevel, text: &[u8]) {

@@ -33,8 +33,8 @@ pub fn run_script(
         client.script.attempt = ScriptAttempt::Abandoned(Lack::Gate);
         return Ok(());
     }
-    if !client.rules.is_nested {
-        client.read_clock();
+    if !client.session.rules.is_nested {
+        client.batch.read_clock();
     }
     let call = match callable {
         Callable::Script { .. } => None,
@@ -44,10 +44,10 @@ pub fn run_script(
     let seed = client.with_context(shards, None, |cx| cx.random.next_u64()) as u32;
     let run = ScriptRun { callable, keys, args, seed, watch: watcher.clone() };
     // The script's result goes to the client's buffer. Its commands use the engine's buffer.
-    let mut lent = client.lend_replies();
+    let mut lent = client.reply.lend();
     let reply = &mut lent.reply;
     let database = client.session.database;
-    let outer_rules = std::mem::replace(&mut client.rules, Rules::SCRIPT);
+    let outer_rules = std::mem::replace(&mut client.session.rules, Rules::SCRIPT);
     let is_one = !outer_rules.is_nested;
     planted!(SplitScript, let is_one = false);
     if is_one {
@@ -71,11 +71,11 @@ pub fn run_script(
         }
         Ok(())
     });
-    client.take_replies_back(lent);
+    client.reply.take_back(lent);
     if let Some(watch) = client.script.call_watch.as_ref().filter(|watch| watch.bytes() > 0) {
         watch.clone().note(0);
     }
-    client.rules = outer_rules;
+    client.session.rules = outer_rules;
     client.session.database = database;
     if is_one {
         client.effects.end_transaction();

@@ -11,6 +11,7 @@ use simurgh_kernel::net::{AcceptedSocket, Listener};
 use simurgh_kernel::{random, time};
 use simurgh_node::Node;
 use simurgh_node::client::Client;
+use simurgh_node::execution::detached;
 use simurgh_node::listening::bind;
 use simurgh_node::registry::detached::DetachedConnection;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -150,7 +151,7 @@ fn reattach(
     let shared = node.clients.add(address, core, connection.connected_ms, usize::MAX)?;
     shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
     let mut client = Box::new(Client::new(node.clone(), shared, simurgh_admin::dispatch));
-    if client.reattach(connection.session, shards).is_none() {
+    if detached::reattach(&mut client, connection.session, shards).is_none() {
         node.forget_client(&client.shared);
         return None;
     }
