@@ -18,20 +18,13 @@ pub const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 const PIECE_BYTES: usize = 64 << 10;
 
 /// A server has answered with an error.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{address} refused {command}: {reply}")]
 pub struct Refusal {
-    address: String,
-    command: String,
+    pub address: String,
+    pub command: String,
     pub reply: String,
 }
-
-impl std::fmt::Display for Refusal {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} refused {}: {}", self.address, self.command, self.reply)
-    }
-}
-
-impl std::error::Error for Refusal {}
 
 /// The reply to INFO.
 pub struct RemoteInfo(pub String);
@@ -195,8 +188,8 @@ impl RemoteServer {
         within(REPLY_TIMEOUT, &self.url.address, self.connection.read()).await
     }
 
-    /// Fetches a snapshot as a replica does, and passes it to `take` in pieces.
-    pub async fn fetch_snapshot(mut self, mut take: impl AsyncFnMut(&[u8]) -> Result<()>) -> Result<()> {
+    /// Fetches a snapshot as a replica does, and passes it to `take` in pieces. The flag marks the last one.
+    pub async fn fetch_snapshot(mut self, mut take: impl AsyncFnMut(&[u8], bool) -> Result<()>) -> Result<()> {
         // Without the capability `simurgh`, the server refuses data that an old Redis could not read.
         self.ask(&["REPLCONF", "capa", "eof", "capa", "simurgh", "rdb-only", "1"]).await?;
         self.send(b"*1\r\n$4\r\nSYNC\r\n").await?;
@@ -209,7 +202,8 @@ impl RemoteServer {
         let refusal = || format!("{} refused SYNC: {}", self.url.address, String::from_utf8_lossy(&line));
         let mut frame = PayloadFrame::parse(&line).ok().with_context(refusal)?;
         loop {
-            take(&frame.take(self.connection.unread())).await?;
+            let piece = frame.take(self.connection.unread());
+            take(&piece, frame.is_complete()).await?;
             if frame.is_complete() {
                 return Ok(());
             }

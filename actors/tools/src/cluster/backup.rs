@@ -69,7 +69,7 @@ async fn fetch(folder: &Path, number: usize, group: &ChartGroup, access: &GroupA
     let name = format!("group-{number}.rdb");
     let path = folder.join(&name);
     let (mut file, mut sum) = (File::create_new(&path).with_context(|| cannot("create", &path))?, Sha256::new());
-    let write = async |piece: &[u8]| {
+    let write = async |piece: &[u8], _is_last: bool| {
         sum.update(piece);
         file.write_all(piece).with_context(|| cannot("write", &path))
     };

@@ -5,18 +5,18 @@ use super::plan::SlotWeights;
 use super::replies::{number_of, slot_of};
 use super::survey::{Survey, SurveyedGroup};
 use crate::group::access::GroupAccess;
+use crate::pipeline::Pipeline;
 use crate::remote::RemoteServer;
 use crate::reply_fields::{field, items_of};
 use crate::together::together;
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_protocol::resp::encode_command;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const KEYS_SAMPLED: &str = "5";
+const KEYS_SAMPLED: &[u8] = b"5";
 /// The slots that are sampled in one round trip. It is small, because the primary has clients to serve.
 const SLOTS_AT_ONCE: usize = 64;
 /// A server without keys may report this much for its data, so a smaller excess over the samples means nothing.
@@ -55,22 +55,22 @@ impl Measure {
         match self {
             Self::Slots => Ok(SlotWeights::all(1)),
             Self::Memory => gather(survey, access, async |server, group| memory(server, group).await).await,
-            Self::Load(time) => gather(survey, access, async |server, _| load(server, time).await).await,
+            Self::Load(time) => gather(survey, access, async |mut server, _| load(&mut server, time).await).await,
         }
     }
 }
 
 pub async fn key_counts(survey: &Survey, access: &GroupAccess) -> Result<SlotWeights> {
-    gather(survey, access, async |server, _| statistic(server, "key-count").await).await
+    gather(survey, access, async |mut server, _| statistic(&mut server, "key-count").await).await
 }
 
 /// Asks all primaries at once. Each counts only for its own slots.
 async fn gather(
     survey: &Survey,
     access: &GroupAccess,
-    ask: impl AsyncFn(&mut RemoteServer, &SurveyedGroup) -> Result<SlotNumbers>,
+    ask: impl AsyncFn(RemoteServer, &SurveyedGroup) -> Result<SlotNumbers>,
 ) -> Result<SlotWeights> {
-    let asked = survey.owners().map(async |group| ask(&mut group.charted.primary.connect(access).await?, group).await);
+    let asked = survey.owners().map(async |group| ask(group.charted.primary.connect(access).await?, group).await);
     let mut weights = SlotWeights::all(0);
     for (group, numbers) in survey.owners().zip(together(asked).await?) {
         let own = numbers.into_iter().filter(|(slot, _)| group.charted.slots.contains(*slot));
@@ -101,14 +101,19 @@ async fn load(server: &mut RemoteServer, time: Duration) -> Result<SlotNumbers> 
 }
 
 /// Samples tell how the memory is spread over the slots. INFO tells its sum, with the large keys that samples miss.
-async fn memory(server: &mut RemoteServer, group: &SurveyedGroup) -> Result<SlotNumbers> {
-    let (info, counts) = (group.serving_info()?, statistic(server, "key-count").await?);
+async fn memory(mut server: RemoteServer, group: &SurveyedGroup) -> Result<SlotNumbers> {
+    let info = group.serving_info()?;
+    let counts = statistic(&mut server, "key-count").await?;
     let slots: Vec<HashSlot> = counts.into_iter().filter(|&(_, keys)| keys > 0).map(|(slot, _)| slot).collect();
     let mut sizes = SlotNumbers::new();
+    let mut pipeline = Pipeline::new(server);
     for (database, _) in info.databases() {
-        server.ask(&["SELECT", database]).await?;
+        pipeline.server.ask(&["SELECT", database]).await?;
         for slots in slots.chunks(SLOTS_AT_ONCE) {
-            for (slot, bytes) in slots.iter().zip(sample(server, slots).await?) {
+            let sampled = sample(&mut pipeline, slots)
+                .await
+                .with_context(|| format!("cannot sample the keys of {}", group.charted.primary.address))?;
+            for (slot, bytes) in slots.iter().zip(sampled) {
                 let size = sizes.entry(*slot).or_default();
                 *size = size.saturating_add(bytes);
             }
@@ -125,21 +130,18 @@ async fn memory(server: &mut RemoteServer, group: &SurveyedGroup) -> Result<Slot
 }
 
 /// For each slot, its number of keys times the mean size of a few.
-async fn sample(server: &mut RemoteServer, slots: &[HashSlot]) -> Result<Vec<u64>> {
-    let mut requests = Vec::new();
+async fn sample(pipeline: &mut Pipeline, slots: &[HashSlot]) -> Result<Vec<u64>> {
     for slot in slots.iter().map(ToString::to_string) {
-        encode_command(&mut requests, ["CLUSTER", "COUNTKEYSINSLOT", &slot].into_iter().map(str::as_bytes));
-        encode_command(&mut requests, ["CLUSTER", "GETKEYSINSLOT", &slot, KEYS_SAMPLED].into_iter().map(str::as_bytes));
+        pipeline.push(&[b"CLUSTER", b"COUNTKEYSINSLOT", slot.as_bytes()]);
+        pipeline.push(&[b"CLUSTER", b"GETKEYSINSLOT", slot.as_bytes(), KEYS_SAMPLED]);
     }
-    let listed = ask_all(server, &requests, 2 * slots.len()).await?;
+    let listed = pipeline.exchange().await?;
     let listed = listed.as_chunks().0;
-    let keys: Vec<&Value> = listed.iter().flat_map(|[_, keys]| items_of(keys)).collect();
-    requests.clear();
-    for key in &keys {
+    for key in listed.iter().flat_map(|[_, keys]| items_of(keys)) {
         let key = if let Value::Bulk(key) = key { key.as_slice() } else { &[] };
-        encode_command(&mut requests, [&b"MEMORY"[..], b"USAGE", key].into_iter());
+        pipeline.push(&[b"MEMORY", b"USAGE", key]);
     }
-    let mut usages = ask_all(server, &requests, keys.len()).await?.into_iter();
+    let mut usages = pipeline.exchange().await?.into_iter();
     let estimate = |[count, keys]: &[Value; 2]| {
         // A key that has gone meanwhile has no size.
         let sizes: Vec<u64> =
@@ -148,17 +150,4 @@ async fn sample(server: &mut RemoteServer, slots: &[HashSlot]) -> Result<Vec<u64
         mean.saturating_mul(number_of(count).unwrap_or(0))
     };
     Ok(listed.iter().map(estimate).collect())
-}
-
-async fn ask_all(server: &mut RemoteServer, requests: &[u8], count: usize) -> Result<Vec<Value>> {
-    server.send(requests).await?;
-    let mut replies = Vec::with_capacity(count);
-    for _ in 0..count {
-        let reply = server.reply().await?;
-        if let Value::Error(text) = &reply {
-            bail!("cannot sample the keys of {}: {}", server.url.address, String::from_utf8_lossy(text));
-        }
-        replies.push(reply);
-    }
-    Ok(replies)
 }

@@ -4,7 +4,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `source`, `target` | the two clusters, and the watch on the source's slots and primaries |
-//! | `shard` | the copy of one shard: `link` reads, `snapshot` and `replay` translate, `writer` sends |
+//! | `shard` | the copy of one shard: `link` reads, `replay` translates the stream, `writer` routes |
 //! | `indexes` | the copy of the search indexes' definitions |
 //! | `compare`, `switch` | the verdict, and the operator's orders |
 
@@ -13,7 +13,6 @@ mod indexes;
 mod link;
 mod replay;
 mod shard;
-mod snapshot;
 mod source;
 mod switch;
 mod target;

@@ -8,12 +8,12 @@ use super::link::{is_passing, printable};
 use super::payload::{PreparedValue, ValueCodec, encode_restore};
 use super::room::Footprint;
 use super::tally::shown;
+use crate::pipeline::Pipeline;
 use crate::redirect::SlotRedirect;
 use anyhow::{Result, bail};
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_protocol::resp::encode_command;
 use simurgh_storage::rdb::read::RawKey;
 use simurgh_storage::rdb::write::Access;
 
@@ -84,17 +84,19 @@ impl KeyJob {
         self.detour.as_ref().is_some_and(|detour| detour.needs_asking)
     }
 
-    pub fn encode(&self, out: &mut Vec<u8>) {
-        let (key, payload) = (self.key.as_slice(), self.payload.as_slice());
-        let mut encode = |words: &[&[u8]]| encode_command(out, words.iter().copied());
+    pub fn queue(&self, pipeline: &mut Pipeline) {
+        let key = self.key.as_slice();
+        let payload = self.payload.as_slice();
         if self.needs_asking() {
-            encode(&[b"ASKING"]);
+            pipeline.push(&[b"ASKING"]);
         }
         match (self.stage, self.mode) {
-            (JobStage::CompareExpiry, _) => encode(&[b"PEXPIRETIME", key]),
-            (JobStage::CompareValue, _) => encode(&[b"DUMP", key]),
-            (_, SendMode::Rehearse) => encode(&[b"RESTORE", key, LONG_AGO, payload, b"ABSTTL"]),
-            (_, mode) => encode_restore(out, (key, payload), self.expire_at_ms, self.access, mode == SendMode::Replace),
+            (JobStage::CompareExpiry, _) => pipeline.push(&[b"PEXPIRETIME", key]),
+            (JobStage::CompareValue, _) => pipeline.push(&[b"DUMP", key]),
+            (_, SendMode::Rehearse) => pipeline.push(&[b"RESTORE", key, LONG_AGO, payload, b"ABSTTL"]),
+            (_, mode) => pipeline.push_with(|out| {
+                encode_restore(out, (key, payload), self.expire_at_ms, self.access, mode == SendMode::Replace)
+            }),
         }
     }
 

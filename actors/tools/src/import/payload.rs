@@ -21,6 +21,8 @@ const TYPE_CLASSIC_MAX: u8 = 19;
 const AMBIGUOUS_KIND: u8 = 22;
 /// What the reader calls that form of Redis.
 const EARLY_REDIS_KIND: u8 = 122;
+/// What a RESTORE takes at most beside its key and its payload.
+const FRAMING_BYTES: usize = 192;
 
 /// Whether every server from Redis 7.0 on reads values with this type byte.
 pub fn is_classic(kind: u8) -> bool {
@@ -59,6 +61,8 @@ pub fn encode_restore(
     let mut words: Vec<&[u8]> = vec![b"RESTORE", key, expiry.as_bytes(), payload, b"ABSTTL"];
     words.extend(access.iter().map(String::as_bytes));
     words.extend(replaces.then_some(&b"REPLACE"[..]));
+    // Without room for the last words, they would double a buffer that a large value has just filled.
+    out.reserve(key.len() + payload.len() + FRAMING_BYTES);
     encode_command(out, words.into_iter());
 }
 

@@ -11,7 +11,8 @@ use super::payload::{PreparedValue, ValueCodec};
 use super::tally::Tally;
 use super::watch::LossWatch;
 use crate::group::access::GroupAccess;
-use crate::remote::{Refusal, RemoteServer};
+use crate::pipeline::Pipeline;
+use crate::remote::Refusal;
 use anyhow::{Result, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
@@ -56,31 +57,9 @@ impl GatheredJobs {
 }
 
 struct PrimaryLink {
-    server: RemoteServer,
-    database: u32,
+    pipeline: Pipeline,
     /// The jobs whose replies are due, in order.
     awaited: Vec<KeyJob>,
-}
-
-impl PrimaryLink {
-    async fn select(&mut self, database: u32) -> Result<()> {
-        if self.database != database {
-            self.server.ask(&["SELECT", &database.to_string()]).await?;
-            self.database = database;
-        }
-        Ok(())
-    }
-
-    /// Adds one reply for each awaited job. After a failure, `replies` has those that came before it.
-    async fn read_replies(&mut self, replies: &mut Vec<Value>) -> Result<()> {
-        for job in &self.awaited {
-            if job.needs_asking() {
-                self.server.reply().await?;
-            }
-            replies.push(self.server.reply().await?);
-        }
-        Ok(())
-    }
 }
 
 pub struct KeySender<'a> {
@@ -201,39 +180,39 @@ impl<'a> KeySender<'a> {
     }
 
     async fn send(&mut self, address: &HostPort, mut jobs: Vec<KeyJob>) {
-        let mut link = match self.take_link(address).await {
-            Ok(link) => link,
+        let mut pipeline = match self.take_pipeline(address).await {
+            Ok(pipeline) => pipeline,
             Err(error) => {
                 self.trouble = Some(format!("{error:#}"));
                 jobs.iter_mut().for_each(|job| job.detour = None);
                 return self.unfinished.append(&mut jobs);
             }
         };
-        let mut requests = Vec::with_capacity(jobs.iter().map(|job| job.bytes() + 128).sum());
-        jobs.iter().for_each(|job| job.encode(&mut requests));
-        match self.layout.unless_replaced(self.access, address, link.server.send(&requests)).await {
-            Ok(()) => self.links.push(PrimaryLink { awaited: jobs, ..link }),
-            Err(error) => self.lose_replies(jobs.into_iter(), &error),
+        jobs.iter().for_each(|job| job.queue(&mut pipeline));
+        match self.layout.unless_replaced(self.access, address, pipeline.send()).await {
+            Ok(()) => self.links.push(PrimaryLink { pipeline, awaited: jobs }),
+            Err(error) => self.lose_replies(jobs, &error),
         }
     }
 
-    /// A link that is in the batch's database. It counts as broken unless it is put back.
-    async fn take_link(&mut self, address: &HostPort) -> Result<PrimaryLink> {
-        let mut link = match self.links.iter().position(|link| link.server.url.address == *address) {
-            Some(index) => self.links.swap_remove(index),
+    /// A pipeline that is in the batch's database. It counts as broken unless it is put back.
+    async fn take_pipeline(&mut self, address: &HostPort) -> Result<Pipeline> {
+        let mut pipeline = match self.links.iter().position(|link| link.pipeline.server.url.address == *address) {
+            Some(index) => self.links.swap_remove(index).pipeline,
             None => {
                 let (server, info) = connect_durably(self.access, address).await?;
                 self.watch.note(address, info);
-                PrimaryLink { server, database: 0, awaited: Vec::new() }
+                Pipeline::new(server)
             }
         };
-        let selected = self.layout.unless_replaced(self.access, address, link.select(self.database)).await;
+        pipeline.select(self.database);
+        let selected = self.layout.unless_replaced(self.access, address, pipeline.exchange()).await;
         self.tally.broken_connections += u64::from(selected.as_ref().is_err_and(|error| !error.is::<Refusal>()));
         selected?;
-        Ok(link)
+        Ok(pipeline)
     }
 
-    fn lose_replies(&mut self, jobs: impl Iterator<Item = KeyJob>, error: &anyhow::Error) {
+    fn lose_replies(&mut self, jobs: Vec<KeyJob>, error: &anyhow::Error) {
         self.tally.broken_connections += 1;
         self.trouble = Some(format!("{error:#}"));
         for mut job in jobs {
@@ -244,17 +223,28 @@ impl<'a> KeySender<'a> {
 
     /// Reads all replies that are due.
     async fn collect(&mut self) -> Result<()> {
-        for mut link in take(&mut self.links) {
-            let address = link.server.url.address.clone();
-            let mut replies = Vec::with_capacity(link.awaited.len());
-            let read = self.layout.unless_replaced(self.access, &address, link.read_replies(&mut replies)).await;
-            let mut jobs = take(&mut link.awaited).into_iter();
-            for (reply, job) in replies.into_iter().zip(jobs.by_ref()) {
-                self.take_reply(job, reply, &address)?;
+        for PrimaryLink { mut pipeline, awaited } in take(&mut self.links) {
+            let address = pipeline.server.url.address.clone();
+            let mut replies = Vec::with_capacity(awaited.len());
+            let read_all = async {
+                while let Some(reply) = pipeline.next_reply().await? {
+                    replies.push(reply);
+                }
+                Ok(())
+            };
+            let read = self.layout.unless_replaced(self.access, &address, read_all).await;
+            let mut replies = replies.into_iter();
+            let mut unanswered = Vec::new();
+            for job in awaited {
+                // ASKING has a reply of its own, which is skipped.
+                match replies.nth(usize::from(job.needs_asking())) {
+                    Some(reply) => self.take_reply(job, reply, &address)?,
+                    None => unanswered.push(job),
+                }
             }
             match read {
-                Ok(()) => self.links.push(link),
-                Err(error) => self.lose_replies(jobs, &error),
+                Ok(()) => self.links.push(PrimaryLink { pipeline, awaited: Vec::new() }),
+                Err(error) => self.lose_replies(unanswered, &error),
             }
         }
         Ok(())

@@ -5,12 +5,11 @@ use super::replay::snapshot_of_log;
 use crate::cluster::manifest::{BackupManifest, BackupPart, MANIFEST_FILE, sum_text};
 use crate::cluster::progress::Progress;
 use crate::folder::{cannot, name_of, parent_of};
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use crate::snapshot_reader::SnapshotReader;
+use anyhow::{Context as _, Result, bail, ensure};
 use sha2::{Digest, Sha256};
 use simurgh_protocol::HashSlot;
-use simurgh_storage::LENGTH_MAX;
-use simurgh_storage::rdb::read::{RawItem, RdbReader, ReadError, compressor, is_rdb};
-use std::fmt::Display;
+use simurgh_storage::rdb::read::{RawItem, compressor, is_rdb};
 use std::fs::File;
 use std::io::{Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -55,29 +54,20 @@ impl Snapshot {
         mut tell: impl FnMut(u64),
     ) -> Result<()> {
         let name = self.path.display();
-        let mut reader = RdbReader::new();
+        let mut reader = SnapshotReader::new(name.to_string());
+        let mut take_counted = async |item: RawItem<'_>| if self.counts(&item) { take(item).await } else { Ok(()) };
         let mut piece = vec![0; PIECE_BYTES];
         let mut sum = self.part.as_ref().map(|_| Sha256::new());
         (&self.file).rewind().with_context(|| cannot("read", &self.path))?;
         loop {
             let count = (&self.file).read(&mut piece).with_context(|| cannot("read", &self.path))?;
             sum.iter_mut().for_each(|sum| sum.update(&piece[..count]));
-            if count == 0 {
-                reader.finish()
-            } else {
-                reader.feed(&piece[..count])
-            }
-            while let Some(item) = next_item(&mut reader, &name)? {
-                if self.counts(&item) {
-                    take(item).await?;
-                }
-            }
-            tell(reader.offset());
-            if reader.is_ended() && !reader.rest().is_empty() {
+            reader.feed(&piece[..count], count == 0, &mut take_counted).await?;
+            tell(reader.rdb.offset());
+            if reader.rdb.is_ended() && !reader.rdb.rest().is_empty() {
                 bail!("{name} is damaged, or is an append-only file: it has bytes after its end");
             }
             if count == 0 {
-                ensure!(reader.is_ended(), "{name} is damaged: it ends early");
                 let is_as_listed = sum.map(sum_text).as_ref() == self.part.as_ref().map(|part| &part.sha256);
                 ensure!(is_as_listed, "{name} is damaged: its SHA-256 is not that in the manifest");
                 return Ok(());
@@ -92,14 +82,6 @@ impl Snapshot {
             _ => true,
         }
     }
-}
-
-/// The next item that the reader has whole. `source` names the snapshot.
-pub fn next_item<'a>(reader: &'a mut RdbReader, source: &impl Display) -> Result<Option<RawItem<'a>>> {
-    reader.next_raw(LENGTH_MAX).map_err(|error| {
-        let is_foreign = matches!(error, ReadError::Version(_) | ReadError::Unsupported { .. });
-        anyhow!("{source} {}: {error}", if is_foreign { "cannot be read" } else { "is damaged" })
-    })
 }
 
 /// Says what a file is that is no snapshot.

@@ -11,14 +11,14 @@ use crate::import::job::SendMode;
 use crate::import::layout::TargetLayout;
 use crate::import::payload::ValueCodec;
 use crate::import::sender::KeySender;
-use crate::import::source::next_item;
 use crate::import::tally::Tally;
 use crate::remote::RemoteInfo;
+use crate::snapshot_reader::SnapshotReader;
 use crate::together::together;
 use anyhow::{Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::{HashSlot, SlotSet};
-use simurgh_storage::rdb::read::{RawItem, RdbReader};
+use simurgh_storage::rdb::read::RawItem;
 use std::io::Write;
 
 pub async fn move_all(access: &GroupAccess, census: &Census, out: &mut impl Write) -> Result<()> {
@@ -57,29 +57,20 @@ async fn copy(access: &GroupAccess, holder: &FoundNode, chart: &Chart) -> Result
     let codec = ValueCodec::new();
     let mut tally = Tally::default();
     let mut sender = KeySender::new(access, TargetLayout::of_chart(chart.clone()), SendMode::Keep, &mut tally);
-    let mut send = async |reader: &mut RdbReader| {
-        while let Some(item) = next_item(reader, &name)? {
-            match item {
-                RawItem::Key(key) if slots.contains(HashSlot::of_key(&key.key)) => {
-                    if let Some(value) = codec.prepare(&key, false, time::wall_ms())? {
-                        sender.add(&key, value).await?;
-                    }
+    let mut send = async |item: RawItem<'_>| {
+        match item {
+            RawItem::Key(key) if slots.contains(HashSlot::of_key(&key.key)) => {
+                if let Some(value) = codec.prepare(&key, false, time::wall_ms())? {
+                    sender.add(&key, value).await?;
                 }
-                RawItem::Missing { key, .. } => bail!("{name} has a key of the unknown type {}", key.type_name),
-                RawItem::Key(_) | RawItem::Other(_) => {}
             }
+            RawItem::Missing { key, .. } => bail!("{name} has a key of the unknown type {}", key.type_name),
+            RawItem::Key(_) | RawItem::Other(_) => {}
         }
         Ok(())
     };
-    let mut reader = RdbReader::new();
-    let read = async |piece: &[u8]| {
-        reader.feed(piece);
-        send(&mut reader).await
-    };
-    source.fetch_snapshot(read).await?;
-    reader.finish();
-    send(&mut reader).await?;
-    ensure!(reader.is_ended(), "{name} ends early");
+    let mut reader = SnapshotReader::new(name.clone());
+    source.fetch_snapshot(async |piece, is_last| reader.feed(piece, is_last, &mut send).await).await?;
     sender.finish().await?;
     // The originals are deleted next, so each owner must answer for its copies. Only a cache may have evicted some.
     for (group, before) in owners().zip(&before) {

@@ -2,8 +2,9 @@
 
 use super::slots_move;
 use super::source::SourceShard;
-use super::writer::{TargetWriter, shown};
+use super::writer::TargetWriter;
 use crate::indexes::SourceCatalog;
+use crate::pipeline::shown;
 use anyhow::{Context as _, Result, bail};
 use simurgh_cluster::replication::StreamCommands;
 use simurgh_protocol::command::{Lookup, check_arity, each_key, lookup};
@@ -114,7 +115,7 @@ impl StreamReplay {
                 }
                 Step::Write(slot) => match &mut open {
                     Some(transaction) => transaction.entry(slot).or_default().push((self.database, bytes)),
-                    None => writer.push_with(slot, self.database, |out| out.extend_from_slice(bytes)),
+                    None => writer.select(slot, self.database).push_with(|out| out.extend_from_slice(bytes)),
                 },
                 Step::FlushAll => writer.clear(&shard.slots, None).await?,
                 Step::FlushDatabase => writer.clear(&shard.slots, Some(self.database)).await?,
@@ -131,12 +132,11 @@ impl StreamReplay {
 /// A script may write to several slots of its node. The target gets one transaction for each, as its groups may differ.
 fn commit(transaction: Transaction<'_>, writer: &mut TargetWriter<'_>) {
     for (slot, commands) in transaction {
-        writer.select(slot, commands[0].0);
-        writer.push_control(slot, &[b"MULTI"]);
-        commands
-            .into_iter()
-            .for_each(|(database, bytes)| writer.push_with(slot, database, |out| out.extend_from_slice(bytes)));
-        writer.push_control(slot, &[b"EXEC"]);
+        writer.select(slot, commands[0].0).push(&[b"MULTI"]);
+        for (database, bytes) in commands {
+            writer.select(slot, database).push_with(|out| out.extend_from_slice(bytes));
+        }
+        writer.pipeline(slot).push(&[b"EXEC"]);
     }
 }
 

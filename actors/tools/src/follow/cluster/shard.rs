@@ -2,13 +2,19 @@
 
 use super::link::{Beginning, LinkEnd, ShardLink, TICK};
 use super::replay::StreamReplay;
-use super::snapshot::SnapshotCopy;
 use super::source::{SourceShard, StreamPosition};
 use super::writer::TargetWriter;
-use super::{ClusterMove, time_since};
-use anyhow::{Context as _, Result, anyhow};
+use super::{ClusterMove, slots_move, time_since};
+use crate::import::payload::{encode_restore, payload_of};
+use crate::indexes::SourceCatalog;
+use crate::pipeline::shown;
+use crate::snapshot_reader::SnapshotReader;
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_cluster::replication::{CommandSplitter, PayloadFrame};
 use simurgh_kernel::time;
+use simurgh_protocol::HashSlot;
+use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem};
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -17,6 +23,16 @@ const DOWN_MAX: Duration = Duration::from_secs(90);
 /// How many snapshots may follow each other without a link that has streamed for [`STEADY`].
 const SNAPSHOTS_MAX: u32 = 4;
 const STEADY: Duration = Duration::from_secs(600);
+
+/// What a snapshot holds beside its keys.
+#[derive(Default)]
+struct SnapshotNotes {
+    /// The database in which the stream goes on.
+    stream_database: u32,
+    /// The modules whose data beside the keys is left out.
+    modules: BTreeSet<String>,
+    catalog: SourceCatalog,
+}
 
 pub struct ShardCopy<'a> {
     whole: &'a ClusterMove<'a>,
@@ -82,24 +98,62 @@ impl<'a> ShardCopy<'a> {
                 None => self.wait(link).await?,
             }
         };
-        let mut copy = SnapshotCopy::default();
+        let mut reader = SnapshotReader::new(format!("the snapshot of {address}"));
+        let mut notes = SnapshotNotes::default();
         loop {
-            let bytes = frame.take(link.server.connection.unread());
-            copy.feed(&bytes, frame.is_complete(), self.shard, &mut self.writer).await?;
+            let piece = frame.take(link.server.connection.unread());
+            reader.feed(&piece, frame.is_complete(), &mut async |item| self.copy_item(item, &mut notes).await).await?;
             if frame.is_complete() {
                 break;
             }
             self.wait(link).await?;
         }
         self.writer.flush().await?;
-        for module in &copy.modules {
+        for module in &notes.modules {
             self.whole.say(&format!("What the module {module} keeps beside the keys of {address} is not copied."));
         }
-        self.shard.catalog.replace(copy.catalog);
+        self.shard.catalog.replace(notes.catalog);
         self.tell_warnings();
-        self.replay.database = copy.stream_database;
+        self.replay.database = notes.stream_database;
         self.shard.applied.replace(Some(position));
         link.acknowledge().await
+    }
+
+    async fn copy_item(&mut self, item: RawItem<'_>, notes: &mut SnapshotNotes) -> Result<()> {
+        match item {
+            RawItem::Key(key) => self.restore(&key)?,
+            RawItem::Missing { key, .. } => bail!("cannot read the snapshot of {}: {key}", self.shard.url().address),
+            RawItem::Other(RdbItem::Aux { name, value }) if *name == *b"repl-stream-db" => {
+                notes.stream_database = String::from_utf8_lossy(&value).parse().unwrap_or(0);
+            }
+            RawItem::Other(RdbItem::ModuleAux(data)) if !SourceCatalog::reads_module(&data.module.to_string()) => {
+                notes.modules.insert(data.module.to_string());
+            }
+            // Libraries are copied with each comparison.
+            RawItem::Other(other) => notes.catalog.take(&other),
+        }
+        self.writer.flush_if_full().await
+    }
+
+    /// Unlike an import it sends an expired key too, because a later command of the stream may need it.
+    fn restore(&mut self, key: &RawKey<'_>) -> Result<()> {
+        let slot = HashSlot::of_key(&key.key);
+        if !self.shard.slots.contains(slot) {
+            let address = self.shard.url().address;
+            let name = shown(&key.key);
+            return Err(slots_move(format_args!("{address} has the key {name} of slot {slot}, which it did not own")));
+        }
+        let payload = payload_of(key);
+        ensure!(
+            payload.len() <= self.whole.target.argument_bytes_max.get(),
+            "the key {} has {} bytes. Raise proto-max-bulk-len and client-query-buffer-limit at the target",
+            shown(&key.key),
+            payload.len()
+        );
+        let pipeline = self.writer.select(slot, key.database);
+        pipeline.push_with(|out| encode_restore(out, (&key.key, &payload), key.expire_at_ms, key.access, false));
+        self.shard.copied_keys.update(|count| count + 1);
+        Ok(())
     }
 
     fn tell_warnings(&self) {

@@ -14,8 +14,6 @@ use std::cell::{Cell, RefCell};
 
 pub struct TargetCluster {
     pub primaries: Vec<ListedNode>,
-    /// For each slot, the index of its primary.
-    owners: Vec<usize>,
     /// The longest argument that all primaries take.
     pub argument_bytes_max: Cell<usize>,
     /// The search indexes that it has got from this tool.
@@ -25,16 +23,12 @@ pub struct TargetCluster {
 impl TargetCluster {
     pub async fn discover(seed: &mut RemoteServer) -> Result<Self> {
         let primaries = NodeListing::read(seed).await?.primaries(&seed.url.address)?;
-        let mut owners = vec![0; HashSlot::COUNT.into()];
-        for (index, primary) in primaries.iter().enumerate() {
-            primary.slots.iter().for_each(|slot| owners[slot.index()] = index);
-        }
-        Ok(Self { primaries, owners, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default() })
+        Ok(Self { primaries, argument_bytes_max: Cell::new(usize::MAX), definitions: RefCell::default() })
     }
 
     /// An index into the primaries.
     pub fn owner_of(&self, slot: HashSlot) -> usize {
-        self.owners[slot.index()]
+        self.primaries.iter().position(|primary| primary.slots.contains(slot)).expect("each slot has an owner")
     }
 
     /// A connection to each primary.
