@@ -3,6 +3,7 @@
 #![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
 mod cluster;
+mod comparison;
 mod differences;
 mod document;
 mod pair;
@@ -15,19 +16,21 @@ mod users;
 
 use super::connect_options::ConnectOptions;
 use super::folder::shell_word;
-use super::remote::{RemoteInfo, RemoteServer, text_of};
+use super::remote::RemoteServer;
 use super::tls_options::TlsOptions;
 use super::url::ServerUrl;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::ArgMatches;
 use cluster::ClusterMove;
-use differences::{Differences, Severity};
+use comparison::{SAMPLES, compare_keys, draw};
+use differences::{Differences, NOTES_HEADING, STEPS_HEADING, Severity};
 use pair::ServerPair;
 use profile::ServerProfile;
 use sentinel_switch::SentinelSwitch;
 use simurgh_kernel::core;
 use std::cell::RefCell;
 use std::io::Write;
+use std::time::Duration;
 
 /// The arguments of the tool.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -82,12 +85,13 @@ impl FollowOrder {
         pair.catch_up().await?;
         progress::await_builds(&mut pair.target).await?;
         pair.catch_up().await?;
-        let (equal, changing) = pair.compare_sample().await?;
+        let keys = draw(std::slice::from_mut(&mut pair.source), SAMPLES).await?;
+        let sampled = compare_keys(&mut pair, &keys, Duration::MAX).await?;
         pair.compare_counts().await?;
         let original = ServerProfile::read(&mut pair.source).await?;
         let copy = ServerProfile::read(&mut pair.target).await?;
         writeln!(out, "Keys: {} on {source}, {} on {target}.", original.info.keys(), copy.info.keys())?;
-        writeln!(out, "Sampled keys: {equal} equal, {changing} skipped because they were changing.")?;
+        writeln!(out, "{}", sampled.summary())?;
 
         let mut differences = Differences::default();
         differences.compare(&original, &copy);
@@ -100,30 +104,21 @@ impl FollowOrder {
             let text = format!("If Sentinels watch {source}, switch only with --switch-by. It refuses PUBSUB NUMSUB.");
             differences.add(Severity::Step, text);
         }
-        differences.print(Severity::Note, "These differ, and may be meant to:", out)?;
-        if differences.has(Severity::Danger) {
-            differences.print(Severity::Step, "Still to do:", out)?;
-            differences.print(Severity::Danger, "Do not switch. Mend this, then run the command again:", out)?;
-            return Ok(false);
-        }
-        if let Some(sentinel) = sentinel {
+        let is_safe = !differences.has(Severity::Danger);
+        let mut print = |lines: Vec<String>| lines.iter().try_for_each(|line| writeln!(out, "{line}"));
+        if let Some(sentinel) = sentinel.filter(|_| is_safe) {
+            print(differences.list(Severity::Note, NOTES_HEADING))?;
             if let Some(obstacle) = obstacle_to_failover(&pair, &original) {
                 bail!("{source} {obstacle}, so --switch-by cannot be used");
             }
-            differences.print(Severity::Step, "Still to do:", out)?;
+            print(differences.list(Severity::Step, STEPS_HEADING))?;
             let service = SentinelSwitch::run(pair, sentinel, out).await?;
             tell_how_to_leave_sentinels(&copy, &service, out)?;
             return Ok(true);
         }
-        if differences.has(Severity::Step) {
-            differences.print(
-                Severity::Step,
-                "The data is copied. It is safe to switch only after these steps:",
-                out,
-            )?;
-            writeln!(out, "Then switch:")?;
-        } else {
-            writeln!(out, "It is safe to switch:")?;
+        print(differences.verdict("Do not switch. Mend this, then run the command again:"))?;
+        if !is_safe {
+            return Ok(false);
         }
         self.tell_how_to_switch(&pair, &original, is_watched == Some(true), out).await?;
         Ok(true)
@@ -182,13 +177,13 @@ fn tell_how_to_leave_sentinels(target: &ServerProfile, service: &str, out: &mut 
 
 /// Whether both are nodes of clusters. A cluster of one shard may also go into a single server, as its replica.
 async fn are_clusters(source: &mut RemoteServer, target: &mut RemoteServer) -> Result<bool> {
-    if source.info().await?.number("cluster_enabled") == 0 {
+    if !source.info().await?.is_in_cluster() {
         return Ok(false);
     }
-    if target.info().await?.number("cluster_enabled") == 1 {
+    if target.info().await?.is_in_cluster() {
         return Ok(true);
     }
-    let shards = RemoteInfo(text_of(&source.exchange(&["CLUSTER", "INFO"]).await?)).number("cluster_size");
+    let shards = source.report(&["CLUSTER", "INFO"]).await?.number("cluster_size");
     let (source, target) = (&source.url.address, &target.url.address);
     ensure!(shards <= 1, "{source} is in a cluster of {shards} shards, so {target} needs cluster-enabled yes");
     Ok(false)

@@ -48,3 +48,4 @@ mod torn_tail;
 pub mod upgrade_order;
 mod url;
 mod usage;
+pub mod waiting;

@@ -4,6 +4,7 @@
 //! request needs the right to write there. The server must also check that the socket's creator is root or its own user.
 #![expect(clippy::disallowed_methods, reason = "the socket is not part of the simulated disk")]
 
+use crate::waiting::time_since;
 use simurgh_kernel::channel::{ChannelFrame, ProcessChannel};
 use simurgh_kernel::os::files::socket_path;
 use simurgh_kernel::{program, time};
@@ -64,7 +65,7 @@ impl ToolSocket {
     /// Returns the link to the server and its greeting, or `None` if no server has come within `patience`.
     pub async fn meet_server(self, patience: Duration) -> io::Result<Option<(ProcessChannel, ChannelFrame)>> {
         let (began_ns, owner) = (time::monotonic_ns(), self.folder.metadata()?.uid());
-        while Duration::from_nanos(time::monotonic_ns().saturating_sub(began_ns)) < patience {
+        while time_since(began_ns) < patience {
             if let Ok((stream, _)) = self.listener.accept() {
                 let mut peer = ProcessChannel::new(stream)?;
                 // macOS no longer knows the user of a peer that has closed.

@@ -3,6 +3,7 @@
 
 use super::url::{Login, ServerUrl};
 use crate::connection::{Connection, advice_on_silence};
+use crate::reply_fields::text_in;
 use anyhow::{Context, Result, anyhow, bail};
 use simurgh_cluster::replication::PayloadFrame;
 use simurgh_kernel::net::tls::TlsClient;
@@ -43,6 +44,19 @@ impl RemoteInfo {
         self.number("group_enabled") == 1
     }
 
+    pub fn is_in_cluster(&self) -> bool {
+        self.number("cluster_enabled") == 1
+    }
+
+    pub fn is_simurgh(&self) -> bool {
+        !self.text("simurgh_version").is_empty()
+    }
+
+    /// The memory that counts against `maxmemory`.
+    pub fn counted_memory(&self) -> u64 {
+        self.number("used_memory").saturating_sub(self.number("mem_not_counted_for_evict"))
+    }
+
     /// How much a counter has grown.
     pub fn growth_since(&self, earlier: &Self, name: &str) -> u64 {
         self.number(name).saturating_sub(earlier.number(name))
@@ -54,6 +68,10 @@ impl RemoteInfo {
             let (database, counts) = line.strip_prefix("db")?.split_once(":keys=")?;
             Some((database, counts.split(',').next()?.parse().ok()?))
         })
+    }
+
+    pub fn highest_database(&self) -> Option<usize> {
+        self.databases().filter_map(|(database, _)| database.parse().ok()).max()
     }
 
     /// Each database that has keys without an expiry, with their count. Clocks do not change it.
@@ -217,6 +235,21 @@ impl RemoteServer {
 
     pub async fn info(&mut self) -> Result<RemoteInfo> {
         Ok(RemoteInfo(text_of(&self.ask(&["INFO"]).await?)))
+    }
+
+    /// The reply to a command that answers in the form of INFO. Empty if the server refuses it.
+    pub async fn report(&mut self, words: &[&str]) -> Result<RemoteInfo> {
+        Ok(RemoteInfo(text_of(&self.exchange(words).await?)))
+    }
+
+    /// The code of each library of functions, by its name. `None` if the server refuses to list them.
+    pub async fn libraries(&mut self) -> Result<Option<BTreeMap<String, String>>> {
+        let Value::Array(listed) = self.exchange(&["FUNCTION", "LIST", "WITHCODE"]).await? else { return Ok(None) };
+        Ok(Some(listed.iter().map(|it| (text_in(it, "library_name"), text_in(it, "library_code"))).collect()))
+    }
+
+    pub async fn numeric_setting(&mut self, name: &str) -> Result<Option<usize>> {
+        Ok(self.setting(name).await?.and_then(|text| text.parse().ok()))
     }
 
     /// The value of a setting, if the server has it and tells it.

@@ -18,13 +18,7 @@ pub mod stand_in;
 pub mod successor;
 
 use simurgh_kernel::os::programs;
-use simurgh_kernel::time;
 use simurgh_tools::upgrade_order::{PROTOCOL, SOCKET_NAME};
-use std::time::Duration;
-
-fn elapsed_since(then_ns: u64) -> Duration {
-    Duration::from_nanos(time::monotonic_ns().saturating_sub(then_ns))
-}
 
 /// Gives the process the name of its first argument. The kernel names it after the descriptor that it was started from.
 fn restore_process_name() {

@@ -1,7 +1,6 @@
 //! The steps of an upgrade during which the old process still serves. A failure here changes nothing for clients.
 
 use super::candidate::CandidateProcess;
-use super::elapsed_since;
 use super::request::ToolLink;
 use crate::allocator;
 use crate::memory_room;
@@ -9,6 +8,7 @@ use crate::server_process::ServerProcess;
 use simurgh_kernel::time;
 use simurgh_system::Running;
 use simurgh_system::handover::{DataCopy, HandoverError};
+use simurgh_tools::waiting::time_since;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
@@ -83,7 +83,7 @@ async fn catch_up(candidate: &mut CandidateProcess, copy: &DataCopy) -> anyhow::
         }
         candidate.send(&["ping"], None).await?;
         candidate.expect("pong").await?;
-        if elapsed_since(began_ns) < LAG_STEP * round {
+        if time_since(began_ns) < LAG_STEP * round {
             return Ok(());
         }
     }

@@ -1,7 +1,6 @@
 //! The old process from the pause on: it hands over, follows the new process's writes, and serves again if that process fails.
 
 use super::candidate::CandidateProcess;
-use super::elapsed_since;
 use super::preparation::PreparedUpgrade;
 use super::request::ToolLink;
 use crate::server_process::ServerProcess;
@@ -15,6 +14,7 @@ use simurgh_kernel::signal::Signal;
 use simurgh_kernel::{program, time};
 use simurgh_system::Running;
 use simurgh_system::handover::{DataCopy, NodeImage, Standby};
+use simurgh_tools::waiting::time_since;
 use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::Duration;
@@ -156,10 +156,10 @@ impl ProbationWatch<'_> {
     }
 
     async fn step(&mut self) -> anyhow::Result<Option<String>> {
-        if self.awaits_answer && elapsed_since(self.checked_ns) > self.candidate.timeout {
+        if self.awaits_answer && time_since(self.checked_ns) > self.candidate.timeout {
             return Err(self.candidate.silence());
         }
-        if !self.awaits_answer && elapsed_since(self.checked_ns) > CHECK {
+        if !self.awaits_answer && time_since(self.checked_ns) > CHECK {
             // A failure shows as the end of the channel, after the writes that are still in it.
             let _ = self.candidate.channel.send(&["ping"], None).await;
             (self.awaits_answer, self.checked_ns) = (true, time::monotonic_ns());
@@ -184,8 +184,7 @@ impl ProbationWatch<'_> {
             }
             "serving" => {
                 self.awaits_answer = false;
-                let (moved, pause, probation) =
-                    (&self.moved, elapsed_since(self.paused_ns).as_millis(), self.probation);
+                let (moved, pause, probation) = (&self.moved, time_since(self.paused_ns).as_millis(), self.probation);
                 self.tool
                     .progress(&format!(
                         "Handed over {moved} after a pause of {pause} ms; the probation lasts {probation:?}"
@@ -195,7 +194,7 @@ impl ProbationWatch<'_> {
             "pong" => {
                 self.awaits_answer = false;
                 self.standby.settle().await?;
-                let has_passed = self.serving_ns.is_some_and(|since_ns| elapsed_since(since_ns) >= self.probation);
+                let has_passed = self.serving_ns.is_some_and(|since_ns| time_since(since_ns) >= self.probation);
                 return Ok(has_passed.then(|| "has passed its probation".into()));
             }
             "stopping" => return Ok(Some("was told to stop during its probation".into())),

@@ -4,10 +4,8 @@
 use super::figures::{counted, ranges_text, size_text};
 use super::inventory::Inventory;
 use super::survey::{Survey, SurveyedGroup};
-use crate::remote::{RemoteInfo, RemoteServer, text_of};
-use crate::reply_fields::{field, items_of};
+use crate::remote::{RemoteInfo, RemoteServer};
 use anyhow::Result;
-use simurgh_protocol::resp::decode::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a primary holds. A part is `None` if the node is too old for the question, or the user may not ask it.
@@ -21,11 +19,7 @@ pub struct Holdings {
 impl Holdings {
     pub async fn of(server: &mut RemoteServer) -> Result<Self> {
         let inventory = Inventory::parse(&server.exchange(&["CLUSTER", "INVENTORY"]).await?);
-        let listed =
-            Some(server.exchange(&["FUNCTION", "LIST", "WITHCODE"]).await?).filter(|it| !matches!(it, Value::Error(_)));
-        let library = |it: &Value| (text_of(field(it, "library_name")), text_of(field(it, "library_code")));
-        let libraries = listed.map(|listed| items_of(&listed).iter().map(library).collect());
-        Ok(Self { inventory, libraries })
+        Ok(Self { inventory, libraries: server.libraries().await? })
     }
 }
 

@@ -115,7 +115,7 @@ impl Chart {
         let asked = async {
             let mut server = access.connect(address).await?;
             let info = server.info().await?;
-            ensure!(info.number("cluster_enabled") == 1, "{address} is not in a cluster: it lacks cluster-enabled yes");
+            ensure!(info.is_in_cluster(), "{address} is not in a cluster: it lacks cluster-enabled yes");
             ensure!(info.is_in_group() || info.number("loading") == 0, "{address} is still loading its data");
             ensure!(info.is_in_group(), "{address} is no Simurgh server. `simurgh follow` moves its cluster in");
             let state = info.text("group_state");

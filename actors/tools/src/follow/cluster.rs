@@ -18,6 +18,7 @@ mod switch;
 mod target;
 mod writer;
 
+use super::comparison::Divergence;
 use crate::remote::RemoteServer;
 use crate::tls_options::TlsOptions;
 use crate::together::{Task, first_of};
@@ -25,15 +26,8 @@ use anyhow::{Result, bail};
 use shard::ShardCopy;
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::signal::Signals;
-use simurgh_kernel::time;
 use source::{SourceCluster, SourceWatch};
-use std::time::Duration;
 use target::TargetCluster;
-
-/// An error that ends the move although it arose in a comparison, which can otherwise be repeated.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-struct Divergence(String);
 
 /// What all parts of a move share.
 pub struct ClusterMove<'a> {
@@ -101,10 +95,6 @@ impl<'a> ClusterMove<'a> {
         super::progress::show_progress("");
         (self.print)(&line.replace(char::is_control, " "));
     }
-}
-
-fn time_since(start_ns: u64) -> Duration {
-    Duration::from_nanos(time::monotonic_ns() - start_ns)
 }
 
 /// The error for every sign that the source's slots are on the move.

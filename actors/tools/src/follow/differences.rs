@@ -2,8 +2,9 @@
 
 use super::profile::ServerProfile;
 use super::users::UserRules;
-use std::io::{self, Write};
 
+pub const NOTES_HEADING: &str = "These differ, and may be meant to:";
+pub const STEPS_HEADING: &str = "Still to do:";
 /// A difference in one of these changes what clients see, but there are good reasons to choose it.
 const NOTICED_SETTINGS: [&str; 13] = [
     "appendonly",
@@ -67,22 +68,31 @@ impl Differences {
         self.0.iter().any(|(found, _)| *found == severity)
     }
 
-    /// Prints the findings of one severity under a heading, if there are any.
-    pub fn print(&self, severity: Severity, heading: &str, out: &mut impl Write) -> io::Result<()> {
-        if self.has(severity) {
-            writeln!(out, "{heading}")?;
+    /// The findings of one severity under a heading, if there are any.
+    pub fn list(&self, severity: Severity, heading: &str) -> Vec<String> {
+        let findings = self.0.iter().filter(|(found, _)| *found == severity);
+        let lines = findings.map(|(_, text)| format!("  * {}", text.replace(char::is_control, " ")));
+        self.has(severity).then(|| heading.to_owned()).into_iter().chain(lines).collect()
+    }
+
+    /// All findings, with `mend` above the dangers. Without a danger, the last line announces how to switch.
+    pub fn verdict(&self, mend: &str) -> Vec<String> {
+        let mut lines = self.list(Severity::Note, NOTES_HEADING);
+        if self.has(Severity::Danger) {
+            lines.extend(self.list(Severity::Step, STEPS_HEADING));
+            lines.extend(self.list(Severity::Danger, mend));
+        } else {
+            lines.extend(self.list(Severity::Step, "The data is copied. It is safe to switch only after these steps:"));
+            lines.push(if self.has(Severity::Step) { "Then switch:" } else { "It is safe to switch:" }.to_owned());
         }
-        for (_, text) in self.0.iter().filter(|(found, _)| *found == severity) {
-            writeln!(out, "  * {}", text.replace(char::is_control, " "))?;
-        }
-        Ok(())
+        lines
     }
 
     /// A replica ignores its `maxmemory`, so a limit that is too small shows only after the switch.
     fn compare_memory(&mut self, source: &ServerProfile, target: &ServerProfile) {
         let (old_limit, limit) = (source.info.number("maxmemory"), target.info.number("maxmemory"));
         let (old_policy, policy) = (source.info.text("maxmemory_policy"), target.info.text("maxmemory_policy"));
-        let used = target.counted_memory();
+        let used = target.info.counted_memory();
         if limit == 0 {
             if old_limit > 0 {
                 let severity = if old_policy == "noeviction" { Severity::Note } else { Severity::Danger };
@@ -123,7 +133,7 @@ impl Differences {
             let address = &silent.url.address;
             return self.add(Severity::Step, format!("Compare the settings yourself: {address} refuses CONFIG GET."));
         }
-        let name = if target.info.number("cluster_enabled") == 1 { "cluster-databases" } else { "databases" };
+        let name = if target.info.is_in_cluster() { "cluster-databases" } else { "databases" };
         if let Some((old, new)) = source.number(name).zip(target.number(name))
             && new < old
         {

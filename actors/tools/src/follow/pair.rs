@@ -1,14 +1,13 @@
-//! The two servers: starts replication, waits for it, and compares the keys.
+//! The two servers: starts replication, waits for it, and compares the numbers of keys.
 
+use super::comparison::ComparedServers;
 use super::progress::{bar, show_progress};
-use super::sample::KeySample;
 use crate::group_view::GroupView;
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::{random, time};
 use simurgh_protocol::resp::decode::Value;
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -20,8 +19,6 @@ const DOWN_WITH_ATTEMPTS_MAX: Duration = Duration::from_secs(2);
 const ATTEMPTS_MAX: u64 = 3;
 /// How often a marker is published, one second apart.
 const MARKERS_MAX: usize = 60;
-/// Random draws, shared among the databases by their sizes.
-const SAMPLES: u64 = 1000;
 
 pub struct ServerPair {
     pub source: RemoteServer,
@@ -72,8 +69,8 @@ impl ServerPair {
 
     /// Redis ends when a snapshot has a database that it lacks.
     async fn check_databases(&mut self, original: &RemoteInfo) -> Result<()> {
-        let highest = original.databases().filter_map(|(database, _)| database.parse::<u64>().ok()).max();
-        let count = self.target.setting("databases").await?.and_then(|count| count.parse::<u64>().ok());
+        let highest = original.highest_database();
+        let count = self.target.numeric_setting("databases").await?;
         if let Some((highest, count)) = highest.zip(count) {
             let (source, target) = (&self.source.url.address, &self.target.url.address);
             ensure!(
@@ -192,34 +189,6 @@ impl ServerPair {
         )
     }
 
-    /// Returns how many sampled keys were equal, and how many were changing.
-    pub async fn compare_sample(&mut self) -> Result<(u64, u64)> {
-        let (info, mut equal, mut changing) = (self.source.info().await?, 0, 0);
-        for (database, keys) in info.databases() {
-            self.source.ask(&["SELECT", database]).await?;
-            self.target.ask(&["SELECT", database]).await?;
-            let (draws, mut seen) = (SAMPLES.saturating_mul(keys).div_ceil(info.keys().max(1)), BTreeSet::new());
-            for draw in 0..draws {
-                let Value::Bulk(key) = self.source.ask(&["RANDOMKEY"]).await? else { break };
-                if !seen.insert(key.clone()) {
-                    continue;
-                }
-                show_progress(&format!("comparing database {database} {}", bar(draw, draws)));
-                match self.compare_key(&key).await? {
-                    Some(true) => equal += 1,
-                    Some(false) => {
-                        let evicted = self.target.info().await?.number("evicted_keys");
-                        let cause = if evicted > 0 { ". The target has evicted keys: raise its maxmemory" } else { "" };
-                        bail!("Do not switch: the key '{}' in database {database} differs{cause}", key.escape_ascii())
-                    }
-                    None => changing += 1,
-                }
-            }
-        }
-        show_progress("");
-        Ok((equal, changing))
-    }
-
     /// Finds missing and surplus keys that the sample has passed by. It can tell only while nothing is written.
     pub async fn compare_counts(&mut self) -> Result<()> {
         let before = self.source.info().await?;
@@ -239,21 +208,15 @@ impl ServerPair {
         );
         Ok(())
     }
+}
 
-    /// Whether the key is equal on both, or nothing if it changed meanwhile.
-    async fn compare_key(&mut self, key: &[u8]) -> Result<Option<bool>> {
-        if self.is_equal(key).await? {
-            return Ok(Some(true));
-        }
-        self.source.ask(&[b"WATCH", key]).await?;
-        self.catch_up().await?;
-        let is_equal = self.is_equal(key).await?;
-        self.source.ask(&["MULTI"]).await?;
-        Ok((self.source.ask(&["EXEC"]).await? != Value::Null).then_some(is_equal))
+impl ComparedServers for ServerPair {
+    fn holders(&mut self, _shard: usize, _key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer) {
+        (&mut self.source, &mut self.target)
     }
 
-    async fn is_equal(&mut self, key: &[u8]) -> Result<bool> {
-        Ok(KeySample::read(&mut self.target, key).await? == KeySample::read(&mut self.source, key).await?)
+    async fn catch_up_with(&mut self, _shard: usize) -> Result<()> {
+        self.catch_up().await
     }
 }
 

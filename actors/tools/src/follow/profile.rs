@@ -35,11 +35,9 @@ impl ServerProfile {
             Value::Array(lines) => Some(lines.iter().filter_map(|line| UserRules::parse(&text_of(line))).collect()),
             _ => None,
         };
-        let libraries = match server.exchange(&["FUNCTION", "LIST", "WITHCODE"]).await? {
-            Value::Array(libraries) => Some(libraries.iter().filter_map(name_and_code).collect()),
-            _ => (info.number("number_of_libraries") == 0).then(BTreeMap::new),
-        };
-        let mut used_commands = RemoteInfo(text_of(&server.exchange(&["INFO", "commandstats"]).await?)).used_commands();
+        let libraries =
+            server.libraries().await?.or_else(|| (info.number("number_of_libraries") == 0).then(BTreeMap::new));
+        let mut used_commands = server.report(&["INFO", "commandstats"]).await?.used_commands();
         used_commands.retain(|name| !NOT_FOR_APPLICATIONS.contains(&name.as_str()));
         used_commands.retain(|name| !INTERNAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
         let indexes = index_names(server).await?;
@@ -55,18 +53,8 @@ impl ServerProfile {
         self.setting(name)?.parse().ok()
     }
 
-    /// The memory that counts against `maxmemory`.
-    pub fn counted_memory(&self) -> u64 {
-        self.info.number("used_memory").saturating_sub(self.info.number("mem_not_counted_for_evict"))
-    }
-
     /// Whether the data outlives a restart, at least in part.
     pub fn persists(&self) -> Option<bool> {
         Some(self.setting("appendonly")? == "yes" || !self.setting("save")?.is_empty())
     }
-}
-
-fn name_and_code(library: &Value) -> Option<(String, String)> {
-    let mut fields = fields_of(library);
-    fields.remove("library_name").zip(fields.remove("library_code"))
 }

@@ -7,6 +7,7 @@ use super::pair::ServerPair;
 use super::sentinels::{BEST_PRIORITY, Sentinels};
 use crate::remote::RemoteServer;
 use crate::url::ServerUrl;
+use crate::waiting::{retry, time_since};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::time;
@@ -66,7 +67,7 @@ impl SentinelSwitch {
         }
         self.swap_roles(&address).await.context(IN_DOUBT)?;
         self.move_clients(&address).await.context("the target is the primary, but clients may not know it")?;
-        let milliseconds = (time::monotonic_ns() - start_ns) / 1_000_000;
+        let milliseconds = time_since(start_ns).as_millis();
         let target = &self.pair.target.url.address;
         writeln!(out, "Switched in {milliseconds} ms: all Sentinels name {target}, and the source is its replica.")?;
         if let Err(error) = save_settings(&self.pair.source, self.pair.tls.as_ref()).await {
@@ -83,11 +84,11 @@ impl SentinelSwitch {
         self.sentinels.check_no_rival(copy.text("run_id")).await?;
         self.change_setting("replica-priority", BEST_PRIORITY).await?;
         // Simurgh sends its primary FAILOVER when Sentinel promotes it. If that fails, Redis 6 ends every pause.
-        if original.text("redis_version").starts_with("6.") && !copy.text("simurgh_version").is_empty() {
+        if original.text("redis_version").starts_with("6.") && copy.is_simurgh() {
             self.change_setting("replica-switchover-timeout-ms", "0").await?;
         }
         let is_preferred = async || self.sentinels.preferred_replica(copy.text("run_id")).await;
-        let address = retry(SENTINELS_TIMEOUT, is_preferred).await?;
+        let address = retry(SENTINELS_TIMEOUT, POLL, is_preferred).await?;
         self.pair.catch_up().await?;
         self.sentinels.check_primary(original.text("run_id")).await?;
         Ok(address)
@@ -126,19 +127,19 @@ impl SentinelSwitch {
             ensure!(copy.text("role") == "master", "the Sentinel has not promoted the target");
             Ok(())
         };
-        retry(ROLE_TIMEOUT, is_promoted).await?;
+        retry(ROLE_TIMEOUT, POLL, is_promoted).await?;
         let demote = async || {
             self.ask_source(&["REPLICAOF", &address.host, &address.port.to_string()]).await?;
             self.ask_source(&["CLIENT", "UNPAUSE"]).await.map(drop)
         };
-        retry(ROLE_TIMEOUT, demote).await
+        retry(ROLE_TIMEOUT, POLL, demote).await
     }
 
     /// Some clients ask for the primary only when their connection ends. Sentinel ends none on a server that is a replica already.
     async fn move_clients(&mut self, address: &HostPort) -> Result<()> {
-        retry(SENTINELS_TIMEOUT, async || self.sentinels.check_announced(address).await).await?;
+        retry(SENTINELS_TIMEOUT, POLL, async || self.sentinels.check_announced(address).await).await?;
         for kind in ["normal", "pubsub"] {
-            retry(ROLE_TIMEOUT, async || self.ask_source(&["CLIENT", "KILL", "TYPE", kind]).await).await?;
+            retry(ROLE_TIMEOUT, POLL, async || self.ask_source(&["CLIENT", "KILL", "TYPE", kind]).await).await?;
         }
         Ok(())
     }
@@ -172,16 +173,4 @@ async fn save_settings(server: &RemoteServer, tls: Option<&TlsClient>) -> Result
         server.ask(&["CONFIG", "REWRITE"]).await?;
     }
     Ok(())
-}
-
-/// Repeats `attempt` until it succeeds. After `limit`, returns its last error.
-async fn retry<T>(limit: Duration, mut attempt: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let start_ns = time::monotonic_ns();
-    loop {
-        let outcome = attempt().await;
-        if outcome.is_ok() || Duration::from_nanos(time::monotonic_ns() - start_ns) >= limit {
-            return outcome;
-        }
-        time::sleep(POLL).await;
-    }
 }

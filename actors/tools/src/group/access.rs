@@ -3,9 +3,9 @@
 use crate::group_view::{GroupNode, GroupView};
 use crate::remote::{RemoteServer, within};
 use crate::url::ServerUrl;
-use anyhow::{Context as _, Result, bail, ensure};
+use crate::waiting::retry;
+use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_kernel::net::tls::TlsClient;
-use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use std::sync::Arc;
 use std::time::Duration;
@@ -67,17 +67,8 @@ impl GroupAccess {
     }
 
     /// Repeats `check` until it succeeds. After the timeout, the error is `failure` with the last reason.
-    pub async fn wait_for<T>(&self, failure: &str, mut check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-        let start_ns = time::monotonic_ns();
-        loop {
-            let reason = match check().await {
-                Ok(found) => return Ok(found),
-                Err(reason) => reason,
-            };
-            if Duration::from_nanos(time::monotonic_ns().saturating_sub(start_ns)) >= self.timeout {
-                bail!("{failure} within {:?}: {reason:#}", self.timeout);
-            }
-            time::sleep(POLL_PAUSE).await;
-        }
+    pub async fn wait_for<T>(&self, failure: &str, check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+        let outcome = retry(self.timeout, POLL_PAUSE, check).await;
+        outcome.map_err(|reason| anyhow!("{failure} within {:?}: {reason:#}", self.timeout))
     }
 }

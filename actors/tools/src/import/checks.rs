@@ -67,10 +67,6 @@ impl CheckedPrimary {
         Ok(primary)
     }
 
-    pub fn is_simurgh(&self) -> bool {
-        !self.info.text("simurgh_version").is_empty()
-    }
-
     async fn check_database(&mut self, database: u32) -> Result<()> {
         let Value::Error(text) = self.server.exchange(&["SELECT", &database.to_string()]).await? else { return Ok(()) };
         let (address, reason) = (&self.server.url.address, printable(&text));
@@ -79,13 +75,13 @@ impl CheckedPrimary {
             ensure!(database == 0, "{address} refused database {database}: {reason}");
             return Ok(());
         }
-        let setting = if self.info.number("cluster_enabled") == 1 { "cluster-databases" } else { "databases" };
+        let setting = if self.info.is_in_cluster() { "cluster-databases" } else { "databases" };
         bail!("{address} lacks database {database}: {reason}. It needs {setting} {}", u64::from(database) + 1)
     }
 
     /// A slot may begin to move at any time, and its new keys then need ASKING.
     async fn check_asking(&mut self) -> Result<()> {
-        if self.info.number("cluster_enabled") == 1 {
+        if self.info.is_in_cluster() {
             self.server.ask(&["ASKING"]).await?;
         }
         Ok(())
@@ -128,7 +124,7 @@ impl CheckedPrimary {
 /// Fails if the server's settings forbid an argument of so many bytes.
 async fn check_request_size(server: &mut RemoteServer, bytes: usize) -> Result<()> {
     for setting in ["proto-max-bulk-len", "client-query-buffer-limit"] {
-        let limit = server.setting(setting).await?.and_then(|limit| limit.parse::<usize>().ok());
+        let limit = server.numeric_setting(setting).await?;
         let (size, address) = (size_text(bytes as u64), &server.url.address);
         ensure!(limit.is_none_or(|limit| bytes <= limit), "the largest value has {size}. Raise {setting} on {address}");
     }

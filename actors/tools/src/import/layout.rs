@@ -31,7 +31,7 @@ impl TargetLayout {
         let info = server.info().await?;
         ensure!(info.text("redis_mode") != "sentinel", "{address} is a Sentinel. Name a node that holds data");
         ensure!(info.is_in_group() || info.number("loading") == 0, "{address} is still loading its data");
-        if info.number("cluster_enabled") == 1 {
+        if info.is_in_cluster() {
             return Ok(Self::of_chart(Chart::of(&mut server).await?));
         }
         if let Some(view) = GroupView::of(&info) {

@@ -165,7 +165,7 @@ async fn check_rights(library: &FileLibrary, primary: &mut CheckedPrimary) -> Re
         bail!("{address} refused FUNCTION RESTORE: {}", printable(&text));
     }
     if library.is_plugin {
-        ensure!(primary.is_simurgh(), "the library {name} is a plug-in, and {address} is no Simurgh server");
+        ensure!(primary.info.is_simurgh(), "the library {name} is a plug-in, and {address} is no Simurgh server");
         let is_off = primary.server.setting("enable-module-command").await?.is_some_and(|value| value == "no");
         ensure!(!is_off, "the library {name} is a plug-in, so {address} needs enable-module-command");
     }

@@ -79,9 +79,8 @@ impl Demand {
 pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) -> Result<()> {
     let (info, keys) = (&primary.info, demand.within(&primary.slots));
     let (setting, limit, used, needed) = if matches!(info.text("storage_engine"), "" | "none") {
-        let used = info.number("used_memory").saturating_sub(info.number("mem_not_counted_for_evict"));
-        let foreign_bytes =
-            if primary.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
+        let used = info.counted_memory();
+        let foreign_bytes = if info.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
         let margin_bytes = keys.memory_bytes / MARGIN_DIVISOR;
         let buffer_bytes = BUFFER_BYTES.max(largest_bytes as u64).min(keys.stored_bytes);
         ("maxmemory", info.number("maxmemory"), used, keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes)

@@ -13,6 +13,7 @@ use super::watch::LossWatch;
 use crate::group::access::GroupAccess;
 use crate::pipeline::Pipeline;
 use crate::remote::Refusal;
+use crate::waiting::time_since;
 use anyhow::{Result, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
@@ -141,8 +142,10 @@ impl<'a> KeySender<'a> {
         let (start_ns, timeout, mut rounds) = (time::monotonic_ns(), self.access.timeout, 0);
         while !self.unfinished.is_empty() {
             if let Some(trouble) = self.trouble.take() {
-                let waited = Duration::from_nanos(time::monotonic_ns().saturating_sub(start_ns));
-                ensure!(waited < timeout, "the target has not taken the keys within {timeout:?}: {trouble}");
+                ensure!(
+                    time_since(start_ns) < timeout,
+                    "the target has not taken the keys within {timeout:?}: {trouble}"
+                );
                 rounds += 1;
                 if rounds > ROUNDS_WITHOUT_PAUSE {
                     time::sleep(ROUND_PAUSE).await;

@@ -1,8 +1,9 @@
 //! Asks a running server about its indexes, gives it definitions, and waits for its builds.
 
 use super::definitions::{ADD_ALIAS, IndexPlan, Words};
-use crate::remote::{RemoteInfo, RemoteServer, text_of};
+use crate::remote::{RemoteInfo, RemoteServer};
 use crate::reply_fields::items_of;
+use crate::waiting::time_since;
 use anyhow::{Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
@@ -23,7 +24,7 @@ pub struct IndexRefusal {
 
 /// Empty on a server without search.
 pub async fn search_info(server: &mut RemoteServer) -> Result<RemoteInfo> {
-    Ok(RemoteInfo(text_of(&server.exchange(&["INFO", "search"]).await?)))
+    server.report(&["INFO", "search"]).await
 }
 
 /// `None` if the server has indexes and refuses to list them.
@@ -112,7 +113,7 @@ pub async fn until_built(
             }
             Err(error) => format!("{error:#}"),
         };
-        let stalled = Duration::from_nanos(time::monotonic_ns() - advanced_ns);
+        let stalled = time_since(advanced_ns);
         ensure!(stalled < patience, "its search indexes have made no progress for {patience:?}: {state}");
         time::sleep(POLL).await;
     }

@@ -7,6 +7,7 @@ use crate::load::load;
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
 use crate::sources::Sources;
 use crate::url::{Login, ServerUrl};
+use crate::waiting::retry;
 use anyhow::{Context as _, Result, ensure};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::{program, time};
@@ -166,9 +167,13 @@ impl LocalNode {
         }
         program::signal_child(process.child.id(), Signal::Terminate);
         let (name, log_start) = (&self.place.name, process.log_start);
-        let ended = time::timeout(STOP_TIMEOUT, process.end()).await.ok();
-        let status =
-            ended.with_context(|| format!("{name} has not stopped within {STOP_TIMEOUT:?}, and is killed"))??;
+        let has_ended = async || {
+            process
+                .child
+                .try_wait()?
+                .with_context(|| format!("{name} has not stopped within {STOP_TIMEOUT:?}, and is killed"))
+        };
+        let status = retry(STOP_TIMEOUT, STOP_POLL_PAUSE, has_ended).await?;
         // A process that the signal has ended was still starting, and had nothing to save.
         let is_orderly = status.success() || (status.code().is_none() && self.last_view.is_none());
         ensure!(is_orderly, "{name} has failed: {}", self.describe_end(status, log_start));
@@ -200,14 +205,5 @@ impl NodeProcess {
         let info = server.info().await?;
         self.connection = Some(server);
         Ok(info)
-    }
-
-    async fn end(&mut self) -> io::Result<ExitStatus> {
-        loop {
-            if let Some(status) = self.child.try_wait()? {
-                return Ok(status);
-            }
-            time::sleep(STOP_POLL_PAUSE).await;
-        }
     }
 }

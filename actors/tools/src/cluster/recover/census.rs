@@ -6,7 +6,7 @@ use crate::cluster::inventory::Inventory;
 use crate::cluster::listing::NodeListing;
 use crate::group::access::GroupAccess;
 use crate::remote::{Refusal, text_of};
-use crate::together::together;
+use crate::together::{all_of, together};
 use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::config::HostPort;
@@ -46,8 +46,8 @@ impl Census {
     pub async fn take(access: &GroupAccess, mut addresses: Vec<HostPort>) -> Result<Self> {
         let (mut census, mut asked) = (Self { nodes: Vec::new(), left_out: Vec::new() }, 0);
         while asked < addresses.len() {
-            let round = addresses[asked..].iter().map(async |address| Ok(FoundNode::ask(access, address).await));
-            let answers = together(round).await?;
+            let round = addresses[asked..].iter().map(|address| FoundNode::ask(access, address));
+            let answers = all_of(round).await;
             asked = addresses.len();
             for answer in answers {
                 // A node that loads its data, runs a script or lacks the user may have more than all others.

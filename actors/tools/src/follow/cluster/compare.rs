@@ -1,39 +1,23 @@
 //! Waits for the copy to catch up, and compares the two clusters.
 
+use super::super::comparison::{ComparedServers, Divergence};
 use super::super::differences::{Differences, Severity};
 use super::super::profile::ServerProfile;
-use super::super::progress::{bar, show_progress};
-use super::super::sample::KeySample;
+use super::super::progress::show_progress;
+use super::ClusterMove;
 use super::indexes::Stage;
 use super::source::SourceShard;
-use super::{ClusterMove, Divergence, time_since};
-use crate::pipeline::shown;
-use crate::remote::{RemoteInfo, RemoteServer};
-use crate::together::all_of;
+use crate::remote::RemoteServer;
+use crate::together::together;
 use anyhow::{Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_storage::rdb::crc64::crc64;
 use simurgh_storage::rdb::functions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(5);
-/// A key this close to its expiry may be gone on one side only, since each side has its own clock.
-const EXPIRING_MS: i64 = 5000;
-/// So many keys are compared however long it takes.
-const SAMPLES_MIN: usize = 20;
-
-/// A key that was drawn for the comparison.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub struct DrawnKey {
-    /// Shuffles the keys, so that any first part of them is a fair sample.
-    rank: u64,
-    shard: usize,
-    database: String,
-    key: Vec<u8>,
-}
 
 /// For each database, its keys and how many of them have no expiry.
 #[derive(Default, PartialEq, Eq)]
@@ -42,7 +26,7 @@ pub struct KeyCounts(BTreeMap<String, (u64, u64)>);
 impl KeyCounts {
     async fn read(servers: &mut [RemoteServer]) -> Result<Self> {
         let mut counts = Self::default();
-        for info in infos(servers).await? {
+        for info in together(servers.iter_mut().map(RemoteServer::info)).await? {
             for (database, keys) in info.databases() {
                 counts.0.entry(database.to_owned()).or_default().0 += keys;
             }
@@ -65,10 +49,6 @@ impl KeyCounts {
     }
 }
 
-async fn infos(servers: &mut [RemoteServer]) -> Result<Vec<RemoteInfo>> {
-    all_of(servers.iter_mut().map(RemoteServer::info)).await.into_iter().collect()
-}
-
 /// Connections to the primaries of both clusters, in the order of the shards and of the groups.
 pub struct ClusterPair<'a> {
     whole: &'a ClusterMove<'a>,
@@ -87,7 +67,7 @@ impl<'a> ClusterPair<'a> {
     pub async fn catch_up(&mut self) -> Result<()> {
         let waits =
             self.whole.source.shards.iter().zip(&mut self.sources).map(|(shard, server)| catch_up(shard, server));
-        all_of(waits).await.into_iter().collect()
+        together(waits).await.map(drop)
     }
 
     /// The counts of the source and of the target.
@@ -102,53 +82,6 @@ impl<'a> ClusterPair<'a> {
         let text = format!("Do not switch: the numbers of keys differ: [{old}] on the source, [{new}] on the target");
         ensure!(original == copy, Divergence(text));
         Ok(original.total())
-    }
-
-    /// About `count` random keys, shared among shards and databases by their sizes.
-    pub async fn draw(&mut self, count: u64) -> Result<BTreeSet<DrawnKey>> {
-        let infos = infos(&mut self.sources).await?;
-        let total = infos.iter().map(RemoteInfo::keys).sum::<u64>().max(1);
-        let draws = infos.iter().zip(&mut self.sources).enumerate().map(async |(shard, (info, server))| {
-            let mut drawn = Vec::new();
-            for (database, keys) in info.databases() {
-                server.ask(&["SELECT", database]).await?;
-                for _ in 0..count.saturating_mul(keys).div_ceil(total).min(keys.saturating_mul(10)) {
-                    let Value::Bulk(key) = server.ask(&["RANDOMKEY"]).await? else { break };
-                    drawn.push(DrawnKey { rank: crc64(0, &key), shard, database: database.to_owned(), key });
-                }
-            }
-            Ok(drawn)
-        });
-        Ok(all_of(draws).await.into_iter().collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
-    }
-
-    /// Fails if a key differs. Returns how many were equal, and how many were changing. Each key takes several round trips,
-    /// so on a slow network it leaves keys out after `limit`.
-    pub async fn compare_keys(&mut self, keys: &BTreeSet<DrawnKey>, limit: Duration) -> Result<(usize, usize)> {
-        let (mut equal, mut changing, mut selected) = (0, 0, BTreeMap::new());
-        let start_ns = time::monotonic_ns();
-        for (done, DrawnKey { shard, database, key, .. }) in keys.iter().enumerate() {
-            if done >= SAMPLES_MIN && time_since(start_ns) > limit {
-                break;
-            }
-            show_progress(&format!("comparing {}", bar(done as u64, keys.len() as u64)));
-            let source = &mut self.sources[*shard];
-            let target = &mut self.targets[self.whole.target.owner_of(HashSlot::of_key(key))];
-            for server in [&mut *source, &mut *target] {
-                if selected.insert(server.url.address.to_string(), database) != Some(database) {
-                    server.ask(&["SELECT", database]).await?;
-                }
-            }
-            match compare_key(key, &self.whole.source.shards[*shard], source, target).await? {
-                Some(true) => equal += 1,
-                Some(false) => {
-                    bail!(Divergence(format!("Do not switch: the key {} in database {database} differs", shown(key))))
-                }
-                None => changing += 1,
-            }
-        }
-        show_progress("");
-        Ok((equal, changing))
     }
 
     /// Gives each group the libraries of all shards, since its slots may come from any. Returns what stood in the way.
@@ -203,6 +136,16 @@ impl<'a> ClusterPair<'a> {
     }
 }
 
+impl ComparedServers for ClusterPair<'_> {
+    fn holders(&mut self, shard: usize, key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer) {
+        (&mut self.sources[shard], &mut self.targets[self.whole.target.owner_of(HashSlot::of_key(key))])
+    }
+
+    async fn catch_up_with(&mut self, shard: usize) -> Result<()> {
+        catch_up(&self.whole.source.shards[shard], &mut self.sources[shard]).await
+    }
+}
+
 async fn catch_up(shard: &SourceShard, primary: &mut RemoteServer) -> Result<()> {
     let info = primary.info().await?;
     let (id, wanted) = (info.text("master_replid"), info.number("master_repl_offset"));
@@ -223,26 +166,4 @@ async fn catch_up(shard: &SourceShard, primary: &mut RemoteServer) -> Result<()>
         show_progress(&format!("catching up: {} bytes behind {}", wanted - applied.offset, primary.url.address));
         time::sleep(POLL).await;
     }
-}
-
-/// Whether the key is equal on both, or nothing if it changed meanwhile.
-async fn compare_key(
-    key: &[u8],
-    shard: &SourceShard,
-    source: &mut RemoteServer,
-    target: &mut RemoteServer,
-) -> Result<Option<bool>> {
-    let samples = all_of([KeySample::read(source, key), KeySample::read(target, key)]).await;
-    if matches!(&samples.into_iter().collect::<Result<Vec<_>>>()?[..], [original, copy] if original == copy) {
-        return Ok(Some(true));
-    }
-    source.ask(&[b"WATCH", key]).await?;
-    let is_expiring = matches!(source.ask(&[b"PTTL", key]).await?, Value::Integer(0..EXPIRING_MS));
-    let before = KeySample::read(source, key).await?;
-    catch_up(shard, source).await?;
-    let is_equal = KeySample::read(target, key).await? == before;
-    // WATCH does not see a field of a hash expire.
-    let is_steady = !is_expiring && KeySample::read(source, key).await? == before;
-    source.ask(&["MULTI"]).await?;
-    Ok((source.ask(&["EXEC"]).await? != Value::Null && is_steady).then_some(is_equal))
 }

@@ -1,8 +1,8 @@
 //! A replica's link to the primary of one shard.
 
 use super::source::{SourceShard, StreamPosition};
-use super::time_since;
 use crate::remote::{REPLY_TIMEOUT, RemoteServer};
+use crate::waiting::time_since;
 use anyhow::anyhow;
 use simurgh_cluster::replication::{Greeting, HandshakeStep, PeerError, ReplicaHandshake, ReplicaReport};
 use simurgh_kernel::net::tls::TlsClient;

@@ -4,7 +4,7 @@ use super::{ClusterMove, slots_move};
 use crate::cluster::listing::{ListedNode, NodeListing};
 use crate::indexes::SourceCatalog;
 use crate::remote::RemoteServer;
-use crate::together::all_of;
+use crate::together::{all_of, together};
 use crate::url::ServerUrl;
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
@@ -72,7 +72,7 @@ impl SourceCluster {
 
     /// A connection to each shard's primary.
     pub async fn connect(&self, tls: Option<&TlsClient>) -> Result<Vec<RemoteServer>> {
-        all_of(self.shards.iter().map(|shard| RemoteServer::connect(shard.url(), tls))).await.into_iter().collect()
+        together(self.shards.iter().map(|shard| RemoteServer::connect(shard.url(), tls))).await
     }
 
     /// Holds the writes of these primaries, or prolongs that.

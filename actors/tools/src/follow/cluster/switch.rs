@@ -4,23 +4,24 @@
 //! in the background or in a container.
 
 use super::super::client_command;
-use super::super::differences::{Differences, Severity};
+use super::super::comparison::{Divergence, SAMPLES, compare_keys, draw};
+use super::super::differences::Severity;
 use super::super::progress::show_progress;
+use super::ClusterMove;
 use super::compare::ClusterPair;
 use super::indexes::Stage;
 use super::source::SourceWatch;
-use super::{ClusterMove, Divergence, time_since};
 use crate::remote::{RemoteServer, text_of};
+use crate::waiting::time_since;
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::{random, time};
 use simurgh_protocol::resp::decode::Value;
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(100);
-/// How many keys are compared while the source takes writes, and how many while it is paused.
-const SAMPLES: u64 = 1000;
+/// How many keys are compared while the source is paused.
 const PAUSED_SAMPLES: u64 = 100;
-/// How long that may take in each case.
+/// How long the keys are compared while the source takes writes, and how long while it is paused.
 const SAMPLING: Duration = Duration::from_secs(10);
 const PAUSED_SAMPLING: Duration = Duration::from_millis(500);
 /// The pause ends by itself if the tool is killed during the switch.
@@ -29,6 +30,7 @@ const SWITCH_PAUSE: Duration = Duration::from_secs(60);
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(30);
 /// After the switch, a write at the source would be lost.
 const FINAL_PAUSE_HOURS: u64 = 24;
+const MEND: &str = "Do not switch. Mend this:";
 
 impl ClusterMove<'_> {
     /// Returns once the switch is done. A comparison or a switch that fails leaves the copy running, unless it is wrong.
@@ -79,45 +81,36 @@ impl ClusterMove<'_> {
         pair.catch_up().await?;
         pair.catch_up().await?;
         let (original, copy) = pair.count().await?;
-        let keys = pair.draw(SAMPLES).await?;
-        let (equal, changing) = pair.compare_keys(&keys, SAMPLING).await?;
+        let keys = draw(&mut pair.sources, SAMPLES).await?;
+        let sampled = compare_keys(&mut pair, &keys, SAMPLING).await?;
         let differences = pair.compare_servers().await?;
         self.say(&format!("Keys: {} on the source, {} on the target.", original.total(), copy.total()));
-        self.say(&format!("Sampled keys: {equal} equal, {changing} skipped because they were changing."));
-        self.list(&differences, Severity::Note, "These differ, and may be meant to:");
+        self.say(&sampled.summary());
+        differences.verdict(MEND).iter().for_each(|line| self.say(line));
         if differences.has(Severity::Danger) {
-            self.list(&differences, Severity::Step, "Still to do:");
-            self.list(&differences, Severity::Danger, "Do not switch. Mend this:");
             self.say("Then compare again:");
             self.say(&format!("{publish} compare"));
         } else {
-            self.list(&differences, Severity::Step, "The data is copied. It is safe to switch only after these steps:");
-            self.say(if differences.has(Severity::Step) { "Then switch:" } else { "It is safe to switch:" });
             self.say(&format!("{publish} switch"));
         }
         Ok(())
-    }
-
-    fn list(&self, differences: &Differences, severity: Severity, heading: &str) {
-        let mut text = Vec::new();
-        let _ = differences.print(severity, heading, &mut text);
-        String::from_utf8_lossy(&text).lines().for_each(|line| self.say(line));
     }
 
     /// After an error the source may be paused.
     async fn switch(&self) -> Result<()> {
         let mut pair = ClusterPair::connect(self).await?;
         let differences = pair.compare_servers().await?;
-        self.list(&differences, Severity::Danger, "Do not switch. Mend this:");
+        differences.list(Severity::Danger, MEND).iter().for_each(|line| self.say(line));
         ensure!(!differences.has(Severity::Danger), "it would lose data or break clients");
         // RANDOMKEY may never return on a paused Redis whose keys have all expired.
-        let keys = pair.draw(PAUSED_SAMPLES).await?;
+        let keys = draw(&mut pair.sources, PAUSED_SAMPLES).await?;
         pair.catch_up().await?;
         let start_ns = time::monotonic_ns();
         let paused = async {
             self.source.pause(&mut pair.sources, SWITCH_PAUSE).await?;
             self.settle(&mut pair).await?;
-            let (count, (equal, _)) = (pair.compare_counts().await?, pair.compare_keys(&keys, PAUSED_SAMPLING).await?);
+            let count = pair.compare_counts().await?;
+            let equal = compare_keys(&mut pair, &keys, PAUSED_SAMPLING).await?.equal;
             let obstacle = pair.copy_functions().await?;
             if let Some(obstacle) = obstacle.or(self.copy_indexes(&mut pair.targets, Stage::Switch).await?) {
                 bail!("{}", obstacle.trim_end_matches('.'));

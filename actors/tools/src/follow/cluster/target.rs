@@ -1,12 +1,12 @@
 //! The target cluster: its slot map, whether it can take the source, and its import mode.
 
-use super::Divergence;
+use super::super::comparison::Divergence;
 use super::source::SourceCluster;
 use crate::cluster::audit::shortage;
 use crate::cluster::listing::{ListedNode, NodeListing};
 use crate::indexes::Definitions;
 use crate::remote::RemoteServer;
-use crate::together::all_of;
+use crate::together::{all_of, together};
 use anyhow::{Result, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_protocol::HashSlot;
@@ -33,8 +33,7 @@ impl TargetCluster {
 
     /// A connection to each primary.
     pub async fn connect(&self, tls: Option<&TlsClient>) -> Result<Vec<RemoteServer>> {
-        let connections = self.primaries.iter().map(|primary| RemoteServer::connect(primary.url.clone(), tls));
-        all_of(connections).await.into_iter().collect()
+        together(self.primaries.iter().map(|primary| RemoteServer::connect(primary.url.clone(), tls))).await
     }
 
     /// The copy deletes keys at the target, so swapped arguments must not start one. Returns a warning for each primary that may lack
@@ -45,7 +44,7 @@ impl TargetCluster {
         let (mut highest, mut bytes, mut warnings) = (0, 0_u64, Vec::new());
         for mut primary in source.connect(tls).await? {
             let info = primary.info().await?;
-            highest = info.databases().filter_map(|(database, _)| database.parse().ok()).fold(highest, usize::max);
+            highest = highest.max(info.highest_database().unwrap_or(0));
             bytes = bytes.saturating_add(info.number("used_memory_dataset"));
         }
         for (listed, mut primary) in self.primaries.iter().zip(self.connect(tls).await?) {
@@ -68,13 +67,12 @@ impl TargetCluster {
             mode.is_some(),
             "{address} has no import-mode, or refuses CONFIG GET. The target must be a Simurgh cluster"
         );
-        let number = |text: Option<String>| text?.parse::<usize>().ok();
-        let count = number(primary.setting("cluster-databases").await?).unwrap_or(1);
+        let count = primary.numeric_setting("cluster-databases").await?.unwrap_or(1);
         ensure!(
             highest_database < count,
             "the source has keys in database {highest_database}, and {address} has only {count}. Raise `cluster-databases`"
         );
-        let bytes_max = number(primary.setting("proto-max-bulk-len").await?).unwrap_or(usize::MAX);
+        let bytes_max = primary.numeric_setting("proto-max-bulk-len").await?.unwrap_or(usize::MAX);
         self.argument_bytes_max.update(|others| others.min(bytes_max));
         Ok(())
     }

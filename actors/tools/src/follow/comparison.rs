@@ -1,0 +1,130 @@
+//! Compares random keys of a source with their copies while the source takes writes, for one server and for a cluster alike.
+
+use super::progress::{bar, show_progress};
+use super::sample::KeySample;
+use crate::pipeline::shown;
+use crate::remote::{RemoteInfo, RemoteServer};
+use crate::together::together;
+use crate::waiting::time_since;
+use anyhow::{Result, bail};
+use simurgh_kernel::time;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_storage::rdb::crc64::crc64;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// How many keys are drawn while the source takes writes.
+pub const SAMPLES: u64 = 1000;
+/// So many keys are compared however long it takes.
+const SAMPLES_MIN: usize = 20;
+/// A key this close to its expiry may be gone on one side only, since each side has its own clock.
+const EXPIRING_MS: i64 = 5000;
+
+/// An error that ends the move although it arose in a comparison, which can otherwise be repeated.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Divergence(pub String);
+
+/// Connections to the primaries of a source and of its target.
+pub trait ComparedServers {
+    /// The primary of a shard of the source, and the server that has the copy of its `key`.
+    fn holders(&mut self, shard: usize, key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer);
+
+    /// Waits until the target has every write that this shard has now.
+    async fn catch_up_with(&mut self, shard: usize) -> Result<()>;
+}
+
+/// A key that was drawn for the comparison.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct DrawnKey {
+    /// Shuffles the keys, so that any first part of them is a fair sample.
+    rank: u64,
+    shard: usize,
+    database: String,
+    key: Vec<u8>,
+}
+
+#[derive(Default)]
+pub struct SampledKeys {
+    pub equal: usize,
+    changing: usize,
+}
+
+impl SampledKeys {
+    pub fn summary(&self) -> String {
+        format!("Sampled keys: {} equal, {} skipped because they were changing.", self.equal, self.changing)
+    }
+}
+
+/// About `count` random keys, shared among shards and databases by their sizes.
+pub async fn draw(sources: &mut [RemoteServer], count: u64) -> Result<BTreeSet<DrawnKey>> {
+    let infos = together(sources.iter_mut().map(RemoteServer::info)).await?;
+    let total = infos.iter().map(RemoteInfo::keys).sum::<u64>().max(1);
+    let draws = infos.iter().zip(sources).enumerate().map(async |(shard, (info, server))| {
+        let mut drawn = Vec::new();
+        for (database, keys) in info.databases() {
+            server.ask(&["SELECT", database]).await?;
+            for _ in 0..count.saturating_mul(keys).div_ceil(total) {
+                let Value::Bulk(key) = server.ask(&["RANDOMKEY"]).await? else { break };
+                drawn.push(DrawnKey { rank: crc64(0, &key), shard, database: database.to_owned(), key });
+            }
+        }
+        Ok(drawn)
+    });
+    Ok(together(draws).await?.into_iter().flatten().collect())
+}
+
+/// Fails if a key differs. Each key takes several round trips, so on a slow network it leaves keys out after `limit`.
+pub async fn compare_keys(
+    servers: &mut impl ComparedServers,
+    keys: &BTreeSet<DrawnKey>,
+    limit: Duration,
+) -> Result<SampledKeys> {
+    let mut sampled = SampledKeys::default();
+    let mut selected = BTreeMap::new();
+    let start_ns = time::monotonic_ns();
+    for (done, DrawnKey { shard, database, key, .. }) in keys.iter().enumerate() {
+        if done >= SAMPLES_MIN && time_since(start_ns) > limit {
+            break;
+        }
+        show_progress(&format!("comparing {}", bar(done as u64, keys.len() as u64)));
+        let (source, target) = servers.holders(*shard, key);
+        for server in [source, target] {
+            if selected.insert(server.url.address.to_string(), database) != Some(database) {
+                server.ask(&["SELECT", database]).await?;
+            }
+        }
+        match compare_key(servers, *shard, key).await? {
+            Some(true) => sampled.equal += 1,
+            None => sampled.changing += 1,
+            Some(false) => {
+                let (_, target) = servers.holders(*shard, key);
+                let has_evicted = target.info().await.is_ok_and(|info| info.number("evicted_keys") > 0);
+                let cause = if has_evicted { ". The target has evicted keys: raise its maxmemory" } else { "" };
+                let key = shown(key);
+                bail!(Divergence(format!("Do not switch: the key {key} in database {database} differs{cause}")))
+            }
+        }
+    }
+    show_progress("");
+    Ok(sampled)
+}
+
+/// Whether the key is equal on both, or nothing if it changed meanwhile.
+async fn compare_key(servers: &mut impl ComparedServers, shard: usize, key: &[u8]) -> Result<Option<bool>> {
+    let (source, target) = servers.holders(shard, key);
+    let samples = together([KeySample::read(source, key), KeySample::read(target, key)]).await?;
+    if samples[0] == samples[1] {
+        return Ok(Some(true));
+    }
+    source.ask(&[b"WATCH", key]).await?;
+    let is_expiring = matches!(source.ask(&[b"PTTL", key]).await?, Value::Integer(0..EXPIRING_MS));
+    let before = KeySample::read(source, key).await?;
+    servers.catch_up_with(shard).await?;
+    let (source, target) = servers.holders(shard, key);
+    let is_equal = KeySample::read(target, key).await? == before;
+    // WATCH does not see a field of a hash expire.
+    let is_steady = !is_expiring && KeySample::read(source, key).await? == before;
+    source.ask(&["MULTI"]).await?;
+    Ok((source.ask(&["EXEC"]).await? != Value::Null && is_steady).then_some(is_equal))
+}
