@@ -77,9 +77,9 @@ fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
             return Ok(if starts { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
         Start::Health(sources) => writeln!(out, "{}", health::check(&load::load(&sources)?.settings)?)?,
-        Start::Tool(tool) => {
+        Start::Tool(run_tool, matches) => {
             drop(small_pages);
-            let is_good = tool.run(&mut out)?;
+            let is_good = run_tool(&matches, &mut out)?;
             return Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
         Start::Serve(sources) => {

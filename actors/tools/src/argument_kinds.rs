@@ -34,6 +34,16 @@ pub fn path(matches: &ArgMatches, name: &str) -> Option<PathBuf> {
     matches.get_one::<OsString>(name).map(PathBuf::from)
 }
 
+/// The value of a path that is required, or has a default.
+pub fn required_path(matches: &ArgMatches, name: &str) -> PathBuf {
+    path(matches, name).expect("clap refuses a command line without it")
+}
+
+/// The value of an argument or option that is a text.
+pub fn text<'a>(matches: &'a ArgMatches, name: &str) -> Option<&'a str> {
+    matches.get_one::<String>(name).map(String::as_str)
+}
+
 /// The value of a [`bytes_option`].
 pub fn bytes(matches: &ArgMatches, name: &str) -> Option<Vec<u8>> {
     matches.get_one::<OsString>(name).cloned().map(OsString::into_vec)

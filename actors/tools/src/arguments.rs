@@ -15,15 +15,15 @@ use std::os::unix::ffi::OsStringExt;
 
 use crate::help;
 use crate::sources::{Sources, path_of};
-use crate::subcommands::{self, Subcommand};
-use crate::tool::Tool;
+use crate::subcommands::{self, RunTool, Subcommand, Work};
 
+use clap::ArgMatches;
 use simurgh_protocol::config::{ConfigLine, ConfigSource, VARIABLE_PREFIX};
 use simurgh_protocol::quoted::{quote, split_quoted};
 
 /// The action that the command line requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::large_enum_variant, reason = "a process has one")]
+#[allow(unpredictable_function_pointer_comparisons, reason = "only tests compare, and never two tools")]
 pub enum Start {
     /// A running server.
     Serve(Sources),
@@ -33,13 +33,16 @@ pub enum Start {
     CheckConfig(Sources),
     /// Check whether the server with this configuration answers.
     Health(Sources),
-    /// Something done to files, without a server.
-    Tool(Tool),
+    /// A tool, with its arguments.
+    Tool(RunTool, ArgMatches),
     /// Print help, a manual page or a completion script.
     Help(String),
     /// Print the version.
     Version,
 }
+
+/// What a subcommand or a flag does with the configuration on the command line.
+pub type ConfiguredTask = fn(Sources) -> Start;
 
 /// A command line that has no meaning.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -64,20 +67,27 @@ pub fn parse(
     variables: impl IntoIterator<Item = (OsString, OsString)>,
 ) -> Result<Start, ArgumentsError> {
     let words: Vec<Vec<u8>> = arguments.into_iter().skip(1).map(OsStringExt::into_vec).collect();
-    let serve = |task: RequestedTask, words| {
+    let serve = |task: ConfiguredTask, words| {
         let (asked, sources) = parse_options(words, ours(variables))?;
-        Ok(asked.unwrap_or(task).with(sources))
+        Ok(asked.unwrap_or(task)(sources))
     };
-    let Some((first, rest)) = words.split_first() else { return serve(RequestedTask::Serve, &words) };
+    let Some((first, rest)) = words.split_first() else { return serve(Start::Serve, &words) };
     // A configuration file may be called `help`.
-    let subcommand = Subcommand::named(first).filter(|found| found.name != "help" || !is_file(first));
-    match subcommand {
-        Some(subcommand) if subcommand.asks_for_help(rest) => Ok(Start::Help(subcommand.help())),
-        Some(Subcommand { name: "check-config", .. }) => serve(RequestedTask::CheckConfig, rest),
-        Some(Subcommand { name: "health", .. }) => serve(RequestedTask::Health, rest),
-        Some(subcommand) => parse_subcommand(subcommand, rest),
-        None if is_mistyped_subcommand(first) => Err(ArgumentsError::Usage(subcommands::explain_unknown(first))),
-        None => serve(RequestedTask::Serve, &words),
+    let subcommand = match Subcommand::named(first).filter(|found| found.name != "help" || !is_file(first)) {
+        Some(subcommand) if subcommand.asks_for_help(rest) => return Ok(Start::Help(subcommand.help())),
+        Some(subcommand) => subcommand,
+        None if is_mistyped_subcommand(first) => {
+            return Err(ArgumentsError::Usage(subcommands::explain_unknown(first)));
+        }
+        None => return serve(Start::Serve, &words),
+    };
+    let matches = || subcommand.parse(rest).map_err(ArgumentsError::Usage);
+    match subcommand.work {
+        Work::Configured(task) => serve(task, rest),
+        Work::Text(_, text) => {
+            text(&matches()?).map(Start::Help).ok_or_else(|| ArgumentsError::Usage(subcommand.help()))
+        }
+        Work::Tool(_, run) => Ok(Start::Tool(run, matches()?)),
     }
 }
 
@@ -90,50 +100,12 @@ fn is_mistyped_subcommand(word: &[u8]) -> bool {
     word.first().is_some_and(u8::is_ascii_alphabetic) && !word.iter().any(|byte| b"./".contains(byte)) && !is_file(word)
 }
 
-fn parse_subcommand(subcommand: &Subcommand, words: &[Vec<u8>]) -> Result<Start, ArgumentsError> {
-    let matches = subcommand.parse(words).map_err(ArgumentsError::Usage)?;
-    let word = |name| matches.get_one::<String>(name).map(String::as_bytes);
-    let start = match subcommand.name {
-        "help" => {
-            Some(Start::Help(word("COMMAND").and_then(Subcommand::named).map_or_else(help::general, Subcommand::help)))
-        }
-        "completions" => word("SHELL").and_then(help::completions::script).map(Start::Help),
-        "manual" => word("PAGE").and_then(help::manual::page).map(Start::Help),
-        name => Tool::from_matches(name, &matches).map(Start::Tool),
-    };
-    start.ok_or_else(|| ArgumentsError::Usage(subcommand.help()))
-}
-
-/// The task that the flags select.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum RequestedTask {
-    Serve,
-    PrintConfig,
-    CheckConfig,
-    Health,
-    Help,
-    Version,
-}
-
-impl RequestedTask {
-    fn with(self, sources: Sources) -> Start {
-        match self {
-            RequestedTask::Serve => Start::Serve(sources),
-            RequestedTask::PrintConfig => Start::PrintConfig(sources),
-            RequestedTask::CheckConfig => Start::CheckConfig(sources),
-            RequestedTask::Health => Start::Health(sources),
-            RequestedTask::Help => Start::Help(help::general()),
-            RequestedTask::Version => Start::Version,
-        }
-    }
-}
-
-fn flag(word: &[u8]) -> Result<Option<RequestedTask>, ArgumentsError> {
+fn flag(word: &[u8]) -> Result<Option<ConfiguredTask>, ArgumentsError> {
     match word {
-        b"--help" | b"-h" => Ok(Some(RequestedTask::Help)),
-        b"--version" | b"-v" => Ok(Some(RequestedTask::Version)),
-        b"--print-config" => Ok(Some(RequestedTask::PrintConfig)),
-        b"--check-config" => Ok(Some(RequestedTask::CheckConfig)),
+        b"--help" | b"-h" => Ok(Some(|_| Start::Help(help::general()))),
+        b"--version" | b"-v" => Ok(Some(|_| Start::Version)),
+        b"--print-config" => Ok(Some(Start::PrintConfig)),
+        b"--check-config" => Ok(Some(Start::CheckConfig)),
         b"--sentinel" => Err(ArgumentsError::Unsupported("--sentinel")),
         b"--test-memory" => Err(ArgumentsError::Unsupported("--test-memory")),
         b"--check-system" => Err(ArgumentsError::Unsupported("--check-system")),
@@ -155,7 +127,7 @@ fn ours(variables: impl IntoIterator<Item = (OsString, OsString)>) -> Vec<(Strin
 fn parse_options(
     words: &[Vec<u8>],
     variables: Vec<(String, Vec<u8>)>,
-) -> Result<(Option<RequestedTask>, Sources), ArgumentsError> {
+) -> Result<(Option<ConfiguredTask>, Sources), ArgumentsError> {
     let mut sources = Sources { variables, ..Sources::default() };
     let mut asked = None;
     let mut words = words;
@@ -213,7 +185,7 @@ impl OpenOption {
     /// Whether `word` is one of this option's values and not the next option.
     fn takes(&self, word: &[u8]) -> bool {
         let without_value = self.words.len() == 1 && !self.words[0].eq_ignore_ascii_case(b"save");
-        !word.starts_with(b"--") || (without_value && flag(word) == Ok(None))
+        !word.starts_with(b"--") || (without_value && matches!(flag(word), Ok(None)))
     }
 
     fn add(&mut self, value: Vec<u8>) {
@@ -230,6 +202,7 @@ impl OpenOption {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::argument_kinds::required_path;
     use crate::check_aof::Repair;
 
     fn start(words: &[&str]) -> Result<Start, ArgumentsError> {
@@ -240,7 +213,7 @@ mod tests {
     fn sources(words: &[&str]) -> Sources {
         match start(words).unwrap() {
             Start::Serve(sources) | Start::PrintConfig(sources) | Start::CheckConfig(sources) => sources,
-            other @ (Start::Health(_) | Start::Tool(_) | Start::Help(_) | Start::Version) => panic!("{other:?}"),
+            other @ (Start::Health(_) | Start::Tool(..) | Start::Help(_) | Start::Version) => panic!("{other:?}"),
         }
     }
 
@@ -308,10 +281,14 @@ mod tests {
 
     #[test]
     fn check_aof_takes_one_file() {
-        let check = |fix| Ok(Start::Tool(Tool::CheckAof { repair: fix, file: "a.manifest".into() }));
-        assert_eq!(start(&["check-aof", "a.manifest"]), check(Repair::No));
-        assert_eq!(start(&["check-aof", "--fix", "a.manifest"]), check(Repair::AskAtDamage));
-        assert_eq!(start(&["check-aof", "a.manifest", "--fix"]), check(Repair::AskAtDamage));
+        let repair = |words: &[&str]| {
+            let Ok(Start::Tool(_, matches)) = start(words) else { panic!("not a tool") };
+            assert_eq!(required_path(&matches, "FILE").to_str(), Some("a.manifest"));
+            Repair::from_matches(&matches)
+        };
+        assert_eq!(repair(&["check-aof", "a.manifest"]), Repair::No);
+        assert_eq!(repair(&["check-aof", "--fix", "a.manifest"]), Repair::AskAtDamage);
+        assert_eq!(repair(&["check-aof", "a.manifest", "--fix"]), Repair::AskAtDamage);
         assert_eq!(start(&["check-aof", "--help"]), Ok(Start::Help(Subcommand::named(b"check-aof").unwrap().help())));
         for words in
             [&["check-aof"][..], &["check-aof", "a", "b"], &["check-aof", "--fox", "a"], &["check-aof", "--fix"]]

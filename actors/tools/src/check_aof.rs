@@ -3,10 +3,12 @@
 //! The structure is checked first, file by file. Then the server's own loader runs the commands.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads files, not a part of the node")]
 
+use crate::argument_kinds::{path_argument, required_path, switch};
 use crate::check_rdb::tell_loaded;
 use crate::folder::{AofFolder, cannot, free_path, name_of, parent_of, replace_file};
 use crate::torn_tail::TornTail;
 use anyhow::Context as _;
+use clap::{Arg, ArgMatches};
 use simurgh_cluster::group::{STATE_FILE, SavedState};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
@@ -34,6 +36,16 @@ pub enum Repair {
     DiscardAfterDamage,
 }
 
+impl Repair {
+    pub fn from_matches(matches: &ArgMatches) -> Self {
+        match (matches.get_flag("fix"), matches.get_flag("discard-after-damage")) {
+            (false, _) => Self::No,
+            (true, false) => Self::AskAtDamage,
+            (true, true) => Self::DiscardAfterDamage,
+        }
+    }
+}
+
 /// The state of files after a check, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
@@ -55,8 +67,19 @@ impl Condition {
     }
 }
 
+pub fn arguments() -> Vec<Arg> {
+    vec![
+        path_argument("FILE", "One append-only file, a manifest, an appendonlydir or a data folder"),
+        switch("fix", "Cut off an unfinished last write. At damage, ask before cutting. Stop the server first"),
+        switch("discard-after-damage", "With --fix: give up every write after the first damage, without asking")
+            .requires("fix"),
+    ]
+}
+
 /// Reports on a folder, a manifest or one file; whether a server would start on it afterwards.
-pub fn check_aof(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::Result<bool> {
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
+    let path = &required_path(matches, "FILE");
+    let repair = Repair::from_matches(matches);
     if !path.is_dir() && path.extension().is_none_or(|extension| extension != "manifest") {
         return check_one(path, repair, out);
     }
@@ -75,7 +98,7 @@ pub fn check_aof(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::R
     Ok(condition != Condition::Bad)
 }
 
-fn check_one(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::Result<bool> {
+fn check_one(path: &Path, repair: Repair, out: &mut dyn Write) -> anyhow::Result<bool> {
     let name = name_of(path);
     let is_marker = ManifestFile::first_base(&name).is_engine();
     anyhow::ensure!(!is_marker, "{name} only stands for the data in a storage engine. Name its folder instead");
@@ -101,7 +124,7 @@ fn check_one(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::Resul
 }
 
 /// Whether a single file is sound. Says so if that has cost writes.
-fn is_sound(condition: Condition, path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
+fn is_sound(condition: Condition, path: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
     if condition == Condition::WritesLost {
         writeln!(out, "--- {}: {}", path.display(), condition.verdict())?;
     }
@@ -113,7 +136,7 @@ pub fn check_files(
     folder: &AofFolder,
     manifest: &Manifest,
     repair: Repair,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<(Condition, PrecedingFile)> {
     let (mut before, mut condition) = (PrecedingFile::Unknown, Condition::Good);
     for file in manifest.data_files() {
@@ -145,7 +168,7 @@ pub fn check_files(
     Ok((condition, before))
 }
 
-fn loads(folder: &Path, manifest: &Manifest, out: &mut impl Write) -> anyhow::Result<bool> {
+fn loads(folder: &Path, manifest: &Manifest, out: &mut dyn Write) -> anyhow::Result<bool> {
     if manifest.base().is_some_and(ManifestFile::is_engine) {
         return Ok(true);
     }
@@ -157,7 +180,7 @@ fn accept_end(
     folder: &AofFolder,
     manifest: &mut Manifest,
     end: PrecedingFile,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<Condition> {
     if manifest.missing_bytes(end.sealer().map(|sealer| sealer.position())).is_some() {
         leave_group(folder, out)?;
@@ -170,7 +193,7 @@ fn accept_end(
 }
 
 /// A member of a group whose log loses writes must not vote or be elected as if it had them.
-fn leave_group(folder: &AofFolder, out: &mut impl Write) -> anyhow::Result<()> {
+fn leave_group(folder: &AofFolder, out: &mut dyn Write) -> anyhow::Result<()> {
     let path = folder.data_folder().join(STATE_FILE);
     let bytes = match std::fs::read(&path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(()),
@@ -206,7 +229,7 @@ fn mend(
     report: &AofReport,
     is_last: bool,
     repair: Repair,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<Condition> {
     let Some(length) = report.cut_to() else {
         return Ok(if report.verdict == AofVerdict::Sound { Condition::Good } else { Condition::Bad });
@@ -250,7 +273,7 @@ fn mend(
 }
 
 /// Says what a cut at `length` costs, and asks for a yes unless the command line has given it.
-fn may_discard(path: &Path, length: u64, repair: Repair, out: &mut impl Write) -> anyhow::Result<bool> {
+fn may_discard(path: &Path, length: u64, repair: Repair, out: &mut dyn Write) -> anyhow::Result<bool> {
     let size = path.metadata().with_context(|| cannot("read", path))?.len();
     let lost = size.saturating_sub(length);
     writeln!(

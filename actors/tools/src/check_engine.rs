@@ -1,17 +1,19 @@
 //! `simurgh check-engine FOLDER`: reads every key of a stopped server's storage engine, and names the damaged ones.
 
+use crate::argument_kinds::required_path;
 use crate::engines::opener;
 use crate::folder::{AofFolder, cannot, shell_word};
 use anyhow::{Context as _, Result};
+use clap::ArgMatches;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_store::persistence::offline::{Exported, OnDamage, export_engine};
 use std::io::{self, Write};
-use std::path::Path;
 use std::sync::Arc;
 
 /// Returns whether all keys can be read.
-pub fn check_engine(path: &Path, out: &mut impl Write) -> Result<bool> {
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
+    let path = &required_path(matches, "FOLDER");
     let folder = AofFolder::find(path)?;
     let kind = folder.engine(&folder.manifest()?)?;
     let kind = kind.with_context(|| format!("{} has no storage engine. Use `simurgh check-aof`", path.display()))?;
@@ -31,7 +33,7 @@ pub fn check_engine(path: &Path, out: &mut impl Write) -> Result<bool> {
 }
 
 /// Writes a line for each damaged key. Returns whether there is none.
-pub fn tell_losses(exported: &Exported, out: &mut impl Write) -> io::Result<bool> {
+pub fn tell_losses(exported: &Exported, out: &mut dyn Write) -> io::Result<bool> {
     for loss in &exported.losses {
         writeln!(out, "damaged: \"{}\" in database {}: {}", loss.key.escape_ascii(), loss.database, loss.cause)?;
     }

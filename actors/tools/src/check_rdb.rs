@@ -1,9 +1,11 @@
 //! `simurgh check-rdb FILE`: summarises an RDB file and checks that this server would load it.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads one file, not a part of the node")]
 
+use crate::argument_kinds::required_path;
 use crate::folder::{cannot, name_of, parent_of};
 use crate::indexes::SourceCatalog;
 use anyhow::Context as _;
+use clap::ArgMatches;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_protocol::config::ConfigValues;
@@ -50,7 +52,7 @@ impl IndexScan {
     }
 
     /// Prints its findings in place of what `report` has about indexes.
-    fn tell(mut self, report: &mut RdbReport, out: &mut impl Write) -> std::io::Result<()> {
+    fn tell(mut self, report: &mut RdbReport, out: &mut dyn Write) -> std::io::Result<()> {
         if !self.has_failed {
             self.reader.finish();
             self.drain();
@@ -63,8 +65,12 @@ impl IndexScan {
     }
 }
 
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
+    check_rdb(&required_path(matches, "FILE"), out)
+}
+
 /// Prints a report. Returns whether the file is intact.
-pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
+pub fn check_rdb(path: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
     let mut file = File::open(path).with_context(|| cannot("read", path))?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let (mut check, mut piece) = (RdbCheck::new(i64::try_from(now)?), vec![0; PIECE]);
@@ -91,7 +97,7 @@ pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
 }
 
 /// Prints what the server's loader made of files; whether a server would start on them.
-pub fn tell_loaded(loaded: Result<OfflineData, RecoveryError>, out: &mut impl Write) -> anyhow::Result<bool> {
+pub fn tell_loaded(loaded: Result<OfflineData, RecoveryError>, out: &mut dyn Write) -> anyhow::Result<bool> {
     let held = match loaded {
         Ok(held) => held,
         Err(RecoveryError::Databases { databases, .. }) => {

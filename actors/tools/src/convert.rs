@@ -4,6 +4,7 @@
 //! The first way is a checked copy with a manifest. The others load the data as the server would and write it out.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
+use crate::argument_kinds::{option, path_argument, required_path, switch};
 use crate::check_aof::{Condition, Repair, check_files};
 use crate::check_engine::tell_losses;
 use crate::engines::opener;
@@ -11,6 +12,7 @@ use crate::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of, shell
 use crate::permissions::{PrivateFolder, file_mode_like, narrow_like};
 use crate::usage::AofUsage;
 use anyhow::{Context as _, anyhow, bail, ensure};
+use clap::{Arg, ArgMatches};
 use simurgh_engines::EngineKind;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random, time};
@@ -33,13 +35,28 @@ const PIECE: usize = 1 << 20;
 /// The Redis version written into converted files.
 const ADVERTISED: &str = "8.2.3";
 
+pub fn arguments() -> Vec<Arg> {
+    vec![
+        path_argument("SOURCE", "A snapshot, or the folder of an append-only file"),
+        path_argument("TARGET", "The path to create"),
+        option("rdb-version", "VERSION", "Write a snapshot that Redis 5 and 6 can load").value_parser(["9"]),
+        switch("skip-damaged", "Leave out the damaged keys of a storage engine, and list them"),
+    ]
+}
+
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
+    let is_version_9 = matches.contains_id("rdb-version");
+    let on_damage = if matches.get_flag("skip-damaged") { OnDamage::Skip } else { OnDamage::Fail };
+    convert(&required_path(matches, "SOURCE"), &required_path(matches, "TARGET"), is_version_9, on_damage, out)
+}
+
 /// Converts `source`. Returns whether that succeeded.
 pub fn convert(
     source: &Path,
     target: &Path,
     is_version_9: bool,
     on_damage: OnDamage,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
     ensure!(!target.exists(), "{} is there already. Name a target that does not exist yet", target.display());
     let is_log = source.is_dir() || name_of(source).ends_with(".manifest");
@@ -78,7 +95,7 @@ pub fn convert(
     to_rdb(&loaded.with_context(|| cannot("load", source))?, target, file_mode_like(&original), is_version_9, out)
 }
 
-fn to_log(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
+fn to_log(source: &Path, target: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
     if !crate::check_rdb::check_rdb(source, out)? {
         bail!("{} is not a good RDB file", source.display());
     }
@@ -115,7 +132,7 @@ fn to_rdb(
     target: &Path,
     mode: u32,
     is_version_9: bool,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
     ensure!(
         !is_version_9 || held.libraries.is_empty(),
@@ -135,7 +152,7 @@ fn from_engine(
     engine: EngineKind,
     target: &Path,
     on_damage: OnDamage,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
     create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file, out| {
         let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
@@ -150,11 +167,11 @@ fn from_engine(
 }
 
 /// `write` returns the number of keys. A file that it does not finish is deleted.
-fn create_rdb<W: Write>(
+fn create_rdb(
     target: &Path,
     mode: u32,
-    out: &mut W,
-    write: impl FnOnce(File, &mut W) -> anyhow::Result<usize>,
+    out: &mut dyn Write,
+    write: impl FnOnce(File, &mut dyn Write) -> anyhow::Result<usize>,
 ) -> anyhow::Result<bool> {
     let file = File::options()
         .write(true)

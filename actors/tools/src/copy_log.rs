@@ -3,14 +3,17 @@
 //! The files only grow, so they may be copied while the server writes. If a rewrite replaces them meanwhile, the copy begins again.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
+use crate::argument_kinds::{option, path, path_argument, path_option, required_path, switch, text};
 use crate::check_aof::{Condition, Repair, check_files};
 use crate::continued_backup::ContinuedBackup;
 use crate::copy_engine::copy_engine;
-use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, inner, names_in};
+use crate::folder::{AofFolder, DEFAULT_FOLDER, FOLDER_HELP, cannot, inner, names_in};
+use crate::moment;
 use crate::other_server::entries;
 use crate::permissions::{PrivateFolder, narrow_like};
 use crate::usage::{AofUsage, is_out_of_step, is_served};
 use anyhow::{Context as _, anyhow, bail, ensure};
+use clap::{Arg, ArgMatches};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
 use simurgh_storage::aof::manifest::ManifestFile;
@@ -22,6 +25,39 @@ use std::path::Path;
 /// How often a copy is tried while the files change under it.
 const TRIES: usize = 10;
 
+pub fn backup_arguments() -> Vec<Arg> {
+    vec![
+        path_argument("FOLDER", FOLDER_HELP),
+        path_argument("TARGET", "A new folder. The output ends with how to start a server on it"),
+        switch("allow-outdated", "Copy the append-only file even if it is no longer in use"),
+    ]
+}
+
+pub fn restore_arguments() -> Vec<Arg> {
+    let forms = "A date and time, \"10 minutes ago\", seconds since 1970, or @POSITION in bytes";
+    let from = path_option("from", "BACKUP", "Begin with this backup of FOLDER, and add the log that was kept since");
+    [vec![option("to", "MOMENT", forms).required(true), from], backup_arguments()].concat()
+}
+
+pub fn back_up(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
+    copy_as_asked(matches, None, None, out)
+}
+
+pub fn restore(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
+    let until = text(matches, "to").map(|text| moment::parse(text, &jiff::ZonedDateTime::now())).transpose()?;
+    copy_as_asked(matches, path(matches, "from").as_deref(), until, out)
+}
+
+fn copy_as_asked(
+    matches: &ArgMatches,
+    backup: Option<&Path>,
+    until: Option<Until>,
+    out: &mut dyn Write,
+) -> anyhow::Result<bool> {
+    let source = required_path(matches, "FOLDER");
+    copy_log(&source, backup, &required_path(matches, "TARGET"), until, matches.get_flag("allow-outdated"), out)
+}
+
 /// Copies `source`, up to a moment if one is given. The copy of a data folder is a data folder.
 /// With a `backup`, the copy has the base of that.
 pub fn copy_log(
@@ -30,7 +66,7 @@ pub fn copy_log(
     target: &Path,
     mut until: Option<Until>,
     allows_outdated: bool,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
     ensure!(!target.exists(), "{} is there already. Name a folder that does not exist yet", target.display());
     let from = AofFolder::find(source)?;
@@ -129,7 +165,7 @@ fn copy_steadily(
     from: &AofFolder,
     to: &AofFolder,
     until: Option<Until>,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> anyhow::Result<FinishedCopy> {
     let (source, target) = (PlainDisk::new(&from.path), PlainDisk::new(&to.path));
     let cannot_copy = || format!("cannot copy {} to {}", from.path.display(), to.path.display());

@@ -15,6 +15,8 @@ use std::path::{Path, PathBuf};
 pub const DEFAULT_FOLDER: &str = "appendonlydir";
 /// The default of `appendfilename`.
 pub const DEFAULT_PREFIX: &str = "appendonly.aof";
+/// The help of an argument that [`AofFolder::find`] reads.
+pub const FOLDER_HELP: &str = "The data folder (dir), its appendonlydir, or the manifest in that";
 
 /// Where a manifest and its files lie.
 pub struct AofFolder {
@@ -92,7 +94,7 @@ impl AofFolder {
     }
 
     /// Prints the command that starts a server on this folder.
-    pub fn tell_how_to_start(&self, out: &mut impl Write) -> anyhow::Result<()> {
+    pub fn tell_how_to_start(&self, out: &mut dyn Write) -> anyhow::Result<()> {
         let path = self.path.canonicalize()?;
         let dir = shell_word(&parent_of(&path).to_string_lossy());
         write!(out, "To start a server on it: simurgh --dir {dir} --appendonly yes")?;

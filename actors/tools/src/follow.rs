@@ -14,13 +14,14 @@ mod sentinel_switch;
 mod sentinels;
 mod users;
 
-use super::connect_options::ConnectOptions;
+use super::argument_kinds::{option, text};
+use super::connect_options::{self, ConnectOptions};
 use super::folder::shell_word;
 use super::remote::RemoteServer;
 use super::tls_options::TlsOptions;
 use super::url::ServerUrl;
 use anyhow::{Context as _, Result, bail, ensure};
-use clap::ArgMatches;
+use clap::{Arg, ArgMatches};
 use cluster::ClusterMove;
 use comparison::{SAMPLES, compare_keys, draw};
 use differences::{Differences, NOTES_HEADING, STEPS_HEADING, Severity};
@@ -32,137 +33,124 @@ use std::cell::RefCell;
 use std::io::Write;
 use std::time::Duration;
 
-/// The arguments of the tool.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FollowOrder {
-    source: String,
-    target: String,
-    /// The Sentinel by which to switch.
-    sentinel: Option<String>,
-    connect: ConnectOptions,
+pub fn arguments() -> Vec<Arg> {
+    let own = vec![
+        Arg::new("SOURCE").required(true).help("The primary that has the data"),
+        Arg::new("TARGET").required(true).help("The empty server that becomes its replica"),
+        option("switch-by", "SENTINEL", "Also switch, by a failover of the Sentinels. Name one of them, with its port"),
+    ];
+    [own, connect_options::login_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
 }
 
-impl FollowOrder {
-    /// The order in the arguments of `follow`.
-    pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
-        Some(Self {
-            source: matches.get_one("SOURCE").cloned()?,
-            target: matches.get_one("TARGET").cloned()?,
-            sentinel: matches.get_one("switch-by").cloned(),
-            connect: ConnectOptions::from_matches(matches),
-        })
-    }
+/// Returns false if a switch would lose data or break clients.
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
+    let connect = ConnectOptions::from_matches(matches);
+    let server = |name| connect.server_at(text(matches, name).unwrap_or_default());
+    let source = server("SOURCE").context("cannot read the source's address")?;
+    let target = server("TARGET").context("cannot read the target's address")?;
+    // Sentinels have passwords of their own, so only their address gives a login.
+    let sentinel = text(matches, "switch-by").map(|text| ServerUrl::parse(text, connect.tls.is_forced));
+    let sentinel = sentinel.transpose().context("cannot read the Sentinel's address")?;
+    let uses_tls = [&source, &target].into_iter().chain(&sentinel).any(|url| url.is_tls);
+    let tls = connect.tls.client(uses_tls, out)?;
+    core::run(async {
+        let mut source = RemoteServer::connect(source, tls.as_ref()).await?;
+        let mut target = RemoteServer::connect(target, tls.as_ref()).await?;
+        if are_clusters(&mut source, &mut target).await? {
+            ensure!(sentinel.is_none(), "a cluster has no Sentinels. Leave out --switch-by");
+            // A closed terminal must not end a copy that has taken hours.
+            let out = RefCell::new(out);
+            let print = |line: &str| drop(writeln!(out.borrow_mut(), "{line}"));
+            let planned = ClusterMove::plan(source, target, (tls.as_ref(), &connect.tls), &print).await?;
+            return planned.run().await.map(|()| true);
+        }
+        follow(ServerPair::new(source, target, tls), sentinel, &connect.tls, out).await
+    })?
+}
 
-    /// Returns false if a switch would lose data or break clients.
-    pub fn run(&self, out: &mut impl Write) -> Result<bool> {
-        let source = self.connect.server_at(&self.source).context("cannot read the source's address")?;
-        let target = self.connect.server_at(&self.target).context("cannot read the target's address")?;
-        // Sentinels have passwords of their own, so only their address gives a login.
-        let sentinel = self.sentinel.as_ref().map(|text| ServerUrl::parse(text, self.connect.tls.is_forced));
-        let sentinel = sentinel.transpose().context("cannot read the Sentinel's address")?;
-        let uses_tls = [&source, &target].into_iter().chain(&sentinel).any(|url| url.is_tls);
-        let tls = self.connect.tls.client(uses_tls, out)?;
-        core::run(async {
-            let mut source = RemoteServer::connect(source, tls.as_ref()).await?;
-            let mut target = RemoteServer::connect(target, tls.as_ref()).await?;
-            if are_clusters(&mut source, &mut target).await? {
-                ensure!(sentinel.is_none(), "a cluster has no Sentinels. Leave out --switch-by");
-                // A closed terminal must not end a copy that has taken hours.
-                let out = RefCell::new(out);
-                let print = |line: &str| drop(writeln!(out.borrow_mut(), "{line}"));
-                let planned = ClusterMove::plan(source, target, (tls.as_ref(), &self.connect.tls), &print).await?;
-                return planned.run().await.map(|()| true);
-            }
-            self.follow(ServerPair::new(source, target, tls), sentinel, out).await
-        })?
-    }
+async fn follow(
+    mut pair: ServerPair,
+    sentinel: Option<ServerUrl>,
+    tls: &TlsOptions,
+    out: &mut dyn Write,
+) -> Result<bool> {
+    let (source, target) = (pair.source.url.address.clone(), pair.target.url.address.clone());
+    pair.attach().await?;
+    writeln!(out, "{target} is a replica of {source}, with all databases. It stays one if you stop this command.")?;
+    // The second round covers the writes during the full sync and the builds.
+    pair.catch_up().await?;
+    progress::await_builds(&mut pair.target).await?;
+    pair.catch_up().await?;
+    let keys = draw(std::slice::from_mut(&mut pair.source), SAMPLES).await?;
+    let sampled = compare_keys(&mut pair, &keys, Duration::MAX).await?;
+    pair.compare_counts().await?;
+    let original = ServerProfile::read(&mut pair.source).await?;
+    let copy = ServerProfile::read(&mut pair.target).await?;
+    writeln!(out, "Keys: {} on {source}, {} on {target}.", original.info.keys(), copy.info.keys())?;
+    writeln!(out, "{}", sampled.summary())?;
 
-    async fn follow(&self, mut pair: ServerPair, sentinel: Option<ServerUrl>, out: &mut impl Write) -> Result<bool> {
-        let (source, target) = (pair.source.url.address.clone(), pair.target.url.address.clone());
-        pair.attach().await?;
-        writeln!(out, "{target} is a replica of {source}, with all databases. It stays one if you stop this command.")?;
-        // The second round covers the writes during the full sync and the builds.
-        pair.catch_up().await?;
-        progress::await_builds(&mut pair.target).await?;
-        pair.catch_up().await?;
-        let keys = draw(std::slice::from_mut(&mut pair.source), SAMPLES).await?;
-        let sampled = compare_keys(&mut pair, &keys, Duration::MAX).await?;
-        pair.compare_counts().await?;
-        let original = ServerProfile::read(&mut pair.source).await?;
-        let copy = ServerProfile::read(&mut pair.target).await?;
-        writeln!(out, "Keys: {} on {source}, {} on {target}.", original.info.keys(), copy.info.keys())?;
-        writeln!(out, "{}", sampled.summary())?;
-
-        let mut differences = Differences::default();
-        differences.compare(&original, &copy);
-        differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
-        if obstacle_to_failover(&pair, &original).is_none() {
-            differences.add_failover_needs(&original, &copy);
-        }
-        let is_watched = sentinels::is_watched(&mut pair.source).await?;
-        if is_watched.is_none() && sentinel.is_none() {
-            let text = format!("If Sentinels watch {source}, switch only with --switch-by. It refuses PUBSUB NUMSUB.");
-            differences.add(Severity::Step, text);
-        }
-        let is_safe = !differences.has(Severity::Danger);
-        let mut print = |lines: Vec<String>| lines.iter().try_for_each(|line| writeln!(out, "{line}"));
-        if let Some(sentinel) = sentinel.filter(|_| is_safe) {
-            print(differences.list(Severity::Note, NOTES_HEADING))?;
-            if let Some(obstacle) = obstacle_to_failover(&pair, &original) {
-                bail!("{source} {obstacle}, so --switch-by cannot be used");
-            }
-            print(differences.list(Severity::Step, STEPS_HEADING))?;
-            let service = SentinelSwitch::run(pair, sentinel, out).await?;
-            tell_how_to_leave_sentinels(&copy, &service, out)?;
-            return Ok(true);
-        }
-        print(differences.verdict("Do not switch. Mend this, then run the command again:"))?;
-        if !is_safe {
-            return Ok(false);
-        }
-        self.tell_how_to_switch(&pair, &original, is_watched == Some(true), out).await?;
-        Ok(true)
+    let mut differences = Differences::default();
+    differences.compare(&original, &copy);
+    differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
+    if obstacle_to_failover(&pair, &original).is_none() {
+        differences.add_failover_needs(&original, &copy);
     }
-
-    async fn tell_how_to_switch(
-        &self,
-        pair: &ServerPair,
-        original: &ServerProfile,
-        is_watched: bool,
-        out: &mut impl Write,
-    ) -> Result<()> {
-        let (source, target) = (&pair.source.url, &pair.target.url);
-        if let Some(obstacle) = obstacle_to_failover(pair, original) {
-            writeln!(out, "  {} {obstacle}, so FAILOVER cannot be used.", source.address)?;
-            if is_watched {
-                writeln!(
-                    out,
-                    "  Stop the Sentinels that watch it: they would undo the switch, and writes would be lost."
-                )?;
-            }
-            writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
-            writeln!(out, "  {} replicaof no one", client_command(target, &self.connect.tls))?;
-        } else if is_watched {
-            let sentinel = sentinels::overhear_address(&pair.source, pair.tls.as_ref()).await;
-            let sentinel = sentinel.map_or_else(|| "SENTINEL:PORT".to_owned(), |address| address.to_string());
-            writeln!(
-                out,
-                "  Sentinels watch {}. They would undo a FAILOVER, and writes would be lost.",
-                source.address
-            )?;
-            writeln!(out, "  Run this command again with --switch-by {sentinel}")?;
-            return Ok(writeln!(out, "The Sentinels then send their clients to {}.", target.address)?);
-        } else {
-            let has_others = original.info.number("connected_slaves") > 1;
-            let choice = if has_others { " to HOST PORT   # as ROLE lists the target" } else { "" };
-            writeln!(out, "  {} failover{choice}", client_command(source, &self.connect.tls))?;
-        }
-        Ok(writeln!(out, "Then point the clients at {}.", target.address)?)
+    let is_watched = sentinels::is_watched(&mut pair.source).await?;
+    if is_watched.is_none() && sentinel.is_none() {
+        let text = format!("If Sentinels watch {source}, switch only with --switch-by. It refuses PUBSUB NUMSUB.");
+        differences.add(Severity::Step, text);
     }
+    let is_safe = !differences.has(Severity::Danger);
+    let mut print = |lines: Vec<String>| lines.iter().try_for_each(|line| writeln!(out, "{line}"));
+    if let Some(sentinel) = sentinel.filter(|_| is_safe) {
+        print(differences.list(Severity::Note, NOTES_HEADING))?;
+        if let Some(obstacle) = obstacle_to_failover(&pair, &original) {
+            bail!("{source} {obstacle}, so --switch-by cannot be used");
+        }
+        print(differences.list(Severity::Step, STEPS_HEADING))?;
+        let service = SentinelSwitch::run(pair, sentinel, out).await?;
+        tell_how_to_leave_sentinels(&copy, &service, out)?;
+        return Ok(true);
+    }
+    print(differences.verdict("Do not switch. Mend this, then run the command again:"))?;
+    if !is_safe {
+        return Ok(false);
+    }
+    tell_how_to_switch(&pair, &original, is_watched == Some(true), tls, out).await?;
+    Ok(true)
+}
+
+async fn tell_how_to_switch(
+    pair: &ServerPair,
+    original: &ServerProfile,
+    is_watched: bool,
+    tls: &TlsOptions,
+    out: &mut dyn Write,
+) -> Result<()> {
+    let (source, target) = (&pair.source.url, &pair.target.url);
+    if let Some(obstacle) = obstacle_to_failover(pair, original) {
+        writeln!(out, "  {} {obstacle}, so FAILOVER cannot be used.", source.address)?;
+        if is_watched {
+            writeln!(out, "  Stop the Sentinels that watch it: they would undo the switch, and writes would be lost.")?;
+        }
+        writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
+        writeln!(out, "  {} replicaof no one", client_command(target, tls))?;
+    } else if is_watched {
+        let sentinel = sentinels::overhear_address(&pair.source, pair.tls.as_ref()).await;
+        let sentinel = sentinel.map_or_else(|| "SENTINEL:PORT".to_owned(), |address| address.to_string());
+        writeln!(out, "  Sentinels watch {}. They would undo a FAILOVER, and writes would be lost.", source.address)?;
+        writeln!(out, "  Run this command again with --switch-by {sentinel}")?;
+        return Ok(writeln!(out, "The Sentinels then send their clients to {}.", target.address)?);
+    } else {
+        let has_others = original.info.number("connected_slaves") > 1;
+        let choice = if has_others { " to HOST PORT   # as ROLE lists the target" } else { "" };
+        writeln!(out, "  {} failover{choice}", client_command(source, tls))?;
+    }
+    Ok(writeln!(out, "Then point the clients at {}.", target.address)?)
 }
 
 /// In this order the clients can always ask somebody for the primary, and the Sentinels have nobody to promote.
-fn tell_how_to_leave_sentinels(target: &ServerProfile, service: &str, out: &mut impl Write) -> Result<()> {
+fn tell_how_to_leave_sentinels(target: &ServerProfile, service: &str, out: &mut dyn Write) -> Result<()> {
     let Some(name) = target.setting("group-name") else { return Ok(()) };
     let address = &target.url.address;
     writeln!(out, "To replace the Sentinels by a group, keep this order:")?;

@@ -19,7 +19,9 @@ pub mod source;
 pub mod tally;
 mod watch;
 
-use crate::argument_kinds::{bytes_option, option, path, path_argument, path_option, seconds, switch};
+use crate::argument_kinds::{
+    bytes_option, option, path, path_argument, path_option, required_path, seconds, switch, text,
+};
 use crate::cluster::figures::counted;
 use crate::cluster::progress::Progress;
 use crate::connect_options::{self, ConnectOptions};
@@ -44,7 +46,7 @@ use source::Source;
 use std::ffi::OsString;
 use std::io::Write;
 use std::os::unix::ffi::OsStringExt;
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::Duration;
 use tally::Tally;
 
@@ -71,17 +73,6 @@ pub fn arguments() -> Vec<Arg> {
     [own, connect_options::arguments()].concat()
 }
 
-/// The arguments of the tool.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ImportOrder {
-    file: PathBuf,
-    address: Option<String>,
-    existing_list: Option<PathBuf>,
-    rules: ImportRules,
-    timeout: Duration,
-    connect: ConnectOptions,
-}
-
 /// What is sent, and what becomes of the target's own data.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImportRules {
@@ -95,6 +86,19 @@ pub struct ImportRules {
 }
 
 impl ImportRules {
+    fn from_matches(matches: &ArgMatches) -> Self {
+        let patterns = matches.get_many::<OsString>("pattern").into_iter().flatten();
+        Self {
+            purpose: Purpose::Import,
+            patterns: patterns.cloned().map(OsString::into_vec).collect(),
+            is_dry_run: matches.get_flag("dry-run"),
+            replaces: matches.get_flag("replace"),
+            skips_functions: matches.get_flag("skip-functions"),
+            skips_indexes: matches.get_flag("skip-indexes"),
+            skips_room_check: matches.get_flag("skip-room-check"),
+        }
+    }
+
     /// A restore has no option to overrule the estimate of room, so only a real shortage stops it.
     pub fn of_restore(purpose: Purpose) -> Self {
         Self { purpose, skips_room_check: true, ..Self::default() }
@@ -122,62 +126,43 @@ impl Purpose {
     }
 }
 
-impl ImportOrder {
-    /// The order in the arguments of `import`.
-    pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
-        let patterns = matches.get_many::<OsString>("pattern").into_iter().flatten();
-        Some(Self {
-            file: path(matches, "FILE")?,
-            address: matches.get_one("ADDRESS").cloned(),
-            existing_list: path(matches, "existing"),
-            rules: ImportRules {
-                purpose: Purpose::Import,
-                patterns: patterns.cloned().map(OsString::into_vec).collect(),
-                is_dry_run: matches.get_flag("dry-run"),
-                replaces: matches.get_flag("replace"),
-                skips_functions: matches.get_flag("skip-functions"),
-                skips_indexes: matches.get_flag("skip-indexes"),
-                skips_room_check: matches.get_flag("skip-room-check"),
-            },
-            timeout: matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT),
-            connect: ConnectOptions::from_matches(matches),
-        })
+/// Succeeds only if every chosen key is in the target, or would be after a dry run.
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
+    let file = required_path(matches, "FILE");
+    let existing_list = path(matches, "existing");
+    let rules = ImportRules::from_matches(matches);
+    let connect = ConnectOptions::from_matches(matches);
+    let url = connect.required_server(text(matches, "ADDRESS"))?;
+    ensure!(url.database.is_none(), "leave the database out of the address: each key keeps its own");
+    ensure!(
+        existing_list.is_none() || !rules.replaces || rules.is_dry_run,
+        "--replace does not learn which keys existed. For that list, add --dry-run"
+    );
+    if let Some(list) = &existing_list {
+        ensure!(!list.exists(), "{} is there already. Name a file that does not exist yet", list.display());
     }
+    // Swapped arguments should not look like a wrong address.
+    file.metadata().with_context(|| cannot("read", &file)).context(REFUSED)?;
+    let tls = connect.tls.client(url.is_tls, out)?;
+    let access = GroupAccess::new(url, tls, matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT));
+    // A wrong address should not show only after a large file was read.
+    core::run(TargetLayout::discover(&access))?.context(REFUSED)?;
+    let source = Source::open(&file, out).context(REFUSED)?;
+    let import = Import { rules: &rules, access: &access, source };
+    core::run(carry_out(&import, existing_list.as_deref(), &mut Progress::new(out)))?.map(|()| true)
+}
 
-    /// Succeeds only if every chosen key is in the target, or would be after a dry run.
-    pub fn run(&self, out: &mut impl Write) -> Result<()> {
-        let url = self.connect.required_server(self.address.as_deref())?;
-        ensure!(url.database.is_none(), "leave the database out of the address: each key keeps its own");
-        ensure!(
-            self.existing_list.is_none() || !self.rules.replaces || self.rules.is_dry_run,
-            "--replace does not learn which keys existed. For that list, add --dry-run"
-        );
-        if let Some(list) = &self.existing_list {
-            ensure!(!list.exists(), "{} is there already. Name a file that does not exist yet", list.display());
-        }
-        // Swapped arguments should not look like a wrong address.
-        self.file.metadata().with_context(|| cannot("read", &self.file)).context(REFUSED)?;
-        let tls = self.connect.tls.client(url.is_tls, out)?;
-        let access = GroupAccess::new(url, tls, self.timeout);
-        // A wrong address should not show only after a large file was read.
-        core::run(TargetLayout::discover(&access))?.context(REFUSED)?;
-        let source = Source::open(&self.file, out).context(REFUSED)?;
-        let import = Import { rules: &self.rules, access: &access, source };
-        core::run(self.carry_out(&import, &mut Progress::new(out)))?
+async fn carry_out(import: &Import<'_>, existing_list: Option<&Path>, progress: &mut Progress<'_>) -> Result<()> {
+    let plan = import.plan(progress).await.context(REFUSED)?;
+    let mut tally = Tally::new(existing_list).context(REFUSED)?;
+    if import.rules.is_dry_run {
+        import.rehearse(&plan, &mut tally, progress).await.context("the import would fail")?;
+    } else {
+        import.write(&plan, &mut tally, progress).await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
     }
-
-    async fn carry_out(&self, import: &Import<'_>, progress: &mut Progress<'_, impl Write>) -> Result<()> {
-        let plan = import.plan(progress).await.context(REFUSED)?;
-        let mut tally = Tally::new(self.existing_list.as_deref()).context(REFUSED)?;
-        if self.rules.is_dry_run {
-            import.rehearse(&plan, &mut tally, progress).await.context("the import would fail")?;
-        } else {
-            import.write(&plan, &mut tally, progress).await.map_err(|error| anyhow!("{error:#}. {PARTIAL_ADVICE}"))?;
-        }
-        plan.indexes.notes.iter().for_each(|line| progress.say(line));
-        tally.report(&self.rules, &plan).iter().for_each(|line| progress.say(line));
-        Ok(())
-    }
+    plan.indexes.notes.iter().for_each(|line| progress.say(line));
+    tally.report(import.rules, &plan).iter().for_each(|line| progress.say(line));
+    Ok(())
 }
 
 pub struct Import<'a> {
@@ -199,7 +184,7 @@ pub struct Plan {
 
 impl Import<'_> {
     /// Checks the source and the target, and writes nothing.
-    pub async fn plan(&self, progress: &mut Progress<'_, impl Write>) -> Result<Plan> {
+    pub async fn plan(&self, progress: &mut Progress<'_>) -> Result<Plan> {
         let contents = Contents::read(&self.source, &KeyFilter::new(&self.rules.patterns), progress).await?;
         progress.say(&contents.summary());
         let sources = if self.rules.skips_functions { &[][..] } else { &contents.libraries };
@@ -217,7 +202,7 @@ impl Import<'_> {
         Ok(plan)
     }
 
-    fn definitions(&self, contents: &Contents, progress: &mut Progress<'_, impl Write>) -> Definitions {
+    fn definitions(&self, contents: &Contents, progress: &mut Progress<'_>) -> Definitions {
         if self.rules.skips_indexes {
             return Definitions::default();
         }
@@ -226,7 +211,7 @@ impl Import<'_> {
     }
 
     /// Checks the rights to the keys and the room for them. A rehearsal costs a pass, so it runs only if it can tell more.
-    async fn check_keys(&self, plan: &Plan, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+    async fn check_keys(&self, plan: &Plan, progress: &mut Progress<'_>) -> Result<()> {
         let room = self.check_room(plan, &plan.contents.demand);
         // Keys that exist need no room, as when an interrupted import is run again.
         let may_need_less = !self.rules.replaces && plan.primaries.iter().any(|primary| primary.info.keys() > 0);
@@ -241,18 +226,18 @@ impl Import<'_> {
     }
 
     /// Asks for each key whether it may be written and whether it exists, and checks the room for the others.
-    async fn rehearse(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+    async fn rehearse(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
         self.send_keys(plan, SendMode::Rehearse, tally, progress).await?;
         self.check_room(plan, if self.rules.replaces { &plan.contents.demand } else { &tally.demand })
     }
 
     /// After an error or a signal, the target may hold a part of the source.
-    pub async fn write(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+    pub async fn write(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
         let written = unless(Signals::catch()?.next(), self.send_all(plan, tally, progress)).await;
         written.unwrap_or_else(|| Err(anyhow!("interrupted after {}", counted(tally.imported, "key"))))
     }
 
-    async fn send_all(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_, impl Write>) -> Result<()> {
+    async fn send_all(&self, plan: &Plan, tally: &mut Tally, progress: &mut Progress<'_>) -> Result<()> {
         // The values of a plug-in's types need their library.
         plan.libraries.load(self.access, &mut plan.layout.clone()).await?;
         let mode = if self.rules.replaces { SendMode::Replace } else { SendMode::Keep };
@@ -267,7 +252,7 @@ impl Import<'_> {
         plan: &Plan,
         mode: SendMode,
         tally: &mut Tally,
-        progress: &mut Progress<'_, impl Write>,
+        progress: &mut Progress<'_>,
     ) -> Result<()> {
         let mut sender = KeySender::new(self.access, plan.layout.clone(), mode, tally);
         let filter = KeyFilter::new(&self.rules.patterns);

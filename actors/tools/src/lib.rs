@@ -43,7 +43,6 @@ mod splice;
 mod subcommands;
 mod tls_options;
 mod together;
-mod tool;
 mod torn_tail;
 pub mod upgrade_order;
 mod url;

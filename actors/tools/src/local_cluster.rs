@@ -4,16 +4,15 @@ mod layout;
 mod node;
 
 use super::group_view::GroupView;
-use crate::argument_kinds::path;
+use crate::argument_kinds::{option, path_option, required_path};
 use anyhow::{Context as _, Result};
-use clap::ArgMatches;
+use clap::{Arg, ArgMatches, value_parser};
 use layout::ClusterLayout;
 use node::LocalNode;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signals;
 use simurgh_kernel::{core, time};
 use std::io::Write;
-use std::path::PathBuf;
 use std::time::Duration;
 
 /// The first argument of a node. The second is its configuration file.
@@ -21,36 +20,33 @@ pub const NODE_FLAG: &str = "--local-cluster-node";
 
 const POLL_PAUSE: Duration = Duration::from_millis(250);
 
-/// The arguments of the tool. An absent number is taken from an earlier run.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LocalClusterOrder {
-    folder: PathBuf,
-    nodes: Option<u16>,
-    groups: Option<u16>,
-    first_port: Option<u16>,
+pub fn arguments() -> Vec<Arg> {
+    vec![
+        path_option("dir", "FOLDER", "The folder for all nodes. It is created if it is missing").required(true),
+        option("nodes", "COUNT", "The number of nodes, up to 7 for each group. Default: 3, or 2 for each of --groups")
+            .value_parser(value_parser!(u16).range(1..=64)),
+        option(
+            "groups",
+            "COUNT",
+            "Share the slots of a cluster among this many groups. Default: one group, no cluster mode",
+        )
+        .value_parser(value_parser!(u16).range(1..=32)),
+        option("port", "PORT", "The first node's port; the others follow. Default: 7000")
+            .value_parser(value_parser!(u16).range(1..)),
+    ]
 }
 
-impl LocalClusterOrder {
-    /// The order in the arguments of `local-cluster`.
-    pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
-        Some(Self {
-            folder: path(matches, "dir")?,
-            nodes: matches.get_one("nodes").copied(),
-            groups: matches.get_one("groups").copied(),
-            first_port: matches.get_one("port").copied(),
-        })
-    }
-
-    /// Runs until SIGINT or SIGTERM. Returns false if a node did not stop in an orderly way.
-    pub fn run(&self, out: &mut impl Write) -> Result<bool> {
-        let layout = ClusterLayout::open(&self.folder, self.nodes, self.groups, self.first_port)?;
-        // Each start uses the path, so that `group restart` picks up a new binary.
-        let program = std::env::current_exe().context("cannot find this program's file")?;
-        let nodes = layout.nodes().map(|place| LocalNode::new(program.clone(), place)).collect();
-        let mut cluster =
-            LocalCluster { nodes, is_sharded: layout.is_sharded(), primaries: Vec::new(), is_ready: false };
-        core::run(cluster.run(out))?
-    }
+/// Runs until SIGINT or SIGTERM. Returns false if a node did not stop in an orderly way.
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
+    // An absent number is taken from an earlier run.
+    let number = |name| matches.get_one::<u16>(name).copied();
+    let layout =
+        ClusterLayout::open(&required_path(matches, "dir"), number("nodes"), number("groups"), number("port"))?;
+    // Each start uses the path, so that `group restart` picks up a new binary.
+    let program = std::env::current_exe().context("cannot find this program's file")?;
+    let nodes = layout.nodes().map(|place| LocalNode::new(program.clone(), place)).collect();
+    let mut cluster = LocalCluster { nodes, is_sharded: layout.is_sharded(), primaries: Vec::new(), is_ready: false };
+    core::run(cluster.run(out))?
 }
 
 struct LocalCluster {
@@ -63,7 +59,7 @@ struct LocalCluster {
 }
 
 impl LocalCluster {
-    async fn run(&mut self, out: &mut impl Write) -> Result<bool> {
+    async fn run(&mut self, out: &mut dyn Write) -> Result<bool> {
         let mut signals = Signals::catch()?;
         let supervised = unless(signals.next(), self.supervise(out)).await;
         // The nodes must stop even if the output is closed.
@@ -75,7 +71,7 @@ impl LocalCluster {
     }
 
     /// Returns only with an error.
-    async fn supervise(&mut self, out: &mut impl Write) -> Result<()> {
+    async fn supervise(&mut self, out: &mut dyn Write) -> Result<()> {
         for place in self.nodes.iter().map(|node| &node.place) {
             writeln!(out, "{}: {}, data and log in {}", place.name, place.address, place.folder.display())?;
         }
@@ -91,7 +87,7 @@ impl LocalCluster {
     }
 
     /// Prints what has changed. `views` are those of the nodes that have answered.
-    async fn report(&mut self, views: &[GroupView], out: &mut impl Write) -> Result<()> {
+    async fn report(&mut self, views: &[GroupView], out: &mut dyn Write) -> Result<()> {
         let reigning = reigning(views);
         let primaries: Vec<String> =
             reigning.iter().filter_map(|view| view.primary_node()).map(ToString::to_string).collect();
@@ -128,7 +124,7 @@ impl LocalCluster {
     }
 
     /// Stops a primary last, because its stop would start an election. Returns false if a node has failed to stop.
-    async fn stop(&mut self, out: &mut impl Write) -> bool {
+    async fn stop(&mut self, out: &mut dyn Write) -> bool {
         let mut is_orderly = true;
         self.nodes.sort_by_key(LocalNode::was_primary);
         for node in &mut self.nodes {

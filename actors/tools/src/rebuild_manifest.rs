@@ -2,8 +2,10 @@
 #![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
 use super::folder::{AofFolder, cannot, free_path, inner, names_in};
+use crate::argument_kinds::required_path;
 use crate::check_aof::{Condition, Repair, check_files};
 use anyhow::{Context as _, bail, ensure};
+use clap::ArgMatches;
 use simurgh_engines::Options;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::seal::{self, Annotation};
@@ -16,7 +18,8 @@ use std::io::{Read, Write};
 use std::path::Path;
 
 /// Writes the manifest; an existing one is kept under another name. Returns whether the files are good.
-pub fn rebuild_manifest(named: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
+pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
+    let named = &required_path(matches, "FOLDER");
     let (folder, files) = files_in(&inner(named))?;
     let _lock = folder.lock()?;
     let has_engine = files.iter().any(ManifestFile::is_engine);

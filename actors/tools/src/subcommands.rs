@@ -1,21 +1,37 @@
-//! The subcommands with their arguments and help. `clap` parses them; the server's own arguments are Redis's.
+//! The subcommands, each with its work and its help. `clap` parses their arguments; the server's own are Redis's.
 
-use crate::argument_kinds::{option, path_argument, path_option, seconds, switch};
+use crate::argument_kinds::{path_argument, text};
+use crate::arguments::{ConfiguredTask, Start};
+use crate::folder::FOLDER_HELP;
 use crate::sources::path_of;
-use crate::{cli, connect_options, import};
+use crate::{check_aof, check_engine, check_rdb, cli, cluster, convert, copy_log, follow, group, help, import};
+use crate::{local_cluster, rebuild_manifest, seed, upgrade_order};
 use clap::builder::PossibleValuesParser;
 use clap::error::ContextKind;
-use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use std::io::Write;
 
-const FOLDER: &str = "The data folder (dir), its appendonlydir, or the manifest in that";
-const COPY: &str = "A new folder. The output ends with how to start a server on it";
+/// Runs a tool, and returns false if it has found a problem.
+///
+/// With a generic output, all tools would be compiled as a part of the binary, at its level of optimisation.
+pub type RunTool = fn(&ArgMatches, &mut dyn Write) -> anyhow::Result<bool>;
+
+/// What a subcommand takes, and what it does with that.
+#[derive(Clone, Copy)]
+pub enum Work {
+    /// It takes the server's arguments, which `arguments.rs` parses.
+    Configured(ConfiguredTask),
+    /// It prints a text.
+    Text(fn() -> Vec<Arg>, fn(&ArgMatches) -> Option<String>),
+    /// It works on data files or running servers.
+    Tool(fn() -> Vec<Arg>, RunTool),
+}
 
 /// A word that may follow `simurgh`.
 pub struct Subcommand {
     pub name: &'static str,
     pub summary: &'static str,
-    /// `None` if it takes the server's arguments.
-    arguments: Option<fn() -> Vec<Arg>>,
+    pub work: Work,
     details: &'static [&'static str],
     example: &'static str,
 }
@@ -24,7 +40,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "cli",
         summary: "Send commands to a server, as redis-cli does",
-        arguments: Some(cli::arguments),
+        work: Work::Tool(cli::arguments, |matches, out| Ok(cli::CliOrder::from_matches(matches).run(out))),
         details: &[
             "Without COMMAND it reads commands line by line. On a terminal, Tab completes them and `help` describes them.",
             "In a group, commands on keys go to the primary. In a cluster, they go to the node that has the key.",
@@ -35,7 +51,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "check-config",
         summary: "List the lines of a configuration that stop the start or have no effect",
-        arguments: None,
+        work: Work::Configured(Start::CheckConfig),
         details: &[
             "It takes the server's arguments, runs the checks of a start and changes nothing. The exit code is 1 after an error.",
             "Run it as the server's user, on the server's machine: it reads the certificates, and looks at folders and addresses.",
@@ -46,28 +62,28 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "check-aof",
         summary: "Check whether the append-only file would load",
-        arguments: Some(check_aof_arguments),
+        work: Work::Tool(check_aof::arguments, check_aof::run),
         details: &["What is cut off is kept beside the file, under a name that ends in .cut-N."],
         example: "/var/lib/redis",
     },
     Subcommand {
         name: "check-rdb",
         summary: "Show what a snapshot holds and whether it would load",
-        arguments: Some(|| vec![path_argument("FILE", "The snapshot")]),
+        work: Work::Tool(|| vec![path_argument("FILE", "The snapshot")], check_rdb::run),
         details: &["The file is not changed. The exit code is 1 if it would not load."],
         example: "/var/lib/redis/dump.rdb",
     },
     Subcommand {
         name: "check-engine",
         summary: "Read every key of a storage engine and name the damaged ones",
-        arguments: Some(|| vec![path_argument("FOLDER", FOLDER)]),
+        work: Work::Tool(folder_argument, check_engine::run),
         details: &["Stop the server first. The exit code is 1 if a key is damaged."],
         example: "/var/lib/redis",
     },
     Subcommand {
         name: "convert",
         summary: "Turn a snapshot into an append-only file, or the reverse",
-        arguments: Some(convert_arguments),
+        work: Work::Tool(convert::arguments, convert::run),
         details: &[
             "If SOURCE is a snapshot, TARGET becomes an appendonlydir. If SOURCE is a folder, TARGET becomes a snapshot.",
         ],
@@ -76,7 +92,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "backup",
         summary: "Copy the append-only file, also while the server runs",
-        arguments: Some(backup_arguments),
+        work: Work::Tool(copy_log::backup_arguments, copy_log::back_up),
         details: &[
             "The copy has the permissions of the original. An append-only file that is no longer in use is refused.",
         ],
@@ -85,7 +101,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "restore",
         summary: "Copy the append-only file as it was at an earlier moment",
-        arguments: Some(restore_arguments),
+        work: Work::Tool(copy_log::restore_arguments, copy_log::restore),
         details: &[
             "MOMENT must lie after the last rewrite or checkpoint. For an earlier one use --from, which needs repl-log-retention.",
             "Times need aof-timestamp-enabled yes, which the stock redis.conf turns off.",
@@ -95,14 +111,14 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "seed",
         summary: "Put a backup into a data folder, if that is empty",
-        arguments: Some(seed_arguments),
+        work: Work::Tool(seed::arguments, seed::run),
         details: &["A folder with files is left alone, and the exit code is 0. So this can run before every start."],
         example: "/backups/monday /var/lib/simurgh",
     },
     Subcommand {
         name: "import",
         summary: "Load a snapshot or a backup into a running node, group or cluster",
-        arguments: Some(import::arguments),
+        work: Work::Tool(import::arguments, import::run),
         details: &[
             "It keeps databases, expiries, function libraries and search indexes. What exists is kept and reported, unless you add --replace.",
             "It checks the whole file, the user's rights and the target's room before the first write, and follows failovers.",
@@ -114,7 +130,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "follow",
         summary: "Copy a running server or cluster into an empty one, and say when it is safe to switch",
-        arguments: Some(follow_arguments),
+        work: Work::Tool(follow::arguments, follow::run),
         details: &[
             "Either server may be Simurgh, Redis or Valkey. TARGET must reach SOURCE under the same address.",
             "Each is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT][/DB]. REDISCLI_AUTH may hold the password. All databases are copied.",
@@ -129,7 +145,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "group",
         summary: "Show a group's health, move its primary, restart it, remove a node, or recover it",
-        arguments: Some(group_arguments),
+        work: Work::Tool(group::arguments, group::run),
         details: &[
             "status prints the group's health. The exit code is 1 unless its state is ok.",
             "switchover makes another node the primary, and waits until that is done.",
@@ -145,7 +161,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "cluster",
         summary: "Show a sharded cluster's health, or rebalance, restart, back up, restore or recover it",
-        arguments: Some(cluster_arguments),
+        work: Work::Tool(cluster::arguments, cluster::run),
         details: &[
             "status ADDRESS prints groups, slots, keys, memory, load and migrations. The exit code is 1 unless all is whole.",
             "rebalance ADDRESS shows which slots should move, asks, and moves them. Ctrl-C cancels the running migration.",
@@ -161,7 +177,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "local-cluster",
         summary: "Run a group or a sharded cluster on this machine until Ctrl-C",
-        arguments: Some(local_cluster_arguments),
+        work: Work::Tool(local_cluster::arguments, local_cluster::run),
         details: &[
             "The nodes listen on 127.0.0.1, each on its port and on that port + 10000. A node that ends is started again.",
             "Each has a subfolder with its data, simurgh.log and simurgh.conf. You may edit that file. Variables do not apply.",
@@ -172,7 +188,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "upgrade",
         summary: "Replace the binary of a running server, and go back if the new one fails",
-        arguments: Some(upgrade_arguments),
+        work: Work::Tool(upgrade_order::arguments, upgrade_order::run),
         details: &[
             "Run this as the server's user or root. Without a storage engine, the server needs memory for its data twice.",
             "No file is installed: the next start runs the same path as the last one.",
@@ -182,14 +198,14 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "rebuild-manifest",
         summary: "Write a new manifest for the append-only files in a folder",
-        arguments: Some(|| vec![path_argument("FOLDER", FOLDER)]),
+        work: Work::Tool(folder_argument, rebuild_manifest::run),
         details: &["Use it when the start is refused because the manifest is missing or older than the files."],
         example: "/var/lib/redis",
     },
     Subcommand {
         name: "health",
         summary: "Check whether the server on this machine answers",
-        arguments: None,
+        work: Work::Configured(Start::Health),
         details: &[
             "It takes the server's arguments and variables, and sends PING to its unixsocket, or else to its port.",
             "The exit code is 1 after an error reply, as while data loads, or after 5 seconds without a reply.",
@@ -201,158 +217,41 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     Subcommand {
         name: "completions",
         summary: "Print the completion script for a shell",
-        arguments: Some(|| vec![Arg::new("SHELL").required(true).value_parser(["bash", "zsh", "fish"])]),
+        work: Work::Text(shell_argument, |matches| help::completions::script(text(matches, "SHELL")?.as_bytes())),
         details: &["It completes commands, options and their values. The Debian package installs all three scripts."],
         example: "bash > ~/.local/share/bash-completion/completions/simurgh",
     },
     Subcommand {
         name: "manual",
         summary: "Print a manual page",
-        arguments: Some(|| vec![Arg::new("PAGE").required(true).value_parser(["simurgh", "simurgh.conf"])]),
+        work: Work::Text(page_argument, |matches| help::manual::page(text(matches, "PAGE")?.as_bytes())),
         details: &["simurgh describes the command line, and simurgh.conf every directive."],
         example: "simurgh.conf | man -l -",
     },
     Subcommand {
         name: "help",
         summary: "Print the help of the server or of a command",
-        arguments: Some(help_arguments),
+        work: Work::Text(help_arguments, help_text),
         details: &["Without COMMAND it is the same as simurgh --help."],
         example: "restore",
     },
 ];
 
-fn check_aof_arguments() -> Vec<Arg> {
-    vec![
-        path_argument("FILE", "One append-only file, a manifest, an appendonlydir or a data folder"),
-        switch("fix", "Cut off an unfinished last write. At damage, ask before cutting. Stop the server first"),
-        switch("discard-after-damage", "With --fix: give up every write after the first damage, without asking")
-            .requires("fix"),
-    ]
+fn folder_argument() -> Vec<Arg> {
+    vec![path_argument("FOLDER", FOLDER_HELP)]
 }
 
-fn convert_arguments() -> Vec<Arg> {
-    vec![
-        path_argument("SOURCE", "A snapshot, or the folder of an append-only file"),
-        path_argument("TARGET", "The path to create"),
-        option("rdb-version", "VERSION", "Write a snapshot that Redis 5 and 6 can load").value_parser(["9"]),
-        switch("skip-damaged", "Leave out the damaged keys of a storage engine, and list them"),
-    ]
+fn shell_argument() -> Vec<Arg> {
+    vec![Arg::new("SHELL").required(true).value_parser(["bash", "zsh", "fish"])]
 }
 
-fn backup_arguments() -> Vec<Arg> {
-    vec![
-        path_argument("FOLDER", FOLDER),
-        path_argument("TARGET", COPY),
-        switch("allow-outdated", "Copy the append-only file even if it is no longer in use"),
-    ]
+fn page_argument() -> Vec<Arg> {
+    vec![Arg::new("PAGE").required(true).value_parser(["simurgh", "simurgh.conf"])]
 }
 
-fn restore_arguments() -> Vec<Arg> {
-    let forms = "A date and time, \"10 minutes ago\", seconds since 1970, or @POSITION in bytes";
-    let from = path_option("from", "BACKUP", "Begin with this backup of FOLDER, and add the log that was kept since");
-    [vec![option("to", "MOMENT", forms).required(true), from], backup_arguments()].concat()
-}
-
-fn seed_arguments() -> Vec<Arg> {
-    vec![
-        path_argument("BACKUP", "A folder that `backup` has made, or a snapshot"),
-        path_argument("FOLDER", "The data folder of a server that is not running"),
-        option(
-            "only-node",
-            "NAME",
-            "Do nothing unless SIMURGH_GROUP_NODE_NAME is NAME. One node brings a group's data",
-        ),
-    ]
-}
-
-fn follow_arguments() -> Vec<Arg> {
-    let own = vec![
-        Arg::new("SOURCE").required(true).help("The primary that has the data"),
-        Arg::new("TARGET").required(true).help("The empty server that becomes its replica"),
-        option("switch-by", "SENTINEL", "Also switch, by a failover of the Sentinels. Name one of them, with its port"),
-    ];
-    [own, connect_options::login_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
-}
-
-fn group_arguments() -> Vec<Arg> {
-    let actions = ["status", "switchover", "restart", "remove", "recover"];
-    let own = vec![
-        Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
-        Arg::new("ADDRESS").help("Any node of the group. Leave it out after -h, -p or -u"),
-        Arg::new("NODE").help("With remove: the node's name, as status prints it"),
-        option("to", "NODE", "With switchover: the name of the new primary. Default: the group chooses"),
-        option("command", "COMMAND", "With restart: run this in sh, with NODE_NAME, NODE_HOST and NODE_PORT set"),
-        switch("accept-loss", "With recover: do it, although acknowledged writes may be lost"),
-        option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
-            .value_parser(|text: &str| seconds(text, 0.1)),
-    ];
-    [own, connect_options::arguments()].concat()
-}
-
-fn cluster_arguments() -> Vec<Arg> {
-    let actions = ["status", "rebalance", "restart", "backup", "restore", "recover"];
-    let own = vec![
-        Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
-        path_argument(
-            "ADDRESS",
-            "Any node of the cluster. Leave it out after -h, -p or -u. With restore, FOLDER comes first",
-        )
-        .required(false),
-        path_argument("FOLDER", "With backup and restore: the backup's folder. With recover: further addresses")
-            .required(false)
-            .num_args(1..),
-        option("by", "MEASURE", "With rebalance: what the groups share evenly. Default: slots")
-            .value_parser(["slots", "memory", "load"]),
-        option("drain", "NODE", "With rebalance: move all slots off this node's group. May be repeated")
-            .action(ArgAction::Append),
-        option("watch", "SECONDS", "With --by load: how long to measure. Default: 10")
-            .value_parser(|text: &str| seconds(text, 0.1)),
-        switch("yes", "With rebalance: move the slots without asking"),
-        switch(
-            "accept-loss",
-            "With recover: carry the plan out. With rebalance: move slots that do not fit their target",
-        ),
-        option("slots", "RANGES", "With restore: only these slots, as in 0-99,105. Keys that exist stay"),
-        option("group", "NODE", "With restore: only the slots of this node's group. Keys that exist stay")
-            .conflicts_with("slots"),
-        option("command", "COMMAND", "With restart: run this in sh, with NODE_NAME, NODE_HOST and NODE_PORT set"),
-        option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
-            .value_parser(|text: &str| seconds(text, 0.1)),
-    ];
-    [own, connect_options::arguments()].concat()
-}
-
-fn local_cluster_arguments() -> Vec<Arg> {
-    vec![
-        path_option("dir", "FOLDER", "The folder for all nodes. It is created if it is missing").required(true),
-        option("nodes", "COUNT", "The number of nodes, up to 7 for each group. Default: 3, or 2 for each of --groups")
-            .value_parser(value_parser!(u16).range(1..=64)),
-        option(
-            "groups",
-            "COUNT",
-            "Share the slots of a cluster among this many groups. Default: one group, no cluster mode",
-        )
-        .value_parser(value_parser!(u16).range(1..=32)),
-        option("port", "PORT", "The first node's port; the others follow. Default: 7000")
-            .value_parser(value_parser!(u16).range(1..)),
-    ]
-}
-
-fn upgrade_arguments() -> Vec<Arg> {
-    vec![
-        path_argument("FILE", "The new binary"),
-        path_option("dir", "FOLDER", "The server's data folder").default_value("."),
-        option("sha256", "SUM", "Check the binary's sum"),
-        path_option("signature", "FILE", "Check an Ed25519 signature of the binary"),
-        path_option("key", "FILE", "The public key for that, in PEM format"),
-        switch("no-verify", "Take the binary without either check"),
-        option("probation", "SECONDS", "How long the old process stays ready to serve again")
-            .value_parser(|text: &str| seconds(text, 0.0))
-            .default_value("10"),
-        option("timeout", "SECONDS", "How long the new process may be silent or unhealthy")
-            .value_parser(|text: &str| seconds(text, 0.1))
-            .default_value("5"),
-    ]
+fn help_text(matches: &ArgMatches) -> Option<String> {
+    let named = text(matches, "COMMAND").and_then(|name| Subcommand::named(name.as_bytes()));
+    Some(named.map_or_else(help::general, Subcommand::help))
 }
 
 fn help_arguments() -> Vec<Arg> {
@@ -365,14 +264,13 @@ impl Subcommand {
         SUBCOMMANDS.iter().find(|subcommand| subcommand.name.as_bytes() == name)
     }
 
-    /// Whether it takes the server's arguments, which `arguments.rs` parses.
     pub fn takes_configuration(&self) -> bool {
-        self.arguments.is_none()
+        matches!(self.work, Work::Configured(_))
     }
 
     /// Whether `-h` names a host, as it does for redis-cli.
     fn takes_host(&self) -> bool {
-        self.arguments.is_some_and(|arguments| arguments().iter().any(|argument| argument.get_short() == Some('h')))
+        matches!(self.work, Work::Tool(arguments, _) if arguments().iter().any(|it| it.get_short() == Some('h')))
     }
 
     /// Whether the words after the name ask for help. In `cli -h db1 ECHO --help`, no word does.
@@ -394,13 +292,13 @@ impl Subcommand {
             .about(summary)
             .after_help(format!("{}\n\nExample:\n  simurgh {name} {example}", self.details.join("\n")))
             .help_template("Usage: {usage}\n\n{about}.\n\n{all-args}{after-help}");
-        match self.arguments {
-            Some(arguments) if self.takes_host() => {
+        match self.work {
+            Work::Tool(arguments, _) if self.takes_host() => {
                 let help = Arg::new("help").long("help").action(ArgAction::Help).help("Print help");
                 command.args(arguments()).disable_help_flag(true).arg(help)
             }
-            Some(arguments) => command.args(arguments()),
-            None => command.override_usage(format!("simurgh {name} [FILE] [--NAME VALUE...]...")),
+            Work::Tool(arguments, _) | Work::Text(arguments, _) => command.args(arguments()),
+            Work::Configured(_) => command.override_usage(format!("simurgh {name} [FILE] [--NAME VALUE...]...")),
         }
     }
 
@@ -445,4 +343,38 @@ pub fn explain_unknown(word: &[u8]) -> String {
     let similar = error.as_ref().and_then(|error| error.get(ContextKind::SuggestedSubcommand));
     let tip = similar.map(|names| format!(" Similar: {names}.")).unwrap_or_default();
     format!("'{}' is neither a command nor a configuration file.{tip} See `simurgh help`", word.escape_ascii())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The values on a command line, as `NAME=VALUE` in the order of their names.
+    fn parsed(words: &[&str]) -> Option<String> {
+        let words: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
+        let matches = Subcommand::named(&words[0])?.parse(&words[1..]).ok()?;
+        let value = |name: &str| Some(format!("{name}={}", matches.get_raw(name)?.next()?.display()));
+        let mut values: Vec<String> = matches.ids().filter_map(|name| value(name.as_str())).collect();
+        values.sort();
+        Some(values.join(" "))
+    }
+
+    #[test]
+    fn tools_take_what_they_need_and_nothing_else() {
+        let copy = |until| Some(format!("FOLDER=a TARGET=b allow-outdated=false{until}"));
+        assert_eq!(parsed(&["backup", "a", "b"]), copy(""));
+        assert_eq!(parsed(&["restore", "--to", "today", "9:30", "a", "b"]), copy(" to=today 9:30"));
+        assert_eq!(parsed(&["restore", "a", "b", "--to=@77"]), copy(" to=@77"));
+        assert_eq!(parsed(&["convert", "a", "b"]).unwrap(), "SOURCE=a TARGET=b skip-damaged=false");
+        assert_eq!(parsed(&["check-rdb", "a"]).unwrap(), "FILE=a");
+        for words in [
+            &["backup", "a"][..],
+            &["restore", "a", "b"],
+            &["restore", "--to", "a", "b"],
+            &["convert", "a"],
+            &["check-rdb", "--fix", "a"],
+        ] {
+            assert_eq!(parsed(words), None, "{words:?}");
+        }
+    }
 }

@@ -22,7 +22,7 @@ use std::io::Write;
 use std::path::Path;
 
 /// Returns false if the backup lacks keys that a node has.
-pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut impl Write) -> Result<bool> {
+pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut dyn Write) -> Result<bool> {
     let shown = folder.display();
     ensure!(folder.symlink_metadata().is_err(), "{shown} is there already. Name a folder that does not exist yet");
     let survey = Survey::take(access).await?;
@@ -44,7 +44,7 @@ pub async fn back_up(access: &GroupAccess, folder: &Path, out: &mut impl Write) 
 }
 
 /// Returns the number of keys, and how the cluster was afterwards.
-async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut impl Write) -> Result<(u64, Survey)> {
+async fn fill(folder: &Path, survey: &Survey, access: &GroupAccess, out: &mut dyn Write) -> Result<(u64, Survey)> {
     // It stays private: these are data for which the servers may ask a password.
     PrivateFolder::create(folder)?;
     writeln!(out, "Fetching {}.", counted(survey.owners().count(), "snapshot"))?;

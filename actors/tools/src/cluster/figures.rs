@@ -28,7 +28,7 @@ pub fn ranges_text(slots: &SlotSet) -> String {
 }
 
 /// Aligns the columns.
-pub fn write_table<const COLUMNS: usize>(rows: &[[String; COLUMNS]], out: &mut impl Write) -> io::Result<()> {
+pub fn write_table<const COLUMNS: usize>(rows: &[[String; COLUMNS]], out: &mut dyn Write) -> io::Result<()> {
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
     let widths: [usize; COLUMNS] = std::array::from_fn(width);
     rows.iter().try_for_each(|row| {

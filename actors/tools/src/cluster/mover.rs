@@ -12,7 +12,6 @@ use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signals;
 use simurgh_kernel::time;
 use simurgh_protocol::SlotSet;
-use std::io::Write;
 use std::time::Duration;
 
 const ATTEMPTS_MAX: u32 = 5;
@@ -49,17 +48,17 @@ enum Attempt {
     Hopeless(&'static str),
 }
 
-pub struct SlotMover<'a, W: Write> {
+pub struct SlotMover<'a> {
     access: &'a GroupAccess,
     chart: Chart,
-    progress: Progress<'a, W>,
+    progress: Progress<'a>,
     signals: Signals,
     work_done: f64,
     work_total: f64,
 }
 
-impl<'a, W: Write> SlotMover<'a, W> {
-    pub fn new(access: &'a GroupAccess, chart: Chart, progress: Progress<'a, W>) -> Result<Self> {
+impl<'a> SlotMover<'a> {
+    pub fn new(access: &'a GroupAccess, chart: Chart, progress: Progress<'a>) -> Result<Self> {
         Ok(Self { access, chart, progress, signals: Signals::catch()?, work_done: 0.0, work_total: 0.0 })
     }
 

@@ -6,15 +6,15 @@ const BAR_WIDTH: usize = 30;
 const CLEAR_LINE: &str = "\r\x1b[K";
 
 /// It ignores errors, because a closed output must not stop a task halfway.
-pub struct Progress<'a, W: Write> {
-    out: &'a mut W,
+pub struct Progress<'a> {
+    out: &'a mut dyn Write,
     is_terminal: bool,
     has_bar: bool,
 }
 
-impl<'a, W: Write> Progress<'a, W> {
+impl<'a> Progress<'a> {
     /// `out` is the standard output.
-    pub fn new(out: &'a mut W) -> Self {
+    pub fn new(out: &'a mut dyn Write) -> Self {
         let is_terminal = std::io::stdout().is_terminal() && std::env::var_os("TERM").is_none_or(|name| name != "dumb");
         Self { out, is_terminal, has_bar: false }
     }
@@ -49,7 +49,7 @@ impl<'a, W: Write> Progress<'a, W> {
     }
 }
 
-impl<W: Write> Drop for Progress<'_, W> {
+impl Drop for Progress<'_> {
     fn drop(&mut self) {
         self.clear();
     }

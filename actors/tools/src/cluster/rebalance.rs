@@ -28,7 +28,7 @@ pub struct Rebalance<'a> {
 
 impl Rebalance<'_> {
     /// Returns false if slots should move and have not, or if that has cost keys which the operator has not given up.
-    pub async fn run(mut self, out: &mut impl Write) -> Result<bool> {
+    pub async fn run(mut self, out: &mut dyn Write) -> Result<bool> {
         let survey = Survey::take(self.access).await?;
         let groups = self.planned_groups(&survey).context("no slot was moved")?;
         let weights = self.weigh(&survey, out).await?;
@@ -77,7 +77,7 @@ impl Rebalance<'_> {
     }
 
     /// Says what the moves have cost since the survey `before` them.
-    async fn audit(&self, planned: &Survey, before: &Survey, moves: &[Move], out: &mut impl Write) -> Result<bool> {
+    async fn audit(&self, planned: &Survey, before: &Survey, moves: &[Move], out: &mut dyn Write) -> Result<bool> {
         let after = Survey::take(self.access).await.context("the slots have moved, but the result cannot be judged")?;
         let is_target =
             |group: &SurveyedGroup| moves.iter().any(|it| planned.groups[it.to].charted.is_same(&group.charted));
@@ -120,7 +120,7 @@ impl Rebalance<'_> {
         Ok(groups)
     }
 
-    async fn weigh(&mut self, survey: &Survey, out: &mut impl Write) -> Result<SlotWeights> {
+    async fn weigh(&mut self, survey: &Survey, out: &mut dyn Write) -> Result<SlotWeights> {
         if let Measure::Load(time) = self.measure {
             writeln!(out, "Measuring the load for {time:?}.")?;
         }
@@ -139,7 +139,7 @@ impl Rebalance<'_> {
         self.measure.weigh(survey, self.access).await
     }
 
-    fn show_groups(&self, survey: &Survey, moves: &[Move], weights: &SlotWeights, out: &mut impl Write) -> Result<()> {
+    fn show_groups(&self, survey: &Survey, moves: &[Move], weights: &SlotWeights, out: &mut dyn Write) -> Result<()> {
         let mut after: Vec<SlotSet> = survey.chart.groups.iter().map(|group| group.slots.clone()).collect();
         for Move { from, to, slots } in moves {
             after[*from] = after[*from].without(slots);
@@ -159,7 +159,7 @@ impl Rebalance<'_> {
         Ok(write_table(&rows, out)?)
     }
 
-    fn tell_end(&self, survey: &Survey, groups: &[PlannedGroup], out: &mut impl Write) -> Result<()> {
+    fn tell_end(&self, survey: &Survey, groups: &[PlannedGroup], out: &mut dyn Write) -> Result<()> {
         writeln!(out, "The cluster is balanced by {}.", self.measure.name())?;
         for (group, _) in survey.groups.iter().zip(groups).filter(|(_, planned)| planned.is_drained) {
             let names: Vec<String> = group.nodes.iter().map(|node| node.name()).collect();
@@ -169,7 +169,7 @@ impl Rebalance<'_> {
     }
 }
 
-fn show_moves(survey: &Survey, moves: &[Move], keys: &SlotWeights, out: &mut impl Write) -> Result<()> {
+fn show_moves(survey: &Survey, moves: &[Move], keys: &SlotWeights, out: &mut dyn Write) -> Result<()> {
     let mut rows = vec![["FROM", "TO", "SLOTS", "KEYS", "RANGES"].map(str::to_owned)];
     for Move { from, to, slots } in moves {
         let (from, to) = (survey.groups[*from].name(), survey.groups[*to].name());
@@ -181,7 +181,7 @@ fn show_moves(survey: &Survey, moves: &[Move], keys: &SlotWeights, out: &mut imp
     Ok(writeln!(out, "\nThe plan moves {} with {}.", counted(all.len(), "slot"), counted(keys.of(&all), "key"))?)
 }
 
-fn confirm(out: &mut impl Write) -> Result<bool> {
+fn confirm(out: &mut dyn Write) -> Result<bool> {
     if !std::io::stdin().is_terminal() || !std::io::stdout().is_terminal() {
         writeln!(out, "Nothing was changed. To move the slots, add --yes.")?;
         return Ok(false);

@@ -36,7 +36,7 @@ pub async fn recover(
     access: &GroupAccess,
     addresses: Vec<HostPort>,
     accepts_loss: bool,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> Result<bool> {
     let census = Census::take(access, addresses).await?;
     census.write(out)?;
@@ -107,7 +107,7 @@ impl Recovery<'_> {
         self.access.wait_for("the nodes have not formed a cluster", are_all_in).await
     }
 
-    async fn elect(&self, plan: &RecoveryPlan<'_>, out: &mut impl Write) -> Result<()> {
+    async fn elect(&self, plan: &RecoveryPlan<'_>, out: &mut dyn Write) -> Result<()> {
         let deadline_ns = time::monotonic_ns() + ELECTION_PATIENCE.as_nanos() as u64;
         let mut chosen = Vec::new();
         let all_serve = async || -> Result<()> {
@@ -130,7 +130,7 @@ impl Recovery<'_> {
     }
 
     /// Gives the slots that no running node has to groups that serve. A group with keys in such slots gets those.
-    async fn cover_slots(&self, plan: &RecoveryPlan<'_>, out: &mut impl Write) -> Result<()> {
+    async fn cover_slots(&self, plan: &RecoveryPlan<'_>, out: &mut dyn Write) -> Result<()> {
         if plan.orphaned.is_empty() {
             return Ok(());
         }

@@ -8,7 +8,7 @@ use crate::group_view::GroupView;
 use anyhow::{Context as _, Result, bail};
 use std::io::Write;
 
-pub async fn restart(access: &GroupAccess, command: Option<&str>, out: &mut impl Write) -> Result<()> {
+pub async fn restart(access: &GroupAccess, command: Option<&str>, out: &mut dyn Write) -> Result<()> {
     let rolling = RollingRestart::new(access, command);
     let survey = Survey::take(access).await?;
     let views = check(&survey, &rolling).await.context("no node was restarted")?;

@@ -49,12 +49,7 @@ impl Selection<'_> {
     }
 }
 
-pub async fn restore(
-    access: &GroupAccess,
-    folder: &Path,
-    selection: Selection<'_>,
-    out: &mut impl Write,
-) -> Result<()> {
+pub async fn restore(access: &GroupAccess, folder: &Path, selection: Selection<'_>, out: &mut dyn Write) -> Result<()> {
     let mut manifest = BackupManifest::read(folder)?;
     let survey = Survey::take(access).await.context(REFUSED)?;
     let purpose = selection.narrow(&mut manifest, &survey)?;

@@ -13,7 +13,7 @@ use std::io::Write;
 const HEADINGS: [&str; 9] = ["NODE", "ADDRESS", "ROLE", "HEALTH", "KEYS", "MEMORY", "OPS/S", "SLOTS", "RANGES"];
 
 /// Returns whether the cluster is whole.
-pub async fn status(access: &GroupAccess, out: &mut impl Write) -> Result<bool> {
+pub async fn status(access: &GroupAccess, out: &mut dyn Write) -> Result<bool> {
     let survey = Survey::take(access).await?;
     // Any other problem is the cause of the refusals.
     let problems = Some(survey.problems()).filter(|problems| !problems.is_empty()).unwrap_or_else(|| survey.refusals());

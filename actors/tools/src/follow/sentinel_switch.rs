@@ -39,7 +39,7 @@ pub struct SentinelSwitch {
 
 impl SentinelSwitch {
     /// Switches, and returns the name under which the Sentinels watch the primary.
-    pub async fn run(mut pair: ServerPair, sentinel: ServerUrl, out: &mut impl Write) -> Result<String> {
+    pub async fn run(mut pair: ServerPair, sentinel: ServerUrl, out: &mut dyn Write) -> Result<String> {
         let original = pair.source.info().await?;
         let sentinels = Sentinels::connect(sentinel, original.text("run_id"), pair.tls.as_ref()).await?;
         let mut switch = Self { pair, sentinels, changed_settings: Vec::new() };
@@ -52,7 +52,7 @@ impl SentinelSwitch {
         outcome.map(|()| switch.sentinels.service)
     }
 
-    async fn switch(&mut self, out: &mut impl Write) -> Result<()> {
+    async fn switch(&mut self, out: &mut dyn Write) -> Result<()> {
         writeln!(out, "Waiting until all Sentinels prefer the target.")?;
         let address = self.prepare().await.context("nothing was switched")?;
         let start_ns = time::monotonic_ns();

@@ -26,7 +26,7 @@ impl<'a> RollingRestart<'a> {
         Self { group, command }
     }
 
-    pub async fn run(&self, out: &mut impl Write) -> Result<()> {
+    pub async fn run(&self, out: &mut dyn Write) -> Result<()> {
         let view = self.group.view(self.group.entry()).await?;
         let checked = async {
             ensure!(!view.is_ok() || view.has_successor(), "the group has no replica that could become the primary");
@@ -40,7 +40,7 @@ impl<'a> RollingRestart<'a> {
     }
 
     /// Restarts the nodes of the group that `view` shows. A primary without a successor keeps its role.
-    pub async fn restart_nodes(&self, mut view: GroupView, out: &mut impl Write) -> Result<()> {
+    pub async fn restart_nodes(&self, mut view: GroupView, out: &mut dyn Write) -> Result<()> {
         let mut pending = view.nodes.clone();
         let total = pending.len();
         self.until_built(&view, out).await?;
@@ -70,7 +70,7 @@ impl<'a> RollingRestart<'a> {
     }
 
     /// `nodes` is the number of those that elect together.
-    pub fn warn(&self, nodes: usize, is_under_systemd: bool, out: &mut impl Write) -> Result<()> {
+    pub fn warn(&self, nodes: usize, is_under_systemd: bool, out: &mut dyn Write) -> Result<()> {
         if nodes == 2 {
             writeln!(out, "warning: one of two nodes is no majority, so writes pause during each restart.")?;
         }
@@ -81,7 +81,7 @@ impl<'a> RollingRestart<'a> {
     }
 
     /// Returns the view of the group once it is ok again.
-    async fn restart(&self, node: &GroupNode, view: &GroupView, out: &mut impl Write) -> Result<GroupView> {
+    async fn restart(&self, node: &GroupNode, view: &GroupView, out: &mut dyn Write) -> Result<GroupView> {
         if view.primary.as_ref() == Some(&node.name) && view.has_successor() {
             writeln!(out, "Switching over from {node}.")?;
             switch_over(self.group, &node.address, None, out).await?;
@@ -100,7 +100,7 @@ impl<'a> RollingRestart<'a> {
     }
 
     /// A node that builds its search indexes is ok, but its queries wait. So it must not become the primary yet.
-    async fn until_built(&self, view: &GroupView, out: &mut impl Write) -> Result<()> {
+    async fn until_built(&self, view: &GroupView, out: &mut dyn Write) -> Result<()> {
         for node in &view.nodes {
             let (address, patience, mut has_told) = (&node.address, self.group.timeout, false);
             let ask = async || {

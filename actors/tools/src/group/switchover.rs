@@ -11,7 +11,7 @@ pub async fn switch_over(
     group: &GroupAccess,
     address: &HostPort,
     successor: Option<&str>,
-    out: &mut impl Write,
+    out: &mut dyn Write,
 ) -> Result<()> {
     let mut server = group.connect(address).await?;
     let before = view_of(&mut server).await?;

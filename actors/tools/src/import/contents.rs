@@ -14,7 +14,6 @@ use simurgh_storage::rdb::TYPE_STRING;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Write;
 
 /// What an item of a file means for the import.
 pub enum Sorting<'a> {
@@ -90,7 +89,7 @@ pub struct Contents {
 
 impl Contents {
     /// Checks the sums, and builds each chosen value as the target will.
-    pub async fn read(source: &Source, filter: &KeyFilter, progress: &mut Progress<'_, impl Write>) -> Result<Self> {
+    pub async fn read(source: &Source, filter: &KeyFilter, progress: &mut Progress<'_>) -> Result<Self> {
         let (mut contents, codec, now_ms) = (Self::default(), ValueCodec::new(), time::wall_ms());
         let note = async |item: RawItem<'_>| {
             if let RawItem::Other(other) = &item {

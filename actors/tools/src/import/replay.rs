@@ -43,7 +43,7 @@ impl Drop for ScratchFolder {
 }
 
 /// The snapshot has no name in the file system any more, so nothing is left if the import is interrupted later.
-pub fn snapshot_of_log(path: &Path, out: &mut impl Write) -> Result<Snapshot> {
+pub fn snapshot_of_log(path: &Path, out: &mut dyn Write) -> Result<Snapshot> {
     let folder = AofFolder::find(path)?;
     let manifest = folder.manifest()?;
     check(&folder, &manifest, out)?;
@@ -62,7 +62,7 @@ pub fn snapshot_of_log(path: &Path, out: &mut impl Write) -> Result<Snapshot> {
 }
 
 /// Refuses an unfinished last write too, which a server would cut off: in a backup it means that the file was truncated.
-fn check(folder: &AofFolder, manifest: &Manifest, out: &mut impl Write) -> Result<()> {
+fn check(folder: &AofFolder, manifest: &Manifest, out: &mut dyn Write) -> Result<()> {
     let shown = folder.path.display().to_string();
     core::run(check_folder(&PlainDisk::new(&folder.path), &folder.prefix, manifest, shown.clone()))??;
     let (condition, _) = check_files(folder, manifest, Repair::No, &mut io::sink())?;

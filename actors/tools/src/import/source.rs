@@ -107,7 +107,7 @@ fn describe(front: &[u8]) -> String {
 pub struct Source(Vec<Snapshot>);
 
 impl Source {
-    pub fn open(path: &Path, out: &mut impl Write) -> Result<Self> {
+    pub fn open(path: &Path, out: &mut dyn Write) -> Result<Self> {
         if name_of(path) == MANIFEST_FILE {
             Self::of_cluster(parent_of(path), &BackupManifest::read(parent_of(path))?)
         } else if path.join(MANIFEST_FILE).exists() {
@@ -133,7 +133,7 @@ impl Source {
     pub async fn read(
         &self,
         label: &str,
-        progress: &mut Progress<'_, impl Write>,
+        progress: &mut Progress<'_>,
         mut take: impl AsyncFnMut(RawItem<'_>) -> Result<()>,
     ) -> Result<()> {
         let total_bytes: u64 = self.0.iter().map(|snapshot| snapshot.bytes).sum();

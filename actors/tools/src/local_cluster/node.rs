@@ -64,7 +64,7 @@ impl LocalNode {
     }
 
     /// Notices the end of the process, and starts another when that is due. Fails if the node cannot start at all.
-    pub fn keep_running(&mut self, out: &mut impl Write) -> Result<()> {
+    pub fn keep_running(&mut self, out: &mut dyn Write) -> Result<()> {
         let Some(process) = &mut self.process else {
             if time::monotonic_ns() >= self.next_start_ns {
                 self.process = Some(self.start().with_context(|| format!("cannot start {}", self.place.name))?);

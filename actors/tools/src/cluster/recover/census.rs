@@ -101,7 +101,7 @@ impl Census {
         Chart::fetch(&access.at(&node.address)).await
     }
 
-    pub fn write(&self, out: &mut impl Write) -> Result<()> {
+    pub fn write(&self, out: &mut dyn Write) -> Result<()> {
         let mut nodes: Vec<&FoundNode> = self.nodes.iter().collect();
         nodes.sort_by_key(|FoundNode { inventory, .. }| {
             (inventory.slots.first(), std::cmp::Reverse(inventory.data_end))

@@ -21,7 +21,7 @@ use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_storage::rdb::read::RawItem;
 use std::io::Write;
 
-pub async fn move_all(access: &GroupAccess, census: &Census, out: &mut impl Write) -> Result<()> {
+pub async fn move_all(access: &GroupAccess, census: &Census, out: &mut dyn Write) -> Result<()> {
     let agreed = async || -> Result<Census> {
         let now = census.take_again(access).await?;
         let index = now.newest().inventory.map_index;
