@@ -5,7 +5,8 @@
 
 use crate::argument_kinds::{path_argument, required_path, switch};
 use crate::check_rdb::tell_loaded;
-use crate::folder::{AofFolder, cannot, free_path, name_of, parent_of, replace_file};
+use crate::folder::{AofFolder, cannot, free_path, name_of, parent_of, read_pieces, replace_file};
+use crate::question::confirm;
 use crate::torn_tail::TornTail;
 use anyhow::Context as _;
 use clap::{Arg, ArgMatches};
@@ -18,12 +19,9 @@ use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::PrecedingFile;
 use simurgh_store::persistence::offline::{check_folder, load_log};
 use std::fs::File;
-use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{ErrorKind, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::Arc;
-
-/// Bytes that are read at once.
-const PIECE: usize = 1 << 20;
 
 /// What `check-aof` may cut off the last file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -106,7 +104,7 @@ fn check_one(path: &Path, repair: Repair, out: &mut dyn Write) -> anyhow::Result
     let mut manifests = folders.iter().filter_map(|folder| Some((folder, folder.manifest().ok()?)));
     let owner = manifests.find(|(_, manifest)| manifest.names(&name));
     let _lock = owner.as_ref().filter(|_| repair != Repair::No).map(|(folder, _)| folder.lock()).transpose()?;
-    let report = read(path, PrecedingFile::Unknown)?;
+    let report = check_file(path, PrecedingFile::Unknown)?;
     writeln!(out, "{report}")?;
     let Some((folder, mut manifest)) = owner else {
         let mut alone = Manifest::default();
@@ -142,7 +140,7 @@ pub fn check_files(
     for file in manifest.data_files() {
         let path = folder.path.join(&file.name);
         writeln!(out, "--- {}", file.name)?;
-        let report = read(&path, before)?;
+        let report = check_file(&path, before)?;
         if file.is_engine() {
             writeln!(
                 out,
@@ -211,15 +209,11 @@ fn leave_group(folder: &AofFolder, out: &mut dyn Write) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn read(path: &Path, before: PrecedingFile) -> anyhow::Result<AofReport> {
-    let mut file = File::open(path).with_context(|| cannot("read", path))?;
-    let (mut check, mut piece) = (AofCheck::after(before), vec![0; PIECE]);
-    loop {
-        match file.read(&mut piece).with_context(|| cannot("read", path))? {
-            0 => return Ok(check.finish()),
-            count => check.feed(&piece[..count]),
-        }
-    }
+/// Checks the structure of one file.
+pub fn check_file(path: &Path, before: PrecedingFile) -> anyhow::Result<AofReport> {
+    let mut check = AofCheck::after(before);
+    read_pieces(path, |piece| check.feed(piece))?;
+    Ok(check.finish())
 }
 
 /// Gives advice on a file, or cuts it. Returns its condition afterwards. `owner` is the folder whose manifest names the file.
@@ -283,12 +277,8 @@ fn may_discard(path: &Path, length: u64, repair: Repair, out: &mut dyn Write) ->
     if repair == Repair::DiscardAfterDamage {
         return Ok(true);
     }
-    write!(out, "Cut the file? [y/N] ")?;
-    out.flush()?;
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+    let is_yes = confirm("Cut the file?", out)?;
     writeln!(out)?;
-    let is_yes = ["y", "yes"].iter().any(|yes| answer.trim().eq_ignore_ascii_case(yes));
     if !is_yes {
         writeln!(out, "nothing was cut. Restore the file from a backup, or add --discard-after-damage")?;
     }

@@ -1,27 +1,20 @@
 //! `simurgh check-rdb FILE`: summarises an RDB file and checks that this server would load it.
-#![expect(clippy::disallowed_methods, reason = "a tool that reads one file, not a part of the node")]
 
 use crate::argument_kinds::required_path;
-use crate::folder::{cannot, name_of, parent_of};
+use crate::folder::{name_of, parent_of, read_pieces};
 use crate::indexes::SourceCatalog;
-use anyhow::Context as _;
 use clap::ArgMatches;
-use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
+use simurgh_kernel::{core, time};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::check::{RdbCheck, RdbReport};
 use simurgh_storage::rdb::read::{RawItem, RdbReader};
 use simurgh_storage::{LENGTH_MAX, Shard};
 use simurgh_store::persistence::offline::{OfflineData, RecoveryError, load_snapshot};
-use std::fs::File;
-use std::io::{Read, Write};
+use std::io::Write;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Bytes that are read at once.
-const PIECE: usize = 1 << 20;
 
 /// Finds the definitions of search indexes, also in a file that does not load.
 #[derive(Default)]
@@ -71,18 +64,12 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
 
 /// Prints a report. Returns whether the file is intact.
 pub fn check_rdb(path: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
-    let mut file = File::open(path).with_context(|| cannot("read", path))?;
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let (mut check, mut piece) = (RdbCheck::new(i64::try_from(now)?), vec![0; PIECE]);
+    let mut check = RdbCheck::new(time::wall_ms());
     let mut indexes = IndexScan::default();
-    loop {
-        let count = file.read(&mut piece).with_context(|| cannot("read", path))?;
-        if count == 0 {
-            break;
-        }
-        check.feed(&piece[..count]);
-        indexes.feed(&piece[..count]);
-    }
+    read_pieces(path, |piece| {
+        check.feed(piece);
+        indexes.feed(piece);
+    })?;
     let mut report = check.finish();
     // Only loading finds a key that stands twice or a library that does not compile. A pipe cannot be read again.
     if report.is_good() && path.is_file() {

@@ -5,7 +5,7 @@
 //! gap that a former primary leaves is closed, by `splice`.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, free_path, names_in};
+use crate::folder::{AofFolder, DEFAULT_FOLDER, ScratchFolder, cannot, copy_growing, free_path, names_in, read_front};
 use crate::permissions::PrivateFolder;
 use crate::splice::{CopiedIncrement, Splices};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -15,15 +15,15 @@ use simurgh_store::persistence::cut_note::CutNote;
 use simurgh_store::persistence::kept;
 use simurgh_store::persistence::offline::ENGINE_FOLDER;
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Read};
+use std::io;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// A temporary data folder, with links to the backup's files and copies of the server's.
 pub struct ContinuedBackup {
     pub files: AofFolder,
     pub splices: Splices,
-    folder: PathBuf,
+    _folder: ScratchFolder,
 }
 
 impl ContinuedBackup {
@@ -32,7 +32,7 @@ impl ContinuedBackup {
         let folder = free_path(target, "temp");
         PrivateFolder::create(&folder)?;
         let files = AofFolder { path: folder.join(DEFAULT_FOLDER), prefix: server.prefix.clone() };
-        let mut continued = Self { files, splices: Splices::default(), folder };
+        let mut continued = Self { files, splices: Splices::default(), _folder: ScratchFolder(folder) };
         fs::create_dir(&continued.files.path)?;
         let mut manifest = backup.manifest()?;
         let last = manifest.increments().last().context("the backup has no increment")?.clone();
@@ -81,16 +81,8 @@ impl ContinuedBackup {
     fn fetch(&self, server: &AofFolder, increment: &ManifestFile) -> Result<CopiedIncrement> {
         let file = open_increment(server, increment)?;
         let copy = self.files.path.join(&increment.name);
-        // A busy server may write faster than this reads.
-        let length = file.metadata()?.len();
-        io::copy(&mut file.take(length), &mut File::create_new(&copy)?).with_context(|| cannot("write", &copy))?;
+        copy_growing(file, &copy).with_context(|| cannot("write", &copy))?;
         Ok(CopiedIncrement { sequence: increment.sequence, start: start_of(&copy)?, path: copy })
-    }
-}
-
-impl Drop for ContinuedBackup {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.folder);
     }
 }
 
@@ -115,10 +107,9 @@ fn kept_names(server: &AofFolder) -> Result<Vec<String>> {
 }
 
 fn start_of(path: &Path) -> Result<Sealer> {
-    let file = File::open(path).with_context(|| cannot("read", path))?;
-    let mut line = Vec::new();
-    BufReader::new(file.take(LINE_BYTES_MAX as u64)).read_until(b'\n', &mut line)?;
-    let Annotation::Start(start) = seal::parse(&line) else {
+    let front = read_front(path, LINE_BYTES_MAX as u64)?;
+    let line = front.split_inclusive(|&byte| byte == b'\n').next().unwrap_or_default();
+    let Annotation::Start(start) = seal::parse(line) else {
         bail!("{} is damaged, or another server has begun it", path.display())
     };
     Ok(start)

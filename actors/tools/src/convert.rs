@@ -8,9 +8,9 @@ use crate::argument_kinds::{option, path_argument, required_path, switch};
 use crate::check_aof::{Condition, Repair, check_files};
 use crate::check_engine::tell_losses;
 use crate::engines::opener;
-use crate::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of, shell_word, write_durably};
+use crate::folder::{AofFolder, DEFAULT_PREFIX, PIECE_BYTES, cannot, name_of, parent_of, shell_word, write_durably};
 use crate::permissions::{PrivateFolder, file_mode_like, narrow_like};
-use crate::usage::AofUsage;
+use crate::usage::warn_if_outdated;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, ArgMatches};
 use simurgh_engines::EngineKind;
@@ -30,8 +30,6 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Bytes that are read or written at once.
-const PIECE: usize = 1 << 20;
 /// The Redis version written into converted files.
 const ADVERTISED: &str = "8.2.3";
 
@@ -79,9 +77,7 @@ pub fn convert(
             );
             return from_engine(&folder, engine, target, on_damage, out);
         }
-        if let AofUsage::Outdated(reason) = AofUsage::of(&folder, &manifest, manifest.lineage.is_some()) {
-            writeln!(out, "warning: the append-only file may lack the latest data: {reason}")?;
-        }
+        warn_if_outdated(&folder, &manifest, out)?;
         original =
             manifest.data_files().last().map_or_else(|| folder.manifest_path(), |last| folder.path.join(&last.name));
         core::run(load_log(ConfigValues::default(), Arc::new(PlainDisk::new(&folder.path)), ".", &manifest))?
@@ -203,7 +199,7 @@ fn write_rdb(held: &OfflineData, file: File, is_version_9: bool) -> anyhow::Resu
         is_aof_base: false,
         replicated: None,
     };
-    let mut file = BufWriter::with_capacity(PIECE, file);
+    let mut file = BufWriter::with_capacity(PIECE_BYTES, file);
     let mut bytes = Vec::new();
     let mut writer = RdbWriter::begin_as(&mut bytes, &origin, if is_version_9 { 9 } else { version });
     let mut catalog = Vec::new();
@@ -233,7 +229,7 @@ fn write_rdb(held: &OfflineData, file: File, is_version_9: bool) -> anyhow::Resu
                          or claim the entries that XNACK released"
                     ));
                 }
-                if bytes.len() >= PIECE && failed.is_ok() {
+                if bytes.len() >= PIECE_BYTES && failed.is_ok() {
                     failed = file.write_all(&bytes).map_err(Into::into);
                     bytes.clear();
                 }

@@ -4,7 +4,7 @@
 //! the increments behind that checkpoint are then copied as without an engine.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::folder::{AofFolder, cannot};
+use crate::folder::{AofFolder, cannot, copy_growing};
 use crate::meeting::{CONTACT_MIN, ToolSocket};
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_engines::{BatchBuilder, Engine, EngineKind, KeyRange, Options};
@@ -160,12 +160,7 @@ fn stage_files(from: &AofFolder, manifest: &Manifest, stage: &Path) -> io::Resul
     let opened = manifest.data_files().map(|file| Ok((&file.name, File::open(from.path.join(&file.name))?)));
     let opened: Vec<_> = opened.collect::<io::Result<_>>()?;
     fs::create_dir(stage)?;
-    for (name, file) in opened {
-        // A busy server may write faster than this reads.
-        let length = file.metadata()?.len();
-        io::copy(&mut io::Read::take(file, length), &mut File::create(stage.join(name))?)?;
-    }
-    Ok(())
+    opened.into_iter().try_for_each(|(name, file)| copy_growing(file, &stage.join(name)))
 }
 
 /// Stores the server's next records, until they exceed `bytes_min`. Returns whether more follow.

@@ -7,7 +7,7 @@ use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::cold::EngineMarker;
 use simurgh_store::persistence::offline::RecoveryError;
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -17,6 +17,8 @@ pub const DEFAULT_FOLDER: &str = "appendonlydir";
 pub const DEFAULT_PREFIX: &str = "appendonly.aof";
 /// The help of an argument that [`AofFolder::find`] reads.
 pub const FOLDER_HELP: &str = "The data folder (dir), its appendonlydir, or the manifest in that";
+/// Bytes that are read or written at once.
+pub const PIECE_BYTES: usize = 1 << 20;
 
 /// Where a manifest and its files lie.
 pub struct AofFolder {
@@ -111,6 +113,15 @@ impl AofFolder {
     }
 }
 
+/// A folder that is deleted with its contents when this is dropped.
+pub struct ScratchFolder(pub PathBuf);
+
+impl Drop for ScratchFolder {
+    fn drop(&mut self) {
+        let _ = std::fs::remove_dir_all(&self.0);
+    }
+}
+
 /// Replaces a file in one step, by way of `temporary`.
 pub fn replace_file(path: &Path, temporary: &Path, bytes: &[u8]) -> anyhow::Result<()> {
     write_durably(temporary, bytes)?;
@@ -155,6 +166,29 @@ pub fn free_path(path: &Path, label: &str) -> PathBuf {
 /// The front of an error about a file.
 pub fn cannot(verb: &str, path: &Path) -> String {
     format!("cannot {verb} {}", path.display())
+}
+
+/// The first bytes of a file, up to `bytes_max`.
+pub fn read_front(path: &Path, bytes_max: u64) -> anyhow::Result<Vec<u8>> {
+    let mut front = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(bytes_max).read_to_end(&mut front));
+    read.map(|_| front).with_context(|| cannot("read", path))
+}
+
+/// Passes a whole file to `take`, piece by piece.
+pub fn read_pieces(path: &Path, mut take: impl FnMut(&[u8])) -> anyhow::Result<()> {
+    let mut file = File::open(path).with_context(|| cannot("read", path))?;
+    let mut piece = vec![0; PIECE_BYTES];
+    while let count @ 1.. = file.read(&mut piece).with_context(|| cannot("read", path))? {
+        take(&piece[..count]);
+    }
+    Ok(())
+}
+
+/// Copies a file of a running server into a new one, as far as it reaches now. A busy server may write faster than this reads.
+pub fn copy_growing(file: File, copy: &Path) -> io::Result<()> {
+    let length = file.metadata()?.len();
+    io::copy(&mut file.take(length), &mut File::create_new(copy)?).map(drop)
 }
 
 /// Writes a file and syncs it.

@@ -32,6 +32,7 @@ pub mod other_server;
 mod permissions;
 mod pipeline;
 pub mod print_config;
+mod question;
 mod rebuild_manifest;
 mod redirect;
 mod remote;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use simurgh_protocol::config::{Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, LineError};
 use simurgh_protocol::glob;
 
+use crate::folder::parent_of;
 use crate::sources::{Sources, path_of, shown};
 
 /// How large a configuration file may be.
@@ -149,7 +150,7 @@ fn expand(path: &Path) -> Result<Vec<PathBuf>, String> {
     if !pattern.iter().any(|byte| b"*?[".contains(byte)) {
         return Ok(vec![path.to_owned()]);
     }
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = parent_of(path);
     let Ok(entries) = std::fs::read_dir(folder) else { return Ok(Vec::new()) };
     let named = entries.filter_map(Result::ok).filter(|entry| {
         let name = entry.file_name();

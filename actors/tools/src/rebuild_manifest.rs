@@ -1,7 +1,6 @@
 //! `simurgh rebuild-manifest FOLDER`: a manifest for the newest base in a folder and the increments that follow it.
-#![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
-use super::folder::{AofFolder, cannot, free_path, inner, names_in};
+use super::folder::{AofFolder, cannot, free_path, inner, names_in, read_front};
 use crate::argument_kinds::required_path;
 use crate::check_aof::{Condition, Repair, check_files};
 use anyhow::{Context as _, bail, ensure};
@@ -13,8 +12,7 @@ use simurgh_storage::cold::{EngineMarker, Root};
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use simurgh_store::persistence::offline::ENGINE_FOLDER;
 use std::collections::BTreeSet;
-use std::fs::File;
-use std::io::{Read, Write};
+use std::io::Write;
 use std::path::Path;
 
 /// Writes the manifest; an existing one is kept under another name. Returns whether the files are good.
@@ -123,7 +121,5 @@ fn first_after(folder: &AofFolder, base: &ManifestFile, increments: &[ManifestFi
 }
 
 fn front_of(folder: &AofFolder, file: &ManifestFile) -> anyhow::Result<Vec<u8>> {
-    let (path, mut front) = (folder.path.join(&file.name), Vec::new());
-    let read = File::open(&path).and_then(|file| file.take(FRONT_BYTES as u64).read_to_end(&mut front));
-    read.map(|_| front).with_context(|| cannot("read", &path))
+    read_front(&folder.path.join(&file.name), FRONT_BYTES as u64)
 }

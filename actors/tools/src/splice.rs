@@ -5,9 +5,10 @@
 //! it is, and the restore refuses it.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::folder::cannot;
+use crate::check_aof::check_file;
+use crate::folder::{PIECE_BYTES, cannot, read_front};
 use anyhow::{Context as _, Result, ensure};
-use simurgh_storage::aof::check::{AofCheck, AofReport, AofVerdict};
+use simurgh_storage::aof::check::AofVerdict;
 use simurgh_storage::aof::replay::PrecedingFile;
 use simurgh_storage::aof::reseal::{Resealer, first_mark};
 use simurgh_storage::aof::seal::Sealer;
@@ -16,7 +17,6 @@ use std::fs::{self, File};
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
 
-const PIECE_BYTES: u64 = 1 << 20;
 /// In a group, only a timestamp and a SELECT precede an increment's first mark.
 const FRONT_BYTES: u64 = 1024;
 
@@ -49,7 +49,7 @@ impl Splices {
         let mut joined_end = None;
         while let Some(increment) = rest.next() {
             let follows_cut = cuts.iter().any(|cut| cut.next_sequence == increment.sequence);
-            let report = check(&increment.path, if follows_cut { PrecedingFile::Unknown } else { before })?;
+            let report = check_file(&increment.path, if follows_cut { PrecedingFile::Unknown } else { before })?;
             let is_being_written = rest.peek().is_none() && matches!(report.verdict, AofVerdict::Torn(_));
             if report.verdict != AofVerdict::Sound && !is_being_written {
                 break;
@@ -90,8 +90,7 @@ fn find_cuts(increments: &[CopiedIncrement], notes: &[CutNote]) -> Result<Vec<Cu
     for note in notes {
         let from_cut = increments.iter().skip_while(|increment| increment.sequence != note.end.sequence);
         for increment in from_cut.skip(1) {
-            let mut front = Vec::new();
-            read_more(&mut open(&increment.path)?, &mut front, FRONT_BYTES)?;
+            let front = read_front(&increment.path, FRONT_BYTES)?;
             if first_mark(&front).is_some_and(|mark| (mark.id(), mark.offset) == (Some(note.id), note.offset)) {
                 cuts.push(Cut { note: *note, next_sequence: increment.sequence });
                 break;
@@ -101,29 +100,9 @@ fn find_cuts(increments: &[CopiedIncrement], notes: &[CutNote]) -> Result<Vec<Cu
     Ok(cuts)
 }
 
-fn open(path: &Path) -> Result<File> {
-    File::open(path).with_context(|| cannot("read", path))
-}
-
-/// Appends up to `bytes_max` bytes. Returns false at the end of the file.
-fn read_more(file: &mut impl Read, bytes: &mut Vec<u8>, bytes_max: u64) -> Result<bool> {
-    Ok(file.take(bytes_max).read_to_end(bytes)? > 0)
-}
-
-fn check(path: &Path, before: PrecedingFile) -> Result<AofReport> {
-    let mut file = open(path)?;
-    let mut check = AofCheck::after(before);
-    let mut piece = Vec::new();
-    while read_more(&mut file, &mut piece, PIECE_BYTES)? {
-        check.feed(&piece);
-        piece.clear();
-    }
-    Ok(check.finish())
-}
-
 /// Replaces the file by its first `length` bytes, sealed from `start` on. Returns where the next increment goes on.
 fn reseal(path: &Path, length: u64, start: Sealer) -> Result<Sealer> {
-    let mut source = open(path)?.take(length);
+    let mut source = File::open(path).with_context(|| cannot("read", path))?.take(length);
     fs::remove_file(path)?;
     let mut target = File::create_new(path).with_context(|| cannot("write", path))?;
     let mut input = Vec::new();
@@ -131,10 +110,10 @@ fn reseal(path: &Path, length: u64, start: Sealer) -> Result<Sealer> {
     let mut resealer = Resealer::begin(start, &mut output);
     // A record of any size fits in the end, because the piece grows with what is left over.
     let mut wanted = PIECE_BYTES;
-    while read_more(&mut source, &mut input, wanted)? {
+    while source.by_ref().take(wanted as u64).read_to_end(&mut input)? > 0 {
         let used = resealer.copy(&input, &mut output);
         input.drain(..used);
-        wanted = PIECE_BYTES.max(input.len() as u64);
+        wanted = PIECE_BYTES.max(input.len());
         target.write_all(&output).with_context(|| cannot("write", path))?;
         output.clear();
     }

@@ -1,14 +1,14 @@
 //! The command `simurgh upgrade`. It reads the binary once, and the server runs a sealed copy of exactly the verified bytes.
-#![expect(clippy::disallowed_methods, reason = "a tool works on the real disk")]
 
 use crate::argument_kinds::{option, path, path_argument, path_option, required_path, seconds, switch, text};
+use crate::folder::read_front;
 use crate::meeting::{CONTACT_MIN, ToolSocket};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, ArgMatches};
 use simurgh_kernel::channel::ProcessChannel;
 use simurgh_kernel::{core, os, program};
-use std::fs::{self, File};
-use std::io::{Read, Write};
+use std::fs;
+use std::io::Write;
 use std::os::fd::AsFd;
 use std::path::Path;
 use std::time::Duration;
@@ -118,9 +118,7 @@ fn remind(file: &Path, installed: &Path, bytes: &[u8], out: &mut dyn Write) -> a
 }
 
 fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes));
-    let length = read.with_context(|| format!("cannot read {}", path.display()))?;
-    ensure!((length as u64) < FILE_BYTES_MAX, "{} has 2 GiB or more; check its name", path.display());
+    let bytes = read_front(path, FILE_BYTES_MAX)?;
+    ensure!((bytes.len() as u64) < FILE_BYTES_MAX, "{} has 2 GiB or more; check its name", path.display());
     Ok(bytes)
 }

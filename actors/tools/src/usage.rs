@@ -1,13 +1,12 @@
 //! Whether an append-only file is still in use. After `appendonly no` its files stay, and look as sound as ever.
 
-use super::folder::{AofFolder, name_of, names_in};
+use super::folder::{AofFolder, name_of, names_in, read_front};
 use crate::other_server::{entries, is_server_name};
 use simurgh_cluster::group::{STATE_FILE, SavedState};
 use simurgh_kernel::os::neighbours::{Neighbour, working_in};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
-use std::fs::File;
-use std::io::Read;
+use std::io::{self, Write};
 use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -51,6 +50,12 @@ impl AofUsage {
     }
 }
 
+/// For a tool that reads the files although they may be old.
+pub fn warn_if_outdated(folder: &AofFolder, manifest: &Manifest, out: &mut dyn Write) -> io::Result<()> {
+    let AofUsage::Outdated(reason) = AofUsage::of(folder, manifest, manifest.lineage.is_some()) else { return Ok(()) };
+    writeln!(out, "warning: the append-only file may lack the latest data: {reason}")
+}
+
 /// Whether the files belong to a node of a group that does not hold the group's data, by that node's own knowledge.
 #[expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 pub fn is_out_of_step(folder: &AofFolder) -> bool {
@@ -80,7 +85,7 @@ fn newer_snapshot(folder: &Path, since: Duration) -> Option<String> {
     names_in(folder).ok()?.into_iter().filter(|name| name.ends_with(".rdb")).find(|name| {
         let path = folder.join(name);
         let is_newer = path.is_file() && modified(&path).is_some_and(|saved| saved >= since);
-        let Some(front) = is_newer.then(|| read_front(&path)).flatten() else { return false };
+        let Some(front) = is_newer.then(|| read_front(&path, FRONT_BYTES as u64).ok()).flatten() else { return false };
         let fields = RdbAuxFields::read(&front);
         // The time inside tells a new snapshot from an old one that was copied here.
         fields.position.is_none() && fields.created_s.is_some_and(|created_s| created_s >= since.as_secs())
@@ -90,11 +95,4 @@ fn newer_snapshot(folder: &Path, since: Duration) -> Option<String> {
 /// The time of the last change, since 1970.
 fn modified(path: &Path) -> Option<Duration> {
     path.metadata().ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()
-}
-
-#[expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
-fn read_front(path: &Path) -> Option<Vec<u8>> {
-    let mut front = Vec::new();
-    File::open(path).ok()?.take(FRONT_BYTES as u64).read_to_end(&mut front).ok()?;
-    Some(front)
 }

@@ -8,6 +8,7 @@ use super::progress::Progress;
 use super::survey::{Survey, SurveyedGroup};
 use super::weights::{Measure, key_counts};
 use crate::group::access::GroupAccess;
+use crate::question;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_protocol::SlotSet;
 use std::io::{IsTerminal, Write};
@@ -186,11 +187,7 @@ fn confirm(out: &mut dyn Write) -> Result<bool> {
         writeln!(out, "Nothing was changed. To move the slots, add --yes.")?;
         return Ok(false);
     }
-    write!(out, "Move them? [y/N] ")?;
-    out.flush()?;
-    let mut answer = String::new();
-    std::io::stdin().read_line(&mut answer).context("cannot read the answer")?;
-    let is_confirmed = matches!(answer.trim().to_lowercase().as_str(), "y" | "yes");
+    let is_confirmed = question::confirm("Move them?", out)?;
     if !is_confirmed {
         writeln!(out, "Nothing was changed.")?;
     }

@@ -7,8 +7,8 @@ use super::source::Snapshot;
 use crate::check_aof::{Condition, Repair, check_files};
 use crate::copy_log::copy_log;
 use crate::engines::opener;
-use crate::folder::{AofFolder, cannot, shell_word};
-use crate::usage::AofUsage;
+use crate::folder::{AofFolder, ScratchFolder, cannot, shell_word};
+use crate::usage::warn_if_outdated;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_engines::EngineKind;
 use simurgh_kernel::disk::PlainDisk;
@@ -19,27 +19,17 @@ use simurgh_store::persistence::offline::{OnDamage, check_folder, export_with_se
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 /// The `maxmemory` of the replay.
 const REPLAY_MEMORY: &str = "128mb";
 
-/// A folder that only this user can enter. It is deleted with its contents.
-struct ScratchFolder(PathBuf);
-
-impl ScratchFolder {
-    fn create() -> Result<Self> {
-        let path = std::env::temp_dir().join(format!("simurgh-import-{:016x}", random::entropy_u64()));
-        DirBuilder::new().mode(0o700).create(&path).with_context(|| cannot("create", &path))?;
-        Ok(Self(path))
-    }
-}
-
-impl Drop for ScratchFolder {
-    fn drop(&mut self) {
-        let _ = fs::remove_dir_all(&self.0);
-    }
+/// A folder that only this user can enter.
+fn create_scratch() -> Result<ScratchFolder> {
+    let path = std::env::temp_dir().join(format!("simurgh-import-{:016x}", random::entropy_u64()));
+    DirBuilder::new().mode(0o700).create(&path).with_context(|| cannot("create", &path))?;
+    Ok(ScratchFolder(path))
 }
 
 /// The snapshot has no name in the file system any more, so nothing is left if the import is interrupted later.
@@ -47,7 +37,7 @@ pub fn snapshot_of_log(path: &Path, out: &mut dyn Write) -> Result<Snapshot> {
     let folder = AofFolder::find(path)?;
     let manifest = folder.manifest()?;
     check(&folder, &manifest, out)?;
-    let scratch = ScratchFolder::create()?;
+    let scratch = create_scratch()?;
     writeln!(out, "Replaying the append-only file in {}. TMPDIR chooses the place.", scratch.0.display())?;
     let copy = AofFolder { path: scratch.0.join("log"), prefix: folder.prefix.clone() };
     let engine = folder.engine(&manifest)?;
@@ -72,10 +62,7 @@ fn check(folder: &AofFolder, manifest: &Manifest, out: &mut dyn Write) -> Result
          `simurgh backup` has made",
         shell_word(&shown)
     );
-    if let AofUsage::Outdated(reason) = AofUsage::of(folder, manifest, manifest.lineage.is_some()) {
-        writeln!(out, "warning: the append-only file may lack the latest data: {reason}")?;
-    }
-    Ok(())
+    Ok(warn_if_outdated(folder, manifest, out)?)
 }
 
 fn link_files(folder: &AofFolder, manifest: &Manifest, copy: &AofFolder) -> Result<()> {
