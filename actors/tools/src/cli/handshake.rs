@@ -1,7 +1,7 @@
 //! The commands that prepare each new connection: the login, the protocol and the database.
 
 use super::screen;
-use crate::connection::Connection;
+use crate::connection::{Connection, Place};
 use crate::group_view::GroupView;
 use crate::remote::{RemoteInfo, text_of};
 use crate::reply_fields::text_in;
@@ -49,7 +49,7 @@ impl Handshake {
         match reply {
             // The variable may be meant for other servers than this one, which has no password.
             Value::Error(text) if is_from_environment && text.starts_with(b"ERR") => Ok(()),
-            reply => expect_success(&reply, "AUTH", connection),
+            reply => expect_success(&reply, "AUTH", connection.place()),
         }
     }
 
@@ -68,7 +68,7 @@ impl Handshake {
         if self.database != 0 {
             match connection.ask(&["SELECT", &self.database.to_string()]).await? {
                 Value::Error(text) if text.starts_with(b"NOAUTH") => {}
-                reply => expect_success(&reply, "SELECT", connection)?,
+                reply => expect_success(&reply, "SELECT", connection.place())?,
             }
         }
         Ok(kind)
@@ -101,9 +101,9 @@ async fn authenticate(connection: &mut Connection, login: &Login) -> Result<Valu
     connection.ask(&words).await
 }
 
-pub fn expect_success(reply: &Value, command: &str, connection: &Connection) -> Result<()> {
+pub fn expect_success(reply: &Value, command: &str, place: &Place) -> Result<()> {
     match reply {
-        Value::Error(text) => bail!("{} refused {command}: {}", connection.place(), String::from_utf8_lossy(text)),
+        Value::Error(text) => bail!("{place} refused {command}: {}", String::from_utf8_lossy(text)),
         _ => Ok(()),
     }
 }

@@ -45,7 +45,7 @@ pub async fn pipe(runner: &mut Runner<'_>, timeout: Option<Duration>) -> Result<
     // A server that waits for a password has refused the first SELECT, and an AUTH in the input would not repeat it.
     if let database @ 1.. = runner.session.handshake.database {
         let connection = runner.session.connection().await?;
-        expect_success(&connection.ask(&["SELECT", &database.to_string()]).await?, "SELECT", connection)?;
+        expect_success(&connection.ask(&["SELECT", &database.to_string()]).await?, "SELECT", connection.place())?;
     }
     let mut tally = Tally::default();
     let result = transfer(runner, timeout, &mut tally).await;

@@ -2,6 +2,7 @@
 
 use super::CliOrder;
 use super::format::Format;
+use super::handshake::expect_success;
 use super::runner::Runner;
 use super::session::{Followed, Session};
 use crate::remote::text_of;
@@ -28,9 +29,7 @@ pub async fn scan(order: &CliOrder, runner: &mut Runner<'_>) -> Result<()> {
 
 async fn primaries(session: &mut Session) -> Result<Vec<HostPort>> {
     let ranges = session.connection().await?.ask(&["CLUSTER", "SLOTS"]).await?;
-    if let Value::Error(text) = &ranges {
-        bail!("{} refused CLUSTER SLOTS: {}", session.place(), String::from_utf8_lossy(text));
-    }
+    expect_success(&ranges, "CLUSTER SLOTS", session.place())?;
     let mut primaries = Vec::new();
     for range in items_of(&ranges) {
         let [host, Value::Integer(port), ..] = items_of(range).get(2).map(items_of).unwrap_or_default() else {
@@ -57,9 +56,7 @@ async fn scan_node(order: &CliOrder, runner: &mut Runner<'_>) -> Result<()> {
         if std::mem::take(&mut may_move) && matches!(runner.session.follow(&[], &reply, 0).await?, Followed::Yes(_)) {
             continue;
         }
-        if let Value::Error(text) = &reply {
-            bail!("{} refused SCAN: {}", runner.session.place(), String::from_utf8_lossy(text));
-        }
+        expect_success(&reply, "SCAN", runner.session.place())?;
         let [next, keys] = items_of(&reply) else { bail!("the reply to SCAN is malformed") };
         runner.printer.screen.print(lines_of(items_of(keys), runner.printer.format))?;
         cursor = text_of(next);

@@ -104,7 +104,7 @@ impl Session {
         let (mut connection, kind) = self.open(&Place::Host(address)).await?;
         let transaction = self.transaction;
         if transaction == Transaction::Empty {
-            expect_success(&connection.ask(&["MULTI"]).await?, "MULTI", &connection)?;
+            expect_success(&connection.ask(&["MULTI"]).await?, "MULTI", connection.place())?;
         }
         self.disconnect();
         if transaction == Transaction::Empty {
