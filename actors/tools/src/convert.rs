@@ -45,17 +45,17 @@ pub fn arguments() -> Vec<Arg> {
 pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
     let is_version_9 = matches.contains_id("rdb-version");
     let on_damage = if matches.get_flag("skip-damaged") { OnDamage::Skip } else { OnDamage::Fail };
-    convert(&required_path(matches, "SOURCE"), &required_path(matches, "TARGET"), is_version_9, on_damage, out)
+    convert(&required_path(matches, "SOURCE"), &required_path(matches, "TARGET"), is_version_9, on_damage, out)?;
+    Ok(true)
 }
 
-/// Converts `source`. Returns whether that succeeded.
 pub fn convert(
     source: &Path,
     target: &Path,
     is_version_9: bool,
     on_damage: OnDamage,
     out: &mut dyn Write,
-) -> anyhow::Result<bool> {
+) -> anyhow::Result<()> {
     ensure!(!target.exists(), "{} is there already. Name a target that does not exist yet", target.display());
     let is_log = source.is_dir() || name_of(source).ends_with(".manifest");
     let has_engine = || AofFolder::find(source).and_then(|folder| folder.engine(&folder.manifest()?));
@@ -91,7 +91,7 @@ pub fn convert(
     to_rdb(&loaded.with_context(|| cannot("load", source))?, target, file_mode_like(&original), is_version_9, out)
 }
 
-fn to_log(source: &Path, target: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
+fn to_log(source: &Path, target: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
     if !crate::check_rdb::check_rdb(source, out)? {
         bail!("{} is not a good RDB file", source.display());
     }
@@ -119,17 +119,10 @@ fn to_log(source: &Path, target: &Path, out: &mut dyn Write) -> anyhow::Result<b
     }
     folder.install(&manifest)?;
     private.open_like(None)?;
-    folder.tell_how_to_start(out)?;
-    Ok(true)
+    folder.tell_how_to_start(out)
 }
 
-fn to_rdb(
-    held: &OfflineData,
-    target: &Path,
-    mode: u32,
-    is_version_9: bool,
-    out: &mut dyn Write,
-) -> anyhow::Result<bool> {
+fn to_rdb(held: &OfflineData, target: &Path, mode: u32, is_version_9: bool, out: &mut dyn Write) -> anyhow::Result<()> {
     ensure!(
         !is_version_9 || held.libraries.is_empty(),
         "RDB version 9 cannot hold functions. Run FUNCTION FLUSH first"
@@ -149,7 +142,7 @@ fn from_engine(
     target: &Path,
     on_damage: OnDamage,
     out: &mut dyn Write,
-) -> anyhow::Result<bool> {
+) -> anyhow::Result<()> {
     create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file, out| {
         let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
         let mut has_write_failed = false;
@@ -168,7 +161,7 @@ fn create_rdb(
     mode: u32,
     out: &mut dyn Write,
     write: impl FnOnce(File, &mut dyn Write) -> anyhow::Result<usize>,
-) -> anyhow::Result<bool> {
+) -> anyhow::Result<()> {
     let file = File::options()
         .write(true)
         .create_new(true)
@@ -178,8 +171,7 @@ fn create_rdb(
     let keys = write(file, out).inspect_err(|_| drop(std::fs::remove_file(target)))?;
     writeln!(out, "{keys} keys written to {}", target.display())?;
     let (dir, name) = (shell_word(&parent_of(target).to_string_lossy()), shell_word(&name_of(target)));
-    writeln!(out, "To start a server on it: simurgh --dir {dir} --appendonly no --dbfilename {name}")?;
-    Ok(true)
+    Ok(writeln!(out, "To start a server on it: simurgh --dir {dir} --appendonly no --dbfilename {name}")?)
 }
 
 /// Writes all shards into a file; how many keys that was.

@@ -55,7 +55,8 @@ fn copy_as_asked(
     out: &mut dyn Write,
 ) -> anyhow::Result<bool> {
     let source = required_path(matches, "FOLDER");
-    copy_log(&source, backup, &required_path(matches, "TARGET"), until, matches.get_flag("allow-outdated"), out)
+    copy_log(&source, backup, &required_path(matches, "TARGET"), until, matches.get_flag("allow-outdated"), out)?;
+    Ok(true)
 }
 
 /// Copies `source`, up to a moment if one is given. The copy of a data folder is a data folder.
@@ -67,7 +68,7 @@ pub fn copy_log(
     mut until: Option<Until>,
     allows_outdated: bool,
     out: &mut dyn Write,
-) -> anyhow::Result<bool> {
+) -> anyhow::Result<()> {
     ensure!(!target.exists(), "{} is there already. Name a folder that does not exist yet", target.display());
     let from = AofFolder::find(source)?;
     if until.is_none() && is_out_of_step(&from) {
@@ -106,8 +107,7 @@ pub fn copy_log(
     if let Some(warning) = warning {
         writeln!(out, "warning: {warning}")?;
     }
-    to.tell_how_to_start(out)?;
-    Ok(true)
+    to.tell_how_to_start(out)
 }
 
 /// Refuses a copy that has reached the end of the files, unless that is what was asked for. Returns a warning, if any.

@@ -185,7 +185,8 @@ pub fn read_pieces(path: &Path, mut take: impl FnMut(&[u8])) -> anyhow::Result<(
     Ok(())
 }
 
-/// Copies a file of a running server into a new one, as far as it reaches now. A busy server may write faster than this reads.
+/// Copies a file of a running server into a new one, as far as it reaches now.
+/// A busy server may write faster than this reads.
 pub fn copy_growing(file: File, copy: &Path) -> io::Result<()> {
     let length = file.metadata()?.len();
     io::copy(&mut file.take(length), &mut File::create_new(copy)?).map(drop)

@@ -1,7 +1,7 @@
 //! Sends many commands to one server at once. All keys and writes that a tool copies go through it.
 //!
-//! It sends nothing twice. `import` repeats what has failed on a new pipeline, and `follow` stops, because a command such as
-//! INCR would count twice.
+//! It sends nothing twice. `import` repeats what has failed on a new pipeline, and `follow` stops, because a command
+//! such as INCR would count twice.
 #![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
 use crate::remote::{Refusal, RemoteServer, text_of};

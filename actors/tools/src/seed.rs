@@ -55,18 +55,12 @@ fn seed(backup: &Path, folder: &Path, only_node: Option<&str>, out: &mut dyn Wri
     if unfinished.exists() {
         fs::remove_dir_all(&unfinished).with_context(|| cannot("remove", &unfinished))?;
     }
-    copy_to(backup, &unfinished)?;
+    if backup.is_file() {
+        convert(backup, &unfinished, false, OnDamage::Fail, &mut io::sink())?;
+    } else {
+        copy_log(&inner(backup), None, &unfinished, None, false, &mut io::sink())?;
+    }
     let installed = fs::rename(&unfinished, folder.join(DEFAULT_FOLDER)).and_then(|()| held.sync_all());
     installed.with_context(|| cannot("write", folder))?;
     Ok(writeln!(out, "{} now holds the data of {}", folder.display(), backup.display())?)
-}
-
-fn copy_to(backup: &Path, target: &Path) -> Result<()> {
-    let is_good = if backup.is_file() {
-        convert(backup, target, false, OnDamage::Fail, &mut io::sink())?
-    } else {
-        copy_log(&inner(backup), None, target, None, false, &mut io::sink())?
-    };
-    ensure!(is_good, "{} is damaged", backup.display());
-    Ok(())
 }

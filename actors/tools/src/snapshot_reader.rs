@@ -15,7 +15,8 @@ impl SnapshotReader {
         Self { rdb: RdbReader::new(), name }
     }
 
-    /// Passes the items that `piece` completes to `take`. They are known to be sound only once the last piece has succeeded.
+    /// Passes the items that `piece` completes to `take`.
+    /// They are known to be sound only once the last piece has succeeded.
     pub async fn feed(
         &mut self,
         piece: &[u8],

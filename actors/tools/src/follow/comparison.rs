@@ -1,4 +1,4 @@
-//! Compares random keys of a source with their copies while the source takes writes, for one server and for a cluster alike.
+//! Compares random keys with their copies while the source takes writes, for one server and for a cluster alike.
 
 use super::progress::{bar, show_progress};
 use super::sample::KeySample;

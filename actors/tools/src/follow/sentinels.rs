@@ -1,13 +1,13 @@
 //! The Sentinels that watch the source: notices them, and asks them what they see.
 
-use crate::remote::{RemoteServer, fields_of, text_of};
+use crate::remote::{RemoteServer, text_of};
+use crate::reply_fields::text_in;
 use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Each Sentinel subscribes to this channel of every server that it watches, and greets there every two seconds.
@@ -35,25 +35,17 @@ pub async fn overhear_address(server: &RemoteServer, tls: Option<&TlsClient>) ->
     Some(HostPort { host: parts.next().filter(is_plain)?.to_owned(), port: parts.next()?.parse().ok()? })
 }
 
-/// What a Sentinel says about a server or another Sentinel.
-struct Instance(BTreeMap<String, String>);
+/// What a Sentinel says about each of some servers or other Sentinels.
+async fn list(sentinel: &mut RemoteServer, request: &[&str]) -> Result<Vec<Value>> {
+    let Value::Array(instances) = sentinel.ask(request).await? else {
+        bail!("{} does not answer as a Sentinel", sentinel.url.address)
+    };
+    Ok(instances)
+}
 
-impl Instance {
-    async fn list(sentinel: &mut RemoteServer, request: &[&str]) -> Result<Vec<Self>> {
-        let Value::Array(items) = sentinel.ask(request).await? else {
-            bail!("{} does not answer as a Sentinel", sentinel.url.address)
-        };
-        Ok(items.iter().map(|item| Self(fields_of(item))).collect())
-    }
-
-    fn text(&self, field: &str) -> &str {
-        self.0.get(field).map_or("", String::as_str)
-    }
-
-    fn address(&self) -> Result<HostPort> {
-        let port = self.text("port").parse().context("a Sentinel names a server without a port")?;
-        Ok(HostPort { host: self.text("ip").to_owned(), port })
-    }
+fn address_of(instance: &Value) -> Result<HostPort> {
+    let port = text_in(instance, "port").parse().context("a Sentinel names a server without a port")?;
+    Ok(HostPort { host: text_in(instance, "ip"), port })
 }
 
 /// Connections to all Sentinels of one primary. The first is the one that the operator has named.
@@ -67,17 +59,17 @@ impl Sentinels {
     /// Servers are known by their run ids, because the Sentinels may use other addresses than this tool.
     pub async fn connect(url: ServerUrl, source_id: &str, tls: Option<&TlsClient>) -> Result<Self> {
         let mut first = RemoteServer::connect(url, tls).await?;
-        let mut primaries = Instance::list(&mut first, &["SENTINEL", "MASTERS"]).await?;
-        primaries.retain(|primary| primary.text("runid") == source_id);
+        let mut primaries = list(&mut first, &["SENTINEL", "MASTERS"]).await?;
+        primaries.retain(|primary| text_in(primary, "runid") == source_id);
         let service = match primaries.as_slice() {
             [] => bail!("{} does not watch the source as a primary", first.url.address),
-            [primary] => primary.text("name").to_owned(),
+            [primary] => text_in(primary, "name"),
             _ => bail!("{} watches the source under several names. Remove all but one", first.url.address),
         };
-        let others = Instance::list(&mut first, &["SENTINEL", "SENTINELS", &service]).await?;
+        let others = list(&mut first, &["SENTINEL", "SENTINELS", &service]).await?;
         let mut servers = vec![first];
         for other in others {
-            let url = ServerUrl { address: other.address()?, ..servers[0].url.clone() };
+            let url = ServerUrl { address: address_of(&other)?, ..servers[0].url.clone() };
             let advice = "every Sentinel must be up. SENTINEL RESET makes the others forget one that is gone";
             servers.push(RemoteServer::connect(url, tls).await.context(advice)?);
         }
@@ -86,11 +78,11 @@ impl Sentinels {
 
     /// Fails if a failover could choose another replica although the target has the best priority.
     pub async fn check_no_rival(&mut self, target_id: &str) -> Result<()> {
-        for replica in Instance::list(&mut self.servers[0], &["SENTINEL", "REPLICAS", &self.service]).await? {
+        for replica in list(&mut self.servers[0], &["SENTINEL", "REPLICAS", &self.service]).await? {
             ensure!(
-                replica.text("runid") == target_id || replica.text("slave-priority") != BEST_PRIORITY,
+                text_in(&replica, "runid") == target_id || text_in(&replica, "slave-priority") != BEST_PRIORITY,
                 "{} has replica-priority {BEST_PRIORITY}, so the Sentinels could promote it instead. Raise that number",
-                replica.address()?
+                address_of(&replica)?
             );
         }
         Ok(())
@@ -107,15 +99,15 @@ impl Sentinels {
         ];
         let mut addresses = Vec::new();
         for server in &mut self.servers {
-            let replicas = Instance::list(server, &["SENTINEL", "REPLICAS", &self.service]).await?;
-            let is_wanted = |replica: &&Instance| wanted.iter().all(|(field, value)| replica.text(field) == *value);
+            let replicas = list(server, &["SENTINEL", "REPLICAS", &self.service]).await?;
+            let is_wanted = |replica: &&Value| wanted.iter().all(|(field, value)| text_in(replica, field) == *value);
             let Some(target) = replicas.iter().find(is_wanted) else {
                 bail!(
                     "{} does not see the target as a sound replica. It must reach the target, and log in as at the source",
                     server.url.address
                 );
             };
-            addresses.push(target.address()?);
+            addresses.push(address_of(target)?);
         }
         Ok(addresses.swap_remove(0))
     }
@@ -123,13 +115,13 @@ impl Sentinels {
     /// Fails unless every Sentinel takes this server for a sound primary, and none is in a failover.
     pub async fn check_primary(&mut self, run_id: &str) -> Result<()> {
         for server in &mut self.servers {
-            let primary = Instance(fields_of(&server.ask(&["SENTINEL", "MASTER", &self.service]).await?));
+            let primary = server.ask(&["SENTINEL", "MASTER", &self.service]).await?;
             ensure!(
-                primary.text("runid") == run_id && primary.text("flags") == "master",
+                text_in(&primary, "runid") == run_id && text_in(&primary, "flags") == "master",
                 "{} sees the primary at {}, with the flags {}",
                 server.url.address,
-                primary.address()?,
-                primary.text("flags").escape_debug()
+                address_of(&primary)?,
+                text_in(&primary, "flags").escape_debug()
             );
         }
         Ok(())

@@ -1,5 +1,5 @@
-//! Routes one shard's commands to the pipelines of the target's primaries. Any failure ends the move: after a failover at
-//! the target, confirmed writes may be missing, and the stream cannot be read again.
+//! Routes one shard's commands to the pipelines of the target's primaries. Any failure ends the move: after a failover
+//! at the target, confirmed writes may be missing, and the stream cannot be read again.
 
 use super::target::TargetCluster;
 use crate::pipeline::Pipeline;
