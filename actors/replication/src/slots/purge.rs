@@ -4,7 +4,6 @@
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{MapChange, Order};
-use simurgh_kernel::interruption::unless;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
@@ -13,11 +12,9 @@ use simurgh_storage::slot_for;
 use simurgh_store::facts::Purged;
 use simurgh_store::news::Topic;
 use simurgh_store::shard::ShardMessage;
-use simurgh_store::shard::contents::Purge;
+use simurgh_store::shard::contents::{Purge, PurgeWarrant};
 use simurgh_store::stream::log::Promise;
-use std::future::poll_fn;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
 /// The core of the role's actor.
@@ -42,6 +39,25 @@ fn due(node: &Node) -> Option<Due> {
     (!deleted.is_empty() || !spared.is_empty()).then_some(Due { epoch: start.epoch, deleted, spared })
 }
 
+/// The slots that the primary of an epoch has begun to delete.
+struct Warrant<'a> {
+    node: &'a Node,
+    slots: &'a SlotSet,
+    epoch: u64,
+}
+
+impl Warrant<'_> {
+    fn is_due(&self) -> bool {
+        due(self.node).is_some_and(|due| due.epoch == self.epoch && self.slots.without(&due.deleted).is_empty())
+    }
+}
+
+impl PurgeWarrant for Warrant<'_> {
+    fn allows_step(&self) -> bool {
+        self.is_due() && !self.node.store.puts_off_changes() && !self.node.store.is_engine_behind()
+    }
+}
+
 /// Runs for as long as the node does.
 pub(super) async fn run(node: Arc<Node>) {
     loop {
@@ -61,18 +77,14 @@ pub(super) async fn run(node: Arc<Node>) {
 async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     let store = &node.store;
     let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
+    let warrant = Warrant { node, slots, epoch };
     for index in 0..store.layout.shards {
         let own = slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
-        let mut purge = Purge { slots: own, failure: None };
+        let mut purge = Purge { warrant: &warrant, slots: own, failure: None };
         while !purge.slots.is_empty() {
             store.until_ready_for_changes().await;
-            // Only the role's actor changes the epoch and the routes, and it runs on this thread. So what holds at the beginning of the
-            // poll in which the shard takes its steps, holds during them.
-            let is_due = || due(node).is_some_and(|due| due.epoch == epoch && slots.without(&due.deleted).is_empty());
-            let may_step = || is_due() && !store.puts_off_changes() && !store.is_engine_behind();
-            let hindered = poll_fn(|_| if may_step() { Poll::Pending } else { Poll::Ready(()) });
-            unless(hindered, store.shards.ask_steps(index, usize::MAX, ShardMessage::Purge(&mut purge))).await;
-            if !is_due() {
+            store.shards.ask_steps(index, usize::MAX, ShardMessage::Purge(&mut purge)).await;
+            if !warrant.is_due() {
                 return None;
             }
             if let Some((error, slot)) = purge.failure.take().zip(purge.slots.last()) {

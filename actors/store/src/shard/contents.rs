@@ -102,18 +102,25 @@ impl Survey {
     }
 }
 
+/// Knows whether the keys of a purge may still go. The cluster's map and the group's view decide that, and they are above the shards.
+pub trait PurgeWarrant: Sync {
+    /// Asked before each step, with the shard held. The epoch and the routes change only while all shards are held.
+    fn allows_step(&self) -> bool;
+}
+
 /// The deletion of all keys in some slots of one shard.
-pub struct Purge {
+pub struct Purge<'a> {
+    pub warrant: &'a dyn PurgeWarrant,
     /// The slots that are left. The last goes first.
     pub slots: Vec<HashSlot>,
     pub failure: Option<LoadError>,
 }
 
-impl Purge {
+impl Purge<'_> {
     /// Returns whether another step may follow at once.
     pub(super) fn step(&mut self, cx: &ShardContext, shards: &mut dyn Shards, index: usize) -> bool {
         while self.slots.pop_if(|slot| shards.shard(index).keys_in_slot(*slot) == 0).is_some() {}
-        let Some(&slot) = self.slots.last().filter(|_| !cx.pause.is_active()) else { return false };
+        let Some(&slot) = self.slots.last().filter(|_| self.warrant.allows_step()) else { return false };
         let mut discarded = Vec::new();
         let removed = cx.change(&cx.configuration.current(), shards, index, |shard, effects| {
             shard.remove_from_slot(slot, effects, &mut discarded)

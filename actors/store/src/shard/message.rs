@@ -37,7 +37,7 @@ pub enum ShardMessage<'m, 'a> {
     /// Evict keys or drop clean entries, if memory is still full.
     MakeRoom,
     /// Delete some keys of slots that have left the group.
-    Purge(&'m mut Purge),
+    Purge(&'m mut Purge<'a>),
     /// Move some values out of sparsely used pages.
     Defragment(&'m mut Defragmentation),
     /// Count some keys for the `maxmemory` of users.
