@@ -22,6 +22,7 @@
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
 //! | [`lock`] | a mutex that ignores poisoning |
+//! | [`condition`] | a wait for what another task changes |
 //! | [`queued_lock`] | the shards' locks, whose releasing thread runs a waiter's job |
 //! | [`actor`] | supervised actors (ractor) |
 //! | [`rehearsal`] | what simulated timelines count and observe in the node |
@@ -30,6 +31,7 @@ pub mod actor;
 pub mod blocking;
 #[cfg(not(madsim))]
 pub mod channel;
+pub mod condition;
 pub mod core;
 pub mod disk;
 pub mod fiber;

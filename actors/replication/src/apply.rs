@@ -166,16 +166,16 @@ impl StreamApplier {
         Ok(applied.len())
     }
 
-    /// Whether the primary may be waiting for a sync that is on its way.
-    pub fn awaits_sync(&self) -> bool {
-        self.unsynced.front().is_some_and(|head| head.offset <= self.asked_offset)
+    /// The position in the file up to which a sync is on its way, if the primary may be waiting for it.
+    pub fn awaited_sync(&self) -> Option<u64> {
+        self.unsynced.front().filter(|head| head.offset <= self.asked_offset).map(|head| head.file_position)
     }
 
     /// The acknowledgement to send now, if any. Like a reply, it waits for the append-only file.
     ///
     /// Until that file has its base it says 0: the primary needs one to send the stream, but a crash would lose every write.
     pub async fn acknowledgement(&mut self, is_due: bool) -> Option<Vec<u8>> {
-        let is_awaited = self.awaits_sync();
+        let is_awaited = self.awaited_sync().is_some();
         let withholds = self.node.store.awaits_base();
         planted!(AckWithoutBase, let withholds = false);
         if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {

@@ -12,13 +12,14 @@ use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::lineage::ReplicationId;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::peers::monotonic_ms;
 use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The measured lag exceeds the real one by up to two intervals between questions.
 const QUESTIONS_PER_BOUND: i64 = 8;
-/// The pause after a failure, and between looks at the directive while it is off.
+/// The pause after a failure.
 const REST: Duration = Duration::from_millis(250);
 const SAMPLES_MAX: usize = 4096;
 const INFO_LINES_MAX: usize = 20_000;
@@ -39,8 +40,8 @@ fn interval(node: &Node) -> Option<Duration> {
 pub(super) async fn measure_lag(node: &Node, epoch: u64, primary: &HostPort) {
     let mut logged = String::new();
     loop {
-        if interval(node).is_some()
-            && let Err(error) = Box::pin(probe(node, epoch, primary)).await
+        node.store.news.until(Topic::State, || interval(node).is_some()).await;
+        if let Err(error) = Box::pin(probe(node, epoch, primary)).await
             && error.to_string() != logged
         {
             logged = error.to_string();

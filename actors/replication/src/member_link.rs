@@ -16,6 +16,7 @@ use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
@@ -30,7 +31,7 @@ use std::time::Duration;
 const CORE: usize = 0;
 /// The longest wait for bytes.
 const TICK: Duration = Duration::from_millis(100);
-/// The same while the link also waits for a base or for the end of a pause.
+/// The longest wait for the disk or the end of a pause, before the link acknowledges again.
 const SHORT_TICK: Duration = Duration::from_millis(5);
 /// A member notes a place in its file after so many bytes, because it may have to serve the others from there.
 const INDEX_BYTES: u64 = 1 << 20;
@@ -113,13 +114,20 @@ impl PrimaryLink<'_> {
             }
             let from = self.input.len();
             let synced = poll_fn(|cx| {
-                let Some((position, _)) = progress.awaited.filter(|_| has_file) else { return Poll::Pending };
+                let Some((position, _)) = progress.awaited else { return Poll::Pending };
                 if std::mem::replace(&mut progress.wakes_at, position) != position {
                     store.log.wake_when_kept(CORE, Promise::Synced, position, cx.waker());
                 }
                 if store.log.synced() >= position { Poll::Ready(()) } else { Poll::Pending }
             });
-            unless(synced, self.receive(if has_file { TICK } else { SHORT_TICK })).await.transpose()?;
+            let has_more_to_tell = async {
+                if has_file {
+                    synced.await;
+                } else {
+                    store.news.until(Topic::State, || store.log.stage().is_as_promised()).await;
+                }
+            };
+            unless(has_more_to_tell, self.receive(TICK)).await.transpose()?;
             reader.strip(&mut self.input, from);
         }
     }

@@ -12,13 +12,10 @@ use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::idle_sockets::MigrationTarget;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
-
-/// How often a transfer checks for CLIENT KILL and a shutdown.
-const TICK: Duration = Duration::from_millis(100);
 
 /// The texts are Redis's, which tools match.
 #[derive(Debug, thiserror::Error)]
@@ -43,11 +40,8 @@ pub struct Migration {
 impl Migration {
     /// Returns the numbers of the keys that the target has confirmed, and the first error.
     pub async fn run(self, node: Arc<Node>, client: Arc<ClientShared>) -> (Vec<usize>, Result<(), MigrationError>) {
-        let cancelled = async {
-            while !client.close_asap.load(Relaxed) && !node.store.shutdown.is_asked() {
-                time::sleep(TICK).await;
-            }
-        };
+        let stopped = node.store.news.until(Topic::State, || node.store.shutdown.is_asked());
+        let cancelled = unless(stopped, client.until_killed());
         let mut confirmed = Vec::new();
         let result = unless(cancelled, self.transfer(&node, &mut confirmed)).await;
         (confirmed, result.unwrap_or(Err(MigrationError::Link { is_sent: true, is_timeout: true })))

@@ -22,8 +22,10 @@ use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::lineage::ReplicationId;
+use simurgh_store::news::Topic;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::Fork;
+use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use simurgh_store::stream::role_messages::RoleMessage;
 use simurgh_store::stream::{StreamHead, fresh_id};
@@ -38,8 +40,6 @@ const READ_BYTES: usize = 128 << 10;
 const READ_FACTOR_BEHIND: usize = 8;
 /// The longest wait for bytes before the link checks its timers.
 const TICK: Duration = Duration::from_millis(100);
-/// The same while the link also waits for the disk.
-const SHORT_TICK: Duration = Duration::from_millis(5);
 /// The link stops applying after this time, to acknowledge. One read can hold minutes of work, such as commands on large cold values.
 const APPLY_NS_MAX: u64 = 100_000_000;
 
@@ -311,9 +311,10 @@ impl<'a> PrimaryLink<'a> {
             let applied = self.apply_input(&mut splitter, &mut applier).await?;
             // The link counts as up once no restart would bring back the data from before the sync.
             self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
-            let (awaits_files, pending) = (self.awaits_save || self.node.store.awaits_base(), self.input.len() as u64);
+            let awaits_base = self.node.store.awaits_base();
+            let awaits_files = self.awaits_save || awaits_base;
             self.node.store.replication.update_upstream(self.epoch, |upstream| {
-                upstream.pending = pending;
+                upstream.pending = self.input.len() as u64;
                 let is_killed = self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed));
                 if !awaits_files && !is_killed {
                     upstream.stage = UpstreamStage::Connected;
@@ -324,12 +325,26 @@ impl<'a> PrimaryLink<'a> {
             {
                 self.send(&ack).await?;
             }
-            let tick = if awaits_files || applier.awaits_sync() { SHORT_TICK } else { TICK };
+            let store = &self.node.store;
+            let awaits_save = self.awaits_save;
+            let awaited_sync = applier.awaited_sync();
+            let has_more_to_tell = async {
+                // Without a wait, each write of the log would wake the link in vain.
+                if !awaits_files && awaited_sync.is_none() {
+                    return std::future::pending().await;
+                }
+                let is_saved = || awaits_save && !store.has_save_ahead();
+                let has_base = || awaits_base && !store.awaits_base();
+                let is_synced = |position| store.log.synced() >= position && store.log.stage() == AofStage::On;
+                let has_sync_ended =
+                    || awaited_sync.is_some_and(|at| is_synced(at) || store.log.stage() == AofStage::Off);
+                store.news.until(Topic::Log, || is_saved() || has_base() || has_sync_ended()).await;
+            };
             match applied {
-                Applied::All => self.receive(tick).await?,
+                Applied::All => _ = unless(has_more_to_tell, self.receive(TICK)).await.transpose()?,
                 Applied::UntilReportIsDue => {}
                 Applied::UntilStall => {
-                    _ = time::timeout(tick, self.node.store.until_ready_for_changes()).await;
+                    _ = time::timeout(TICK, unless(has_more_to_tell, store.until_ready_for_changes())).await;
                     self.heard_ns = time::monotonic_ns();
                 }
             }

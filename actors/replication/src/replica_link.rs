@@ -287,6 +287,7 @@ impl ReplicaLink<'_> {
 
     pub fn set_stage(&self, stage: ReplicaStage) {
         self.update(|replica| replica.stage = stage);
+        self.node.store.news.announce(Topic::Replicas);
     }
 
     /// Changes the replica's entry, and notes that it is alive.

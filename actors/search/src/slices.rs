@@ -4,6 +4,7 @@
 //! out to be long loses no work, and fifty of them delay a GET no more than one does.
 
 use simurgh_kernel::fiber::{self, Fiber, Turn};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
@@ -18,8 +19,6 @@ use std::time::Duration;
 /// A budget asks about every 80 µs.
 const QUESTIONS_PER_SLICE: usize = 6;
 const SLICE: Duration = Duration::from_micros(500);
-/// How often a waiting query checks whether its client is gone.
-const LOOK: Duration = Duration::from_millis(50);
 /// With `search-on-timeout return`, a query has this long after its limit to make an answer of the hits so far.
 const LATE_NS: u64 = 1_000_000_000;
 
@@ -124,15 +123,8 @@ pub(crate) async fn while_wanted<T>(
     deadline_ns: u64,
     work: impl Future<Output = T>,
 ) -> Option<T> {
-    let mut work = std::pin::pin!(work);
-    loop {
-        let left = Duration::from_nanos(deadline_ns.saturating_sub(time::monotonic_ns()));
-        match time::timeout(left.min(LOOK), &mut work).await {
-            Ok(result) => return Some(result),
-            Err(_) if left <= LOOK || client.close_asap.load(Relaxed) => return None,
-            Err(_) => {}
-        }
-    }
+    let left = Duration::from_nanos(deadline_ns.saturating_sub(time::monotonic_ns()));
+    unless(client.until_killed(), time::timeout(left, work)).await?.ok()
 }
 
 /// A suspended fiber would leak its frames, so dropping this lets it end.

@@ -1,5 +1,6 @@
 //! Waits for values that other parts of the node publish. Whoever changes such a value announces that afterwards.
 
+use simurgh_kernel::condition;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::sync::futures::Notified;
 
@@ -35,14 +36,8 @@ impl News {
         self.0[topic as usize].notified()
     }
 
-    /// Waits until `condition` holds.
-    pub async fn until(&self, topic: Topic, condition: impl Fn() -> bool) {
-        loop {
-            let next = self.next(topic);
-            if condition() {
-                return;
-            }
-            next.await;
-        }
+    /// Waits until a condition holds.
+    pub async fn until(&self, topic: Topic, is_met: impl Fn() -> bool) {
+        condition::until(&self.0[topic as usize], is_met).await;
     }
 }

@@ -5,9 +5,10 @@ use crate::access::member::MemberLogin;
 use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
 use crate::registry::subscriptions::Subscriptions;
 use crate::registry::tracking_mode::TrackingMode;
+use simurgh_kernel::condition;
 use simurgh_kernel::lock::{Lock, LockGuard};
 use simurgh_kernel::net::PeerAddress;
-use simurgh_kernel::sync::oneshot;
+use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::WatchFlag;
@@ -111,6 +112,7 @@ pub struct ClientShared {
     /// Set during WAIT, WAITAOF and CLIENT AWAIT.
     pub(super) interruption: Lock<Option<oneshot::Sender<WaitEnd>>>,
     pub close_asap: AtomicBool,
+    pub(super) killed: Notify,
     /// The client is counted as closed for its output. A publisher, the timer and the connection may each notice that.
     pub(super) is_output_cut: AtomicBool,
     /// The client's channels and patterns.
@@ -175,6 +177,7 @@ impl ClientShared {
             waiter: Lock::default(),
             interruption: Lock::default(),
             close_asap: AtomicBool::new(false),
+            killed: Notify::new(),
             is_output_cut: AtomicBool::new(false),
             subscriptions: Subscriptions::default(),
             tracking: TrackingMode::default(),
@@ -271,6 +274,11 @@ impl ClientShared {
         if self.close_asap.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }
     }
 
+    /// Waits until the client is told to close. Any task may do so, because this leaves the inbox alone.
+    pub async fn until_killed(&self) {
+        condition::until(&self.killed, || self.close_asap.load(Relaxed)).await;
+    }
+
     /// The core that serves the connection.
     #[inline]
     pub fn core(&self) -> usize {
@@ -329,6 +337,7 @@ impl ClientShared {
     /// Asks the connection to close. Its blocked command is no longer served, because the popped item would be lost.
     pub fn kill(&self) {
         self.close_asap.store(true, Ordering::Relaxed);
+        self.killed.notify_waiters();
         self.stop_wait();
         self.share.end();
         self.inbox.send(ConnectionMessage::Kill);

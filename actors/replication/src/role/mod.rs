@@ -6,10 +6,12 @@
 //! | --- | --- |
 //! | `change` | performs the machine's actions |
 //! | `duty`, `urgent_hold` | the role that a group assigns, and the suspension of the shards for it |
+//! | `failover` | the wait of a FAILOVER for its target |
 //! | `heartbeat` | PINGs, and the lifetime of the backlog |
 
 pub(crate) mod change;
 pub(crate) mod duty;
+mod failover;
 mod heartbeat;
 pub(crate) mod urgent_hold;
 
@@ -18,23 +20,18 @@ use crate::primary_link::{LinkOrder, check_epoch};
 use crate::slots::SlotKeeper;
 use change::change_role;
 use duty::{DutyKeeper, restore_copy};
+use failover::{advance_failover, watch_failover};
 use heartbeat::Heartbeat;
-use simurgh_cluster::role::{FailoverOrder, Role, RoleEvent};
+use simurgh_cluster::role::{Role, RoleEvent};
 use simurgh_kernel::actor::{Actor, ChildTask};
-use simurgh_kernel::core::Core;
-use simurgh_kernel::time;
+use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_node::Node;
 use simurgh_node::client::Dispatch;
-use simurgh_protocol::planted;
 use simurgh_store::news::Topic;
 use simurgh_store::services;
 use simurgh_store::shard::AllShards;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::Arc;
-use std::time::Duration;
-
-/// How often a FAILOVER checks whether replicas have caught up.
-const CATCH_UP_TICK: Duration = Duration::from_millis(5);
 
 struct RoleActor {
     node: Arc<Node>,
@@ -112,36 +109,16 @@ impl RoleActor {
     /// Does what is due on a primary, and sets the timer for the next time. A node without replicas has no timer.
     async fn run_timers(&mut self) {
         let role = self.node.store.replication.peers().role().clone();
-        let pause = match role {
-            Role::Fenced(_) => {
+        self.timer = match role {
+            Role::Fenced(order) => {
                 advance_failover(&self.node).await;
-                Some(CATCH_UP_TICK)
+                Some(ChildTask::spawn(abort_on_panic(watch_failover(self.node.clone(), order))))
             }
-            Role::Primary => self.heartbeat.beat(&self.node),
+            Role::Primary => {
+                let pause = self.heartbeat.beat(&self.node);
+                pause.map(|pause| self.node.store.replication.role_actor.send_after(pause, RoleMessage::Tick))
+            }
             Role::Handing { .. } | Role::Replica(_) | Role::Idle => None,
         };
-        self.timer = pause.map(|pause| self.node.store.replication.role_actor.send_after(pause, RoleMessage::Tick));
-    }
-}
-
-/// FAILOVER: writes wait, so the offset stands still. Tells the machine when a replica has reached it, or the time is over.
-async fn advance_failover(node: &Node) {
-    let held = node.store.shards.suspend().await;
-    let (head, peers) = (node.store.stream.head(), node.store.replication.peers());
-    let Role::Fenced(FailoverOrder { target, deadline_ns, .. }) = peers.role().clone() else { return };
-    let caught_up = peers
-        .online()
-        .filter(|replica| replica.address.port != 0)
-        .filter(|replica| target.as_ref().is_none_or(|target| target.is_same(&replica.address)))
-        .find(|replica| {
-            planted!(StaleFailoverTarget, return true);
-            replica.applied == head.offset
-        })
-        .map(|replica| replica.address.clone());
-    drop(peers);
-    let is_late = deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
-    match caught_up.map(RoleEvent::TargetReady).or(is_late.then_some(RoleEvent::FailoverTimedOut)) {
-        Some(event) => change_role(node, &held, event),
-        None => node.store.request_acks(head.last_write),
     }
 }

@@ -8,7 +8,7 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{Notify, broadcast, oneshot};
-use simurgh_kernel::time;
+use simurgh_kernel::{condition, time};
 use std::sync::Arc;
 
 /// Other nodes may learn of a new primary this much later.
@@ -115,15 +115,9 @@ impl GroupHandle {
         self.published.notify_waiters();
     }
 
-    /// Waits until `condition` holds. It is checked whenever the actor has taken a step, and at [`GroupHandle::wake`].
-    pub async fn until(&self, condition: impl Fn() -> bool) {
-        loop {
-            let published = self.published.notified();
-            if condition() {
-                return;
-            }
-            published.await;
-        }
+    /// Waits until a condition holds. It is checked whenever the actor has taken a step, and at [`GroupHandle::wake`].
+    pub async fn until(&self, is_met: impl Fn() -> bool) {
+        condition::until(&self.published, is_met).await;
     }
 
     pub fn keep_core(&self, core: Core) {

@@ -1,6 +1,7 @@
 //! How far the indexes are behind the keys, and when writers wait for them. A writer waits after its commit, with no shard held.
 
 use super::applied::Totals;
+use simurgh_kernel::condition;
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::knobs::Knob;
 use std::sync::atomic::Ordering::Relaxed;
@@ -127,13 +128,7 @@ impl Backlog {
 
     /// Waits until the indexes have caught up far enough.
     pub async fn wait(&self, wait: IndexWait) {
-        loop {
-            let progress = self.progress.notified();
-            if self.is_over(wait) {
-                return;
-            }
-            progress.await;
-        }
+        condition::until(&self.progress, || self.is_over(wait)).await;
     }
 }
 

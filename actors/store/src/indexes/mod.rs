@@ -45,6 +45,7 @@ use crate::memory::reservation::MemoryPool;
 use applied::Applied;
 use queue::{Event, Queue};
 use simurgh_kernel::actor::Mailbox;
+use simurgh_kernel::condition;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify, oneshot};
@@ -148,13 +149,7 @@ impl Indexes {
 
     /// Pauses the indexer's tasks while a transaction waits for the indexes.
     pub async fn give_way(&self) {
-        loop {
-            let unwanted = self.unwanted.notified();
-            if self.urgent.load(Relaxed) == 0 {
-                return;
-            }
-            unwanted.await;
-        }
+        condition::until(&self.unwanted, || self.urgent.load(Relaxed) == 0).await;
     }
 
     /// A version with `ticket` or a later one. The caller applies a short queue itself.

@@ -4,7 +4,7 @@ use super::document::WantedFields;
 use super::stored::{encode_catalog, fingerprint_of};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
-use simurgh_kernel::time;
+use simurgh_kernel::{condition, time};
 use simurgh_search::{Catalog, Definition, Obstacle};
 use simurgh_storage::feed::Coverage;
 use std::borrow::Cow;
@@ -63,10 +63,7 @@ impl Life {
 
     /// Waits until its build has passed all keys, or it has ended.
     pub async fn walked(&self) {
-        let news = self.news.notified();
-        if !self.is_walked() && !self.has_ended() {
-            news.await;
-        }
+        condition::until(&self.news, || self.is_walked() || self.has_ended()).await;
     }
 
     /// Whether the index is dropped or is being built anew. The feed then says nothing about its versions.

@@ -46,7 +46,9 @@ impl Store {
                         self.log.stage().lacks_base() && self.begin_snapshot(&mut held, SnapshotJob::Rewrite).is_some();
                 }
             }
-            self.snapshots.hurries.store(true, Ordering::Relaxed);
+            if !self.snapshots.hurries.swap(true, Ordering::Relaxed) {
+                self.news.announce(Topic::State);
+            }
             changed.await;
         };
         self.snapshots.hurries.store(false, Ordering::Relaxed);

@@ -8,6 +8,7 @@ use crate::persistence::Store;
 use crate::stream::log::AofStage;
 use crate::stream::peers::{AttachedReplica, seconds_since};
 use simurgh_cluster::group::HANDOVER_TIMEOUTS;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
 use simurgh_protocol::config::ConfigKey;
@@ -17,6 +18,8 @@ use std::time::Duration;
 
 /// A replica acknowledges each second.
 const SILENT_SECONDS: u64 = 2;
+/// The time that a disk which refuses writes gets to recover, before the last checkpoint is given up.
+const REFUSAL_PATIENCE: Duration = Duration::from_secs(1);
 
 impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
@@ -147,15 +150,19 @@ impl Store {
     async fn checkpoint_before_stop(&self) -> bool {
         let _quiet = self.snapshots.quiesce().await;
         self.pause.raise_fence(WriteFence::FinalSnapshot);
-        let mut checkpoint = std::pin::pin!(self.checkpoint());
-        let is_kept = loop {
-            match time::timeout(Duration::from_secs(1), &mut checkpoint).await {
-                Ok(is_stored) => break is_stored || self.log.stage() == AofStage::On,
-                // A checkpoint first waits for the log's last records, for as long as the disk refuses them.
-                Err(_) if self.log.refuses() && !self.log.is_stalled() => break false,
-                Err(_) => {}
+        // A checkpoint first waits for the log's last records, for as long as the disk refuses them.
+        let is_held_up = || self.log.refuses() && !self.log.is_stalled();
+        let held_up_for_long = async {
+            loop {
+                self.news.until(Topic::State, is_held_up).await;
+                time::sleep(REFUSAL_PATIENCE).await;
+                if is_held_up() {
+                    return;
+                }
             }
         };
+        let outcome = unless(held_up_for_long, self.checkpoint()).await;
+        let is_kept = outcome.is_some_and(|is_stored| is_stored || self.log.stage() == AofStage::On);
         if !is_kept && !self.shutdown.is_asked() {
             self.pause.lift_fence(WriteFence::FinalSnapshot);
             tracing::error!(

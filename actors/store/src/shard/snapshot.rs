@@ -4,13 +4,12 @@ use super::contents::keys_in;
 use super::context::ShardContext;
 use super::stint::Stint;
 use super::{ShardMailbox, ShardMessage, Suspension};
-use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotPiece, SnapshotPlan, StepBudget, Stop, Tour};
 use simurgh_storage::{Layout, Shards};
+use std::future::poll_fn;
 use std::sync::Arc;
-use std::time::Duration;
 
 /// The size of a piece.
 pub(crate) const PIECE: usize = 64 << 10;
@@ -18,8 +17,6 @@ pub(crate) const PIECE: usize = 64 << 10;
 const STEP: StepBudget = StepBudget { bytes: PIECE, entries: 512 };
 /// A piece of this size is written, whatever steps a wait has earned.
 const STINT_BYTES_MAX: usize = 4 << 20;
-/// The wait for a collection that is about to be freed.
-const PAUSE: Duration = Duration::from_millis(1);
 /// Values that writers have handed over are collected from all shards once they reach this size.
 const HANDED_BYTES_MAX: u64 = 1 << 20;
 
@@ -120,7 +117,10 @@ impl<'a, 'h> SnapshotVisitor<'a, 'h> {
             }
             Stop::Wait => {
                 self.stint.end();
-                time::sleep(PAUSE).await;
+                // A cancelled snapshot gets no orphans, so the collection that is half written may never turn up.
+                if !(piece.is_open() && self.plan.is_cancelled()) {
+                    poll_fn(|cx| self.plan.poll_change(cx.waker())).await;
+                }
                 true
             }
             Stop::Done => false,

@@ -1,5 +1,6 @@
 //! The TLS handshake of an accepted connection. It counts towards `maxclients` meanwhile, so it has a deadline.
 
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::net::{Address, NetStream};
 use simurgh_kernel::time;
@@ -7,13 +8,9 @@ use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::Config;
 use std::io;
-use std::pin::pin;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const DEADLINE: Duration = Duration::from_secs(10);
-/// How often a waiting handshake looks whether its client was killed.
-const LOOKS: u32 = 40;
 
 /// Whether a connection to this address must speak TLS. Only `port` is exempt, so a port that CONFIG SET is just
 /// opening or closing never serves plain text by mistake.
@@ -28,13 +25,7 @@ pub(super) async fn handshake(
     stream: NetStream,
 ) -> io::Result<(NetStream, Option<CertificateFacts>)> {
     let tls = node.tls.current()?;
-    let mut accepting = pin!(tls.accept(stream, &client.address.remote));
-    for _ in 0..LOOKS {
-        match time::timeout(DEADLINE / LOOKS, &mut accepting).await {
-            Ok(outcome) => return outcome,
-            Err(_) if client.close_asap.load(Relaxed) => return Err(io::ErrorKind::ConnectionAborted.into()),
-            Err(_) => {}
-        }
-    }
-    Err(io::ErrorKind::TimedOut.into())
+    let accepting = unless(client.until_killed(), tls.accept(stream, &client.address.remote));
+    let outcome = time::timeout(DEADLINE, accepting).await.map_err(|_| io::ErrorKind::TimedOut)?;
+    outcome.ok_or(io::ErrorKind::ConnectionAborted)?
 }

@@ -17,7 +17,7 @@ const EARLY_BYTES_MAX: u64 = 1 << 20;
 pub enum Stop {
     /// In this shard.
     Shard(usize),
-    /// No target yet: the next collection is being moved.
+    /// A begun collection is in no shard, so it is about to be freed. [`SnapshotPlan::poll_change`] says when to go on.
     Wait,
     /// Everything has been seen.
     Done,
@@ -36,13 +36,15 @@ pub struct Tour {
     is_looking: bool,
     /// The plan's move counter at the start of the round.
     moves: u64,
+    /// The same before the first of the shards that were `missed`.
+    moves_before_search: u64,
 }
 
 impl Tour {
     /// A cursor over `shards` shards.
     #[must_use]
     pub fn new(shards: usize) -> Self {
-        Self { shards, at: 0, open_at: 0, missed: 0, is_looking: false, moves: 0 }
+        Self { shards, at: 0, open_at: 0, missed: 0, is_looking: false, moves: 0, moves_before_search: 0 }
     }
 
     /// Shards below this one are finished, except for collections moved into them since.
@@ -58,7 +60,13 @@ impl Tour {
         if self.is_looking {
             if self.missed == self.shards {
                 self.missed = 0;
-                return Stop::Wait;
+                // Otherwise it may have moved into a shard that the search had passed.
+                if plan.moves() == self.moves_before_search {
+                    return Stop::Wait;
+                }
+            }
+            if self.missed == 0 {
+                self.moves_before_search = plan.moves();
             }
             return Stop::Shard(self.open_at);
         }
@@ -67,11 +75,13 @@ impl Tour {
             return Stop::Shard(self.at);
         }
         let moves = plan.moves();
-        if plan.open() == 0 && moves == self.moves {
+        let has_moved = moves != self.moves;
+        if plan.open() == 0 && !has_moved {
             return Stop::Done;
         }
-        (self.at, self.moves) = (0, moves);
-        Stop::Wait
+        self.at = 0;
+        self.moves = moves;
+        if has_moved { Stop::Shard(0) } else { Stop::Wait }
     }
 
     /// Takes a step in the shard that was named. What comes back is to be freed.

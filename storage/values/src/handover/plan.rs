@@ -8,6 +8,7 @@ use crate::primitives::key_hash::KeyHasher;
 use simurgh_protocol::SlotSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
 
 /// A collection of at least this many bytes is written in steps.
 const LARGE_BYTES: usize = 64 << 10;
@@ -37,6 +38,14 @@ pub struct SnapshotPlan {
     open: AtomicU64,
     moves: AtomicU64,
     orphans: Mutex<Vec<Orphan>>,
+    visitor: Mutex<WaitingVisitor>,
+}
+
+/// The task that writes the snapshot, for [`SnapshotPlan::poll_change`].
+#[derive(Default)]
+struct WaitingVisitor {
+    has_news: bool,
+    waker: Option<Waker>,
 }
 
 /// A large collection that was deleted before the snapshot wrote it.
@@ -89,6 +98,7 @@ impl SnapshotPlan {
             open: AtomicU64::new(0),
             moves: AtomicU64::new(0),
             orphans: Mutex::default(),
+            visitor: Mutex::default(),
         }
     }
 
@@ -106,6 +116,25 @@ impl SnapshotPlan {
     /// Gives the snapshot up: nothing more is written, but entries are marked to the end.
     pub fn cancel(&self) {
         self.is_cancelled.store(true, Ordering::Release);
+        self.wake_visitor();
+    }
+
+    /// Ready once after a cancellation, and after a begun collection has moved, ended or become an orphan. Only one task may call this.
+    pub fn poll_change(&self, waker: &Waker) -> Poll<()> {
+        let mut visitor = self.visitor.lock().unwrap_or_else(PoisonError::into_inner);
+        if std::mem::take(&mut visitor.has_news) {
+            return Poll::Ready(());
+        }
+        visitor.waker = Some(waker.clone());
+        Poll::Pending
+    }
+
+    fn wake_visitor(&self) {
+        let mut visitor = self.visitor.lock().unwrap_or_else(PoisonError::into_inner);
+        visitor.has_news = true;
+        let waker = visitor.waker.take();
+        drop(visitor);
+        waker.into_iter().for_each(Waker::wake);
     }
 
     /// Whether it was given up.
@@ -197,6 +226,7 @@ impl SnapshotPlan {
 
     pub(crate) fn end_large(&self) {
         self.open.fetch_sub(1, Ordering::AcqRel);
+        self.wake_visitor();
     }
 
     /// How often a large collection that had been begun went to another key.
@@ -206,6 +236,7 @@ impl SnapshotPlan {
 
     pub fn note_move(&self) {
         self.moves.fetch_add(1, Ordering::AcqRel);
+        self.wake_visitor();
     }
 
     fn orphans(&self) -> MutexGuard<'_, Vec<Orphan>> {
@@ -216,6 +247,7 @@ impl SnapshotPlan {
     pub(crate) fn adopt(&self, collection: Box<dyn Stepwise>, bytes: usize) {
         self.detach(bytes);
         self.orphans().push(Orphan { collection, bytes });
+        self.wake_visitor();
     }
 
     /// Writes one step of a deleted collection, which needs no shard. Returns whether there was one.

@@ -1,11 +1,9 @@
 //! Slows loading down, so that tests can meet a node that loads.
 
+use crate::news::Topic;
 use crate::persistence::Store;
 use simurgh_kernel::time;
 use std::time::Duration;
-
-/// How often a long `key-load-delay` is looked at again.
-const TICK: Duration = Duration::from_millis(10);
 
 /// `key-load-delay`, which may change while a node loads.
 pub(super) struct LoadDelay {
@@ -46,12 +44,16 @@ impl LoadDelay {
                     1
                 }
             };
-            let pause = Duration::from_micros(pause_us).saturating_sub(waited).min(TICK);
+            let pause = Duration::from_micros(pause_us).saturating_sub(waited);
             if pause.is_zero() || store.shutdown.is_asked() {
                 return;
             }
-            time::sleep(pause).await;
-            waited += pause;
+            let began_ns = time::monotonic_ns();
+            let is_changed = || store.configuration.generation() != generation || store.shutdown.is_asked();
+            if time::timeout(pause, store.news.until(Topic::State, is_changed)).await.is_err() {
+                return;
+            }
+            waited += Duration::from_nanos(time::monotonic_ns() - began_ns);
         }
     }
 }

@@ -11,12 +11,14 @@ use crate::news::Topic;
 use crate::persistence::Store;
 use crate::shard::Suspension;
 use crate::shard::snapshot::{PIECE, SnapshotVisitor};
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan};
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -158,7 +160,11 @@ pub(super) async fn write(
 async fn linger(store: &Store, plan: &SnapshotPlan, keys: &mut u64) {
     let new = plan.keys() - std::mem::replace(keys, plan.keys());
     let begin_ns = time::monotonic_ns();
-    while !plan.is_cancelled() && !store.shutdown.is_asked() && !store.snapshots.hurries.load(Ordering::Relaxed) {
+    loop {
+        let changed = store.news.next(Topic::State);
+        if plan.is_cancelled() || store.shutdown.is_asked() || store.snapshots.hurries.load(Ordering::Relaxed) {
+            return;
+        }
         let pause_us = match store.configuration.current().config.rdb_key_save_delay {
             0 => return,
             delay @ 1.. => new.saturating_mul(delay.unsigned_abs()),
@@ -169,6 +175,6 @@ async fn linger(store: &Store, plan: &SnapshotPlan, keys: &mut u64) {
         if pause.is_zero() {
             return;
         }
-        time::sleep(pause.min(super::TICK)).await;
+        let _ = time::timeout(pause, unless(changed, poll_fn(|cx| plan.poll_change(cx.waker())))).await;
     }
 }
