@@ -141,7 +141,7 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     Picture {
         used,
         peak: node.store.memory.peak(used),
-        startup: node.store.memory.startup.load(Relaxed),
+        startup: node.store.memory.startup_bytes(),
         clients: usize::try_from(node.clients.memory.load(Relaxed)).unwrap_or(0),
         client_count: node.clients.len(),
         log: node.store.log.memory(),

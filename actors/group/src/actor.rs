@@ -26,7 +26,6 @@ use simurgh_store::stream::peers::monotonic_ms;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 pub(super) struct GroupArguments {
@@ -152,7 +151,7 @@ async fn until_loaded(node: Arc<Node>, loaded: oneshot::Receiver<LoadedData>) ->
 
 async fn forward_changes(node: Arc<Node>) {
     loop {
-        node.store.commitment.changed.notified().await;
+        node.store.commitment.until_changed().await;
         node.group.tell(GroupEvent::DataChanged);
     }
 }
@@ -283,9 +282,7 @@ impl GroupActor {
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted });
-        let has_old_peers = view.map.is_some() && !view.version.has_new_types();
-        self.node.store.replication.has_old_peers.store(has_old_peers, Relaxed);
-        self.node.store.replication.peers().slowest_member = view.shortest_log();
+        self.node.store.replication.note_group(&view);
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

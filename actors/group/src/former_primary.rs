@@ -5,7 +5,6 @@
 
 use simurgh_cluster::group::GroupView;
 use simurgh_node::Node;
-use std::sync::atomic::Ordering::Acquire;
 
 /// Follows a change of the view. Cluster clients need none of this, because they follow `-MOVED`.
 pub(super) fn dismiss_clients(node: &Node, before: &GroupView, now: &GroupView) {
@@ -15,7 +14,7 @@ pub(super) fn dismiss_clients(node: &Node, before: &GroupView, now: &GroupView) 
     }
     node.group.note_replaced();
     // Clients that wait for the end of the load send no write that could be refused.
-    if node.store.loading.is_loading.load(Acquire) {
+    if node.store.loading.is_loading() {
         node.clients.all().iter().filter(|client| !client.subscriptions.any()).for_each(|client| client.kill());
     }
 }

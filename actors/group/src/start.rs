@@ -4,7 +4,7 @@ use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
 use super::{epoch_file, sentinel_port, settings, users};
 use simurgh_cluster::group::{
-    GroupEvent, GroupSettings, GroupView, LogEnd, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
+    GroupEvent, GroupSettings, GroupView, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
 };
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::core::Core;
@@ -19,7 +19,6 @@ use simurgh_store::control::group::{LoadedData, OrderOutcome};
 use simurgh_store::services;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// For how long a stop lets the last beacon travel.
@@ -71,10 +70,11 @@ impl PreparedGroup {
             return Ok(None);
         }
         if let Some(saved) = &saved {
-            // Until the others are heard, they may lack anything.
-            node.store.replication.peers().slowest_member = Some(LogEnd::default());
+            node.store.replication.expect_members();
             users::put_in_force(node, saved.users());
-            node.store.loading.is_member.store(saved.is_in_group(), Relaxed);
+            if saved.is_in_group() {
+                node.store.loading.expect_member_files();
+            }
         }
         let is_new = !saved.as_ref().is_some_and(SavedState::has_been_in_group);
         let mut prepared = Self { saved, ..Self::new(node)? };
@@ -171,7 +171,7 @@ impl LoadingGroup {
         node.store.stream.recall_ancestry(epoch_file::read(node).await.unwrap_or_default());
         let has_keys = survey.keys > 0 || node.scripting.libraries().all().next().is_some();
         let end = node.store.stream.marked_head(&node.store.log).and_then(|head| head.place());
-        node.store.commitment.set_may_be_cut(end.is_some());
+        node.store.commitment.doubt_log_end(end.is_some());
         let _ = self.0.send(LoadedData { has_keys, end });
         let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
         if let Some(highest) = survey.highest_database.filter(|highest| *highest >= cluster.databases as usize) {

@@ -43,6 +43,7 @@ pub struct Node {
     pub process: NodeProcess,
     /// The threads that serve connections, once they are started.
     pub cores: OnceLock<Arc<Vec<Core>>>,
+    pub(crate) shards_per_core: usize,
     pub(crate) crowd: Crowd,
     pub(crate) owed_turns: OwedTurns,
     pub debug: Arc<DebugSwitches>,
@@ -91,6 +92,7 @@ impl Node {
             peers: PeerPool::new(process.cores),
             readers: Readers::new(process.cores),
             long_jobs: LongJobs::new(process.cores),
+            shards_per_core: store.layout.shards / process.cores,
             process,
             cores: OnceLock::new(),
             crowd: Crowd::default(),

@@ -22,7 +22,6 @@ use simurgh_store::indexes::IndexWait;
 use simurgh_store::news::Topic;
 use simurgh_store::shard::AllShards;
 use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::role_messages::RoleMessage;
 use std::collections::VecDeque;
@@ -66,8 +65,8 @@ fn missing_type(key: &MissingKey) -> LinkError {
 fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut AllShards<'_>) {
     let store = &node.store;
     sometimes!(BatchAbandoned);
-    store.commitment.set_copy(CopyState::Unknown);
-    store.commitment.set_needs_full_sync(true);
+    store.commitment.lose_copy();
+    store.commitment.require_full_sync();
     close_clients(node);
     session.discard_batch(held);
     store.replication.tell(RoleMessage::BatchAbandoned);

@@ -17,24 +17,9 @@ use simurgh_store::stream::SubscriptionEnd;
 use simurgh_store::stream::log::AofStage;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The usual read. It grows until a whole group fits.
 pub(super) const WINDOW_BYTES: usize = 128 << 10;
-
-/// Notes where the append-only file ends now.
-pub(super) fn index_increment(store: &Store) {
-    let place = {
-        let manifest = store.files.manifest();
-        // Before that stage, the manifest does not name the open file.
-        let manifest = manifest.as_ref().filter(|_| store.log.stage() == AofStage::On);
-        let sequence = manifest.and_then(|manifest| Some(manifest.increments().last()?.sequence));
-        sequence.map(|sequence| IncrementPlace { sequence, byte: store.files.aof_size.load(Relaxed) })
-    };
-    if let Some(place) = place.filter(|_| store.log.stage() == AofStage::On) {
-        store.replication.increment_index().note(store.stream.head().offset, place);
-    }
-}
 
 /// One replica's reader.
 pub(super) struct FileBacklog<'a> {
@@ -68,7 +53,7 @@ impl<'a> FileBacklog<'a> {
         }
         let is_verbatim = verbatim_from.is_some();
         let first_needed = IncrementPlace { sequence: store.files.kept.first_after(offset), byte: 0 };
-        let place = store.replication.increment_index().before(offset).max(first_needed);
+        let place = store.files.place_before(offset).max(first_needed);
         let is_shared = head.has_reached(id, offset) || (follows_ancestry && store.stream.has_token(id, offset));
         let reader =
             Self { store, id: head.lineage.id, offset, place, is_aligned: false, is_verbatim, large_read: None };

@@ -72,7 +72,7 @@ async fn attempt(order: &LinkOrder, may_cut: &mut bool) -> Result<(), LinkError>
         Detour::CutBack(cut) => *may_cut = cut.perform(&order.node, order.epoch).await?,
         Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
             if matches!(error, LinkError::Load(_)) {
-                order.node.store.commitment.set_needs_full_sync(true);
+                order.node.store.commitment.require_full_sync();
             }
         })?,
     }

@@ -6,7 +6,6 @@
 use super::LinkError;
 use super::apply::StreamApplier;
 use super::cut_back::CutBack;
-use super::file_backlog::index_increment;
 use super::primary_link::{Applied, Detour, PrimaryLink};
 use crate::primary_link::check_epoch;
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
@@ -18,7 +17,6 @@ use simurgh_storage::lineage::ReplicationId;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
 use simurgh_store::stream::StreamHead;
-use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use std::convert::Infallible;
@@ -82,7 +80,7 @@ impl PrimaryLink<'_> {
                 let _held = store.shards.suspend().await;
                 check_epoch(self.node, self.epoch)?;
                 store.stream.expect_epochs(&store.log, claim.group, self.ancestry.ids().chain([id]));
-                store.commitment.set_may_be_cut(false);
+                store.commitment.confirm_log_end();
                 Ok(None)
             }
             HandshakeStep::Continue(None) | HandshakeStep::LegacySync | HandshakeStep::Next => Err(not_the_primary()),
@@ -158,7 +156,7 @@ impl PrimaryLink<'_> {
         let log = &self.node.store.log;
         if head.offset - progress.indexed_offset >= INDEX_BYTES {
             progress.indexed_offset = head.offset;
-            index_increment(&self.node.store);
+            self.node.store.files.index_end(&self.node.store.log, &self.node.store.stream);
         }
         progress.unsynced.push(head.offset, head.file_position);
         progress.uncommitted.push(head.offset, head.file_position);
@@ -195,7 +193,7 @@ impl PrimaryLink<'_> {
             store.log.wake_waiting(Some(CORE));
         }
         if offset > 0 && progress.readable_from.is_some_and(|from| from <= offset) {
-            store.commitment.set_copy(CopyState::Current);
+            store.commitment.trust_copy();
         }
     }
 
@@ -211,7 +209,7 @@ impl PrimaryLink<'_> {
             upstream.in_step_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
             if progress.has_caught_up && upstream.stage != UpstreamStage::Connected {
                 upstream.stage = UpstreamStage::Connected;
-                store.commitment.changed.notify_one();
+                store.commitment.note_link_up();
             } else if matches!(upstream.stage, UpstreamStage::Sync { .. }) {
                 // A full sync has a longer time-out, which must not outlast it.
                 upstream.stage = UpstreamStage::Handshake;

@@ -393,7 +393,7 @@ impl<'a> PrimaryLink<'a> {
     /// The same malformed bytes would come again, so only a full sync gets past them.
     fn give_up_stream(&self) {
         match self.member {
-            Some(_) => self.node.store.commitment.set_needs_full_sync(true),
+            Some(_) => self.node.store.commitment.require_full_sync(),
             None => self.node.store.stream.forget_history(),
         }
     }

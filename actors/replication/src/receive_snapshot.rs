@@ -9,7 +9,7 @@ use super::primary_link::PrimaryLink;
 use crate::primary_link::check_epoch;
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
-use simurgh_kernel::{core, time};
+use simurgh_kernel::core;
 use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
 use simurgh_protocol::planted;
@@ -19,13 +19,11 @@ use simurgh_store::persistence::loading::{LoadedData, Loader};
 use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::stream::ancestry::Ancestry;
-use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::fresh_id;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::old_data::OldData;
 use simurgh_store::stream::peers::{Replication, UpstreamStage, seconds_since};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// Tables are reserved for as many announced keys as would fit into this many bytes. Beyond that they grow as keys arrive.
@@ -94,15 +92,13 @@ impl PrimaryLink<'_> {
     async fn load(&mut self, mut frame: PayloadFrame) -> Result<LoadedData, LinkError> {
         let (store, name) = (&self.node.store, "the primary's snapshot".into());
         let (mut read, total) = (0, if let PayloadFrame::Length(length) = frame { length } else { 0 });
-        store.loading.keys_loaded.store(0, Relaxed);
-        store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Relaxed);
-        store.loading.total_bytes.store(total, Relaxed);
+        store.loading.begin(total);
         let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
         let mut reader = loader.begin_rdb().await?;
         while !frame.is_complete() {
             let piece = frame.take(&mut self.input);
             read += piece.len() as u64;
-            store.loading.read_bytes.store(read, Relaxed);
+            store.loading.note_read(read);
             if !piece.is_empty() {
                 loader.feed_rdb(&mut reader, &piece, &name, TRUSTED_BYTES).await?;
                 self.set_stage(UpstreamStage::Sync { read, total });
@@ -150,11 +146,9 @@ pub(super) async fn replace_data(
         if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
             close_clients(node);
         }
-        store.commitment.set_copy(CopyState::Doubtful);
-        store.commitment.set_needs_full_sync(false);
-        store.commitment.set_may_be_cut(false);
+        store.commitment.take_new_copy();
     }
-    store.replication.is_flushed.store(origin.is_none(), Relaxed);
+    store.replication.forget_data(epoch, origin.is_none());
     if origin.is_none_or(|origin| !origin.is_own) {
         store.outdate_snapshot(&loaded);
     }
@@ -162,8 +156,6 @@ pub(super) async fn replace_data(
     if let Some(origin) = origin {
         store.stream.learn_ancestry(origin.ancestry);
     }
-    store.replication.note_current(epoch, None);
-    store.replication.local_expiries().clear();
     held.send(ShardMessage::InvalidateCaches);
     retry_waits(node);
     Ok(())

@@ -89,7 +89,6 @@ pub(super) async fn serve_replica(
         over_soft_limit_since_ns: None,
     };
     let ended = link.run(&address).await;
-    node.store.replication.peers().alone_since_ns = time::monotonic_ns();
     let Err(error) = ended else { return };
     if matches!(error, LinkError::Subscription(SubscriptionEnd::TooSlow)) {
         node.stats.client_output_buffer_limit_disconnections.add(1);
@@ -124,18 +123,14 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
     };
     client.is_replica.store(true, Relaxed);
     client.recount();
-    node.store.replication.peers().attach(client.id, replica);
+    node.store.replication.attach_replica(client.id, replica);
     tracing::info!("Replica {address} asks for synchronization");
     address
 }
 
 impl Drop for ReplicaLink<'_> {
     fn drop(&mut self) {
-        let mut peers = self.node.store.replication.peers();
-        let left = peers.replicas.remove(&self.client.id);
-        if let Some(replica) = left.filter(|replica| !replica.is_member && replica.applied > 0) {
-            peers.note_absent(replica);
-        }
+        self.node.store.replication.detach_replica(self.client.id);
         self.node.store.news.announce(Topic::Replicas);
     }
 }
@@ -286,16 +281,8 @@ impl ReplicaLink<'_> {
     }
 
     pub fn set_stage(&self, stage: ReplicaStage) {
-        self.update(|replica| replica.stage = stage);
+        self.node.store.replication.hear_replica(self.client.id, |replica| replica.stage = stage);
         self.node.store.news.announce(Topic::Replicas);
-    }
-
-    /// Changes the replica's entry, and notes that it is alive.
-    fn update(&self, update: impl FnOnce(&mut AttachedReplica)) {
-        if let Some(replica) = self.node.store.replication.peers().replicas.get_mut(&self.client.id) {
-            replica.heard_ns = time::monotonic_ns();
-            update(replica);
-        }
     }
 
     pub async fn write(&mut self, mut bytes: &[u8]) -> Result<(), LinkError> {
@@ -359,7 +346,7 @@ impl ReplicaLink<'_> {
         while let Some(report) = ReplicaReport::take(&mut self.input)? {
             self.has_acknowledged |= report.applied.is_some();
             let mut has_applied_more = false;
-            self.update(|replica| {
+            self.node.store.replication.hear_replica(self.client.id, |replica| {
                 has_applied_more = report.applied > Some(replica.applied);
                 replica.applied = replica.applied.max(report.applied.unwrap_or(0));
                 replica.synced = replica.synced.max(report.synced);

@@ -4,7 +4,6 @@
 //! `repl-diskless-sync no`.
 
 use super::LinkError;
-use super::file_backlog::index_increment;
 use super::replica_link::ReplicaLink;
 use super::version_probe::knows_command;
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
@@ -279,7 +278,7 @@ impl<'a> ReplicaLink<'a> {
         if self.profile.snapshot_only {
             return self.node.store.stream.head();
         }
-        index_increment(&self.node.store);
+        self.node.store.files.index_end(&self.node.store.log, &self.node.store.stream);
         let head =
             self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
         self.node.store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
@@ -318,7 +317,7 @@ impl<'a> ReplicaLink<'a> {
 /// `repl-diskless-load` has dropped it, or if the server never had a backlog. A snapshot would give a history that no primary had.
 fn has_data(node: &Node) -> bool {
     let replication = &node.store.replication;
-    let is_flushed = replication.is_flushed.load(Relaxed);
+    let is_flushed = replication.is_flushed();
     planted!(EmptySnapshot, let is_flushed = false);
     !is_flushed && (!replication.is_replica() || node.store.stream.has_backlog())
 }

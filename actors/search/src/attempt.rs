@@ -21,7 +21,6 @@ use simurgh_store::persistence::Store;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::documents::{DocumentReader, HitCopies, ReadFailure};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// One round copies at most so many hits, and about so many bytes.
 pub(crate) const BATCH_KEYS: usize = 256;
@@ -122,7 +121,7 @@ pub(crate) fn persevere<Stake, R>(
 
 fn not_built(member: &Member) -> CommandError {
     let stuck = |obstacle| CommandError::Owned(format!("LOADING The index cannot be built, because {obstacle}"));
-    member.life.obstacle.lock().as_ref().map_or(NOT_BUILT, stuck)
+    member.life.obstacle().as_ref().map_or(NOT_BUILT, stuck)
 }
 
 /// Takes a version with a keeper. The clock is read while nothing can change.
@@ -173,7 +172,7 @@ impl<'a> Attempt<'a> {
         let result = read(self, &opened);
         // If the index was dropped meanwhile, this may be its last copy, and freeing that takes long.
         if !self.pace.is_abandoned() && opened.member.life.has_ended() {
-            self.node.store.reaper.free(opened);
+            self.node.store.reaper().free(opened);
         }
         result
     }
@@ -265,13 +264,13 @@ async fn copy_hits(
 impl Opened {
     /// Adds what only the server knows to a part of FT.INFO.
     pub fn describe_activity(&self, part: &mut Part, store: &Store) {
-        let obstacle = self.member.life.obstacle.lock().clone();
+        let obstacle = self.member.life.obstacle();
         part.set_activity(self.activity(store), obstacle);
     }
 
     fn activity(&self, store: &Store) -> Activity {
         let (life, cursors) = (&self.member.life, store.indexes.cursors.lock());
-        let walked = life.walked_slots.load(Relaxed).min(SLOTS - 1) as f64 / SLOTS as f64;
+        let walked = life.walked_slots().min(SLOTS - 1) as f64 / SLOTS as f64;
         Activity {
             is_indexing: !self.is_built,
             share_indexed: if self.is_built { 1.0 } else { walked },

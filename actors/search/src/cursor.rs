@@ -41,7 +41,7 @@ pub fn read_cursor(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
     if cursor.rows.write_next(id, count, &mut client.reply) {
         client.node.store.indexes.cursors.lock().insert(id, cursor);
     } else {
-        client.node.store.reaper.free(cursor);
+        client.node.store.reaper().free(cursor);
     }
     Ok(())
 }
@@ -49,7 +49,7 @@ pub fn read_cursor(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
 /// `FT.CURSOR DEL index id`.
 pub fn delete_cursor(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let cursor = take(client, args)?.1.ok_or(CommandError::Text("Cursor does not exist"))?;
-    client.node.store.reaper.free(cursor);
+    client.node.store.reaper().free(cursor);
     client.reply.ok();
     Ok(())
 }

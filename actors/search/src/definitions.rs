@@ -75,7 +75,7 @@ pub(crate) fn delete_documents(
     let index = index_of(&store, &roster.members[place], shards)?;
     let doomed = Doomed::of(&store.layout, &index, slots);
     (0..store.layout.shards)
-        .try_for_each(|at| doomed.remove(&store.reaper, shards.shard(at), events, &mut client.effects))?;
+        .try_for_each(|at| doomed.remove(store.reaper(), shards.shard(at), events, &mut client.effects))?;
     Ok(())
 }
 

@@ -192,7 +192,7 @@ fn reply(client: &mut Client, found: Found, position: u64) -> Result<(), Command
     let bytes: usize = opened.iter().map(|(_, rows)| rows.bytes()).sum();
     if bytes > 0 && cursors.lock().bytes() + bytes > bytes_max {
         client.reply.truncate(start);
-        client.node.store.reaper.free(opened);
+        client.node.store.reaper().free(opened);
         return Err(CURSORS_TOO_LARGE);
     }
     for (id, rows) in opened {

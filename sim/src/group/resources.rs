@@ -60,7 +60,7 @@ async fn judge_rest(group: &SimGroup) {
 async fn judge_memory(group: &SimGroup, random: &mut SeededRandom) -> Option<()> {
     let primary = &group.world.nodes[group.owners_of(PROBE.as_bytes())?.0];
     let server = primary.server().filter(|server| server.store.engine.is_none())?;
-    let data_bytes = || server.store.eviction_figures().data_bytes;
+    let data_bytes = || server.store.memory.figures().data_bytes;
     let mut client = group.world.with_quorum(SimClient::of(primary.index).in_database(DATABASE));
     // The data is counted only while there is a limit.
     try_ask(&mut client, "CONFIG SET maxmemory 1gb", 1000).await?;

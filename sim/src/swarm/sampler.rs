@@ -21,7 +21,7 @@ pub async fn watch_evictions(fleet: Arc<Fleet>) {
     while !fleet.state().is_over && world.findings().is_empty() {
         time::sleep(PERIOD).await;
         for node in world.nodes.iter() {
-            let Some(figures) = node.server().map(|server| server.store.eviction_figures()) else { continue };
+            let Some(figures) = node.server().map(|server| server.store.memory.figures()) else { continue };
             if figures.evicted_keys > 0 {
                 tally::reach("keys were evicted");
             }

@@ -4,7 +4,6 @@ use super::memory::percent;
 use super::{InfoSource, Lines};
 use simurgh_store::persistence::snapshotter::SnapshotJob;
 use simurgh_store::shard::census::KeyCounts;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The remaining load time at the speed so far; 1 until there is a speed.
 fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
@@ -38,8 +37,9 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("rdb_current_bgsave_time_sec", seconds_of(SnapshotJob::Save));
     lines.field("rdb_saves", state.saves.count);
     lines.field("rdb_last_cow_size", state.saves.held_bytes);
-    lines.field("rdb_last_load_keys_expired", node.store.loading.keys_expired.load(Relaxed));
-    lines.field("rdb_last_load_keys_loaded", node.store.loading.keys_loaded.load(Relaxed));
+    let load = node.store.loading.figures();
+    lines.field("rdb_last_load_keys_expired", load.keys_expired);
+    lines.field("rdb_last_load_keys_loaded", load.keys_loaded);
     lines.field("aof_enabled", u8::from(live.config.append_only));
     lines.field(
         "aof_rewrite_in_progress",
@@ -58,7 +58,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     if live.config.append_only {
         let (size, backlog) = (node.store.files.bytes(), node.store.log.queued_bytes());
         lines.field("aof_current_size", size);
-        lines.field("aof_base_size", node.store.files.aof_base_size.load(Relaxed));
+        lines.field("aof_base_size", node.store.files.bytes_at_base());
         lines.field("aof_kept_size", node.store.files.kept.bytes());
         lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
         lines.field("aof_buffer_length", backlog);
@@ -71,12 +71,12 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field("aof_base_missing", u8::from(node.store.log.stage().lacks_base()));
     }
     if is_loading {
-        let (read, total) = (node.store.loading.read_bytes.load(Relaxed), node.store.loading.total_bytes.load(Relaxed));
-        lines.field("loading_start_time", node.store.loading.started_ms.load(Relaxed) / 1000);
+        let (read, total) = (load.read_bytes, load.total_bytes);
+        lines.field("loading_start_time", load.started_ms / 1000);
         lines.field("loading_total_bytes", total);
         lines.field("loading_loaded_bytes", read);
         lines.field("loading_loaded_perc", percent(read, total));
-        let elapsed_s = (source.now_ms - node.store.loading.started_ms.load(Relaxed) as i64).max(0) as u64 / 1000;
+        let elapsed_s = (source.now_ms - load.started_ms as i64).max(0) as u64 / 1000;
         lines.field("loading_eta_seconds", eta_seconds(elapsed_s, read, total));
     }
 }

@@ -12,7 +12,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let dataset = source.sum(|shard| shard.bytes as u64) + node.store.memory.index_bytes() as u64;
     let MemoryReading { allocator: figures, resident_bytes: resident, .. } = process_memory(node, dataset);
     let used = figures.map_or(dataset, |figures| used_memory(node, figures.allocated) as u64);
-    let (startup, dataset) = (node.store.memory.startup.load(Relaxed) as u64, dataset.min(used));
+    let (startup, dataset) = (node.store.memory.startup_bytes() as u64, dataset.min(used));
     let peak = node.stats.samples.note_memory(used as usize, source.now_ms / 1000);
     lines.bytes("used_memory", used);
     lines.bytes("used_memory_rss", resident);

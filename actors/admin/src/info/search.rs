@@ -2,13 +2,12 @@
 
 use super::{InfoSource, Lines};
 use simurgh_storage::SLOTS;
-use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn search(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (indexes, bytes) = (&source.node.store.indexes, source.node.store.memory.index_bytes());
     let (roster, cursors) = (indexes.roster(), indexes.cursors.lock().count());
     let building = roster.members.iter().map(|member| &member.life).filter(|life| !life.is_walked());
-    let least_slots = building.clone().map(|life| life.walked_slots.load(Relaxed)).min().unwrap_or(SLOTS);
+    let least_slots = building.clone().map(|life| life.walked_slots()).min().unwrap_or(SLOTS);
     lines.field("search_number_of_indexes", roster.members.len());
     lines.field("search_used_memory_indexes", bytes);
     // Redis gives this size in mebibytes, without a unit.

@@ -101,7 +101,7 @@ impl Client {
             effects: Effects::default(),
             outbox: Outbox::default(),
             reply: Output::new(reply),
-            random: Random::new(node.store.seed ^ shared.id.wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+            random: node.store.shards.context.random_for(shared.id),
             dispatch,
             node,
             shared,

@@ -3,7 +3,6 @@
 use crate::client::state::Room;
 use crate::execution::admit::Admission;
 use crate::execution::role_rules::has_role_rules;
-use std::sync::atomic::Ordering;
 
 bitflags::bitflags! {
     /// No data command changes any of these, so they are decided once for a run of data commands. Nearly always none is set.
@@ -53,9 +52,9 @@ impl Admission<'_> {
         cases.set(SpecialCases::OUT_OF_MEMORY, self.room == Room::None);
         cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.snapshots.save_failed());
         cases.set(SpecialCases::ROLE, has_role_rules(session));
-        cases.set(SpecialCases::OLD_PEERS, store.replication.has_old_peers.load(Ordering::Relaxed));
+        cases.set(SpecialCases::OLD_PEERS, store.replication.has_old_peers());
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
-        cases.set(SpecialCases::LOADING, store.loading.is_loading.load(Ordering::Acquire));
+        cases.set(SpecialCases::LOADING, store.loading.is_loading());
         cases.set(SpecialCases::MONITORED, session.node.observers.monitors.has_any());
         cases.set(SpecialCases::PAUSED, store.pause.is_active());
         cases.set(SpecialCases::SILENT, self.reply.mode.is_silent());

@@ -22,7 +22,7 @@ use simurgh_store::shard::hold::ShardHold;
 use simurgh_store::shard::{Effort, ShardMessage};
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{self, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The most steps that a busy shard gets in one round of the timer. They are few, so that all shards give up about as much.
 const QUEUED_STEPS: usize = 4;
@@ -79,7 +79,7 @@ fn must_evict(node: &Node, live: &Live) -> bool {
     max > 0
         && node.store.exceeds_memory(max)
         && !is_eviction_off(&node.store.shards.context, live)
-        && !node.store.loading.is_loading.load(Ordering::Acquire)
+        && !node.store.loading.is_loading()
 }
 
 /// Continues eviction from the timer, in bounded steps.

@@ -314,7 +314,7 @@ impl Client {
         };
         let result = with(&mut cx, &self.node);
         if !self.outbox.discarded.is_empty() {
-            self.node.store.reaper.discard(std::mem::take(&mut self.outbox.discarded));
+            self.node.store.reaper().discard(std::mem::take(&mut self.outbox.discarded));
         }
         result
     }

@@ -43,10 +43,8 @@ impl Node {
         if !shards.held().has(index) {
             return;
         }
-        match shards.shard(index).database(local.database).get(&key).and_then(|entry| entry.expires_at()) {
-            Some(at) => self.store.replication.local_expiries().insert(local, at),
-            None => self.store.replication.local_expiries().remove(&local),
-        };
+        let at_ms = shards.shard(index).database(local.database).get(&key).and_then(|entry| entry.expires_at());
+        self.store.replication.note_local_expiry(local, at_ms);
     }
 }
 

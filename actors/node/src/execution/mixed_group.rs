@@ -7,7 +7,6 @@ use simurgh_protocol::command::{Command, CommandFlags, Origin};
 use simurgh_protocol::data_types::{DataType, Release};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::rdb::missing::module_of;
-use std::sync::atomic::Ordering::Relaxed;
 
 const UPGRADE_FIRST: CommandError = CommandError::Text(
     "ERR some nodes may run an older release that lacks this type. Finish the upgrade of all nodes first. See GROUP STATUS",
@@ -33,7 +32,7 @@ fn writes_new_type(command: Command, args: &Args<'_>) -> bool {
 #[cold]
 pub(super) fn check_old_peers(session: &Session, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
     let replication = &session.node.store.replication;
-    let is_refused = replication.has_old_peers.load(Relaxed)
+    let is_refused = replication.has_old_peers()
         && writes_new_type(command, args)
         && !replication.is_replica()
         && session.origin() != Origin::Replay;

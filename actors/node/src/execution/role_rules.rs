@@ -8,7 +8,6 @@ use simurgh_scripting::ScriptFlags;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::old_data::OldData;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
 const NO_REPLICAS: CommandError = CommandError::Text("NOREPLICAS Not enough good replicas to write.");
@@ -35,7 +34,7 @@ pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
 pub(super) fn is_unhindered_primary(session: &Session) -> bool {
     let replication = &session.node.store.replication;
     !replication.is_replica()
-        && !replication.awaits_base.load(Acquire)
+        && !replication.may_await_base()
         && session.live.config.replication.replicas_min == 0
         && replication.old_data.get() == OldData::Served
 }
@@ -44,7 +43,7 @@ pub(super) fn is_unhindered_primary(session: &Session) -> bool {
 #[inline]
 pub(super) fn has_role_rules(session: &Session) -> bool {
     let replication = &session.node.store.replication;
-    replication.is_replica() | replication.awaits_base.load(Relaxed) | session.live.config.restricts_primary
+    replication.is_replica() | replication.may_await_base() | session.live.config.restricts_primary
 }
 
 /// Whether this node takes a write in its role.

@@ -14,7 +14,6 @@ use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::pin::pin;
-use std::sync::atomic::Ordering::Acquire;
 use std::time::Duration;
 
 pub(super) struct RouteWait;
@@ -36,7 +35,7 @@ fn is_about_to_lead(node: &Node) -> bool {
     let is_alone =
         |view: &GroupView| view.timeout_ms == 0 || (view.map.is_some() && view.nodes.len() + view.others.len() == 1);
     node.store.replication.is_replica()
-        && !node.store.loading.is_loading.load(Acquire)
+        && !node.store.loading.is_loading()
         && node.group.view().is_some_and(|it| is_alone(&it))
 }
 

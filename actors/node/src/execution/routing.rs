@@ -24,7 +24,6 @@ use simurgh_store::scripting::intent::declares_writes;
 use simurgh_store::shard::placement::Placement;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Acquire;
 
 /// Whether shard channels give the command its slot.
 fn is_channel(command: Command) -> bool {
@@ -190,7 +189,7 @@ impl<'a> Router<'a> {
         exists: impl FnMut(&[u8]) -> bool,
     ) -> Result<(), CommandError> {
         let (session, flags) = (self.session, command.spec().flags);
-        if session.node.store.loading.is_loading.load(Acquire) && !flags.contains(CommandFlags::LOADING) {
+        if session.node.store.loading.is_loading() && !flags.contains(CommandFlags::LOADING) {
             return Ok(());
         }
         let mut keys = Vec::new();

@@ -158,7 +158,7 @@ impl Search {
         client.take_pushes();
         client.end_batch();
         if let Some(garbage) = self.read.release() {
-            client.node.store.reaper.free(garbage);
+            client.node.store.reaper().free(garbage);
         }
     }
 }

@@ -35,7 +35,7 @@ pub(super) const WIDE_NS_MAX: u64 = 100_000;
 /// many at once.
 #[inline]
 pub(super) fn hold_width(node: &Node) -> usize {
-    Knob::HoldWidth.or(node.store.shards_per_core * 3 / 4).max(1)
+    Knob::HoldWidth.or(node.shards_per_core * 3 / 4).max(1)
 }
 
 #[inline]

@@ -16,6 +16,7 @@ use simurgh_store::stream::role_messages::RoleMessage;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The only way in which the role changes.
+#[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
 pub(super) fn change_role(node: &Node, _held: &AllShards<'_>, event: RoleEvent) {
     let was_primary = !node.store.replication.is_replica();
     let actions = node.store.replication.advance_role(event);

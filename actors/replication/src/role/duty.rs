@@ -140,8 +140,8 @@ impl DutyKeeper {
 fn lead(node: &Node, held: &AllShards<'_>, group: GroupId, epoch: u64, id: NodeId, members: &Members) {
     let store = &node.store;
     assert!(!store.is_unloaded(), "a primary has its data");
-    store.replication.peers().member = None;
-    store.commitment.set_needs_full_sync(false);
+    #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
+    store.replication.claim_epoch(None);
     change_role(node, held, RoleEvent::GroupLeads);
     let after = store.stream.head().place();
     let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
@@ -160,8 +160,9 @@ fn stop_writing(node: &Node, held: &AllShards<'_>, event: RoleEvent, claim: Opti
         tracing::warn!("This node is no longer the primary of its group{closes}");
     }
     store.commitment.resign();
-    store.commitment.set_may_be_cut(store.stream.has_backlog());
-    store.replication.peers().member = claim;
+    store.commitment.doubt_log_end(store.stream.has_backlog());
+    #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
+    store.replication.claim_epoch(claim);
     change_role(node, held, event);
     store.stream.begin_relay();
     doubt_open_writes(store);

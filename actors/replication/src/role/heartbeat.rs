@@ -1,6 +1,5 @@
 //! A primary's timers: PINGs for replicas, and the lifetime of the backlog.
 
-use crate::file_backlog::index_increment;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_store::stream::peers::seconds_since;
@@ -22,7 +21,7 @@ impl Heartbeat {
             self.pinged_ns = None;
             return None;
         }
-        index_increment(store);
+        store.files.index_end(&store.log, &store.stream);
         let (live, peers) = (node.configuration.current(), store.replication.peers());
         let config = &live.config.replication;
         if peers.replicas.is_empty() {

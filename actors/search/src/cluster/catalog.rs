@@ -17,7 +17,6 @@ use simurgh_storage::Shards;
 use simurgh_store::indexes::{decode_catalog, encode_catalog, fingerprint_of};
 use simurgh_store::shard::ShardMessage;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// How often a change begins again because another has come first.
@@ -204,14 +203,13 @@ async fn follow(node: &Node) -> bool {
 pub(crate) async fn report_flushes(node: Arc<Node>) {
     let indexes = &node.store.indexes;
     loop {
-        let changed = indexes.roster_changed.notified();
+        let changed = indexes.next_roster_change();
         // `await_catalog` waits for the map or the roster, whichever changes first.
         node.group.wake();
-        let flushes = indexes.backlog.flushes.load(Relaxed);
-        if flushes == indexes.backlog.reported_flushes.load(Relaxed) {
+        let Some(flushes) = indexes.backlog.unreported_flush() else {
             changed.await;
             continue;
-        }
+        };
         if let Some((_, seen)) = shared(&node).filter(|_| to_follow(&node).is_some()) {
             match order(&node, MapChange::NoteFlushed { seen: seen.id }).await {
                 Ok(()) if shared(&node).is_some_and(|(_, now)| now.bytes.is_empty()) => await_catalog(&node, &[]).await,

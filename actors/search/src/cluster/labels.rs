@@ -18,7 +18,6 @@ use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
 use simurgh_storage::{Shards, effort};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The slots, the number of the database, the client's choice, and the memory that the part is offered.
 type Question = (Share, usize, Choice, Option<usize>);
@@ -44,7 +43,6 @@ impl Coordinator {
         let routes = node.slots.routes().filter(|routes| !routes.assignment.is_cluster_down);
         let routes = routes.ok_or(CommandError::ClusterDown)?;
         let (slots, groups) = (routes.assignment.map.assigned_slots(), routes.assignment.map.groups.len());
-        let has_old_peers = || node.store.replication.has_old_peers.load(Relaxed);
         let ask = |group, share: Share| -> Asked<'_, Part> {
             let offered_bytes = bytes_max.map(|bytes| offer(bytes, groups));
             Box::pin(async move {
@@ -52,7 +50,7 @@ impl Coordinator {
                 let words = [vec![&question[..]], self.words.to_vec()].concat();
                 match ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await {
                     // A release without the command has no series either.
-                    Err(reason) if reason.contains("ERR unknown command") && has_old_peers() => {
+                    Err(reason) if reason.contains("ERR unknown command") && node.store.replication.has_old_peers() => {
                         Ok(Response::Served(share.slots, None))
                     }
                     reply => Ok(wire::decode(&reply?)?),

@@ -16,7 +16,6 @@ use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::documents::{CoveredKey, DocumentReader, DocumentWalk, ReadFailure};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// A build is ahead of the indexer by about so many bytes. Queries of other indexes wait for them.
@@ -59,8 +58,7 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
         }
         let (weight, ticket) = step(walk, store).await?;
         for Member { life, .. } in walk.members.iter() {
-            life.walked_slots.store(walk.place.slot, Relaxed);
-            *life.obstacle.lock() = None;
+            life.note_step(walk.place.slot);
         }
         ahead_bytes += weight;
         if ahead_bytes > AHEAD_BYTES_MAX {
@@ -85,7 +83,7 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
 fn report(walk: &DocumentWalk, FailedRead { error, key }: FailedRead) {
     let obstacle = Obstacle { cause: error.to_string(), key: key.map(|key| key.name.into()) };
     for Member { life, definition } in walk.members.iter() {
-        if life.obstacle.lock().replace(obstacle.clone()).as_ref() != Some(&obstacle) {
+        if life.note_obstacle(&obstacle) {
             let name = definition.name().escape_ascii();
             tracing::warn!("The build of the index {name} cannot go on for now, because {obstacle}");
         }

@@ -124,7 +124,7 @@ async fn read(store: &Store, path: &str, index_bytes: usize) -> io::Result<Vec<u
 pub(super) async fn keep_saving(store: Arc<Store>) {
     let (mut tidied, mut due_ns) = (None::<Arc<Roster>>, 0);
     loop {
-        let changed = store.indexes.roster_changed.notified();
+        let changed = store.indexes.next_roster_change();
         let roster = store.indexes.roster();
         if tidied.replace(roster.clone()).is_none_or(|earlier| !Arc::ptr_eq(&earlier, &roster)) {
             discard_others(&store, &roster).await;

@@ -18,7 +18,7 @@ const TICK: Duration = Duration::from_secs(1);
 pub(crate) async fn run(node: Arc<Node>) {
     let indexes = &node.store.indexes;
     loop {
-        let changed = indexes.roster_changed.notified();
+        let changed = indexes.next_roster_change();
         if indexes.roster().members.is_empty() && indexes.cursors.lock().count() == 0 {
             changed.await;
         }

@@ -18,7 +18,6 @@ use simurgh_store::indexes::Roster;
 use simurgh_store::persistence::Store;
 use simurgh_store::services;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 /// About how long a step takes.
@@ -55,12 +54,8 @@ impl Actor for Indexer {
         match message {
             IndexerMessage::Apply => self.apply().await,
             IndexerMessage::Build => self.begin_builds(),
-            IndexerMessage::Rest => {
-                indexes.is_idle.store(true, SeqCst);
-                if indexes.has_work() {
-                    self.apply().await;
-                }
-            }
+            IndexerMessage::Rest if indexes.begin_rest() => {}
+            IndexerMessage::Rest => self.apply().await,
         }
     }
 }
@@ -68,8 +63,7 @@ impl Actor for Indexer {
 impl Indexer {
     async fn apply(&mut self) {
         let Store { indexes, memory, configuration, .. } = &*self.node.store;
-        let was_idle = indexes.is_idle.swap(false, SeqCst);
-        if was_idle {
+        if indexes.end_rest() {
             rarely!(IndexerLagged if indexes.has_work(), simurgh_kernel::time::sleep(50 * LOOK).await);
         }
         indexes.backlog.set_memory_max(configuration.current().config.max_memory_bytes as usize);

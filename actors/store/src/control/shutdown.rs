@@ -10,10 +10,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub struct Shutdown {
     pub departure: Departure,
     asked: AtomicBool,
-    pub forced: AtomicBool,
-    /// A half-done script keeps its shards until the node exits.
-    pub has_suspended_script: AtomicBool,
-    pub connections_gone: AtomicBool,
+    forced: AtomicBool,
+    has_suspended_script: AtomicBool,
+    connections_gone: AtomicBool,
     news: Arc<News>,
 }
 
@@ -31,6 +30,25 @@ impl Shutdown {
     /// SHUTDOWN FORCE: the stop does not wait for a base of the append-only file.
     pub(crate) fn force(&self) {
         self.forced.store(true, Ordering::Release);
+    }
+
+    pub fn is_forced(&self) -> bool {
+        self.forced.load(Ordering::Acquire)
+    }
+
+    /// A half-done script keeps its shards until the node exits.
+    pub fn leave_script_suspended(&self) {
+        self.has_suspended_script.store(true, Ordering::Release);
+        self.news.announce(Topic::State);
+    }
+
+    pub async fn until_script_suspended(&self) {
+        self.news.until(Topic::State, || self.has_suspended_script.load(Ordering::Acquire)).await;
+    }
+
+    pub(crate) fn note_connections_gone(&self) {
+        self.connections_gone.store(true, Ordering::Release);
+        self.news.announce(Topic::State);
     }
 
     /// Whether a stop was requested.

@@ -29,8 +29,8 @@ pub struct Backlog {
     linked: AtomicU64,
     owed: AtomicU64,
     /// In a cluster: the flushes of database 0, and how many of them the map knows.
-    pub flushes: AtomicU64,
-    pub reported_flushes: AtomicU64,
+    pub(super) flushes: AtomicU64,
+    reported_flushes: AtomicU64,
     progress: Notify,
 }
 
@@ -51,6 +51,11 @@ impl Backlog {
     /// How often the present indexes have refused a document.
     pub fn failures(&self) -> u64 {
         self.failures.load(Relaxed)
+    }
+
+    /// The number of the last flush, if the map does not know it yet.
+    pub fn unreported_flush(&self) -> Option<u64> {
+        Some(self.flushes.load(Relaxed)).filter(|last| *last != self.reported_flushes.load(Relaxed))
     }
 
     pub(super) fn removals(&self) -> u64 {

@@ -53,7 +53,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use size::Size;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 
 /// One step applies documents of about this weight, in half a millisecond or so.
@@ -62,6 +62,7 @@ const STEP_WEIGHT: usize = 16 << 10;
 pub const POOL_PARTS: u32 = 64;
 
 /// Locks are taken in this order: shards, `applied`, `queue`, `published`.
+#[derive(Default)]
 pub struct Indexes {
     /// Whether commits look for changed keys.
     is_fed: AtomicBool,
@@ -80,9 +81,8 @@ pub struct Indexes {
     size: Lock<Size>,
     pub indexer: Mailbox<IndexerMessage>,
     /// The indexer waits for a message. Otherwise it looks again in a moment, which spares each commit a wake-up.
-    pub is_idle: AtomicBool,
-    /// An index needs a build, or a flush has happened.
-    pub roster_changed: Notify,
+    is_idle: AtomicBool,
+    roster_changed: Notify,
     pub cursors: Lock<Cursors>,
     /// For each core, the right to run a slice of a long query.
     pub turns: Box<[Mutex<()>]>,
@@ -110,25 +110,8 @@ pub enum VersionOffer {
 
 impl Indexes {
     pub fn new(cores: usize, is_cluster: bool) -> Self {
-        Self {
-            is_fed: AtomicBool::new(false),
-            outlast_flush: is_cluster,
-            queue: Lock::default(),
-            is_open: AtomicBool::new(false),
-            applied: Lock::default(),
-            published: Lock::default(),
-            urgent: AtomicUsize::new(0),
-            backlog: Backlog::default(),
-            size: Lock::default(),
-            indexer: Mailbox::default(),
-            unwanted: Notify::new(),
-            is_idle: AtomicBool::new(false),
-            roster_changed: Notify::new(),
-            cursors: Lock::default(),
-            turns: (0..cores).map(|_| Mutex::new(())).collect(),
-            pool: Arc::default(),
-            coordinators_pool: Arc::default(),
-        }
+        let turns = (0..cores).map(|_| Mutex::new(())).collect();
+        Self { outlast_flush: is_cluster, turns, ..Self::default() }
     }
 
     /// Whether a commit must call [`Indexes::commit`]. That begins with all shards held, or before a load has ended.
@@ -140,6 +123,22 @@ impl Indexes {
     /// The newest roster, which may not be applied yet.
     pub fn roster(&self) -> Arc<Roster> {
         self.queue.lock().roster.clone()
+    }
+
+    /// Ready once an index needs a build or a flush has happened, counted from this call.
+    pub fn next_roster_change(&self) -> impl Future<Output = ()> {
+        self.roster_changed.notified()
+    }
+
+    /// Makes commits wake the indexer from now on. Returns false if work has come meanwhile.
+    pub fn begin_rest(&self) -> bool {
+        self.is_idle.store(true, SeqCst);
+        !self.has_work()
+    }
+
+    /// Returns whether the indexer has rested.
+    pub fn end_rest(&self) -> bool {
+        self.is_idle.swap(false, SeqCst)
     }
 
     /// The ticket of the last event. A version with this ticket has every change that was committed so far.

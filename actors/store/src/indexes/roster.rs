@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 
 /// One index from a build to the next. FT.ALTER, SWAPDB and a full sync each begin a new life.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Life {
     /// SKIPINITIALSCAN: it has only the keys that change from now on.
     pub(super) begins_built: bool,
@@ -23,10 +23,8 @@ pub struct Life {
     has_ended: AtomicBool,
     /// Either of the last two has become true.
     news: Notify,
-    /// The slots of the keyspace that its build has passed.
-    pub walked_slots: AtomicUsize,
-    /// Why the last step of its build has failed.
-    pub obstacle: Lock<Option<Obstacle>>,
+    walked_slots: AtomicUsize,
+    obstacle: Lock<Option<Obstacle>>,
     uses: AtomicU64,
     used_at_ns: AtomicU64,
 }
@@ -37,18 +35,36 @@ impl Life {
             begins_built,
             awaits_walk: AtomicBool::new(!begins_built),
             is_walked: AtomicBool::new(begins_built),
-            has_ended: AtomicBool::new(false),
-            news: Notify::new(),
-            walked_slots: AtomicUsize::new(0),
-            obstacle: Lock::default(),
             uses: AtomicU64::new(before.map_or(0, Self::uses)),
             used_at_ns: AtomicU64::new(time::monotonic_ns()),
+            ..Self::default()
         })
     }
 
     /// Returns true for the one caller that is to build the index.
     pub fn claim_walk(&self) -> bool {
         self.awaits_walk.swap(false, Relaxed)
+    }
+
+    /// A step of its build has succeeded, and has reached `slot`.
+    pub fn note_step(&self, slot: usize) {
+        self.walked_slots.store(slot, Relaxed);
+        *self.obstacle.lock() = None;
+    }
+
+    /// A step has failed. Returns whether the reason is new.
+    pub fn note_obstacle(&self, obstacle: &Obstacle) -> bool {
+        self.obstacle.lock().replace(obstacle.clone()).as_ref() != Some(obstacle)
+    }
+
+    /// The slots of the keyspace that its build has passed.
+    pub fn walked_slots(&self) -> usize {
+        self.walked_slots.load(Relaxed)
+    }
+
+    /// Why the last step of its build has failed.
+    pub fn obstacle(&self) -> Option<Obstacle> {
+        self.obstacle.lock().clone()
     }
 
     /// The end of its build is in the queue.

@@ -9,7 +9,6 @@
 mod group_commit;
 mod writer;
 
-use crate::news::Topic;
 use crate::persistence::Store;
 use crate::services;
 use crate::stream::log::{ClosedAof, FsyncMode, LogMessage, Pacer};
@@ -21,7 +20,6 @@ use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_kernel::time;
 use simurgh_storage::aof::seal::Sealer;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Release;
 use std::time::Duration;
 use writer::AofWriter;
 
@@ -50,8 +48,7 @@ pub fn start(store: &Arc<Store>, (file, sealer): (Option<LogFile>, Sealer), thre
 
 /// Closes the file for good, once no connection appends any more. Returns how it ends, unless it lacks a change.
 pub async fn close(store: &Store) -> Option<ClosedAof> {
-    store.shutdown.connections_gone.store(true, Release);
-    store.news.announce(Topic::State);
+    store.shutdown.note_connections_gone();
     let (answer, closed) = oneshot::channel();
     store.log.writer.send(LogMessage::Close(answer));
     closed.await.ok()?

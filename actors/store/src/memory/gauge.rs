@@ -122,7 +122,7 @@ pub struct Gauge {
     /// The most memory that was seen in use.
     peak: AtomicUsize,
     /// In use when the node began.
-    pub startup: AtomicUsize,
+    startup: AtomicUsize,
     pub(super) last_reading: Lock<Option<MemoryReading>>,
 }
 
@@ -266,6 +266,20 @@ impl Gauge {
     pub fn note_eviction(&self, keys: u64, max: usize) {
         self.note_full(max);
         self.evicted_keys.fetch_add(keys, Ordering::Relaxed);
+    }
+
+    /// Takes all that is in use now as what the node needs without data.
+    pub fn measure_startup(&self) {
+        self.startup.store(self.allocated_bytes().unwrap_or(0), Ordering::Relaxed);
+    }
+
+    /// For a node whose data was in memory before it began: `earlier` has measured without that data.
+    pub fn inherit_startup(&self, earlier: &Self) {
+        self.startup.store(earlier.startup_bytes(), Ordering::Relaxed);
+    }
+
+    pub fn startup_bytes(&self) -> usize {
+        self.startup.load(Ordering::Relaxed)
     }
 
     pub fn figures(&self) -> EvictionFigures {

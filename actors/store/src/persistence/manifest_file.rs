@@ -4,34 +4,75 @@ use super::kept::KeptLog;
 use crate::facts::DiskFact;
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
+use crate::stream::ChangeStream;
+use crate::stream::log::{AofLog, AofStage};
+use simurgh_cluster::replication::{IncrementIndex, IncrementPlace};
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
+use std::ops::Deref;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// What the log writer and rewrites publish about the parts of the append-only file.
 #[derive(Default)]
 pub struct AofFiles {
-    manifest: Lock<Option<Manifest>>,
+    pub(crate) manifest: Lock<Option<Manifest>>,
     /// The length of the increment that is being written, in bytes.
-    pub aof_size: AtomicU64,
+    pub(crate) aof_size: AtomicU64,
     /// The length of the base and of earlier increments.
-    pub aof_earlier_size: AtomicU64,
+    pub(crate) aof_earlier_size: AtomicU64,
     /// The length of all of them at the start or after the last rewrite.
-    pub aof_base_size: AtomicU64,
+    aof_base_size: AtomicU64,
     /// `aof_size` when a member last unloaded its data.
     pub(super) unloaded_size: AtomicU64,
+    increment_index: Lock<IncrementIndex>,
     pub kept: KeptLog,
 }
 
 impl AofFiles {
     /// The manifest as it is on the disk, once it was read or written.
-    pub fn manifest(&self) -> LockGuard<'_, Option<Manifest>> {
+    pub fn manifest(&self) -> impl Deref<Target = Option<Manifest>> {
         self.manifest.lock()
+    }
+
+    /// Publishes a manifest that is on the disk, with the lengths for `aof_earlier_size` and `aof_base_size`.
+    pub(crate) fn adopt(&self, manifest: Manifest, earlier_bytes: u64, base_bytes: u64) {
+        self.aof_earlier_size.store(earlier_bytes, Relaxed);
+        self.aof_base_size.store(base_bytes, Relaxed);
+        *self.manifest.lock() = Some(manifest);
+    }
+
+    /// Notes that the stream up to `offset` is in the files before `place`.
+    pub(crate) fn index(&self, offset: u64, place: IncrementPlace) {
+        self.increment_index.lock().note(offset, place);
+    }
+
+    /// Notes where the append-only file ends now, for readers that want to continue the stream from there.
+    pub fn index_end(&self, log: &AofLog, stream: &ChangeStream) {
+        let place = {
+            let manifest = self.manifest();
+            // Before that stage, the manifest does not name the open file.
+            let manifest = manifest.as_ref().filter(|_| log.stage() == AofStage::On);
+            let sequence = manifest.and_then(|manifest| Some(manifest.increments().last()?.sequence));
+            sequence.map(|sequence| IncrementPlace { sequence, byte: self.aof_size.load(Relaxed) })
+        };
+        if let Some(place) = place.filter(|_| log.stage() == AofStage::On) {
+            self.index(stream.head().offset, place);
+        }
+    }
+
+    /// Where to begin a search for `offset` in the increments.
+    pub fn place_before(&self, offset: u64) -> IncrementPlace {
+        self.increment_index.lock().before(offset)
+    }
+
+    /// What [`AofFiles::bytes`] was at the start or after the last rewrite.
+    pub fn bytes_at_base(&self) -> u64 {
+        self.aof_base_size.load(Relaxed)
     }
 
     /// The length of the base and all increments.

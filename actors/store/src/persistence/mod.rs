@@ -11,10 +11,12 @@ pub mod offline;
 pub mod recovery;
 pub mod reload;
 pub mod snapshotter;
+mod start;
 mod stop;
 mod store;
 pub mod unload;
 
 pub use manifest_file::{AofLocation, write_new};
 pub use reload::Reload;
+pub use start::load_at_start;
 pub use store::Store;

@@ -41,7 +41,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// The append-only file, ready for new records.
-pub struct RecoveredAof {
+pub(crate) struct RecoveredAof {
     pub file: LogFile,
     pub sealer: Sealer,
     /// Bytes of the files before that one.
@@ -80,7 +80,7 @@ impl LoadedEnd {
 }
 
 /// Loads the keyspace and opens the append-only file.
-pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<RecoveredAof, RecoveryError> {
+pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<RecoveredAof, RecoveryError> {
     let (live, disk, place) = (store.configuration.current(), store.disk.as_ref(), AofLocation::of(store));
     let snapshot = &live.config.names.db_file_name;
     let mut manifest = read_manifest(disk, &place).await?;
@@ -169,14 +169,14 @@ pub struct SnapshotExtras {
 }
 
 /// Loads the file that `dbfilename` names, if it exists. Its libraries are added to `functions`.
-pub async fn load_snapshot(
+pub(crate) async fn load_snapshot(
     store: &Arc<Store>,
     shards: &mut Vec<Shard>,
     definitions: PendingDefinitions,
 ) -> Result<Option<SnapshotExtras>, RecoveryError> {
     let path = store.configuration.current().config.names.db_file_name.clone();
     let length = length_of(store.disk.as_ref(), &path).await?;
-    if store.loading.is_loading.load(Ordering::Acquire) {
+    if store.loading.is_loading() {
         unused::beside_snapshot(store.disk.as_ref(), &AofLocation::of(store), length.map(|_| path.as_str())).await;
     }
     last_snapshot::accept(store).await.map_err(disk_error(&path))?;
@@ -196,16 +196,14 @@ pub async fn load_snapshot(
 }
 
 /// With `appendonly no`: loads the engine's last checkpoint, and what a run with `appendonly yes` has left behind it.
-pub async fn load_checkpoint(
+pub(crate) async fn load_checkpoint(
     store: &Arc<Store>,
     place: &AofLocation,
     shards: &mut Vec<Shard>,
 ) -> Result<SnapshotExtras, RecoveryError> {
     let manifest = read_manifest(store.disk.as_ref(), place).await?;
     let snapshot = store.configuration.current().config.names.db_file_name.clone();
-    if store.loading.is_loading.load(Ordering::Acquire)
-        && matches!(length_of(store.disk.as_ref(), &snapshot).await, Ok(Some(_)))
-    {
+    if store.loading.is_loading() && matches!(length_of(store.disk.as_ref(), &snapshot).await, Ok(Some(_))) {
         tracing::info!(
             "{snapshot} is not loaded, because the storage engine has the data. To start on that file, move {} away",
             place.folder

@@ -13,7 +13,6 @@ use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::planted;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// A replica acknowledges each second.
@@ -45,7 +44,7 @@ impl Store {
     /// Writes what a stop needs. Returns false if that failed and the node must go on serving.
     pub async fn prepare_stop(&self, saves: bool, forced: bool, is_now: bool) -> bool {
         // A snapshot of a keyspace that is still loading would replace the data with nothing.
-        if self.loading.is_loading.load(Ordering::Acquire) {
+        if self.loading.is_loading() {
             return true;
         }
         if is_now {

@@ -6,7 +6,7 @@ use crate::configuration::Configuration;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::indexes::Indexes;
-use crate::memory::gauge::{EvictionFigures, ExemptMemory, Gauge};
+use crate::memory::gauge::{ExemptMemory, Gauge};
 use crate::memory::reaper::Reaper;
 use crate::news::{News, Topic};
 use crate::persistence::engine::{OpenedEngine, StorageEngine};
@@ -33,7 +33,7 @@ use simurgh_storage::cold::Tier;
 use simurgh_storage::{KeyHasher, Layout};
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How many shards each thread gets, so that two threads seldom meet at one.
@@ -50,9 +50,7 @@ pub struct Store {
     pub shards: Arc<ShardMailbox>,
     /// The numbers of shards and databases, and the hash that places keys.
     pub layout: Layout,
-    pub shards_per_core: usize,
-    /// The secret of that hash. An upgrade passes it on, so that SCAN cursors stay valid.
-    pub hash_seed: u64,
+    hash_seed: u64,
     pub memory: Arc<Gauge>,
     pub stream: ChangeStream,
     pub log: AofLog,
@@ -75,9 +73,6 @@ pub struct Store {
     pub indexes: Arc<Indexes>,
     pub configuration: Arc<Configuration>,
     pub stats: Arc<Stats>,
-    /// Seeds every random generator of the node.
-    pub seed: u64,
-    pub reaper: Arc<Reaper>,
 }
 
 impl std::fmt::Debug for Store {
@@ -112,7 +107,7 @@ impl Store {
         let news = Arc::<News>::default();
         let parts = ShardContext {
             layout: layout.clone(),
-            reaper: Arc::new(Reaper::start(memory.clone(), stats.clone())?),
+            reaper: Reaper::start(memory.clone(), stats.clone())?,
             memory,
             stats,
             configuration: Arc::new(Configuration::new(settings, news.clone())),
@@ -127,7 +122,6 @@ impl Store {
         };
         Ok(Self {
             layout,
-            shards_per_core: shards / cores,
             hash_seed,
             memory: parts.memory.clone(),
             log: AofLog::new(cores, news.clone()),
@@ -140,15 +134,13 @@ impl Store {
             snapshots: Snapshots::new(news.clone()),
             news,
             supervisor: Supervisor::new(services::ALL),
-            loading: LoadProgress { is_loading: AtomicBool::new(true), ..LoadProgress::default() },
+            loading: LoadProgress::default(),
             pause: parts.pause.clone(),
             shutdown: parts.shutdown.clone(),
             scripting: Arc::new(Scripting::new(seed)),
             indexes: parts.indexes.clone(),
             configuration: parts.configuration.clone(),
             stats: parts.stats.clone(),
-            seed,
-            reaper: parts.reaper.clone(),
             shards: Arc::new(ShardMailbox::new(parts, Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) })),
         })
     }
@@ -156,6 +148,16 @@ impl Store {
     /// The shards of a store that nobody shares yet.
     pub fn unshared_shards(&mut self) -> &mut ShardMailbox {
         Arc::get_mut(&mut self.shards).expect("no task has the shards before it has the store")
+    }
+
+    /// The secret of the hash that places keys. An upgrade passes it on, so that SCAN cursors stay valid.
+    pub fn hash_seed(&self) -> u64 {
+        self.hash_seed
+    }
+
+    /// Frees large values on a thread of its own.
+    pub fn reaper(&self) -> &Reaper {
+        &self.shards.context.reaper
     }
 
     /// Makes an empty store hash its keys as another one does.
@@ -251,14 +253,8 @@ impl Store {
                 + self.indexes.exempt_bytes()
                 + self.scripting.engines.fixed_bytes(),
             histogram_bytes: self.stats.commands.histogram_bytes(),
-            is_loading: self.loading.is_loading.load(Ordering::Acquire),
+            is_loading: self.loading.is_loading(),
         }
-    }
-
-    /// The size of the data and the evictions so far. This holds no shard.
-    #[must_use]
-    pub fn eviction_figures(&self) -> EvictionFigures {
-        self.memory.figures()
     }
 
     /// Whether the append-only file or a snapshot is so far behind that connections should stop reading.

@@ -7,10 +7,9 @@ use super::manifest_file::current_manifest;
 use super::{AofLocation, Store};
 use crate::news::Topic;
 use crate::shard::{AllShards, ShardMessage};
-use crate::stream::commitment::CopyState;
 use crate::stream::log::AofStage;
 use simurgh_cluster::replication::IncrementPlace;
-use simurgh_kernel::{blocking, core, time};
+use simurgh_kernel::{blocking, core};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
@@ -27,12 +26,12 @@ impl Store {
 
     /// Whether INFO and the probes show the node as loading.
     pub fn shows_as_loading(&self) -> bool {
-        self.loading.is_loading.load(Acquire) || self.replication.old_data.is_hidden() || self.is_unloaded()
+        self.loading.is_loading() || self.replication.old_data.is_hidden() || self.is_unloaded()
     }
 
     /// Whether a snapshot would replace the only copy of the data with nothing.
     pub(super) fn has_data_only_in_files(&self) -> bool {
-        self.is_unloaded() || self.replication.is_flushed.load(Acquire)
+        self.is_unloaded() || self.replication.is_flushed()
     }
 }
 
@@ -61,7 +60,7 @@ pub fn unload(store: &Store, held: &mut AllShards<'_>) {
     if store.log.stage() != AofStage::On {
         return;
     }
-    store.commitment.set_copy(CopyState::Unknown);
+    store.commitment.lose_copy();
     store.replication.is_unloaded.store(true, Release);
     held.send(ShardMessage::Replace(Shard::all(&store.layout)));
     store.news.announce(Topic::State);
@@ -69,7 +68,7 @@ pub fn unload(store: &Store, held: &mut AllShards<'_>) {
 
 /// Waits until the memory of the dropped keys is free.
 pub async fn until_freed(store: &Arc<Store>) {
-    store.reaper.until_idle().await;
+    store.reaper().until_idle().await;
     // The threads that load would not reuse the pages of other threads.
     let store = store.clone();
     blocking::run(move || store.memory.purge_beyond(0)).await;
@@ -88,7 +87,7 @@ pub fn put_back(store: &Arc<Store>, held: &mut AllShards<'_>, loaded: LoadedData
 
 /// Where the increments of an unloaded member pass `offset` of its stream, if they show that.
 pub async fn find_offset(store: &Store, offset: u64) -> Result<Option<IncrementPlace>, RecoveryError> {
-    let near = store.replication.increment_index().before(offset.saturating_sub(1));
+    let near = store.files.place_before(offset.saturating_sub(1));
     match search_from(store, offset, near).await? {
         // The search may need the mark in front of that place.
         None if near != IncrementPlace::default() => search_from(store, offset, IncrementPlace::default()).await,
@@ -135,9 +134,7 @@ pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Resu
     let location = AofLocation::of(store);
     let manifest = current_manifest(store, &location).await?;
     let bytes = store.files.bytes();
-    store.loading.total_bytes.store(bytes, Relaxed);
-    store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Relaxed);
-    store.loading.keys_loaded.store(0, Relaxed);
+    store.loading.begin(bytes);
     let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
     for file in manifest.data_files() {
         let end = end.filter(|end| file.kind == FileKind::Increment && file.sequence == end.sequence);

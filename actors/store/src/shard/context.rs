@@ -10,7 +10,7 @@ use crate::memory::gauge::Gauge;
 use crate::memory::reaper::Reaper;
 use crate::stats::Stats;
 use crate::stream::peers::Replication;
-use simurgh_storage::{Effects, Layout, Shard, Shards};
+use simurgh_storage::{Effects, Layout, Random, Shard, Shards};
 use std::sync::{Arc, Weak};
 
 /// Passes on what a message has changed. The node does that, because waiting commands and subscribers hear of it too.
@@ -29,7 +29,7 @@ pub struct ShardContext {
     pub(crate) layout: Layout,
     pub(crate) configuration: Arc<Configuration>,
     pub(crate) memory: Arc<Gauge>,
-    pub(crate) reaper: Arc<Reaper>,
+    pub(crate) reaper: Reaper,
     pub(crate) stats: Arc<Stats>,
     pub(crate) indexes: Arc<Indexes>,
     pub(crate) replication: Arc<Replication>,
@@ -39,10 +39,16 @@ pub struct ShardContext {
     pub last_visits: LastVisits,
     /// `None` in an offline tool.
     pub(crate) committer: Option<Weak<dyn Committer>>,
+    /// Seeds every random generator of the node.
     pub(crate) seed: u64,
 }
 
 impl ShardContext {
+    /// A generator of its own for each `number`.
+    pub fn random_for(&self, number: u64) -> Random {
+        Random::new(self.seed ^ number.wrapping_mul(0x9e37_79b9_7f4a_7c15))
+    }
+
     pub(super) fn committer(&self) -> Arc<dyn Committer> {
         self.committer.as_ref().and_then(Weak::upgrade).expect("only a node that runs changes keys")
     }

@@ -61,7 +61,7 @@ pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: Evic
         events: live.storage.events,
     };
     let pass = cx.memory.passes.fetch_add(1, Ordering::Relaxed);
-    (terms, Random::new(cx.seed ^ pass.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
+    (terms, cx.random_for(pass))
 }
 
 /// Takes a step if memory is still full. Returns whether it has found something to free.

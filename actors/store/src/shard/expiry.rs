@@ -132,5 +132,5 @@ pub(super) fn remove_local(cx: &ShardContext, shards: &mut dyn Shards, index: us
             remove_expired(shard, effects, live.storage.events, local.database, &key);
         });
     }
-    cx.replication.local_expiries().remove(local);
+    cx.replication.note_local_expiry(local.clone(), None);
 }

@@ -7,7 +7,7 @@ use super::log::{AofLog, Promise};
 use crate::facts::GroupFact;
 use simurgh_cluster::group::{EpochStart, LogEnd, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::planted;
@@ -48,14 +48,10 @@ pub struct Commitment {
     /// No link has sent a higher round.
     sent_round: AtomicU64,
     /// Wakes the group's actor when an epoch has its first commit, or a link comes up.
-    pub changed: Notify,
+    pub(crate) changed: Notify,
 }
 
 impl Commitment {
-    fn leadership(&self) -> LockGuard<'_, Option<Leadership>> {
-        self.leadership.lock()
-    }
-
     /// Whether the node is in a group, or looks for one. This never becomes false again.
     #[inline]
     pub fn is_in_group(&self) -> bool {
@@ -75,8 +71,21 @@ impl Commitment {
         self.copy.fetch_min(CopyState::Doubtful as u8, Release);
     }
 
-    pub fn set_copy(&self, copy: CopyState) {
-        self.copy.store(copy as u8, Release);
+    /// The link has all that was committed when it began, and can hold back the replies to reads.
+    pub fn trust_copy(&self) {
+        self.copy.store(CopyState::Current as u8, Release);
+    }
+
+    /// The data in memory is gone, or is not that of the log.
+    pub fn lose_copy(&self) {
+        self.copy.store(CopyState::Unknown as u8, Release);
+    }
+
+    /// Other data replaces the copy, or this node makes its copy the group's. Nothing of it is known to be committed yet.
+    pub fn take_new_copy(&self) {
+        self.copy.store(CopyState::Doubtful as u8, Release);
+        self.needs_full_sync.store(false, Release);
+        self.confirm_log_end();
     }
 
     /// Whether this member could not apply the stream. Its log stays valid for elections until the full sync replaces it.
@@ -84,8 +93,8 @@ impl Commitment {
         self.needs_full_sync.load(Acquire)
     }
 
-    pub fn set_needs_full_sync(&self, is_needed: bool) {
-        self.needs_full_sync.store(is_needed, Release);
+    pub fn require_full_sync(&self) {
+        self.needs_full_sync.store(true, Release);
     }
 
     /// Whether no primary has confirmed the end of this node's log yet. No rewrite begins by itself then, because only what is
@@ -94,27 +103,41 @@ impl Commitment {
         self.may_be_cut.load(Acquire)
     }
 
-    pub fn set_may_be_cut(&self, may: bool) {
-        self.may_be_cut.store(may, Release);
+    /// The next primary may lack the end of the log, if there is a log.
+    pub fn doubt_log_end(&self, has_log: bool) {
+        self.may_be_cut.store(has_log, Release);
+    }
+
+    pub fn confirm_log_end(&self) {
+        self.may_be_cut.store(false, Release);
+    }
+
+    /// The link of this member to its primary has caught up.
+    pub fn note_link_up(&self) {
+        self.changed.notify_one();
+    }
+
+    /// Waits for the first commit of an epoch, or for a link that comes up. Only the group's actor waits here.
+    pub async fn until_changed(&self) {
+        self.changed.notified().await;
     }
 
     /// Begins to count the acknowledgements of an epoch. All shards are held.
     pub fn lead(&self, start: EpochStart, quorum: Quorum) {
         // A single member has confirmed rounds without sending them.
         self.sent_round.fetch_max(self.asked_round.load(SeqCst), SeqCst);
-        *self.leadership() = Some(Leadership { start, quorum, wakers: Vec::new() });
-        self.set_copy(CopyState::Doubtful);
-        self.set_may_be_cut(false);
+        *self.leadership.lock() = Some(Leadership { start, quorum, wakers: Vec::new() });
+        self.take_new_copy();
     }
 
     /// Stops counting. No reply that still waits is released by this epoch.
     pub fn resign(&self) {
-        *self.leadership() = None;
+        *self.leadership.lock() = None;
     }
 
     /// The epoch that this node leads.
     pub fn led(&self) -> Option<EpochStart> {
-        self.leadership().as_ref().map(|leadership| leadership.start)
+        self.leadership.lock().as_ref().map(|leadership| leadership.start)
     }
 
     /// Whether this node is the primary that the member means.
@@ -124,14 +147,14 @@ impl Commitment {
 
     /// On the primary: its epoch and the committed offset, once there is one.
     pub fn committed(&self) -> Option<LogEnd> {
-        let leadership = self.leadership();
+        let leadership = self.leadership.lock();
         let Leadership { start, quorum, .. } = leadership.as_ref()?;
         Some(LogEnd { epoch: start.epoch, offset: quorum.committed_offset()? })
     }
 
     /// Whether a majority and `member` have synced the stream up to `offset`.
     pub fn is_level_with(&self, member: NodeId, offset: u64) -> bool {
-        self.leadership().as_ref().is_some_and(|Leadership { quorum, .. }| {
+        self.leadership.lock().as_ref().is_some_and(|Leadership { quorum, .. }| {
             quorum.committed_offset().min(quorum.synced_by(member)) >= Some(offset)
         })
     }
@@ -144,7 +167,7 @@ impl Commitment {
         is_meant: impl Fn(u64) -> bool,
         change: impl FnOnce(&mut Quorum),
     ) {
-        let mut leadership = self.leadership();
+        let mut leadership = self.leadership.lock();
         let Some(Leadership { start, quorum, .. }) = leadership.as_mut().filter(|it| is_meant(it.start.epoch)) else {
             return;
         };
@@ -182,7 +205,7 @@ impl Commitment {
 
     /// A link of `epoch` sends the stream up to `offset`, which the file has at `position`.
     pub fn note_sent(&self, epoch: u64, offset: u64, position: u64) {
-        if let Some(leadership) = self.leadership().as_mut().filter(|it| it.start.epoch == epoch) {
+        if let Some(leadership) = self.leadership.lock().as_mut().filter(|it| it.start.epoch == epoch) {
             leadership.quorum.note_sent(offset, position);
         }
     }
@@ -197,7 +220,7 @@ impl Commitment {
         let round = self.sent_round.load(SeqCst) + 1;
         planted!(RoundReused, let round = round - 1);
         if self.asked_round.fetch_max(round, SeqCst) < round {
-            let wakers = self.leadership().as_mut().map(|leadership| std::mem::take(&mut leadership.wakers));
+            let wakers = self.leadership.lock().as_mut().map(|leadership| std::mem::take(&mut leadership.wakers));
             wakers.into_iter().flatten().for_each(Waker::wake);
             self.count(log, None, |_| true, |_| {});
         }
@@ -206,7 +229,7 @@ impl Commitment {
 
     /// Whether a read waits for a round above `round`. If not, `waker` is woken when one does.
     pub fn is_asked_beyond(&self, round: u64, waker: &Waker) -> bool {
-        if let Some(Leadership { wakers, .. }) = &mut *self.leadership()
+        if let Some(Leadership { wakers, .. }) = &mut *self.leadership.lock()
             && !wakers.iter().any(|known| known.will_wake(waker))
         {
             wakers.push(waker.clone());
@@ -219,7 +242,7 @@ impl Commitment {
         let is_settled = |Leadership { start, quorum, .. }: &Leadership| {
             last_write <= quorum.committed_offset().unwrap_or(start.offset)
         };
-        self.leadership().as_ref().is_none_or(|it| is_settled(it) && !self.has_open_round(log))
+        self.leadership.lock().as_ref().is_none_or(|it| is_settled(it) && !self.has_open_round(log))
     }
 
     /// Whether a read waits for a round that has not been answered.

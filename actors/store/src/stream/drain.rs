@@ -32,19 +32,19 @@ impl Drain {
     }
 
     /// The running wait, or else a new one of `seconds`.
-    pub fn join(&self, seconds: u64) -> Arc<DrainWait> {
+    pub(crate) fn join(&self, seconds: u64) -> Arc<DrainWait> {
         let deadline_ms = monotonic_ms().saturating_add_unsigned(seconds.saturating_mul(1000));
         self.0.lock().get_or_insert_with(|| Arc::new(DrainWait { deadline_ms, is_aborted: false.into() })).clone()
     }
 
     /// Returns false if no wait is running.
-    pub fn abort(&self) -> bool {
+    pub(crate) fn abort(&self) -> bool {
         let mut running = self.0.lock();
         running.take().inspect(|wait| wait.is_aborted.store(true, Ordering::Release)).is_some()
     }
 
     /// Ends `wait`, so that it can no longer be aborted. Returns false if it was aborted before.
-    pub fn finish(&self, wait: &Arc<DrainWait>) -> bool {
+    pub(crate) fn finish(&self, wait: &Arc<DrainWait>) -> bool {
         self.0.lock().take_if(|running| Arc::ptr_eq(running, wait));
         !wait.is_aborted()
     }

@@ -4,16 +4,17 @@ use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
 use super::old_data::SharedOldData;
 use super::role_messages::RoleMessage;
-use simurgh_cluster::group::LogEnd;
-use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
+use simurgh_cluster::group::{GroupView, LogEnd};
+use simurgh_cluster::replication::{MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
 use simurgh_kernel::actor::Mailbox;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::planted;
 use simurgh_storage::lineage::ReplicationId;
 use std::collections::BTreeMap;
+use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 
 /// How many replicas that have left are remembered.
@@ -141,7 +142,7 @@ impl LinkUptime {
     }
 }
 
-/// The peers of a node.
+/// The peers of a node. Only [`Replication`] changes them.
 #[derive(Debug, Default)]
 pub struct ReplicationPeers {
     role: Role,
@@ -155,7 +156,7 @@ pub struct ReplicationPeers {
     /// Replicas that may return, oldest first.
     absent: Vec<AttachedReplica>,
     /// In a group: the shortest log that another node has synced.
-    pub slowest_member: Option<LogEnd>,
+    pub(crate) slowest_member: Option<LogEnd>,
     /// When a replica last left, or this node was promoted.
     pub alone_since_ns: u64,
 }
@@ -163,19 +164,6 @@ pub struct ReplicationPeers {
 impl ReplicationPeers {
     pub fn role(&self) -> &Role {
         &self.role
-    }
-
-    pub fn attach(&mut self, client: u64, replica: AttachedReplica) {
-        self.absent.retain(|absent| absent.address != replica.address);
-        self.replicas.insert(client, replica);
-    }
-
-    /// A replica that has connected again may still have had its old link.
-    pub fn note_absent(&mut self, replica: AttachedReplica) {
-        if self.replicas.values().all(|attached| attached.address != replica.address) {
-            self.absent.drain(..self.absent.len().saturating_sub(ABSENT_MAX - 1));
-            self.absent.push(replica);
-        }
     }
 
     /// The lowest offset from which a replica may want to continue. An absent one is awaited for `seconds_max`.
@@ -227,11 +215,10 @@ pub struct Replication {
     /// The epoch whose link is applying commands, or 0.
     applying_epoch: AtomicU64,
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
-    pub awaits_base: AtomicBool,
-    /// The version that this node's group speaks lacks the new types, so a node may be unable to apply them.
-    pub has_old_peers: AtomicBool,
+    pub(crate) awaits_base: AtomicBool,
+    has_old_peers: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
-    pub is_flushed: AtomicBool,
+    is_flushed: AtomicBool,
     /// A member has dropped its data from memory. Its files and its stream are as before.
     pub(crate) is_unloaded: AtomicBool,
     /// What clients get while a snapshot loads.
@@ -243,14 +230,13 @@ pub struct Replication {
     /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
     current_at_ms: AtomicI64,
     local_expiries: Lock<BTreeMap<LocalKey, i64>>,
-    increment_index: Lock<IncrementIndex>,
     pub idle_sockets: IdleSockets,
 }
 
 impl Replication {
     pub fn new(primary: Option<HostPort>) -> Self {
         let replication = Self::default();
-        let mut peers = replication.peers();
+        let mut peers = replication.peers.lock();
         peers.role = primary.clone().map_or(Role::Primary, Role::Replica);
         replication.set_primary(&mut peers, primary);
         drop(peers);
@@ -264,17 +250,87 @@ impl Replication {
         }
     }
 
-    pub fn peers(&self) -> LockGuard<'_, ReplicationPeers> {
+    /// Holds their lock until it is dropped.
+    pub fn peers(&self) -> impl Deref<Target = ReplicationPeers> {
         self.peers.lock()
     }
 
+    pub fn attach_replica(&self, client: u64, replica: AttachedReplica) {
+        let mut peers = self.peers.lock();
+        peers.absent.retain(|absent| absent.address != replica.address);
+        peers.replicas.insert(client, replica);
+    }
+
+    /// Changes a replica's entry, and notes that it is alive.
+    pub fn hear_replica(&self, client: u64, update: impl FnOnce(&mut AttachedReplica)) {
+        if let Some(replica) = self.peers.lock().replicas.get_mut(&client) {
+            replica.heard_ns = time::monotonic_ns();
+            update(replica);
+        }
+    }
+
+    /// Remembers a replica that may want to continue.
+    pub fn detach_replica(&self, client: u64) {
+        let peers = &mut *self.peers.lock();
+        peers.alone_since_ns = time::monotonic_ns();
+        let left = peers.replicas.remove(&client).filter(|replica| !replica.is_member && replica.applied > 0);
+        // A replica that has connected again may still have had its old link.
+        if let Some(left) = left.filter(|left| peers.replicas.values().all(|other| other.address != left.address)) {
+            peers.absent.drain(..peers.absent.len().saturating_sub(ABSENT_MAX - 1));
+            peers.absent.push(left);
+        }
+    }
+
+    /// Keeps the whole log for the other nodes of the group. Until they are heard, they may lack anything.
+    pub fn expect_members(&self) {
+        self.peers.lock().slowest_member = Some(LogEnd::default());
+    }
+
+    /// Learns what the other nodes of the group can apply, and how much of the log they need.
+    pub fn note_group(&self, view: &GroupView) {
+        self.has_old_peers.store(view.map.is_some() && !view.version.has_new_types(), Ordering::Relaxed);
+        self.peers.lock().slowest_member = view.shortest_log();
+    }
+
+    /// Whether the version that this node's group speaks lacks the new types, so that a node may be unable to apply them.
+    #[inline]
+    pub fn has_old_peers(&self) -> bool {
+        self.has_old_peers.load(Ordering::Relaxed)
+    }
+
+    /// The data has come from another process, and no append-only file holds it.
+    pub fn await_base(&self) {
+        self.awaits_base.store(true, Ordering::Release);
+    }
+
+    /// The check of the request path. Only `Store::awaits_base` notices that the base is whole.
+    #[inline]
+    pub fn may_await_base(&self) -> bool {
+        self.awaits_base.load(Ordering::Acquire)
+    }
+
+    pub fn is_flushed(&self) -> bool {
+        self.is_flushed.load(Ordering::Acquire)
+    }
+
+    /// Forgets what was known of the data that the link of `epoch` replaces. `is_flush` if no snapshot takes its place yet.
+    pub fn forget_data(&self, epoch: u64, is_flush: bool) {
+        self.is_flushed.store(is_flush, Ordering::Release);
+        self.note_current(epoch, None);
+        self.local_expiries.lock().clear();
+    }
+
     /// When the keys expire that clients have written on this replica.
-    pub fn local_expiries(&self) -> LockGuard<'_, BTreeMap<LocalKey, i64>> {
+    pub fn local_expiries(&self) -> impl Deref<Target = BTreeMap<LocalKey, i64>> {
         self.local_expiries.lock()
     }
 
-    pub fn increment_index(&self) -> LockGuard<'_, IncrementIndex> {
-        self.increment_index.lock()
+    /// `None` if the key is gone, or no longer expires.
+    pub fn note_local_expiry(&self, key: LocalKey, at_ms: Option<i64>) {
+        match at_ms {
+            Some(at_ms) => self.local_expiries.lock().insert(key, at_ms),
+            None => self.local_expiries.lock().remove(&key),
+        };
     }
 
     /// An upper bound on the age of the oldest write that this replica lacks.
@@ -308,9 +364,14 @@ impl Replication {
         self.epoch.load(Ordering::Acquire)
     }
 
-    /// Gives the role's machine an event, and publishes the result. Only the role's `change_role` calls this.
+    /// Names the epoch of the group that the next link follows. Only the role's actor may: see `clippy.toml`.
+    pub fn claim_epoch(&self, claim: Option<MemberClaim>) {
+        self.peers.lock().member = claim;
+    }
+
+    /// Gives the role's machine an event, and publishes the result. Only the role's actor may: see `clippy.toml`.
     pub fn advance_role(&self, event: RoleEvent) -> Vec<RoleAction> {
-        let mut peers = self.peers();
+        let mut peers = self.peers.lock();
         let actions = peers.role.on(event);
         for action in &actions {
             if let RoleAction::Follow(primary) = action {
@@ -350,7 +411,7 @@ impl Replication {
 
     /// Changes what is known of the primary, unless `epoch` is over.
     pub fn update_upstream(&self, epoch: u64, update: impl FnOnce(&mut Upstream)) {
-        let peers = &mut *self.peers();
+        let peers = &mut *self.peers.lock();
         if let Some(upstream) = peers.upstream.as_mut().filter(|_| self.epoch() == epoch) {
             update(upstream);
             peers.uptime.note(upstream.stage == UpstreamStage::Connected);

@@ -11,7 +11,7 @@ use simurgh_store::news::Topic;
 use simurgh_store::stream::log::Promise;
 use std::sync::Weak;
 use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
@@ -91,7 +91,7 @@ pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<Rea
     let (store, config) = (&server.node.store, &server.node.configuration.current().config);
     let is_link_down = store.replication.peers().is_link_down() && !is_arbiter(&server.node);
     let mut checks = vec![
-        ("loading", store.loading.is_loading.load(Acquire), "the data is being loaded"),
+        ("loading", store.loading.is_loading(), "the data is being loaded"),
         ("primary", is_link_down, "the link to the primary is down or still syncing"),
         ("stopping", store.shutdown.is_asked(), "the server is shutting down"),
         ("listener", server.listener_heartbeat.is_stuck(), "the thread that accepts clients is stuck"),

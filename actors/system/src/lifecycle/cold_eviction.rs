@@ -13,7 +13,6 @@ use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::cold::{ColdEviction, may_evict_cold};
 use simurgh_store::shard::eviction::{is_eviction_off, policy_of};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The bytes of heads in one sample.
 const SAMPLE_BYTES: usize = 64 << 10;
@@ -30,15 +29,14 @@ pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Resul
     }
     // Eviction may help as soon as a pause ends or a replica is promoted.
     if is_eviction_off(&node.store.shards.context, &live) {
-        engine.is_full.store(false, Relaxed);
+        engine.trust_eviction();
         return Ok(());
     }
-    engine.is_evicting.store(true, Relaxed);
+    engine.begin_eviction();
     let policy = policy_of(&live);
     let mut round = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 };
     let outcome = round.run().await;
-    engine.is_full.store(round.keys == 0 && round.may_evict() && engine.is_too_large(&live.config), Relaxed);
-    engine.is_evicting.store(false, Relaxed);
+    engine.end_eviction(&live.config, round.keys == 0 && round.may_evict());
     node.store.news.announce(Topic::Engine);
     outcome
 }
@@ -139,7 +137,9 @@ impl EvictionRound<'_> {
         .await;
         self.left_bytes = self.left_bytes.saturating_sub(eviction.freed_bytes);
         self.keys += eviction.evicted_keys;
-        self.engine.is_full.fetch_and(eviction.evicted_keys == 0, Relaxed);
+        if eviction.evicted_keys > 0 {
+            self.engine.trust_eviction();
+        }
         outcome.map(drop)
     }
 }

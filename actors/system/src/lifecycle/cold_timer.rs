@@ -11,7 +11,7 @@ use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
 use simurgh_store::shard::{ShardMessage, expiry};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const TICK: Duration = Duration::from_millis(100);
@@ -26,7 +26,7 @@ pub(super) async fn run(node: Arc<Node>) {
         engine.follow(&node.configuration.current().config);
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
             let outcome = expire(&node, engine).await.and(keep_size(&node, engine).await);
-            if engine.is_full.load(Relaxed) {
+            if engine.is_full() {
                 // A checkpoint stops waiting for its commit once writes need it.
                 node.store.news.announce(Topic::Log);
             }
@@ -40,7 +40,7 @@ pub(super) async fn run(node: Arc<Node>) {
 
 fn may_expire(node: &Node, engine: &StorageEngine) -> bool {
     let (store, live) = (&node.store, node.configuration.current());
-    let is_serving = !store.loading.is_loading.load(Acquire) && !store.shutdown.is_asked();
+    let is_serving = !store.loading.is_loading() && !store.shutdown.is_asked();
     is_serving
         && expiry::is_allowed(&store.shards.context)
         && !store.replication.is_replica()

@@ -12,7 +12,7 @@ use simurgh_store::shard::{Effort, ShardMessage, defrag, expiry};
 use simurgh_store::stats::samples::Sample;
 use simurgh_store::stream::peers::LocalKey;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 #[derive(Default)]
@@ -55,7 +55,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
         keep_room(node).await;
         let counted = (state.rounds % node.store.layout.shards as u64) as usize;
         shards.tell(counted, ShardMessage::RenewFigures, Effort::steps(1)).await;
-        if !node.store.loading.is_loading.load(Acquire) {
+        if !node.store.loading.is_loading() {
             state.prefix_count.advance(shards).await;
         }
         node.clients.enforce_limits(&node.configuration.current());

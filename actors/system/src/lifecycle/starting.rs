@@ -21,7 +21,6 @@ use simurgh_store::stream::fresh_id;
 use simurgh_store::stream::log::mode_of;
 use simurgh_store::{log_writer, services};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 /// A node that has its threads and no data yet.
 pub(super) struct StartingNode {
@@ -54,13 +53,13 @@ impl StartingNode {
         let audit =
             AuditTrail::start(&store.configuration.current().settings, &store.supervisor).map_err(StartError::Audit)?;
         if let Some(earlier) = earlier {
-            store.set_hash_seed(earlier.hash_seed);
+            store.set_hash_seed(earlier.hash_seed());
         }
         engine.into_iter().for_each(|engine| store.set_engine(engine));
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
         let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, set_log_level };
         let node = Node::new(store, process, audit);
-        node.store.memory.startup.store(node.store.memory.allocated_bytes().unwrap_or(0), Ordering::Relaxed);
+        node.store.memory.measure_startup();
         let start = |name, index| Core::start(name, index).map_err(StartError::Thread);
         let cores = Arc::new((0..core_count).map(|index| start("core", index)).collect::<Result<Vec<_>, _>>()?);
         for core in cores.iter() {
@@ -125,10 +124,11 @@ impl StartingNode {
         }
         start_indexer(&node, &index_core);
         snapshotter::start(&node.store, &snapshot_core);
-        node.store.loading.is_loading.store(false, Ordering::Release);
+        node.store.loading.end_start();
         node.store.news.announce(Topic::State);
         node.listening.gate.open_after_loading();
-        Running { node, cores, listeners, http_core, log_core, snapshot_core, index_core, engine_cores, lock }
+        let background = [log_core, snapshot_core, index_core].into_iter().chain(engine_cores).collect();
+        Running { node, cores, listeners, http_core, background, lock }
     }
 }
 

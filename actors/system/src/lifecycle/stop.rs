@@ -10,7 +10,6 @@ use simurgh_store::log_writer;
 use simurgh_store::news::Topic;
 use simurgh_store::stream::log::{AofStage, ClosedAof};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// A node that runs. Dropping it does not stop it.
@@ -20,10 +19,8 @@ pub struct Running {
     pub(crate) cores: Arc<Vec<Core>>,
     pub(crate) listeners: Core,
     pub(crate) http_core: Option<Core>,
-    pub(crate) log_core: Core,
-    pub(crate) snapshot_core: Core,
-    pub(crate) index_core: Core,
-    pub(crate) engine_cores: Vec<Core>,
+    /// The threads of the log writer, the snapshotter, the indexer and a storage engine.
+    pub(crate) background: Vec<Core>,
     pub(crate) lock: DirectoryLock,
 }
 
@@ -56,7 +53,7 @@ impl Running {
         }
         simurgh_group::announce_stop(&self.node).await;
         let _ = time::timeout(Duration::from_secs(5), self.node.clients.until_empty()).await;
-        let is_forced = self.node.store.shutdown.forced.load(Ordering::Acquire);
+        let is_forced = self.node.store.shutdown.is_forced();
         planted!(StopWithoutBase, let is_forced = true);
         if !is_forced {
             self.finish_late_base().await;
@@ -77,10 +74,7 @@ impl Running {
         for core in self.cores.iter() {
             core.stop();
         }
-        self.log_core.stop();
-        self.snapshot_core.stop();
-        self.index_core.stop();
-        self.engine_cores.iter().for_each(Core::stop);
+        self.background.iter().for_each(Core::stop);
         Stopped { is_kept, aof: aof.filter(|_| self.node.store.log.queued_bytes() == 0) }
     }
 
@@ -88,7 +82,7 @@ impl Running {
     /// The base needs every shard, so it is given up if a script keeps some.
     async fn finish_late_base(&self) {
         let store = &self.node.store;
-        let suspended = store.news.until(Topic::State, || store.shutdown.has_suspended_script.load(Ordering::Acquire));
+        let suspended = store.shutdown.until_script_suspended();
         if store.log.stage().lacks_base() && unless(suspended, store.finish_base()).await.is_none() {
             tracing::warn!("The append-only file gets no new base, because a script is half done");
         }

@@ -25,7 +25,6 @@ use std::io;
 use std::ops::ControlFlow;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -172,8 +171,8 @@ fn is_protected_from(node: &Node, remote: &Address) -> bool {
 
 /// Whether data is loading and will be there in a moment. Test suites use a server as soon as its port is open.
 fn is_loading_briefly(node: &Node) -> bool {
-    node.store.loading.is_loading.load(Ordering::Acquire)
-        && node.store.loading.total_bytes.load(Ordering::Relaxed) <= SMALL_DATA_BYTES
+    node.store.loading.is_loading()
+        && node.store.loading.figures().total_bytes <= SMALL_DATA_BYTES
         && node.configuration.current().config.key_load_delay == 0
 }
 

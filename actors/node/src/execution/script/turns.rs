@@ -14,12 +14,10 @@ use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::queued_lock::Detached;
 use simurgh_kernel::{core, rehearsal, time};
 use simurgh_protocol::{ShardSet, planted};
-use simurgh_store::news::Topic;
 use simurgh_store::scripting::running::LongScript;
 use simurgh_store::shard::hold::{ShardHold, ShardJob};
 use std::cell::Cell;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// About how long a slice takes.
@@ -99,8 +97,7 @@ async fn go_on(
             planted!(HalfAtShutdown, let stays_suspended = false);
             if stays_suspended {
                 // Half a script must not be seen or logged, so it stays suspended until the node exits.
-                node.store.shutdown.has_suspended_script.store(true, Ordering::Release);
-                node.store.news.announce(Topic::State);
+                node.store.shutdown.leave_script_suspended();
                 turn_away(&node, &script);
                 return node.forget_client(&shared);
             }

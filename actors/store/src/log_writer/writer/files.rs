@@ -61,7 +61,7 @@ impl AofWriter {
             match install_manifest_in_steps(store.disk.as_ref(), &place, &manifest, &after_sync).await {
                 ManifestInstalled::Yes => {
                     // Whoever holds the lock must see the last increment with its own length.
-                    let mut in_force = store.files.manifest();
+                    let mut in_force = store.files.manifest.lock();
                     *in_force = Some(manifest);
                     store.files.aof_size.store(file.length(), Ordering::Relaxed);
                 }
@@ -91,7 +91,7 @@ impl AofWriter {
             ClosedAof {
                 sealer: self.sealer,
                 length: file.length(),
-                base_bytes: self.store.files.aof_base_size.load(Ordering::Relaxed),
+                base_bytes: self.store.files.bytes_at_base(),
                 has_timestamps: log.ends_with_timestamps(),
             }
         })

@@ -79,9 +79,9 @@ pub struct StorageEngine {
     /// Until then, no request looks for entries to drop.
     pub drops_rest_until_ns: AtomicU64,
     /// The data exceeds `engine-max-size`, and eviction does not help.
-    pub is_full: AtomicBool,
+    is_full: AtomicBool,
     /// A round of eviction is running.
-    pub is_evicting: AtomicBool,
+    is_evicting: AtomicBool,
     /// The data exceeds `engine-max-size` by a quarter, so that writes wait for such a round.
     is_far_too_large: AtomicBool,
     /// The last checkpoint has failed.

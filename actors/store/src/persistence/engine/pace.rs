@@ -138,6 +138,27 @@ impl StorageEngine {
         wants_eviction
     }
 
+    /// Writes that are far over the limit wait from now on, until [`StorageEngine::end_eviction`].
+    pub fn begin_eviction(&self) {
+        self.is_evicting.store(true, Relaxed);
+    }
+
+    /// After a round that was `in_vain`, writes that add data are refused.
+    pub fn end_eviction(&self, config: &Config, in_vain: bool) {
+        self.is_full.store(in_vain && self.is_too_large(config), Relaxed);
+        self.is_evicting.store(false, Relaxed);
+    }
+
+    /// Eviction has helped, or may help soon, so no write is refused.
+    pub fn trust_eviction(&self) {
+        self.is_full.store(false, Relaxed);
+    }
+
+    /// Whether the data was too large when that was last judged, and eviction did not help.
+    pub fn is_full(&self) -> bool {
+        self.is_full.load(Relaxed)
+    }
+
     /// Whether writes that add data are refused. A flush or a higher limit ends that at once.
     pub fn refuses_growth(&self, config: &Config) -> bool {
         self.is_full.load(Relaxed) && self.is_too_large(config)

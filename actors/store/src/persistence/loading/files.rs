@@ -386,11 +386,10 @@ impl<'a> Loader<'a> {
     /// A member that has just started may have to serve another from its files, or cut them, and must find the place quickly.
     fn index_increment(&self, file: &ManifestFile, replay: &Replay) {
         let loading = &self.store.loading;
-        let is_starting_member =
-            loading.is_member.load(Ordering::Relaxed) && loading.is_loading.load(Ordering::Relaxed);
+        let is_starting_member = loading.is_member.load(Ordering::Relaxed) && loading.is_loading();
         if let Some(sealed) = replay.last_mark().filter(|_| is_starting_member && file.kind == FileKind::Increment) {
             let place = IncrementPlace { sequence: file.sequence, byte: sealed.seal_end };
-            self.store.replication.increment_index().note(sealed.mark.offset, place);
+            self.store.files.index(sealed.mark.offset, place);
         }
     }
 
@@ -476,7 +475,7 @@ impl<'a> Loader<'a> {
     /// Reports progress and yields to clients. Fails if the node is stopping.
     async fn progress(&mut self, read: u64) -> Result<(), RecoveryError> {
         let done = self.done_bytes + read;
-        self.store.loading.read_bytes.store(done, Ordering::Relaxed);
+        self.store.loading.note_read(done);
         core::yield_now().await;
         if self.store.shutdown.is_asked() {
             return Err(RecoveryError::Stopped);

@@ -15,6 +15,7 @@
 //! | `origin` | where the loaded data stands in the change stream |
 //! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
 //! | `definitions` | holds function libraries and index definitions until loading has succeeded |
+//! | `progress` | how far loading has come, for INFO |
 //! | `delay` | `key-load-delay` |
 //! | `skipped` | counts commands that failed and keys that were empty |
 //! | `error` | why data does not load |
@@ -31,6 +32,7 @@ mod files;
 mod left_out;
 mod origin;
 mod pool;
+mod progress;
 mod scripts;
 mod skipped;
 mod worker;
@@ -42,25 +44,12 @@ pub(crate) use files::PIECE;
 pub use files::{LoadedData, Loader};
 pub(crate) use origin::StreamOrigin;
 pub(crate) use pool::WorkerPool;
+pub use progress::{LoadFigures, LoadProgress};
 
 use crate::configuration::Live;
 use crate::memory::transient::CopyGuard;
 use simurgh_storage::Layout;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64};
-
-/// How far loading has come.
-#[derive(Debug, Default)]
-pub struct LoadProgress {
-    pub is_loading: AtomicBool,
-    pub started_ms: AtomicU64,
-    pub read_bytes: AtomicU64,
-    pub total_bytes: AtomicU64,
-    pub keys_loaded: AtomicU64,
-    pub keys_expired: AtomicU64,
-    /// The files are those of a node that has joined a group.
-    pub is_member: AtomicBool,
-}
 
 /// What the reader and the workers share.
 #[derive(Debug)]
@@ -88,7 +77,7 @@ impl LoadContext {
         Arc::new(Self {
             layout: store.layout.clone(),
             live,
-            seed: store.seed,
+            seed: store.shards.context.seed,
             storage,
             skipped: Default::default(),
             copy,

@@ -5,7 +5,6 @@ use crate::persistence::manifest_file::{ManifestInstalled, install_manifest};
 use crate::persistence::{AofLocation, Store};
 use crate::stream::log::ClosedAof;
 use simurgh_kernel::disk::LogFile;
-use std::sync::atomic::Ordering::Relaxed;
 
 impl ClosedAof {
     /// Opens the last increment, and clears the manifest's record of an orderly stop.
@@ -25,9 +24,7 @@ impl ClosedAof {
         {
             return Err(error);
         }
-        store.files.aof_earlier_size.store(total.saturating_sub(self.length), Relaxed);
-        store.files.aof_base_size.store(self.base_bytes, Relaxed);
-        *store.files.manifest() = Some(manifest);
+        store.files.adopt(manifest, total.saturating_sub(self.length), self.base_bytes);
         if self.has_timestamps {
             store.log.continue_timestamps();
         }

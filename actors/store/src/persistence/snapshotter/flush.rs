@@ -7,10 +7,9 @@ use crate::persistence::loading::disk_error;
 use crate::persistence::{Store, write_new};
 use crate::stream::log::AofStage;
 use simurgh_storage::aof::manifest::temporary_name;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The name under which the empty snapshot is written before it replaces `db_file_name`.
-pub fn flush_file_name(db_file_name: &str) -> String {
+pub(crate) fn flush_file_name(db_file_name: &str) -> String {
     temporary_name(&format!("flush-{db_file_name}"))
 }
 
@@ -24,7 +23,7 @@ impl Store {
         let must_wait = has_save_points && (stage == AofStage::Off || stage.lacks_base());
         if let Some(engine) = &self.engine {
             self.snapshots.cancel(SnapshotJob::Save);
-            engine.is_full.store(false, Relaxed);
+            engine.trust_eviction();
             engine.note_flush();
             return must_wait;
         }

@@ -20,10 +20,10 @@ mod sync_queue;
 mod transfer;
 pub(crate) mod writing;
 
-pub use flush::flush_file_name;
+pub(crate) use flush::flush_file_name;
 pub use output::SnapshotTarget;
 pub use queue::{ActiveSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotQueue};
-pub use rewrite::discard_leftovers;
+pub(crate) use rewrite::discard_leftovers;
 pub use sync_queue::{SnapshotShare, SyncSnapshot};
 pub use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file_name};
 
@@ -89,7 +89,7 @@ impl Actor for Snapshotter {
 
 fn due(store: &Store) -> Option<SnapshotJob> {
     let is_stopping = store.shutdown.is_asked() || store.replication.drain.running().is_some();
-    if is_stopping || store.loading.is_loading.load(Ordering::Acquire) || store.has_data_only_in_files() {
+    if is_stopping || store.loading.is_loading() || store.has_data_only_in_files() {
         return None;
     }
     let now = Circumstances {
@@ -97,7 +97,7 @@ fn due(store: &Store) -> Option<SnapshotJob> {
         now_ms: time::wall_ms(),
         changes: store.stats.changes.get(),
         stage: store.log.stage(),
-        log_bytes: (store.files.bytes(), store.files.aof_base_size.load(Ordering::Relaxed)),
+        log_bytes: (store.files.bytes(), store.files.bytes_at_base()),
         has_engine: store.engine.is_some(),
         is_in_group: store.commitment.is_in_group(),
         may_be_cut: store.commitment.may_be_cut(),

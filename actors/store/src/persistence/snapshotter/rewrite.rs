@@ -139,9 +139,7 @@ async fn rebase(
         ManifestInstalled::No(error) => return Err(failed(&place.folder, error)),
         ManifestInstalled::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
     }
-    store.files.aof_earlier_size.store(whole.bytes, Ordering::Relaxed);
-    store.files.aof_base_size.store(whole.bytes + store.files.aof_size.load(Ordering::Relaxed), Ordering::Relaxed);
-    *store.files.manifest() = Some(manifest);
+    store.files.adopt(manifest, whole.bytes, whole.bytes + store.files.aof_size.load(Ordering::Relaxed));
     Ok(())
 }
 
@@ -190,20 +188,20 @@ async fn forget_history(store: &Store, place: &AofLocation) {
         }
     }
     match install_manifest(store.disk.as_ref(), place, &manifest).await {
-        ManifestInstalled::Yes => *store.files.manifest() = Some(manifest),
+        ManifestInstalled::Yes => *store.files.manifest.lock() = Some(manifest),
         ManifestInstalled::No(error) => {
             tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them")
         }
         // Either manifest describes the same data, because history files are not loaded.
         ManifestInstalled::Unknown(error) => {
             tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
-            *store.files.manifest() = Some(manifest);
+            *store.files.manifest.lock() = Some(manifest);
         }
     }
 }
 
 /// Deletes replaced and temporary files of an interrupted rewrite. Recovery has already set aside any with data of their own.
-pub async fn discard_leftovers(store: &Store) -> Result<(), RecoveryError> {
+pub(crate) async fn discard_leftovers(store: &Store) -> Result<(), RecoveryError> {
     let place = AofLocation::of(store);
     forget_history(store, &place).await;
     let temporary = temporary_name(&format!("{}.", place.prefix));

@@ -88,7 +88,7 @@ impl Store {
             let _peers = self.replication.peers();
             self.disable_aof();
             self.enable_aof();
-            self.replication.awaits_base.store(true, Ordering::Release);
+            self.replication.await_base();
         }
         self.stream.restart_at(id, offset, loaded.origin.database);
         if loaded.left_out > 0 {

@@ -25,7 +25,7 @@ use simurgh_store::shard::{AllShards, ShardMessage};
 use simurgh_store::stream::StreamStart;
 use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::sync::atomic::Ordering::Relaxed;
 
 /// A node that has its data and its files, and has not touched a connection yet.
 pub struct PausedNode {
@@ -67,7 +67,9 @@ impl NodeImage {
         store.pause.raise_fence(WriteFence::Upgrade);
         let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;
         starting.listen(Vec::new())?;
-        store.replication.awaits_base.store(config.append_only && file.is_none(), Release);
+        if config.append_only && file.is_none() {
+            store.replication.await_base();
+        }
         self.fill(&store, sink).await;
         // A process that was killed may have left these.
         let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
@@ -96,7 +98,7 @@ impl NodeImage {
         held.send(ShardMessage::Load(std::mem::take(&mut self.shards)));
         store.scripting.take_from(&self.store.scripting);
         store.indexes.install(self.store.indexes.roster().catalog.clone());
-        store.memory.startup.store(self.store.memory.startup.load(Relaxed), Relaxed);
+        store.memory.inherit_startup(&self.store.memory);
         store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         store.stats.changes.add(self.unsaved_changes);
         let (lineage, backlog) = (self.stream.identity.lineage, std::mem::take(&mut self.stream.backlog));

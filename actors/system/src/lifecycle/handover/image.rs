@@ -15,7 +15,6 @@ use simurgh_store::stream::log::ClosedAof;
 use simurgh_store::stream::mirror::StreamTail;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// A node at rest.
 pub struct NodeImage {
@@ -44,7 +43,7 @@ impl NodeImage {
         let mut store =
             Store::new(settings, &config, disk, allocator, core_count(&config)).map_err(StartError::Thread)?;
         store.set_hash_seed(hash_seed);
-        store.memory.startup.store(store.memory.allocated_bytes().unwrap_or(0), Relaxed);
+        store.memory.measure_startup();
         Ok(Self::of(Arc::new(store)))
     }
 

@@ -4,12 +4,13 @@ use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
 use crate::lifecycle::starting::StartingNode;
 use crate::lifecycle::stop::Running;
-use crate::lifecycle::{NodeOptions, StartError, load_data, open_configured_engine};
+use crate::lifecycle::{NodeOptions, StartError, open_configured_engine};
 use simurgh_engines::Error;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::time;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::persistence::engine::OpenedEngine;
+use simurgh_store::persistence::load_at_start;
 use simurgh_store::persistence::loading::RecoveryError;
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,7 +41,8 @@ impl NodeImage {
         let mut starting = StartingNode::new(options, Some(&self.store), engine)?;
         let node = starting.node.clone();
         node.store.pause.raise_fence(WriteFence::Upgrade);
-        let loaded = load_data(&node, &starting.config).await;
+        let loaded = load_at_start(&node.store, &starting.config).await.map_err(StartError::from);
+        node.store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         let aof = match loaded.and_then(|aof| starting.listen(Vec::new()).map(|()| aof)) {
             Ok(started) => started,
             Err(error) => {
@@ -50,7 +52,6 @@ impl NodeImage {
             }
         };
         std::mem::swap(&mut *node.store.scripting.cache(), &mut *self.store.scripting.cache());
-        node.store.snapshots.count_from(self.last_save_s, time::wall_ms() / 1000);
         if let Some(mirror) = sink.map(RecordMirror::to) {
             node.store.configuration.set_mirror(Some(mirror));
         }

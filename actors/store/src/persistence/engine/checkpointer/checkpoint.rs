@@ -100,7 +100,7 @@ impl<'a> Checkpoint<'a> {
     /// Stores the batch, with a root for the manifest that is about to be installed.
     pub async fn store_batch(&mut self, manifest: &Manifest, begun: &PendingSnapshot) -> SnapshotOutcome {
         let root = Arc::new(Root {
-            hash_seed: self.store.hash_seed,
+            hash_seed: self.store.hash_seed(),
             is_for_cluster: self.store.layout.hasher.is_for_cluster(),
             token: self.token,
             spaces: self.spaces.iter().map(|(database, space)| (*database, space.id)).collect(),

@@ -17,7 +17,6 @@ use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::{blocking, time};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Acquire;
 use std::time::Duration;
 
 /// How often the schedule is checked.
@@ -95,7 +94,7 @@ impl Actor for Checkpointer {
 /// A member that has given up a batch may have changes in memory that its log lacks.
 fn may_begin(store: &Store) -> bool {
     !store.shutdown.is_asked()
-        && !store.loading.is_loading.load(Acquire)
+        && !store.loading.is_loading()
         && !store.has_data_only_in_files()
         && !store.commitment.needs_full_sync()
         && store.snapshots.status().quiescers == 0
@@ -163,7 +162,7 @@ impl Store {
                     return true;
                 }
                 // The log writer may have closed its file.
-                if self.shutdown.connections_gone.load(Acquire) {
+                if self.shutdown.connections_gone() {
                     return false;
                 }
                 self.begin_snapshot(&mut held, SnapshotJob::Rewrite)
