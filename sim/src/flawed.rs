@@ -2,9 +2,9 @@
 
 use std::io;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 
-use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile, Operation, RawDone, RawFile, Sync};
+use simurgh_kernel::disk::{DirectoryLock, Disk, Done, LogFile, Operation, RawFile, Sync};
 
 use crate::disk::SimDisk;
 use crate::options::Flaw;
@@ -52,9 +52,8 @@ impl RawFile for UnsyncedFile {
         self.0.start(buffer, Sync::No);
     }
 
-    fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<RawDone> {
-        let done = ready!(self.0.poll_done(cx));
-        Poll::Ready(RawDone { result: done.result, buffer: done.buffer })
+    fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<Done> {
+        self.0.poll_done(cx)
     }
 
     fn set_length(&mut self, length: u64) -> io::Result<()> {

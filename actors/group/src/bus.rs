@@ -76,13 +76,6 @@ pub(super) async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> 
     stream.flush().await
 }
 
-fn host_of(address: &Address) -> String {
-    match address {
-        Address::Tcp(address) => address.ip().to_canonical().to_string(),
-        Address::Unix(path) => path.clone(),
-    }
-}
-
 impl Bus {
     pub fn new(node: Arc<Node>, run: u64) -> Arc<Self> {
         let live = node.configuration.current();
@@ -135,7 +128,7 @@ impl Bus {
                 if !matches!(error, BusError::Io(_) | BusError::Silent) {
                     bus.complain(format!(
                         "A connection from {} to the group's port is closed: {error}",
-                        host_of(&address.remote)
+                        address.remote.host()
                     ));
                 }
                 drop(permit);
@@ -206,7 +199,7 @@ impl Bus {
     ) -> std::io::Result<()> {
         // An old beacon would pass for a sign of life.
         while frames.try_recv().is_ok() {}
-        let local_host = host_of(&stream.local_address()?);
+        let local_host = stream.local_address()?.host();
         self.node.group.tell(GroupEvent::Connected { address: address.clone(), run, local_host });
         let (mut reader, mut writer) = split(stream);
         // TCP alone would take minutes to notice that nothing arrives.

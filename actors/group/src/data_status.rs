@@ -11,7 +11,7 @@ use simurgh_store::control::group::LoadedData;
 use simurgh_store::persistence::Store;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::{AofLog, AofStage};
-use simurgh_store::stream::peers::UpstreamStage;
+use simurgh_store::stream::peers::{Replication, UpstreamStage};
 use std::sync::Arc;
 
 /// Measures for how long a sync of the log has been due, and none has ended.
@@ -78,7 +78,7 @@ impl DataWatch {
             has_keys: self.had_keys,
             is_cache: !config.append_only,
             is_idle: self.last_write.is_some_and(|offset| store.commitment.is_idle(&store.log, offset)),
-            link: link_of(node),
+            link: link_of(&node.store.replication),
             committed: store.commitment.committed(),
             hindrance: self.hindrance(store, config),
             has_long_script: node.scripting.running.longest_ms() > config.group_timeout_ms,
@@ -149,8 +149,8 @@ impl DataWatch {
     }
 }
 
-fn link_of(node: &Node) -> Option<LinkReport> {
-    let peers = node.store.replication.peers();
+fn link_of(replication: &Replication) -> Option<LinkReport> {
+    let peers = replication.peers();
     let (claim, upstream) = peers.member.zip(peers.upstream.as_ref())?;
     let ms_since = |then_ns| time::monotonic_ns().saturating_sub(then_ns) / 1_000_000;
     Some(LinkReport {

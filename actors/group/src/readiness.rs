@@ -3,13 +3,14 @@
 use simurgh_cluster::group::{GroupState, GroupView, Hindrance, NodeHealth, NodeRole};
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_store::configuration::Configuration;
 
 /// The word for why the node does not count in its group. Once it counts, a rollout goes on to the next node.
 pub fn absence(node: &Node, view: &GroupView) -> Option<&'static str> {
     let Some(own) = view.node(view.own_id).filter(|_| view.state != GroupState::NoMajority) else {
         return Some(view.state.name());
     };
-    if is_deleted(node, view) {
+    if is_deleted(&node.configuration, view) {
         Some(GroupState::Removed.name())
     } else if own.health != NodeHealth::Online {
         Some(own.health.name())
@@ -19,10 +20,10 @@ pub fn absence(node: &Node, view: &GroupView) -> Option<&'static str> {
 }
 
 /// `del-node` leaves a cluster of one node without slots. Only a node without `group-peers` is meant to begin like that.
-fn is_deleted(node: &Node, view: &GroupView) -> bool {
+fn is_deleted(configuration: &Configuration, view: &GroupView) -> bool {
     let Some(map) = view.map.as_ref().filter(|map| map.nodes.len() == 1) else { return false };
     map.groups.values().all(|group| group.slots.is_empty())
-        && !node.configuration.current().settings.words(ConfigKey::GroupPeers).is_empty()
+        && !configuration.current().settings.words(ConfigKey::GroupPeers).is_empty()
 }
 
 /// Why a write with this node's `group-durability` would not commit here.

@@ -3,7 +3,7 @@
 //! The first touch of a huge page clears two megabytes. That takes milliseconds in a virtual machine whose host hands out memory
 //! on demand, and every client that needs the thread's locks waits. Memory that is soon freed gains nothing in return.
 
-use crate::lock::{Lock, LockGuard};
+use crate::lock::Lock;
 
 /// The process's switch for huge pages, as far as this module has changed it.
 #[derive(Debug)]
@@ -17,10 +17,6 @@ struct Suspension {
 static SUSPENSION: Lock<Suspension> = Lock::new(Suspension { guards: 0, is_active: false, is_allowed: true });
 
 impl Suspension {
-    fn lock() -> LockGuard<'static, Self> {
-        SUSPENSION.lock()
-    }
-
     fn is_wanted(&self) -> bool {
         self.is_allowed && self.guards > 0
     }
@@ -52,7 +48,7 @@ pub struct SmallPages(());
 impl SmallPages {
     /// Suspends huge pages until the last guard is dropped.
     pub fn begin() -> Self {
-        let mut suspension = Suspension::lock();
+        let mut suspension = SUSPENSION.lock();
         suspension.guards += 1;
         suspension.apply();
         Self(())
@@ -61,7 +57,7 @@ impl SmallPages {
 
 impl Drop for SmallPages {
     fn drop(&mut self) {
-        let mut suspension = Suspension::lock();
+        let mut suspension = SUSPENSION.lock();
         suspension.guards -= 1;
         suspension.apply();
     }
@@ -69,7 +65,7 @@ impl Drop for SmallPages {
 
 /// Starts a child process with `spawn`. The child would inherit a suspension and never end it, so there is none meanwhile.
 pub fn without_suspension<T>(spawn: impl FnOnce() -> T) -> T {
-    let mut suspension = Suspension::lock();
+    let mut suspension = SUSPENSION.lock();
     let was_allowed = std::mem::replace(&mut suspension.is_allowed, false);
     suspension.apply();
     let child = spawn();

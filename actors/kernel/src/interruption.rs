@@ -13,3 +13,13 @@ pub async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::
     })
     .await
 }
+
+/// The result of the future that ends first. The other is dropped. If both are ready, `one` wins.
+pub async fn first_of<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
+    let (mut one, mut other) = (pin!(one), pin!(other));
+    poll_fn(|cx| match one.as_mut().poll(cx) {
+        Poll::Ready(result) => Poll::Ready(result),
+        Poll::Pending => other.as_mut().poll(cx),
+    })
+    .await
+}

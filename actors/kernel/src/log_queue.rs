@@ -51,12 +51,8 @@ impl LogQueue {
     pub fn start_thread(self: &Arc<Self>) -> io::Result<()> {
         let queue = self.clone();
         std::thread::Builder::new().name("text-log".into()).spawn(move || queue.write_for_ever())?;
-        self.state().has_thread = true;
+        self.state.lock().has_thread = true;
         Ok(())
-    }
-
-    fn state(&self) -> LockGuard<'_, QueueState> {
-        self.state.lock()
     }
 
     fn write(&self, level: Level, line: &[u8]) {
@@ -65,7 +61,7 @@ impl LogQueue {
 
     /// Adds a line. It is dropped and counted if the target is stalled and the queue is full.
     pub fn push(&self, level: Level, line: &[u8]) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if !state.has_thread {
             drop(state);
             return self.write(level, line);
@@ -85,7 +81,7 @@ impl LogQueue {
 
     /// Waits up to `patience` for the lines that are queued now.
     pub fn flush(&self, patience: Duration) {
-        self.wait_until_written(self.state(), patience);
+        self.wait_until_written(self.state.lock(), patience);
     }
 
     fn wait_until_written(&self, state: LockGuard<'_, QueueState>, patience: Duration) {
@@ -105,7 +101,7 @@ impl LogQueue {
             for (level, line) in &lines {
                 self.write(*level, line);
             }
-            let mut state = self.state();
+            let mut state = self.state.lock();
             state.written_count += lines.len() as u64;
             state.is_behind &= !state.lines.is_empty();
             self.written.notify_all();
@@ -114,7 +110,7 @@ impl LogQueue {
 
     /// Waits for lines. Returns them, and how many were dropped behind them.
     fn take_lines(&self) -> (Vec<(Level, Vec<u8>)>, u64) {
-        let waited = self.queued.wait_while(self.state(), |state| state.lines.is_empty());
+        let waited = self.queued.wait_while(self.state.lock(), |state| state.lines.is_empty());
         let mut state = ignore_poison(waited);
         state.bytes = 0;
         (std::mem::take(&mut state.lines), std::mem::take(&mut state.dropped_count))

@@ -22,6 +22,7 @@ use simurgh_store::persistence::unload::{find_offset, load_files, put_back, sett
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::Fork;
 use simurgh_store::stream::log::AofStage;
+use simurgh_store::stream::peers::Replication;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -113,7 +114,7 @@ impl CutBack {
         planted!(CutStaysInEpoch, let origin = DataOrigin { id: self.fork.shared_id, offset, ..origin });
         let note = CutNote { end, id: origin.id, offset: origin.offset };
         let is_noted = store.files.kept.note_cut(store, note).await;
-        forget_silence(node, epoch);
+        forget_silence(&node.store.replication, epoch);
         let before_cut = [store.stream.bytes_before(self.fork), self.select].concat();
         replace_data(node, epoch, loaded, Some(origin)).await?;
         store.stream.keep_before_cut(before_cut);
@@ -157,12 +158,12 @@ pub(super) async fn load_member(node: &Node, epoch: u64) -> Result<(), LinkError
     let loaded = load_files(&node.store, None).await?;
     let mut held = node.store.shards.suspend().await;
     check_epoch(node, epoch)?;
-    forget_silence(node, epoch);
+    forget_silence(&node.store.replication, epoch);
     put_back(&node.store, &mut held, loaded);
     Ok(())
 }
 
 /// The time of a load must not count against the primary.
-fn forget_silence(node: &Node, epoch: u64) {
-    node.store.replication.update_upstream(epoch, |upstream| upstream.fed_ns = time::monotonic_ns());
+fn forget_silence(replication: &Replication, epoch: u64) {
+    replication.update_upstream(epoch, |upstream| upstream.fed_ns = time::monotonic_ns());
 }

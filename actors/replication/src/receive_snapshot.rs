@@ -157,6 +157,6 @@ pub(super) async fn replace_data(
         store.stream.learn_ancestry(origin.ancestry);
     }
     held.send(ShardMessage::InvalidateCaches);
-    retry_waits(node);
+    retry_waits(&node.clients);
     Ok(())
 }

@@ -10,7 +10,7 @@ use super::member_feed::MemberFeed;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::AsyncWrite;
-use simurgh_kernel::net::{Address, NetStream};
+use simurgh_kernel::net::NetStream;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
@@ -23,7 +23,9 @@ use simurgh_store::persistence::snapshotter::SnapshotError;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::BytesBeforeCut;
 use simurgh_store::stream::log::Promise;
-use simurgh_store::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
+use simurgh_store::stream::peers::{
+    AttachedReplica, ReplicaCandidate, ReplicaStage, Replication, SyncRequest, seconds_since,
+};
 use simurgh_store::stream::{StreamSubscription, SubscriptionEnd};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -68,7 +70,7 @@ pub(super) async fn serve_replica(
     (socket, input): (&mut NetStream, Vec<u8>),
     ReplicaCandidate { profile, request }: ReplicaCandidate,
 ) {
-    let address = attach(node, client, &profile, request);
+    let address = attach(&node.store.replication, client, &profile, request);
     let _ = socket.set_nodelay(!node.configuration.current().config.replication.gathers_packets);
     let mut link = ReplicaLink {
         node,
@@ -105,11 +107,13 @@ pub(super) async fn serve_replica(
     }
 }
 
-fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request: SyncRequest) -> HostPort {
-    let host = profile.address.clone().unwrap_or_else(|| match &client.address.remote {
-        Address::Tcp(remote) => remote.ip().to_canonical().to_string(),
-        Address::Unix(path) => path.clone(),
-    });
+fn attach(
+    replication: &Replication,
+    client: &ClientShared,
+    profile: &ReplicaProfile,
+    request: SyncRequest,
+) -> HostPort {
+    let host = profile.address.clone().unwrap_or_else(|| client.address.remote.host());
     let address = HostPort { host, port: profile.port };
     let replica = AttachedReplica {
         address: address.clone(),
@@ -123,7 +127,7 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
     };
     client.is_replica.store(true, Relaxed);
     client.recount();
-    node.store.replication.attach_replica(client.id, replica);
+    replication.attach_replica(client.id, replica);
     tracing::info!("Replica {address} asks for synchronization");
     address
 }

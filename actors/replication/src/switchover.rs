@@ -6,7 +6,7 @@
 use super::LinkError;
 use super::outgoing::{request, sign_in};
 use simurgh_cluster::replication::PeerError;
-use simurgh_kernel::net::{Address, NetStream};
+use simurgh_kernel::net::NetStream;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::{ConfigKey, HostPort};
@@ -60,8 +60,7 @@ async fn request_failover(node: &Node, primary: &HostPort, timeout: Duration) ->
     let live = node.configuration.current();
     let host = match (&live.config.replication.announced_address, socket.local_address()?) {
         (Some(announced), _) => String::from_utf8_lossy(announced).into_owned(),
-        (None, Address::Tcp(local)) => local.ip().to_canonical().to_string(),
-        (None, Address::Unix(path)) => path,
+        (None, local) => local.host(),
     };
     let (port, ms) = (live.config.replication.announced_port.to_string(), timeout.as_millis().to_string());
     while let Err(error) = ask(node, &mut socket, &["FAILOVER", "TO", &host, &port, "TIMEOUT", &ms], b"+").await {

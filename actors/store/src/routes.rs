@@ -4,7 +4,7 @@
 use crate::shard::AllShards;
 use simurgh_cluster::group::{GroupId, GroupRecord, Migration, MigrationState, SlotAssignment};
 use simurgh_cluster::{HashSlot, OpenSlot, Ownership, SlotSet};
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_storage::{SLOTS, slot_for};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -77,7 +77,7 @@ pub struct ExportProgress {
 }
 
 /// Empty outside cluster mode.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SlotTable {
     /// [`Routes::served`], by the keyspace's slots.
     served: Box<[AtomicBool]>,
@@ -91,13 +91,7 @@ pub struct SlotTable {
 impl SlotTable {
     pub fn new(is_cluster: bool) -> Self {
         let served = (0..if is_cluster { SLOTS } else { 0 }).map(|_| AtomicBool::new(false)).collect();
-        Self {
-            served,
-            routes: Lock::default(),
-            exports: Lock::default(),
-            expected: Lock::default(),
-            strays: Lock::default(),
-        }
+        Self { served, ..Self::default() }
     }
 
     /// Whether a primary serves this slot of the keyspace without a further check.
@@ -142,7 +136,7 @@ impl SlotTable {
         }
         let incoming = new.as_ref().map(|routes| routes.incoming()).unwrap_or_default();
         *self.routes.lock() = new;
-        let mut expected = self.expected();
+        let mut expected = self.expected.lock();
         *expected = expected.intersection(&incoming);
     }
 
@@ -150,30 +144,45 @@ impl SlotTable {
     /// and the two would then send a client back and forth. The caller holds a shard, so that the routes stand still.
     pub fn expect(&self, slots: &SlotSet) {
         let incoming = self.routes().map(|routes| routes.incoming()).unwrap_or_default();
-        let mut expected = self.expected();
+        let mut expected = self.expected.lock();
         *expected = expected.union(&slots.intersection(&incoming));
     }
 
     /// Whether a request for this slot should wait for the next map instead of being redirected.
     pub fn is_expected(&self, slot: HashSlot) -> bool {
-        self.expected().contains(slot)
+        self.expected.lock().contains(slot)
     }
 
     pub fn expects_any(&self) -> bool {
-        !self.expected().is_empty()
-    }
-
-    fn expected(&self) -> LockGuard<'_, SlotSet> {
-        self.expected.lock()
+        !self.expected.lock().is_empty()
     }
 
     /// Slots with keys that no migration has brought or taken, although the group does not own them. No purge deletes these.
-    pub fn strays(&self) -> LockGuard<'_, SlotSet> {
-        self.strays.lock()
+    pub fn strays(&self) -> SlotSet {
+        self.strays.lock().clone()
     }
 
-    /// The migrations that this node is sending, by their numbers.
-    pub fn exports(&self) -> LockGuard<'_, BTreeMap<u64, ExportProgress>> {
-        self.exports.lock()
+    /// Replaces the strays with what `review` makes of them. `review` runs without their lock.
+    pub fn review_strays(&self, review: impl FnOnce(SlotSet) -> SlotSet) {
+        let known = std::mem::take(&mut *self.strays.lock());
+        let found = review(known);
+        *self.strays.lock() = found;
+    }
+
+    /// How far a migration has come, if this node is sending it.
+    pub fn export(&self, number: u64) -> Option<ExportProgress> {
+        self.exports.lock().get(&number).copied()
+    }
+
+    pub fn begin_export(&self, number: u64) {
+        self.exports.lock().insert(number, ExportProgress::default());
+    }
+
+    pub fn note_export(&self, number: u64, note: impl FnOnce(&mut ExportProgress)) {
+        self.exports.lock().entry(number).and_modify(note);
+    }
+
+    pub fn end_export(&self, number: u64) {
+        self.exports.lock().remove(&number);
     }
 }

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
-use simurgh_kernel::disk::{Failure, RawDone, RawFile, Sync, transfer};
+use simurgh_kernel::disk::{Done, Failure, RawFile, Sync, transfer};
 
 use super::names::Inode;
 use super::timing::CallKind;
@@ -107,12 +107,12 @@ impl RawFile for SimFile {
         self.submitted = Some(submitted);
     }
 
-    fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<RawDone> {
+    fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<Done> {
         let submitted = self.submitted.as_mut().expect("a write was started");
         ready!(submitted.delay.as_mut().poll(cx));
         let submitted = self.submitted.take().expect("a write was started");
         let result = self.early_result.take().unwrap_or_else(|| self.second_step(&submitted));
-        Poll::Ready(RawDone { result, buffer: submitted.buffer })
+        Poll::Ready(Done { result, buffer: submitted.buffer })
     }
 
     fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {

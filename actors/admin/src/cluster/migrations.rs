@@ -142,9 +142,7 @@ pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
         let progress = client
             .node
             .slots
-            .exports()
-            .get(&number)
-            .copied()
+            .export(number)
             .filter(|it| migration.state == MigrationState::Running && !it.step.is_empty());
         let ((state, message), [source, target], ranges) =
             (state_and_message(migration), primaries_of(migration), ranges_of(migration));

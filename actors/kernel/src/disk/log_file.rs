@@ -39,15 +39,7 @@ pub struct Done {
     /// The result of the append.
     pub result: Result<(), Failure>,
     /// The buffer: cleared when it was appended, otherwise with its bytes, so that they can be written again.
-    pub buffer: Vec<u8>,
-}
-
-/// A disk's report of a finished submission to [`LogFile`].
-#[derive(Debug)]
-pub struct RawDone {
-    /// The result of the submission.
-    pub result: Result<(), Failure>,
-    /// The buffer, as it was handed in.
+    /// A [`RawFile`] returns it as it was handed in.
     pub buffer: Vec<u8>,
 }
 
@@ -57,7 +49,7 @@ pub trait RawFile: Send {
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync);
 
     /// Ready when the started write has finished.
-    fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<RawDone>;
+    fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<Done>;
 
     /// Cuts the file (or extends it with zeros). Not durable by itself.
     fn set_length(&mut self, length: u64) -> io::Result<()>;
@@ -180,8 +172,8 @@ impl LogFile {
     /// When none is.
     pub fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<Done> {
         let InFlight { length, extent, room, sync } = self.in_flight.expect("an append is under way");
-        let RawDone { mut result, mut buffer } = match self.refused.take() {
-            Some(buffer) => RawDone { result: Err(self.refusal()), buffer },
+        let Done { mut result, mut buffer } = match self.refused.take() {
+            Some(buffer) => Done { result: Err(self.refusal()), buffer },
             None => ready!(self.raw.poll_done(cx)),
         };
         self.in_flight = None;
@@ -265,17 +257,17 @@ mod tests {
         failures: VecDeque<Option<Failure>>,
         truncation_fails: bool,
         noted: Arc<Lock<Vec<String>>>,
-        done: Option<RawDone>,
+        done: Option<Done>,
     }
 
     impl RawFile for Scripted {
         fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
             self.noted.lock().push(format!("write {} at {offset} {sync:?}", buffer.len()));
             let result = self.failures.pop_front().flatten().map_or(Ok(()), Err);
-            self.done = Some(RawDone { result, buffer });
+            self.done = Some(Done { result, buffer });
         }
 
-        fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<RawDone> {
+        fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<Done> {
             Poll::Ready(self.done.take().expect("something was started"))
         }
 

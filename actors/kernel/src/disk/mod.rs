@@ -23,7 +23,7 @@ mod log_file;
 pub(crate) mod plain;
 pub mod transfer;
 
-pub use log_file::{Done, Failure, LogFile, RawDone, RawFile, Sync, SyncHandle};
+pub use log_file::{Done, Failure, LogFile, RawFile, Sync, SyncHandle};
 #[cfg(not(madsim))]
 pub use plain::PlainDisk;
 
@@ -31,6 +31,7 @@ pub use plain::PlainDisk;
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// Holds a directory for one node, until dropped.
+#[derive(Debug)]
 pub struct DirectoryLock(Box<dyn Any + Send + std::marker::Sync>);
 
 impl DirectoryLock {
@@ -42,12 +43,6 @@ impl DirectoryLock {
     /// A second descriptor of a real disk's lock. The folder stays locked while any process has one open.
     pub fn duplicate(&self) -> io::Result<std::fs::File> {
         self.0.downcast_ref::<std::fs::File>().ok_or(io::ErrorKind::Unsupported)?.try_clone()
-    }
-}
-
-impl std::fmt::Debug for DirectoryLock {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("DirectoryLock")
     }
 }
 

@@ -14,7 +14,7 @@ use std::task::{Context, Poll};
 
 use rustix::io::Errno;
 
-use super::log_file::{Failure, LogFile, RawDone, RawFile, Sync};
+use super::log_file::{Done, Failure, LogFile, RawFile, Sync};
 use super::{DirectoryLock, Disk, Operation, transfer};
 use crate::blocking;
 use crate::os::{files, log_ring};
@@ -194,7 +194,7 @@ impl Disk for PlainDisk {
 /// A log file by system calls: everything is done when `start` returns.
 pub(crate) struct PlainFile {
     file: File,
-    done: Option<RawDone>,
+    done: Option<Done>,
 }
 
 impl PlainFile {
@@ -216,10 +216,10 @@ impl PlainFile {
 impl RawFile for PlainFile {
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
         let result = self.append(offset, &buffer, sync);
-        self.done = Some(RawDone { result, buffer });
+        self.done = Some(Done { result, buffer });
     }
 
-    fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<RawDone> {
+    fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<Done> {
         Poll::Ready(self.done.take().expect("a write was started"))
     }
 

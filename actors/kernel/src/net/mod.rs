@@ -81,6 +81,14 @@ pub enum Address {
 }
 
 impl Address {
+    /// The IP address without the port, or the path. An IPv4 address is never written in the form of IPv6.
+    pub fn host(&self) -> String {
+        match self {
+            Address::Tcp(address) => address.ip().to_canonical().to_string(),
+            Address::Unix(path) => path.clone(),
+        }
+    }
+
     /// Whether the peer is on this machine, for protected mode.
     pub fn is_local(&self) -> bool {
         match self {

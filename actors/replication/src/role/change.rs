@@ -3,10 +3,12 @@
 use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_kernel::rehearsal::testify;
 use simurgh_node::Node;
+use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_node::registry::tracking_mode::TrackingFlags;
 use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
+use simurgh_store::configuration::Configuration;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::Demoted;
 use simurgh_store::news::Topic;
@@ -38,8 +40,8 @@ fn perform(node: &Node, action: RoleAction) {
             store.pause.raise_fence(WriteFence::Failover);
         }
         RoleAction::LiftFence => store.pause.lift_fence(WriteFence::Failover),
-        RoleAction::EndWaits => end_waits(node),
-        RoleAction::RetryWaits => retry_waits(node),
+        RoleAction::EndWaits => end_waits(&node.clients),
+        RoleAction::RetryWaits => retry_waits(&node.clients),
         RoleAction::CloseClients => close_clients(node),
         RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
         RoleAction::Follow(None) | RoleAction::TakeWrites => {}
@@ -47,21 +49,21 @@ fn perform(node: &Node, action: RoleAction) {
             store.stream.end_relay();
             tracing::info!("This server is now a primary, with replication id {}", store.stream.head().lineage.id);
         }
-        RoleAction::Configure(primary) => note_replicaof(node, primary),
+        RoleAction::Configure(primary) => note_replicaof(&node.configuration, primary),
         RoleAction::Warn(warning) => tracing::warn!("{warning}"),
     }
 }
 
 /// Served on a replica, a waiting pop would change the data. A read goes on waiting if its client has sent READONLY.
-fn end_waits(node: &Node) {
-    for client in node.clients.all().iter().filter(|client| !(client.reads_on_replica() && client.waits_to_read())) {
+fn end_waits(clients: &Clients) {
+    for client in clients.all().iter().filter(|client| !(client.reads_on_replica() && client.waits_to_read())) {
         client.unblock(WaitEnd::RoleChange);
     }
 }
 
 /// Lets every waiting command look at its keys again.
-pub(crate) fn retry_waits(node: &Node) {
-    for client in node.clients.all().iter().filter(|client| client.is_blocked.load(Relaxed)) {
+pub(crate) fn retry_waits(clients: &Clients) {
+    for client in clients.all().iter().filter(|client| client.is_blocked.load(Relaxed)) {
         client.inbox.send(ConnectionMessage::Retry);
     }
 }
@@ -96,17 +98,17 @@ fn close_clients_in_doubt(node: &Node) {
 /// In cluster mode, ends the waits that an election has left open.
 pub(crate) fn redirect_waits(node: &Node) {
     if node.store.layout.hasher.is_for_cluster() {
-        end_waits(node);
+        end_waits(&node.clients);
     }
 }
 
 /// For CONFIG GET and CONFIG REWRITE.
-fn note_replicaof(node: &Node, primary: Option<HostPort>) {
-    let _alone = node.configuration.changing.lock();
+fn note_replicaof(configuration: &Configuration, primary: Option<HostPort>) {
+    let _alone = configuration.changing.lock();
     let words = primary.map_or(["no".into(), "one".into()], |it| [it.host.into(), it.port.to_string().into()]);
-    let mut settings = node.configuration.current().settings.clone();
+    let mut settings = configuration.current().settings.clone();
     settings
         .put(ConfigKey::ReplicaOf, Given::Words(&words), ConfigSource::Client)
         .expect("any host and a valid port are accepted");
-    node.configuration.replace(settings);
+    configuration.replace(settings);
 }

@@ -15,7 +15,6 @@ use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::snapshot::RdbDialect;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::snapshotter::{SnapshotTarget, SyncTransfer};
-use simurgh_store::routes::ExportProgress;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -57,9 +56,9 @@ impl Export<'_> {
         let pause_max = Duration::from_millis(
             settings.number::<u64>(ConfigKey::ClusterSlotMigrationWritePauseTimeout).min(u32::MAX.into()),
         );
-        self.node.slots.exports().insert(self.number, Default::default());
+        self.node.slots.begin_export(self.number);
         loop {
-            self.note_progress(|progress| progress.step = machine.step().name());
+            self.node.slots.note_export(self.number, |progress| progress.step = machine.step().name());
             let outcome = match machine.step().clone() {
                 ExportStep::Connect => self.connect().await,
                 ExportStep::Snapshot => self.send_snapshot().await,
@@ -92,12 +91,6 @@ impl Export<'_> {
         );
     }
 
-    fn note_progress(&self, note: impl FnOnce(&mut ExportProgress)) {
-        if let Some(progress) = self.node.slots.exports().get_mut(&self.number) {
-            note(progress);
-        }
-    }
-
     async fn connect(&mut self) -> Result<ExportEvent, String> {
         let (node, slots) = (self.node, &self.migration.slots);
         node.group.until(|| !node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(slots))).await;
@@ -114,7 +107,7 @@ impl Export<'_> {
 
     async fn send(&mut self, bytes: &[u8]) -> Result<(), String> {
         self.link.as_mut().expect("the first step has connected").send(bytes).await?;
-        self.note_progress(|progress| progress.bytes_sent += bytes.len() as u64);
+        self.node.slots.note_export(self.number, |progress| progress.bytes_sent += bytes.len() as u64);
         Ok(())
     }
 
@@ -137,7 +130,7 @@ impl Export<'_> {
             let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: Some(slots.clone()) };
             if let Some(begun) = store.begin_transfer(&mut held, transfer) {
                 let keys = held.keys_in(&slots);
-                self.note_progress(|progress| progress.keys_total = keys);
+                self.node.slots.note_export(self.number, |progress| progress.keys_total = keys);
                 self.changes = Some(changes);
                 break begun;
             }
@@ -145,7 +138,7 @@ impl Export<'_> {
         drop(sender);
         while let Some(piece) = pieces.recv().await {
             self.send(&piece).await?;
-            self.note_progress(|progress| progress.keys_sent = plan.keys());
+            self.node.slots.note_export(self.number, |progress| progress.keys_sent = plan.keys());
             self.changes.iter_mut().try_for_each(SlotChanges::collect)?;
             core::yield_now().await;
         }
@@ -172,7 +165,7 @@ impl Export<'_> {
     async fn raise_fence(&mut self) -> Result<ExportEvent, String> {
         while self.node.debug.holds_migrations.load(Ordering::Relaxed) {
             self.send_changes(false).await?;
-            self.note_progress(|progress| progress.step = "waiting-to-pause");
+            self.node.slots.note_export(self.number, |progress| progress.step = "waiting-to-pause");
             time::sleep(PROPOSAL_PAUSE).await;
         }
         self.set_fence(true).await

@@ -82,7 +82,7 @@ impl SlotKeeper {
         self.exports.retain(|number, task| {
             let is_running = routes.as_ref().is_some_and(|routes| routes.running(*number).is_some());
             if task.take_if(|_| !is_running || !is_primary).is_some() {
-                node.slots.exports().remove(number);
+                node.slots.end_export(*number);
             }
             is_running
         });

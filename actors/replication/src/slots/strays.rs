@@ -11,13 +11,14 @@ use simurgh_store::shard::AllShards;
 
 /// Follows a change of the map.
 pub(super) fn follow(node: &Node, shards: &mut AllShards<'_>, before: Option<&Routes>, now: Option<&Routes>) {
-    let known = std::mem::take(&mut *node.slots.strays());
-    let Some(now) = now else { return };
-    let candidates = match before.filter(|before| before.assignment.group == now.assignment.group) {
-        Some(before) => candidates(node, &known, before, now),
-        None => foreign(now),
-    };
-    *node.slots.strays() = candidates.iter().filter(|slot| shards.keys_in(&(*slot).into()) > 0).collect();
+    node.slots.review_strays(|known| {
+        let Some(now) = now else { return SlotSet::default() };
+        let candidates = match before.filter(|before| before.assignment.group == now.assignment.group) {
+            Some(before) => candidates(node, &known, before, now),
+            None => foreign(now),
+        };
+        candidates.iter().filter(|slot| shards.keys_in(&(*slot).into()) > 0).collect()
+    });
 }
 
 fn foreign(routes: &Routes) -> SlotSet {

@@ -14,6 +14,7 @@ use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_search::{Catalog, Change, Definition};
 use simurgh_storage::Shards;
+use simurgh_store::control::group::GroupHandle;
 use simurgh_store::indexes::{decode_catalog, encode_catalog, fingerprint_of};
 use simurgh_store::shard::ShardMessage;
 use std::sync::Arc;
@@ -33,8 +34,8 @@ const NESTED: CommandError =
 const CONTENDED: CommandError = CommandError::Text("TRYAGAIN Other clients keep changing the definitions of indexes");
 
 /// The map's catalog, with the id of its cluster.
-fn shared(node: &Node) -> Option<(GroupId, SharedCatalog)> {
-    node.group.view()?.map.as_ref().map(|map| (map.id, map.catalog.clone()))
+fn shared(group: &GroupHandle) -> Option<(GroupId, SharedCatalog)> {
+    group.view()?.map.as_ref().map(|map| (map.id, map.catalog.clone()))
 }
 
 fn patience(node: &Node) -> Duration {
@@ -81,7 +82,7 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words:
     let refused = |refusal: String| CommandError::Owned(format!("ERR {refusal}"));
     let mut is_current = false;
     for _ in 0..ATTEMPTS_MAX {
-        let (_, seen) = shared(node).ok_or(CommandError::ClusterDown)?;
+        let (_, seen) = shared(&node.group).ok_or(CommandError::ClusterDown)?;
         let change = match decode_catalog(Catalog::default(), &seen.bytes)?.apply(words) {
             Ok(change) if change.logged.is_some() || is_current => change,
             Err(error) if is_current => return Err(error.into()),
@@ -107,7 +108,7 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words:
                 return Ok(change);
             }
             Err(refusal) if refusal == CATALOG_CONFLICT => {
-                let has_news = || shared(node).is_none_or(|(_, now)| now.id != seen.id);
+                let has_news = || shared(&node.group).is_none_or(|(_, now)| now.id != seen.id);
                 let _ = time::timeout(REST, node.group.until(has_news)).await;
             }
             Err(refusal) => return Err(refused(refusal).into()),
@@ -120,7 +121,7 @@ async fn agree(node: &Arc<Node>, access: Option<&Access>, choice: Choice, words:
 async fn await_catalog(node: &Node, bytes: &[u8]) {
     let Some(view) = node.group.view() else { return };
     let (wanted, groups) = (fingerprint_of(bytes), view.map.iter().flat_map(|map| map.groups.keys().copied()));
-    let is_replaced = || shared(node).is_none_or(|(_, now)| now.bytes != bytes);
+    let is_replaced = || shared(&node.group).is_none_or(|(_, now)| now.bytes != bytes);
     let await_group = async |group| {
         let has_other = async || {
             let reply = ask_primary(node, None, group, ("FT._CATALOG", &[])).await;
@@ -169,7 +170,7 @@ pub(crate) async fn follow_map(node: Arc<Node>) {
 
 /// Makes the map's catalog that of this primary. Returns false if that has to wait.
 async fn follow(node: &Node) -> bool {
-    let (Some((_, shared)), indexes) = (shared(node), &node.store.indexes) else { return false };
+    let (Some((_, shared)), indexes) = (shared(&node.group), &node.store.indexes) else { return false };
     let own = encode_catalog(&indexes.roster().catalog);
     if own == shared.bytes {
         return true;
@@ -210,9 +211,11 @@ pub(crate) async fn report_flushes(node: Arc<Node>) {
             changed.await;
             continue;
         };
-        if let Some((_, seen)) = shared(&node).filter(|_| to_follow(&node).is_some()) {
+        if let Some((_, seen)) = shared(&node.group).filter(|_| to_follow(&node).is_some()) {
             match order(&node, MapChange::NoteFlushed { seen: seen.id }).await {
-                Ok(()) if shared(&node).is_some_and(|(_, now)| now.bytes.is_empty()) => await_catalog(&node, &[]).await,
+                Ok(()) if shared(&node.group).is_some_and(|(_, now)| now.bytes.is_empty()) => {
+                    await_catalog(&node, &[]).await
+                }
                 Ok(()) => {}
                 Err(refusal) => {
                     tracing::warn!("The cluster keeps its indexes although this group has flushed: {refusal}")

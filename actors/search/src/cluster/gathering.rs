@@ -7,13 +7,15 @@ use super::wire::{Response, Share, Side, Slots};
 use crate::access::Failure;
 use simurgh_cluster::OpenSlot;
 use simurgh_cluster::group::{ClusterMap, GroupId, GroupView};
+use simurgh_kernel::interruption::first_of;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::{CommandError, SlotSet, planted, sometimes};
+use simurgh_store::control::group::GroupHandle;
 use std::collections::BTreeMap;
 use std::future::poll_fn;
-use std::pin::{Pin, pin};
+use std::pin::Pin;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -94,7 +96,7 @@ impl Errand {
         let served = served.clone();
         match (first, ask_side(ask, target, &served, Side::Target).await) {
             (Brought::Answers(_, mut bodies), Brought::Answers(arrived, more)) => {
-                if !self.is_before_import(node, &served.without(&arrived), target) {
+                if !self.is_before_import(&node.group, &served.without(&arrived), target) {
                     return Brought::Answers(SlotSet::default(), Vec::new());
                 }
                 sometimes!(BothSidesAsked);
@@ -106,8 +108,8 @@ impl Errand {
     }
 
     /// Whether these slots are still open at their source although the target does not take their keys. Then no key has left.
-    fn is_before_import(&self, node: &Node, slots: &SlotSet, target: GroupId) -> bool {
-        let Some(map) = node.group.view().and_then(|view| view.map.clone()) else { return false };
+    fn is_before_import(&self, group: &GroupHandle, slots: &SlotSet, target: GroupId) -> bool {
+        let Some(map) = group.view().and_then(|view| view.map.clone()) else { return false };
         let state = |group, slot| map.groups.get(&group).and_then(|record| record.open.get(&slot).copied());
         slots
             .iter()
@@ -208,12 +210,11 @@ pub(crate) async fn ask_primary(
 ) -> Result<Vec<u8>, String> {
     let current = || node.group.view().and_then(|view| primary_of(&view, group));
     let address = current().ok_or("their group has no primary that answers")?;
-    let mut asking =
-        pin!(simurgh_replication::outgoing::ask_peer(node, core, (group, &address), request, super::wire::BYTES_MAX));
-    let mut lost = pin!(node.group.until(|| current().as_ref() != Some(&address)));
-    let outcome = poll_fn(|cx| match asking.as_mut().poll(cx) {
-        Poll::Ready(outcome) => Poll::Ready(outcome.and_then(|reply| reply)),
-        Poll::Pending => lost.as_mut().poll(cx).map(|()| Err("it does not answer".to_owned())),
-    });
-    outcome.await.map_err(|reason| format!("{address}: {reason}"))
+    let asking =
+        simurgh_replication::outgoing::ask_peer(node, core, (group, &address), request, super::wire::BYTES_MAX);
+    let lost = async {
+        node.group.until(|| current().as_ref() != Some(&address)).await;
+        Err("it does not answer".to_owned())
+    };
+    first_of(asking, lost).await.and_then(|reply| reply).map_err(|reason| format!("{address}: {reason}"))
 }

@@ -3,10 +3,11 @@
 //! A hint belongs to no position of the log, and is checked against each vector. So it is never synced, and every failure is only a
 //! warning. An index with a graph links nothing until [`adopt`] has let it.
 
-use simurgh_kernel::disk::{LogFile, Sync};
+use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
 use simurgh_search::{HintSaver, Index};
+use simurgh_store::control::shutdown::Shutdown;
 use simurgh_store::indexes::{IndexState, IndexWait, IndexerMessage, Member, Roster};
 use simurgh_store::persistence::Store;
 use std::io;
@@ -48,15 +49,15 @@ pub(super) fn with_graphs(roster: &Roster) -> impl Iterator<Item = &Member> {
     roster.members.iter().filter(|member| member.definition.has_graph())
 }
 
-async fn file_names(store: &Store) -> Vec<String> {
-    let names = store.disk.list(FOLDER).await.unwrap_or_default();
+async fn file_names(disk: &dyn Disk) -> Vec<String> {
+    let names = disk.list(FOLDER).await.unwrap_or_default();
     names.into_iter().filter(|name| name.ends_with(ENDING)).collect()
 }
 
 /// Gives a new index its hints, if it has any, and then lets it link the other vectors.
 pub(super) async fn adopt(store: Arc<Store>, member: Member) {
     let (indexes, prefix) = (&store.indexes, prefix_of(&member));
-    let has_hints = file_names(&store).await.iter().any(|name| name.starts_with(&prefix));
+    let has_hints = file_names(store.disk.as_ref()).await.iter().any(|name| name.starts_with(&prefix));
     if has_hints {
         member.life.walked().await;
     }
@@ -82,7 +83,7 @@ pub(super) async fn adopt(store: Arc<Store>, member: Member) {
 /// Returns how many vectors have got their links. `NotFound` also stands for an index that has ended.
 async fn adopt_field(store: &Store, member: &Member, field: &[u8]) -> io::Result<usize> {
     let index_bytes = change_index(store, member, |index| index.bytes())?;
-    let hint = read(store, &path_of(member, field), index_bytes).await?;
+    let hint = read(store.disk.as_ref(), &path_of(member, field), index_bytes).await?;
     let mut adoption =
         change_index(store, member, |index| index.begin_adoption(field, hint))?.map_err(io::Error::other)?;
     let mut adopted = 0;
@@ -107,14 +108,14 @@ fn change_index<R>(store: &Store, member: &Member, change: impl FnOnce(&mut Inde
 }
 
 /// A hint is smaller than the index that wrote it. One that dwarfs today's index is not worth its memory.
-async fn read(store: &Store, path: &str, index_bytes: usize) -> io::Result<Vec<u8>> {
-    let length = usize::try_from(store.disk.length(path).await?).unwrap_or(usize::MAX);
+async fn read(disk: &dyn Disk, path: &str, index_bytes: usize) -> io::Result<Vec<u8>> {
+    let length = usize::try_from(disk.length(path).await?).unwrap_or(usize::MAX);
     if length / 2 > index_bytes.max(PIECE_BYTES) {
         return Err(io::Error::other("it is far larger than the index"));
     }
     let mut hint = Vec::with_capacity(length);
     for offset in (0..length).step_by(PIECE_BYTES) {
-        hint.extend(store.disk.read_range(path, offset as u64, PIECE_BYTES).await?);
+        hint.extend(disk.read_range(path, offset as u64, PIECE_BYTES).await?);
         core::yield_now().await;
     }
     Ok(hint)
@@ -144,7 +145,7 @@ pub(super) async fn keep_saving(store: Arc<Store>) {
 /// Deletes the hints of indexes that are gone, and what an interrupted save has left. A file that stays only takes space.
 async fn discard_others(store: &Store, roster: &Roster) {
     let prefixes: Vec<String> = with_graphs(roster).map(prefix_of).collect();
-    for name in file_names(store).await {
+    for name in file_names(store.disk.as_ref()).await {
         if !prefixes.iter().any(|prefix| name.starts_with(prefix)) {
             let _ = store.disk.unlink(&format!("{FOLDER}/{name}")).await;
         }
@@ -174,9 +175,9 @@ impl Occasion {
         }
     }
 
-    fn is_over(self, store: &Store) -> bool {
+    fn is_over(self, shutdown: &Shutdown) -> bool {
         match self {
-            Self::Routine => store.shutdown.is_asked(),
+            Self::Routine => shutdown.is_asked(),
             Self::Stop { deadline_ns } => time::monotonic_ns() > deadline_ns,
         }
     }
@@ -196,7 +197,7 @@ fn keeps_files(store: &Store) -> bool {
 /// Returns how long to rest.
 async fn save_all(store: &Store, occasion: Occasion) -> Duration {
     let (roster, began_ns, mut rest) = (store.indexes.roster(), time::monotonic_ns(), Duration::ZERO);
-    for member in with_graphs(&roster).filter(|_| keeps_files(store) && !occasion.is_over(store)) {
+    for member in with_graphs(&roster).filter(|_| keeps_files(store) && !occasion.is_over(&store.shutdown)) {
         let Some(state) = store.indexes.state_of(member).filter(|state| occasion.wants(state)) else { continue };
         match save(store, member, &state, occasion).await {
             Ok(()) => {
@@ -222,7 +223,7 @@ async fn save(store: &Store, member: &Member, state: &IndexState, occasion: Occa
     store.disk.create_directory(FOLDER).await?;
     let temporary = occasion.temporary_path();
     for mut saver in state.index.hint_savers() {
-        let is_over = || occasion.is_over(store) || member.life.has_ended();
+        let is_over = || occasion.is_over(&store.shutdown) || member.life.has_ended();
         write(&mut saver, store.disk.create(&temporary).await?, is_over).await?;
         store.disk.rename(&temporary, &path_of(member, saver.field())).await?;
     }

@@ -2,7 +2,7 @@
 
 use crate::stream::embargo::Embargo;
 use bytes::Bytes;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
 use std::sync::Arc;
 
@@ -35,13 +35,9 @@ impl<T> RelayQueue<T> {
     /// What may wait unless `cluster-link-sendbuf-limit` is set.
     const BYTES_MAX: usize = 256 << 20;
 
-    fn waiting(&self) -> LockGuard<'_, (Vec<T>, usize)> {
-        self.waiting.lock()
-    }
-
     /// Returns false, and drops the item, if `bytes_max` or more wait already. 0 is the usual limit.
     pub fn push(&self, item: T, bytes: usize, bytes_max: usize) -> bool {
-        let (items, waiting_bytes) = &mut *self.waiting();
+        let (items, waiting_bytes) = &mut *self.waiting.lock();
         let has_room = *waiting_bytes < if bytes_max == 0 { Self::BYTES_MAX } else { bytes_max };
         if has_room {
             items.push(item);
@@ -54,7 +50,7 @@ impl<T> RelayQueue<T> {
     /// Takes all items, once there is one. Nothing is lost if the future is dropped.
     pub async fn take(&self) -> Vec<T> {
         loop {
-            let (items, _) = std::mem::take(&mut *self.waiting());
+            let (items, _) = std::mem::take(&mut *self.waiting.lock());
             if !items.is_empty() {
                 return items;
             }

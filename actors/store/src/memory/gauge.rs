@@ -85,7 +85,7 @@ pub struct EvictionFigures {
 }
 
 /// The estimate of the memory in use, and the state of eviction.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 #[repr(align(64))]
 pub struct Gauge {
     /// Bytes of each shard as it last published them.
@@ -141,25 +141,9 @@ impl Gauge {
             published: (0..shards).map(|_| AtomicUsize::new(0)).collect(),
             stocks: (0..shards).map(|_| AtomicU8::new(Stock::Unknown as u8)).collect(),
             step_per_mebibyte: if shards > 1 { 1024 / shards } else { 0 },
-            keyspace: AtomicUsize::new(0),
-            indexes: AtomicUsize::new(0),
-            rest: AtomicI64::new(0),
             ceiling: AtomicI64::new(NO_CEILING),
-            transient: TransientMemory::default(),
-            grace: Grace::default(),
-            large_replies: LargeReplies::default(),
-            evicted_keys: AtomicU64::new(0),
-            unused_bytes_max: AtomicUsize::new(0),
-            read_at_ns: AtomicU64::new(0),
-            is_primed: AtomicBool::new(false),
-            next_shard: AtomicUsize::new(0),
-            recent_ranks: RecentRanks::default(),
-            draws: AtomicU64::new(0),
-            passes: AtomicU64::new(0),
             allocator,
-            last_reading: Lock::default(),
-            peak: AtomicUsize::new(0),
-            startup: AtomicUsize::new(0),
+            ..Self::default()
         }
     }
 

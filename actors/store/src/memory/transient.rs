@@ -3,7 +3,7 @@
 //! This memory lies in many buffers on many threads, so no sum of it is exact enough to subtract. The gauge therefore asks only
 //! whether there is any. The sums are estimates for INFO, and they stand in for the allocator in the simulator.
 
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::planted;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -78,13 +78,9 @@ pub struct TransientMemory {
 }
 
 impl TransientMemory {
-    fn holders(&self) -> LockGuard<'_, Holders> {
-        self.holders.lock()
-    }
-
     /// Notes a snapshot that begins.
     pub fn add_snapshot(&self, plan: &Arc<SnapshotPlan>) {
-        let snapshots = &mut self.holders().snapshots;
+        let snapshots = &mut self.holders.lock().snapshots;
         snapshots.retain(|plan| plan.strong_count() > 0);
         snapshots.push(Arc::downgrade(plan));
     }
@@ -92,7 +88,7 @@ impl TransientMemory {
     /// Notes a copy that is about to be loaded.
     pub fn add_copy(&self) -> CopyGuard {
         let guard = CopyGuard::default();
-        let copies = &mut self.holders().copies;
+        let copies = &mut self.holders.lock().copies;
         copies.retain(LoadingCopy::is_owned);
         copies.push(LoadingCopy { guard: guard.clone(), abandoned_at_ns: None });
         guard
@@ -110,7 +106,7 @@ impl TransientMemory {
 
     /// What is held now.
     pub fn usage(&self, now_ns: u64) -> TransientUsage {
-        let mut holders = self.holders();
+        let mut holders = self.holders.lock();
         holders.snapshots.retain(|plan| plan.strong_count() > 0);
         holders.copies.retain_mut(|copy| copy.holds_memory(now_ns));
         let plans = holders.snapshots.iter().filter_map(Weak::upgrade);

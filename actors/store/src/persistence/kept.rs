@@ -5,7 +5,9 @@
 //! and before the disk runs short.
 
 use super::cut_note::CutNote;
+use super::manifest_file::AofFiles;
 use super::{AofLocation, Store};
+use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Mutex, Notify};
 use simurgh_kernel::time;
@@ -95,14 +97,14 @@ impl KeptLog {
             return false;
         };
         let file = KeptFile { sequence, end_offset: store.stream.head().offset, replaced_s: now_s(), bytes: 0 };
-        is_needed(store, file) && self.move_in(store, place, &place.path(name), file).await.is_ok()
+        is_needed(store, file) && self.move_in(store.disk.as_ref(), place, &place.path(name), file).await.is_ok()
     }
 
-    async fn move_in(&self, store: &Store, place: &AofLocation, path: &str, file: KeptFile) -> io::Result<()> {
+    async fn move_in(&self, disk: &dyn Disk, place: &AofLocation, path: &str, file: KeptFile) -> io::Result<()> {
         let _moving = self.moving.lock().await;
-        let bytes = store.disk.length(path).await?;
-        store.disk.create_directory(&place.path(FOLDER)).await?;
-        store.disk.rename(path, &file.path(place)).await?;
+        let bytes = disk.length(path).await?;
+        disk.create_directory(&place.path(FOLDER)).await?;
+        disk.rename(path, &file.path(place)).await?;
         self.files.lock().insert(KeptFile { bytes, ..file });
         self.added.notify_one();
         Ok(())
@@ -133,7 +135,9 @@ impl KeptLog {
         for file in names.iter().filter_map(|name| KeptFile::from_name(name)) {
             let path = file.path(&place);
             match store.disk.length(&path).await {
-                Ok(bytes) if precedes_manifest(store, file) => _ = self.files.lock().insert(KeptFile { bytes, ..file }),
+                Ok(bytes) if precedes_manifest(&store.files, file) => {
+                    _ = self.files.lock().insert(KeptFile { bytes, ..file })
+                }
                 Ok(_) | Err(_) => _ = store.disk.unlink(&path).await,
             }
         }
@@ -165,15 +169,15 @@ impl KeptLog {
 }
 
 /// Any other file is from an earlier data set, or from before `appendonly no`.
-fn precedes_manifest(store: &Store, file: KeptFile) -> bool {
-    let manifest = store.files.manifest();
+fn precedes_manifest(files: &AofFiles, file: KeptFile) -> bool {
+    let manifest = files.manifest();
     let first = manifest.as_ref().and_then(|manifest| manifest.increments().first());
     first.is_some_and(|first| file.sequence < first.sequence)
 }
 
 fn is_needed(store: &Store, file: KeptFile) -> bool {
     let is_retained = now_s().saturating_sub(file.replaced_s) < retention_s(store);
-    precedes_manifest(store, file) && (is_retained || is_lacked(store, file))
+    precedes_manifest(&store.files, file) && (is_retained || is_lacked(store, file))
 }
 
 fn is_lacked(store: &Store, file: KeptFile) -> bool {

@@ -101,7 +101,7 @@ impl LastSnapshots {
         self.0.insert(name.to_owned(), written);
         disk.sync_directory("").await?;
         if store.engine.is_some() || store.log.stage() == AofStage::On {
-            self.write_note(store, name, id_in_manifest(store)).await;
+            self.write_note(store.disk.as_ref(), name, id_in_manifest(store)).await;
         }
         Ok(())
     }
@@ -127,8 +127,8 @@ impl LastSnapshots {
     }
 
     /// Without a note, a start keeps a copy of a doubtful snapshot and warns. So a failure stops nothing.
-    async fn write_note(&self, store: &Store, name: &str, log: Option<ReplicationId>) {
-        let (Some(&snapshot), disk) = (self.0.get(name), store.disk.as_ref()) else { return };
+    async fn write_note(&self, disk: &dyn Disk, name: &str, log: Option<ReplicationId>) {
+        let Some(&snapshot) = self.0.get(name) else { return };
         let note = Note { snapshot, modified_ns: disk.modified_ns(name).await.unwrap_or(0), log };
         if Note::read(disk, name).await != Some(note)
             && let Err(error) = write_new(disk, &note_name(name), note.line().into_bytes()).await
@@ -177,5 +177,5 @@ pub(super) async fn forget(store: &Store) -> io::Result<()> {
 
 /// The append-only file with the id `log` now has all data, and so supersedes the snapshot.
 pub(super) async fn supersede(store: &Store, log: Option<ReplicationId>) {
-    store.snapshots.last_snapshots.lock().await.write_note(store, &snapshot_name(store), log).await;
+    store.snapshots.last_snapshots.lock().await.write_note(store.disk.as_ref(), &snapshot_name(store), log).await;
 }

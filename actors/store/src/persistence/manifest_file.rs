@@ -3,7 +3,7 @@
 use super::kept::KeptLog;
 use crate::facts::DiskFact;
 use crate::persistence::Store;
-use crate::persistence::recovery::RecoveryError;
+use crate::persistence::recovery::{RecoveryError, read_manifest};
 use crate::stream::ChangeStream;
 use crate::stream::log::{AofLog, AofStage};
 use simurgh_cluster::replication::{IncrementIndex, IncrementPlace};
@@ -112,12 +112,7 @@ pub(crate) async fn current_manifest(store: &Store, place: &AofLocation) -> Resu
     if let Some(manifest) = store.files.manifest().clone() {
         return Ok(manifest);
     }
-    let path = place.path(&manifest_name(&place.prefix));
-    match store.disk.read(&path).await {
-        Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Manifest::default()),
-        Err(error) => Err(RecoveryError::Disk { path, error }),
-    }
+    read_manifest(store.disk.as_ref(), place).await
 }
 
 /// The reason for stopping the node after [`ManifestInstalled::Unknown`].
@@ -140,6 +135,16 @@ pub(crate) enum ManifestInstalled {
     No(RecoveryError),
     /// The new manifest is in force, but a power loss may bring back the old one.
     Unknown(RecoveryError),
+}
+
+impl ManifestInstalled {
+    /// For a caller that fails alike whichever manifest is in force.
+    pub fn or_error(self) -> Result<(), RecoveryError> {
+        match self {
+            Self::Yes => Ok(()),
+            Self::No(error) | Self::Unknown(error) => Err(error),
+        }
+    }
 }
 
 /// Writes and syncs a temporary manifest, renames it over the old one, and syncs the directory.

@@ -311,10 +311,8 @@ async fn open(
     write_start(&mut file, &sealer, &path).await?;
     manifest.push_increment(increment).map_err(|_| RecoveryError::Name { path: path.clone() })?;
     manifest.lineage = Some(stream.lineage);
-    match install_manifest(disk, place, &manifest).await {
-        ManifestInstalled::Yes => Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream }),
-        ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => Err(error),
-    }
+    install_manifest(disk, place, &manifest).await.or_error()?;
+    Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream })
 }
 
 /// The increment that a start adds to a manifest without one. Its number is above those that an engine's checkpoint has replaced,

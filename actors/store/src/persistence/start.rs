@@ -53,7 +53,7 @@ async fn load(store: &Arc<Store>, config: &Config) -> Result<(Option<LogFile>, S
     // Removes the temporary file of an interrupted snapshot, if there is one.
     let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
     let _ = store.disk.unlink(&flush_file_name(&config.names.db_file_name)).await;
-    discard_sync_files(store).await;
+    discard_sync_files(store.disk.as_ref()).await;
     let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
     let mut held = store.shards.suspend().await;
     held.send(ShardMessage::Load(loaded));

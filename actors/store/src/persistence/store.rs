@@ -75,12 +75,6 @@ pub struct Store {
     pub stats: Arc<Stats>,
 }
 
-impl std::fmt::Debug for Store {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("Store")
-    }
-}
-
 impl Store {
     /// An empty store for `cores` threads, marked as loading. Fails if a thread cannot be started.
     pub fn new(

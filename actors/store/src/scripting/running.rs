@@ -2,7 +2,7 @@
 //!
 //! Shorter scripts are never registered.
 
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, ShardSet, planted};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -118,16 +118,12 @@ pub enum NotKilled {
 }
 
 impl LongScripts {
-    fn scripts(&self) -> LockGuard<'_, Vec<Arc<LongScript>>> {
-        self.scripts.lock()
-    }
-
     pub fn begin(&self, script: &Arc<LongScript>) {
-        self.scripts().push(script.clone());
+        self.scripts.lock().push(script.clone());
     }
 
     pub fn end(&self, script: &Arc<LongScript>) {
-        let mut scripts = self.scripts();
+        let mut scripts = self.scripts.lock();
         scripts.retain(|other| !Arc::ptr_eq(other, script));
         self.note_busy(&scripts);
     }
@@ -138,7 +134,7 @@ impl LongScripts {
 
     /// The script that `client` runs.
     pub fn of(&self, client: u64) -> Option<Arc<LongScript>> {
-        self.scripts().iter().find(|script| script.client == client).cloned()
+        self.scripts.lock().iter().find(|script| script.client == client).cloned()
     }
 
     /// Marks the script as slow if it has passed its threshold. Returns whether it is slow.
@@ -146,7 +142,7 @@ impl LongScripts {
         if !script.is_slow() && script.own_ns() <= script.slow_after_ns {
             return false;
         }
-        let scripts = self.scripts();
+        let scripts = self.scripts.lock();
         script.is_slow.store(true, Ordering::Release);
         self.note_busy(&scripts);
         true
@@ -157,7 +153,7 @@ impl LongScripts {
     /// # Errors
     /// A script of EVAL runs too long.
     pub fn function_call(&self) -> Result<Option<(FunctionCall, u64)>, CommandError> {
-        let scripts = self.scripts();
+        let scripts = self.scripts.lock();
         let now_ns = time::monotonic_ns();
         let ms = |script: &LongScript| now_ns.saturating_sub(script.started_ns) / 1_000_000;
         if let Some(found) = scripts.iter().find_map(|script| Some((script.call.clone()?, ms(script)))) {
@@ -174,13 +170,17 @@ impl LongScripts {
 
     /// For how long the oldest script has run, or 0.
     pub fn longest_ms(&self) -> u64 {
-        let started_ns = self.scripts().iter().map(|script| script.started_ns).min();
+        let started_ns = self.scripts.lock().iter().map(|script| script.started_ns).min();
         started_ns.map_or(0, |started_ns| time::monotonic_ns().saturating_sub(started_ns) / 1_000_000)
     }
 
     /// The shards of slow scripts.
     pub fn busy(&self) -> ShardSet {
-        self.scripts().iter().filter(|script| script.is_slow()).fold(ShardSet::EMPTY, |set, script| set | script.held())
+        self.scripts
+            .lock()
+            .iter()
+            .filter(|script| script.is_slow())
+            .fold(ShardSet::EMPTY, |set, script| set | script.held())
     }
 
     /// The BUSY error for a request that needs these shards.
@@ -190,12 +190,12 @@ impl LongScripts {
                 && (wanted.is_empty() || !(script.held() & wanted).is_empty())
                 && script.kind() == ScriptKind::Function
         };
-        CommandError::Text(if self.scripts().iter().any(is_function) { BUSY_FUNCTION } else { BUSY_EVAL })
+        CommandError::Text(if self.scripts.lock().iter().any(is_function) { BUSY_FUNCTION } else { BUSY_EVAL })
     }
 
     /// Kills all scripts of this kind that have not written.
     pub fn kill(&self, kind: ScriptKind) -> Result<(), NotKilled> {
-        let scripts = self.scripts();
+        let scripts = self.scripts.lock();
         let mut failure = NotKilled::NotBusy;
         let mut has_killed = false;
         for script in scripts.iter() {

@@ -31,7 +31,7 @@ use crate::stream::backoff::Backoff;
 use buffer::AofBuffer;
 use crossbeam_utils::CachePadded;
 use simurgh_kernel::actor::Mailbox;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_protocol::planted;
 use simurgh_storage::aof::mark::StreamMark;
@@ -68,10 +68,6 @@ impl CoreWaiters {
             self.appended.notify_one();
         }
     }
-
-    fn wakers(&self) -> LockGuard<'_, Vec<(u64, Promise, Waker)>> {
-        self.wakers.lock()
-    }
 }
 
 /// Figures of the buffer that can be read without its lock. Each append writes them, so they have a cache line of their own.
@@ -84,6 +80,7 @@ struct BufferFill {
 }
 
 /// The state that connections and the log writer share.
+#[derive(Default)]
 pub struct AofLog {
     mode: AtomicU8,
     /// The mode, with `QUORUM_BIT` in a group whose replies wait for a quorum.
@@ -125,47 +122,12 @@ pub struct AofLog {
     is_stalled: AtomicBool,
 }
 
-impl std::fmt::Debug for AofLog {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "Log({:?}, safe {})", self.mode(), self.safe())
-    }
-}
-
 impl AofLog {
     /// For a node with `cores` connection cores.
     #[must_use]
     pub fn new(cores: usize, news: Arc<News>) -> Self {
-        Self {
-            mode: AtomicU8::new(FsyncMode::Off as u8),
-            promise_bits: AtomicU8::new(FsyncMode::Off as u8),
-            has_promised_quorum: AtomicBool::new(false),
-            committed: AtomicU64::new(0),
-            confirmed: AtomicU64::new(0),
-            stage: Lock::new(AofStage::Loading),
-            buffer: CachePadded::default(),
-            attempted: AtomicU64::new(0),
-            safe: AtomicU64::new(0),
-            synced: AtomicU64::new(0),
-            wanted: AtomicU64::new(0),
-            switch_syncs: AtomicU64::new(0),
-            has_timestamps: AtomicBool::new(false),
-            fill: BufferFill::default(),
-            is_congested: AtomicBool::new(false),
-            writer: Mailbox::default(),
-            news,
-            left_to_writer: Lock::default(),
-            is_disk_quick: AtomicBool::new(true),
-            is_crowded: AtomicBool::new(false),
-            capacity_taken: AtomicU64::new(0),
-            waiting: (0..cores).map(|_| CoreWaiters::default()).collect(),
-            refusal: Lock::new(None),
-            refuses: AtomicBool::new(false),
-            is_stalled: AtomicBool::new(false),
-        }
-    }
-
-    fn buffer(&self) -> LockGuard<'_, AofBuffer> {
-        self.buffer.lock()
+        let waiting = (0..cores).map(|_| CoreWaiters::default()).collect();
+        Self { news, waiting, is_disk_quick: AtomicBool::new(true), ..Self::default() }
     }
 
     /// The state of the append-only file.
@@ -205,17 +167,17 @@ impl AofLog {
 
     /// The file that is appended to has timestamps: the next record gets a new one, or the mark that they end.
     pub fn continue_timestamps(&self) {
-        self.buffer().second = TIME_UNKNOWN + 1;
+        self.buffer.lock().second = TIME_UNKNOWN + 1;
     }
 
     /// Whether the last records stand under a timestamp.
     pub(crate) fn ends_with_timestamps(&self) -> bool {
-        self.buffer().second != TIME_UNKNOWN
+        self.buffer.lock().second != TIME_UNKNOWN
     }
 
     /// Sets the position that recovery has reached.
     pub fn begin_at(&self, position: u64) {
-        self.buffer().end = position;
+        self.buffer.lock().end = position;
         self.attempted.store(position, Ordering::Release);
         self.safe.store(position, Ordering::Release);
         self.synced.store(position, Ordering::Release);
@@ -227,19 +189,19 @@ impl AofLog {
         starts: bool,
         plan: Arc<SnapshotPlan>,
     ) -> oneshot::Receiver<Result<NextIncrement, String>> {
-        let switched = self.buffer().begin_cut(starts, plan);
+        let switched = self.buffer.lock().begin_cut(starts, plan);
         self.writer.send_once(LogMessage::Cut);
         switched
     }
 
     /// Drops the cut of a cancelled rewrite, which then stops waiting for the writer.
     pub(crate) fn drop_needless_cut(&self) {
-        self.buffer().cut.take_if(|cut| cut.is_needless());
+        self.buffer.lock().cut.take_if(|cut| cut.is_needless());
     }
 
     /// Takes the records for the current file, and leaves `spare` in their place.
     pub(crate) fn take(&self, spare: Vec<u8>) -> RecordGroup {
-        let mut buffer = self.buffer();
+        let mut buffer = self.buffer.lock();
         let taken = buffer.take(spare);
         if self.is_congested() && buffer.bytes.len() <= CONGESTED_BYTES {
             self.is_congested.store(false, Ordering::Relaxed);
@@ -254,7 +216,7 @@ impl AofLog {
     /// The change stream has moved without a change of data. The writer's next round stores its offset.
     pub(super) fn note_mark(&self, mark: StreamMark) {
         if self.mode() != FsyncMode::Off {
-            self.buffer().skip_to(mark);
+            self.buffer.lock().skip_to(mark);
         }
     }
 
@@ -289,7 +251,7 @@ impl AofLog {
     /// The position after the last record.
     #[must_use]
     pub fn end(&self) -> u64 {
-        self.buffer().end
+        self.buffer.lock().end
     }
 
     /// The number of appends so far.
@@ -316,7 +278,7 @@ impl AofLog {
 
     /// Whether a cut is waiting for the writer.
     pub(crate) fn is_cut(&self) -> bool {
-        self.buffer().cut.is_some()
+        self.buffer.lock().cut.is_some()
     }
 
     /// Bytes that wait to be written.
@@ -423,7 +385,7 @@ impl AofLog {
         self.news.announce(Topic::Log);
         // Waking a thread is expensive. A connection that starts to wait after this check reads the position itself.
         let is_kept = |(position, promise, _): &(u64, Promise, Waker)| *position <= self.kept(*promise);
-        for core in self.waiting.iter().filter(|core| core.wakers().iter().any(is_kept)) {
+        for core in self.waiting.iter().filter(|core| core.wakers.lock().iter().any(is_kept)) {
             core.relay.notify_one();
         }
     }
@@ -431,7 +393,7 @@ impl AofLog {
     /// Wakes a connection of `core` once a promise is kept up to `position`. Ask once for a position, and look at [`AofLog::kept`] again
     /// afterwards: it may have been kept meanwhile.
     pub fn wake_when_kept(&self, core: usize, promise: Promise, position: u64, waker: &Waker) {
-        self.waiting[core].wakers().push((position, promise, waker.clone()));
+        self.waiting[core].wakers.lock().push((position, promise, waker.clone()));
     }
 
     /// Ready after this core's clients have appended and its other ready tasks have run, so one write serves them all.
@@ -450,7 +412,7 @@ impl AofLog {
     }
 
     fn wake_kept(&self, core: usize) {
-        let mut wakers = self.waiting[core].wakers();
+        let mut wakers = self.waiting[core].wakers.lock();
         let kept = wakers.extract_if(.., |(position, promise, _)| *position <= self.kept(*promise));
         kept.for_each(|(.., waker)| waker.wake());
     }

@@ -6,6 +6,7 @@ use simurgh_kernel::net::Address;
 use simurgh_node::Node;
 use simurgh_node::access::audit_line::AuditLine;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::control::group::GroupHandle;
 use std::net::IpAddr;
 
 const PROTECTED: &str = "This server is in protected mode: it has no password, so it answers only this machine. \
@@ -19,7 +20,7 @@ pub(super) fn check(node: &Node, request: &HttpRequest) -> Result<(), HttpRespon
     let host = request.header("host").unwrap_or_default();
     if live.config.protected_mode && live.settings.users.is_open() && !remote.is_local() {
         Err(reject(node, remote, 403, PROTECTED))
-    } else if !is_own_host(host, &own_names(node, &live.settings)) {
+    } else if !is_own_host(host, &own_names(&node.group, &live.settings)) {
         Err(reject(node, remote, 421, UNKNOWN_HOST))
     } else if is_cross_site(request, host) {
         Err(reject(node, remote, 403, CROSS_SITE))
@@ -29,12 +30,12 @@ pub(super) fn check(node: &Node, request: &HttpRequest) -> Result<(), HttpRespon
 }
 
 /// `http-hosts`, and the names under which the node tells others to reach it.
-fn own_names(node: &Node, settings: &ConfigValues) -> Vec<String> {
+fn own_names(group: &GroupHandle, settings: &ConfigValues) -> Vec<String> {
     let mut names = settings.words(ConfigKey::HttpHosts);
     for key in [ConfigKey::ReplicaAnnounceIp, ConfigKey::ClusterAnnounceHostname] {
         names.extend(settings.filled(key).map(|name| String::from_utf8_lossy(&name).into_owned()));
     }
-    names.extend(node.group.view().and_then(|view| Some(view.node(view.own_id)?.entry.address.host.clone())));
+    names.extend(group.view().and_then(|view| Some(view.node(view.own_id)?.entry.address.host.clone())));
     names
 }
 

@@ -1,13 +1,11 @@
 //! The connections that wait for their peer. When the port is full, the one that has waited longest makes room, so
 //! idle connections cannot keep a health check out.
 
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::interruption::unless;
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::oneshot;
 use std::collections::BTreeMap;
-use std::future::poll_fn;
 use std::io;
-use std::pin::{Pin, pin};
-use std::task::Poll;
 
 #[derive(Default)]
 pub(super) struct IdleConnections(Lock<IdleQueue>);
@@ -24,17 +22,13 @@ struct Place<'a>(&'a IdleConnections, u64);
 
 impl Drop for Place<'_> {
     fn drop(&mut self) {
-        self.0.queue().waits.remove(&self.1);
+        self.0.0.lock().waits.remove(&self.1);
     }
 }
 
 impl IdleConnections {
-    fn queue(&self) -> LockGuard<'_, IdleQueue> {
-        self.0.lock()
-    }
-
     fn join(&self, sender: oneshot::Sender<()>) -> Place<'_> {
-        let mut queue = self.queue();
+        let mut queue = self.0.lock();
         let number = queue.next;
         queue.next += 1;
         queue.waits.insert(number, sender);
@@ -43,19 +37,14 @@ impl IdleConnections {
 
     /// Awaits `transfer`. Fails with `QuotaExceeded` if the connection has to make room.
     pub async fn wait<T>(&self, transfer: impl Future<Output = io::Result<T>>) -> io::Result<T> {
-        let (sender, mut displaced) = oneshot::channel();
+        let (sender, displaced) = oneshot::channel();
         let _place = self.join(sender);
-        let mut transfer = pin!(transfer);
         // The displacement wins over a finished transfer, because the listener waits for this connection's seat.
-        poll_fn(|cx| match Pin::new(&mut displaced).poll(cx) {
-            Poll::Ready(_) => Poll::Ready(Err(io::ErrorKind::QuotaExceeded.into())),
-            Poll::Pending => transfer.as_mut().poll(cx),
-        })
-        .await
+        unless(displaced, transfer).await.unwrap_or_else(|| Err(io::ErrorKind::QuotaExceeded.into()))
     }
 
     /// Ends the longest wait. Returns false if no connection waits.
     pub fn displace_oldest(&self) -> bool {
-        self.queue().waits.pop_first().is_some()
+        self.0.lock().waits.pop_first().is_some()
     }
 }

@@ -18,6 +18,7 @@ use simurgh_node::Node;
 use simurgh_node::access::audit_line::AuditLine;
 use simurgh_node::listening::AcceptPause;
 use simurgh_node::registry::shared::ClientShared;
+use simurgh_store::configuration::Configuration;
 use simurgh_store::news::Topic;
 use simurgh_store::services;
 use std::future::poll_fn;
@@ -85,7 +86,7 @@ impl ListenerState {
         let node = &self.node;
         let live = node.configuration.current();
         let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
-        if !is_tls && is_protected_from(node, &remote) {
+        if !is_tls && is_protected_from(&node.configuration, &remote) {
             return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
         }
         let core = self.next % node.process.cores;
@@ -157,15 +158,17 @@ async fn secure(
 ) -> Option<(NetStream, Option<CertificateFacts>)> {
     let remote = &shared.address.remote;
     match handshake(node, shared, stream).await {
-        Ok((stream, _)) if is_protected_from(node, remote) => turn_away(node, remote, Some(stream), PROTECTED).await,
+        Ok((stream, _)) if is_protected_from(&node.configuration, remote) => {
+            turn_away(node, remote, Some(stream), PROTECTED).await
+        }
         Ok(secured) => return Some(secured),
         Err(error) => record_rejection(node, remote, &format!("TLS handshake failed: {error}")),
     }
     None
 }
 
-fn is_protected_from(node: &Node, remote: &Address) -> bool {
-    let live = node.configuration.current();
+fn is_protected_from(configuration: &Configuration, remote: &Address) -> bool {
+    let live = configuration.current();
     live.config.protected_mode && live.settings.users.is_open() && !remote.is_local()
 }
 

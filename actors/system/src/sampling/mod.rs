@@ -12,6 +12,7 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{random, time};
 use simurgh_node::Node;
+use simurgh_node::registry::Clients;
 use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_store::services;
@@ -62,7 +63,7 @@ async fn choose_connections(node: Arc<Node>) {
     let mut since_ms = time::wall_ms();
     loop {
         let samples: u32 = node.configuration.current().settings.number(ConfigKey::TraceSamplesPerSecond);
-        let active = if samples == 0 { Vec::new() } else { active_clients(&node, since_ms) };
+        let active = if samples == 0 { Vec::new() } else { active_clients(&node.clients, since_ms) };
         since_ms = time::wall_ms();
         if active.is_empty() {
             time::sleep(ROUND).await;
@@ -77,8 +78,8 @@ async fn choose_connections(node: Arc<Node>) {
     }
 }
 
-fn active_clients(node: &Node, since_ms: i64) -> Vec<u64> {
-    let clients = node.clients.all().into_iter().filter(|client| !client.is_link());
+fn active_clients(clients: &Clients, since_ms: i64) -> Vec<u64> {
+    let clients = clients.all().into_iter().filter(|client| !client.is_link());
     let round = since_ms..=time::wall_ms() + 1000;
     clients.filter(|client| round.contains(&client.last_interaction_ms.load(Relaxed))).map(|client| client.id).collect()
 }

@@ -20,7 +20,7 @@ use io_uring::{IoUring, Probe, opcode, squeue};
 use rustix::io::Errno;
 
 use crate::disk::plain::PlainFile;
-use crate::disk::{Failure, RawDone, RawFile, Sync};
+use crate::disk::{Done, Failure, RawFile, Sync};
 
 /// A write and a sync.
 const ENTRIES: u32 = 2;
@@ -101,7 +101,7 @@ impl RingQueues for IoUring {
 pub struct RingFile<Queues = IoUring> {
     file: File,
     ring: Queues,
-    done: Option<RawDone>,
+    done: Option<Done>,
 }
 
 /// The results of one submission: a count or a negative errno, or `None` for an entry that was not submitted.
@@ -212,10 +212,10 @@ fn written_length(answer: Option<i32>) -> Result<usize, Failure> {
 impl RawFile for RingFile {
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
         let result = self.append(offset, &buffer, sync);
-        self.done = Some(RawDone { result, buffer });
+        self.done = Some(Done { result, buffer });
     }
 
-    fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<RawDone> {
+    fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<Done> {
         Poll::Ready(self.done.take().expect("a write was started"))
     }
 

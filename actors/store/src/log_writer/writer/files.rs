@@ -109,13 +109,12 @@ impl AofWriter {
         let Some(mut manifest) = self.store.files.manifest().clone().filter(|_| is_at_rest) else { return };
         manifest.lineage = Some(self.store.stream.head().lineage);
         manifest.set_end(Some(position));
-        match install_manifest(self.store.disk.as_ref(), &AofLocation::of(&self.store), &manifest).await {
-            ManifestInstalled::Yes => {}
-            ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => {
-                tracing::warn!(
-                    "The orderly stop could not be noted in the manifest: {error}. No data is lost; the next start takes a new replication id"
-                );
-            }
+        if let Err(error) =
+            install_manifest(self.store.disk.as_ref(), &AofLocation::of(&self.store), &manifest).await.or_error()
+        {
+            tracing::warn!(
+                "The orderly stop could not be noted in the manifest: {error}. No data is lost; the next start takes a new replication id"
+            );
         }
     }
 }

@@ -22,7 +22,7 @@ pub(super) enum FlushGrace {
 impl StorageEngine {
     /// Asks for a checkpoint at the end of the grace. Further flushes do not prolong it.
     pub fn note_flush(&self) {
-        self.state().flushed_ns.get_or_insert_with(time::monotonic_ns);
+        self.state.lock().flushed_ns.get_or_insert_with(time::monotonic_ns);
     }
 
     pub(super) fn flush_grace(&self, store: &Store) -> FlushGrace {
@@ -31,7 +31,7 @@ impl StorageEngine {
         if self.root().is_some_and(|root| root.spaces.values().any(|space| !used.contains(space))) {
             self.note_flush();
         }
-        let Some(flushed_ns) = self.state().flushed_ns else { return FlushGrace::NoFlush };
+        let Some(flushed_ns) = self.state.lock().flushed_ns else { return FlushGrace::NoFlush };
         let is_logged = store.log.stage() == AofStage::On && !store.log.refuses();
         let seconds = store.configuration.current().config.engine_flush_grace_seconds;
         let is_small = seconds > 0 && self.figures.disk_bytes.load(Relaxed) <= SMALL_BYTES;
@@ -42,7 +42,7 @@ impl StorageEngine {
 
     /// Ends the grace if the disk has less room than the engine takes, because the flush may be meant to make room.
     pub(super) fn review_grace(&self, store: &Store, free_bytes: u64) {
-        if self.state().flushed_ns.is_none() || store.commitment.may_be_cut() {
+        if self.state.lock().flushed_ns.is_none() || store.commitment.may_be_cut() {
             return;
         }
         if free_bytes < self.figures.disk_bytes.load(Relaxed) || self.is_disk_short() {

@@ -46,7 +46,7 @@ use checkpointer::CheckpointMessage;
 use fetch::LoadTurns;
 use simurgh_engines::{Engine, EngineKind};
 use simurgh_kernel::actor::Mailbox;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_protocol::config::Config;
 use simurgh_storage::cold::{Backlog, Loss, Root, Tier, TierLimits};
 use std::collections::BTreeMap;
@@ -136,17 +136,13 @@ fn limits_of(config: &Config) -> TierLimits {
 }
 
 impl StorageEngine {
-    fn state(&self) -> LockGuard<'_, EngineState> {
-        self.state.lock()
-    }
-
     fn disk(&self) -> Arc<dyn Engine> {
         self.engine.lock().clone()
     }
 
     /// `None` before the first checkpoint.
     pub fn root(&self) -> Option<Arc<Root>> {
-        self.state().root.clone()
+        self.state.lock().root.clone()
     }
 
     /// Passes on what CONFIG SET may have changed.
@@ -165,7 +161,7 @@ impl StorageEngine {
 
     /// Asks for a checkpoint, whatever has changed.
     pub fn want_checkpoint(&self) {
-        self.state().is_wanted = true;
+        self.state.lock().is_wanted = true;
         self.checkpointer.send_once(CheckpointMessage::BeginDue);
     }
 

@@ -3,7 +3,7 @@
 use super::writer::EngineWriter;
 use super::{EngineState, StorageEngine, limits_of};
 use crate::persistence::loading::{RecoveryError, disk_error};
-use crate::persistence::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
+use crate::persistence::manifest_file::{announce_manifest, install_manifest};
 use crate::persistence::recovery::read_manifest;
 use crate::persistence::{AofLocation, write_new};
 use simurgh_engines::{Engine, EngineKind, Error, Options, View};
@@ -192,10 +192,7 @@ async fn complete(
     tracing::info!("completing a checkpoint that was stored before the last stop");
     announce_manifest(disk, place).await.map_err(disk_error(&place.folder))?;
     write_new(disk, &path, marker.format()).await?;
-    match install_manifest(disk, place, &manifest).await {
-        ManifestInstalled::Yes => Ok(()),
-        ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => Err(error),
-    }
+    install_manifest(disk, place, &manifest).await.or_error()
 }
 
 /// A checkpoint that was given up has deleted its marker and its first increment, and a later one may have reused their names.

@@ -172,7 +172,7 @@ impl StorageEngine {
 
     /// Why writes are refused, if checkpoints fail and no more changes can be kept in memory.
     pub fn refusal(&self, config: &Config) -> Option<String> {
-        (self.is_failing() && self.is_behind(config)).then(|| self.state().failure.clone())
+        (self.is_failing() && self.is_behind(config)).then(|| self.state.lock().failure.clone())
     }
 
     /// Whether the last checkpoint has failed.
@@ -192,7 +192,7 @@ impl StorageEngine {
 
     pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
         let (live, now_ms, backlog) = (store.configuration.current(), time::wall_ms(), self.tier.backlog());
-        let is_wanted = self.state().is_wanted;
+        let is_wanted = self.state.lock().is_wanted;
         let lacks_root = self.root().is_none();
         let grace = self.flush_grace(store);
         let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;

@@ -3,7 +3,7 @@
 
 use super::{RecoveryError, copy_file, disk_error, length_of};
 use crate::persistence::AofLocation;
-use crate::persistence::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
+use crate::persistence::manifest_file::{announce_manifest, install_manifest};
 use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
@@ -97,11 +97,7 @@ async fn copy_snapshot(
 async fn move_single_file(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> Result<(), RecoveryError> {
     let (name, path) = (place.prefix.as_str(), place.path(&place.prefix));
     tracing::info!("{name} is a single append-only file, as before Redis 7: it moves to {path} and becomes the base");
-    if let ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) =
-        install_manifest(disk, place, manifest).await
-    {
-        return Err(error);
-    }
+    install_manifest(disk, place, manifest).await.or_error()?;
     disk.rename(name, &path).await.map_err(disk_error(&path))?;
     disk.sync_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
     disk.sync_directory("").await.map_err(disk_error(""))

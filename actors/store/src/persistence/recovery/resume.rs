@@ -1,7 +1,7 @@
 //! Continues the append-only file that the previous process of an upgrade has just closed, without reading it.
 
 use super::{RecoveryError, bytes_of, disk_error, read_manifest};
-use crate::persistence::manifest_file::{ManifestInstalled, install_manifest};
+use crate::persistence::manifest_file::install_manifest;
 use crate::persistence::{AofLocation, Store};
 use crate::stream::log::ClosedAof;
 use simurgh_kernel::disk::LogFile;
@@ -19,11 +19,7 @@ impl ClosedAof {
         }
         let total = bytes_of(disk, manifest.data_files(), |name| place.path(name)).await?;
         manifest.set_end(None);
-        if let ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) =
-            install_manifest(disk, &place, &manifest).await
-        {
-            return Err(error);
-        }
+        install_manifest(disk, &place, &manifest).await.or_error()?;
         store.files.adopt(manifest, total.saturating_sub(self.length), self.base_bytes);
         if self.has_timestamps {
             store.log.continue_timestamps();

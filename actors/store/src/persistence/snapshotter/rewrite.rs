@@ -23,6 +23,7 @@ use crate::persistence::recovery::RecoveryError;
 use crate::persistence::{AofLocation, Store, last_snapshot};
 use crate::stream::log::{AofEvent, AofStage, NextIncrement, Promise};
 use simurgh_cluster::group::stall_ms;
+use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
@@ -120,7 +121,7 @@ async fn rebase(
         last_snapshot::forget(store).await.map_err(|error| failed(&place.folder, error))?;
     }
     announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
-    give_name(store, place, &base.name, created).await?;
+    give_name(store.disk.as_ref(), place, &base.name, created).await?;
     // With `appendonly no` later changes are not stored, so the manifest names no stream.
     manifest.lineage = begun.position.map(|_| store.stream.head().lineage);
     replace(&mut manifest, base, switched.as_ref())
@@ -132,7 +133,7 @@ async fn rebase(
     // The first increment keeps its temporary name until its base is stored. After a crash, `rebuild-manifest` would otherwise
     // replay it on an older checkpoint.
     if let Some(name) = &first_increment {
-        give_name(store, place, name, created).await?;
+        give_name(store.disk.as_ref(), place, name, created).await?;
     }
     match install_manifest(store.disk.as_ref(), place, &manifest).await {
         ManifestInstalled::Yes => {}
@@ -144,9 +145,9 @@ async fn rebase(
 }
 
 /// Renames a file from its temporary name, and adds it to `created`.
-async fn give_name(store: &Store, place: &AofLocation, name: &str, created: &mut Vec<String>) -> SnapshotOutcome {
+async fn give_name(disk: &dyn Disk, place: &AofLocation, name: &str, created: &mut Vec<String>) -> SnapshotOutcome {
     let path = place.path(name);
-    store.disk.rename(&place.path(&temporary_name(name)), &path).await.map_err(|error| failed(&path, error))?;
+    disk.rename(&place.path(&temporary_name(name)), &path).await.map_err(|error| failed(&path, error))?;
     created.push(path);
     Ok(())
 }

@@ -10,6 +10,7 @@ use crate::persistence::loading::LoadedData;
 use crate::shard::{AllShards, ShardMessage};
 use crate::stream::StreamHead;
 use crate::stream::log::AofStage;
+use simurgh_kernel::disk::Disk;
 use simurgh_protocol::{SlotSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::lineage::ReplicationId;
@@ -36,10 +37,10 @@ pub fn sync_file_name(client: u64) -> String {
 }
 
 /// Deletes the temporary files that a crash has left. A file that stays only takes space.
-pub async fn discard_sync_files(store: &Store) {
-    let names = store.disk.list("").await.unwrap_or_default();
+pub async fn discard_sync_files(disk: &dyn Disk) {
+    let names = disk.list("").await.unwrap_or_default();
     for name in names.iter().filter(|name| name.starts_with(SYNC_FILE_PREFIX)) {
-        let _ = store.disk.unlink(name).await;
+        let _ = disk.unlink(name).await;
     }
 }
 

@@ -36,7 +36,7 @@ impl AofLog {
         if let Some((core, now_ms)) = change {
             return self.add_change(core, now_ms, |buffer| buffer.add_verbatim(bytes, before, mark));
         }
-        let mut buffer = self.buffer();
+        let mut buffer = self.buffer.lock();
         buffer.add_verbatim(bytes, before, mark);
         self.note_fill(&buffer);
         buffer.end
@@ -45,7 +45,7 @@ impl AofLog {
     #[inline]
     fn add_change(&self, core: usize, now_ms: i64, add: impl FnOnce(&mut AofBuffer)) -> u64 {
         let end = {
-            let mut buffer = self.buffer();
+            let mut buffer = self.buffer.lock();
             buffer
                 .stamp(self.has_timestamps.load(Ordering::Relaxed).then(|| u64::try_from(now_ms).unwrap_or(0) / 1000));
             add(&mut buffer);

@@ -48,7 +48,7 @@ impl AofLog {
 
     /// A position from which a restart finds the stream's present id and offset.
     pub(in crate::stream) fn position_after_mark(&self) -> u64 {
-        self.buffer().position_after_mark()
+        self.buffer.lock().position_after_mark()
     }
 
     /// As [`AofLog::want_synced`], also for a mark that follows no record.

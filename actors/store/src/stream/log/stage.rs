@@ -12,9 +12,10 @@
 use simurgh_protocol::planted;
 
 /// The state of the append-only file. A restart finds the current data in `On` only.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AofStage {
     /// The node is loading its data; `appendonly` takes effect afterwards.
+    #[default]
     Loading,
     /// `appendonly no`.
     Off,

@@ -9,13 +9,12 @@ use crate::http::connection::within;
 use crate::http::guard::record_rejection;
 use crate::http::request::HttpPeer;
 use crate::listener::admit_relayed;
+use simurgh_kernel::interruption::first_of;
 use simurgh_kernel::net::{AcceptedSocket, AsyncRead, AsyncWrite, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;
-use std::future::{pending, poll_fn};
+use std::future::pending;
 use std::io;
-use std::pin::pin;
-use std::task::Poll;
 use std::time::Duration;
 
 const PIECE_BYTES: usize = 32 * 1024;
@@ -82,16 +81,6 @@ async fn copy_replies(
             Err(_) => browser.send(FrameOpcode::Ping, &[]).await?,
         }
     }
-}
-
-/// The result of the future that ends first. The other is dropped.
-async fn first_of<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
-    let (mut one, mut other) = (pin!(one), pin!(other));
-    poll_fn(|cx| match one.as_mut().poll(cx) {
-        Poll::Ready(result) => Poll::Ready(result),
-        Poll::Pending => other.as_mut().poll(cx),
-    })
-    .await
 }
 
 /// Lets both directions write whole frames.

@@ -73,7 +73,7 @@ impl NodeImage {
         self.fill(&store, sink).await;
         // A process that was killed may have left these.
         let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
-        discard_sync_files(&store).await;
+        discard_sync_files(store.disk.as_ref()).await;
         simurgh_store::persistence::last_snapshot::inherit(&store).await;
         let running = starting.run((file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.

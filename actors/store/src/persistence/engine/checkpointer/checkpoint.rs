@@ -75,8 +75,8 @@ impl StorageEngine {
         // Whoever finds no backlog must find the checkpoint.
         let (begun, ended) = PendingSnapshot::register(store, all, active, None);
         let backlog = self.take_backlog();
-        self.state().is_wanted = false;
-        self.state().flushed_ns = None;
+        self.state.lock().is_wanted = false;
+        self.state.lock().flushed_ns = None;
         self.checkpointer.send(CheckpointMessage::Store(Box::new(PendingCheckpoint { begun, spaces, backlog })));
         store.news.announce(Topic::Engine);
         Some(ended)
@@ -120,7 +120,7 @@ impl<'a> Checkpoint<'a> {
         if let Some((mut writer, stored, root)) = self.stored.take().filter(|_| is_installed) {
             self.engine.figures.last_checkpoint_bytes.store(stored.bytes, Relaxed);
             writer.publish(self.engine, stored);
-            self.engine.state().root = Some(root);
+            self.engine.state.lock().root = Some(root);
             self.engine.review_size(&self.store.configuration.current().config);
         }
         self.store.shards.ask_all(ShardMessage::EndCheckpoint { is_stored: is_installed }).await;
@@ -148,7 +148,7 @@ pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending:
         }
         Err(SnapshotError::Cancelled) => {}
         Err(error) => {
-            engine.state().failure = error.to_string().replace(['\r', '\n'], " ");
+            engine.state.lock().failure = error.to_string().replace(['\r', '\n'], " ");
             engine.is_failing.store(true, Relaxed);
             tracing::error!(
                 "A checkpoint failed: {error}. Check the data folder's space and permissions. It is tried again; if it keeps \
