@@ -43,8 +43,7 @@ pub(super) async fn delete_everywhere(node: &Node, definition: &Definition, choi
 /// `FT._DROPDOCS share index`: one group's part of that. All shards are held, so its slots stand still.
 pub fn drop_documents(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     Access::check_peer(client, args, INDEXED_DATABASE, true)?;
-    let (share, choice): (Share, Choice) =
-        wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    let (share, choice): (Share, Choice) = wire::question_of(args)?;
     choice.adopt(client);
     let slots = Claim::stake(&client.node, &share, false).slots;
     catch_up_indexes(client, shards);

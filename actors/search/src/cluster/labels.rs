@@ -3,6 +3,7 @@
 use super::choice::Choice;
 use super::claim::Claim;
 use super::gathering::{Asked, ask_primary, gather};
+use super::part::send_part;
 use super::wire::{self, Response, Share, Slots};
 use crate::access::{Access, Failure};
 use crate::quota::{Quota, offer};
@@ -129,8 +130,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;
     }
-    let (share, database, choice, offered_bytes): Question =
-        wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    let (share, database, choice, offered_bytes): Question = wire::question_of(args)?;
     let (query, store) = (parse(&args.skip(2))?, client.node.store.clone());
     if database >= store.layout.databases {
         return Err(CommandError::DatabaseOutOfRange);
@@ -157,11 +157,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
             let needs_more = error == TOO_MANY_VALUES && offered_bytes.is_some();
             wire::encode(&if needs_more { Response::<Part>::TooLarge } else { Response::Failed(error.to_string()) })
         });
-        Box::new(move |client: &mut Client| {
-            DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
-            client.reply.bulk(&bytes);
-            Ok(())
-        }) as Conclusion
+        send_part(bytes, epoch, position)
     });
     Ok(())
 }

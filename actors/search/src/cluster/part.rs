@@ -100,8 +100,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         return outcome;
     }
     Access::check_peer(client, args, INDEXED_DATABASE, false)?;
-    let question: Question<Task> =
-        wire::decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))?;
+    let question: Question<Task> = wire::question_of(args)?;
     question.choice.adopt(client);
     let (node, shared, theirs) = (client.node.clone(), client.shared.clone(), &question.task.1);
     let query_bytes_max = settings::in_force(client.live()).query_bytes_max;
@@ -122,13 +121,18 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
             (wire::encode(&response), position)
         };
         let (bytes, position) = slices::run(&node, shared, run).await;
-        Box::new(move |client: &mut Client| {
-            DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
-            client.reply.bulk(&bytes);
-            Ok(())
-        }) as Conclusion
+        send_part(bytes, epoch, position)
     });
     Ok(())
+}
+
+/// Replies with an encoded part that was read in `epoch`, once the log is safe up to `position`.
+pub(super) fn send_part(bytes: Vec<u8>, epoch: u64, position: u64) -> Conclusion {
+    Box::new(move |client: &mut Client| {
+        DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
+        client.reply.bulk(&bytes);
+        Ok(())
+    })
 }
 
 /// Answers a question of the coordinator on this node.

@@ -5,7 +5,7 @@
 use super::choice::Choice;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use simurgh_protocol::SlotSet;
+use simurgh_protocol::{Args, CommandError, SlotSet};
 
 /// Must grow whenever one of these types changes, or one of the search crate's that they contain.
 const VERSION: u8 = 3;
@@ -85,4 +85,9 @@ pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, &'static st
         .filter(|(_, length)| *length == bytes.len())
         .map(|(message, _)| message)
         .ok_or("the message is damaged")
+}
+
+/// Decodes the first argument of a coordinator's command.
+pub(crate) fn question_of<T: DeserializeOwned>(args: &Args<'_>) -> Result<T, CommandError> {
+    decode(args.at(1)).map_err(|reason| CommandError::Owned(format!("ERR {reason}")))
 }

@@ -13,10 +13,9 @@ use crate::http::request::HttpRequest;
 use crate::http::response::HttpResponse;
 use base64ct::{Base64, Encoding};
 use simurgh_node::Node;
-use simurgh_protocol::Args;
 use simurgh_protocol::acl::{AclRequest, AclUser};
-use simurgh_protocol::command::{Categories, Command, Lookup};
-use simurgh_protocol::resp::Range;
+use simurgh_protocol::command::{Categories, Lookup};
+use simurgh_queries::OwnedWords;
 
 const COMMANDS_MAX: usize = 64;
 
@@ -57,24 +56,12 @@ impl<'a> Question<'a> {
         match &self.name {
             Some(name) => {
                 words.push(name);
-                self.allows_request(node, user, command, &words)
+                let words = OwnedWords::new(words);
+                let databases = node.store.layout.databases;
+                user.check(&AclRequest { command, args: words.args(), database: self.database, databases }).is_ok()
             }
             None if is_write => user.may_write_some_key(command, self.database),
             None => user.allows_command(command),
         }
-    }
-
-    fn allows_request(&self, node: &Node, user: &AclUser, command: Command, words: &[&[u8]]) -> bool {
-        let mut ranges = Vec::new();
-        let mut start = 0;
-        for word in words {
-            // The limit of a request's head keeps these lengths small.
-            let length = word.len() as u32;
-            ranges.push(Range { start, length });
-            start += length;
-        }
-        let bytes = words.concat();
-        let (args, databases) = (Args::new(&bytes, &ranges), node.store.layout.databases);
-        user.check(&AclRequest { command, args, database: self.database, databases }).is_ok()
     }
 }
