@@ -24,7 +24,7 @@ struct ClockedKeyspace {
 impl ClockedKeyspace {
     fn new() -> Self {
         let config = Configured::default().config();
-        let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3), tier: None };
+        let layout = Layout::new(4, 1, KeyHasher::new(3));
         let settings = HandlerSettings {
             access: AccessPolicy::Lru,
             bulk_max: config.proto_max_bulk_bytes,

@@ -6,9 +6,9 @@ use crate::news::{News, Topic};
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::command::{Origin, Renames};
-use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, MaxMemoryPolicy};
+use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use simurgh_storage::Class;
-use simurgh_storage::access::AccessPolicy;
+use simurgh_storage::eviction::access_policy;
 use simurgh_storage::rdb::dump::Trust;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -44,7 +44,7 @@ impl Live {
         let mut config = settings.config();
         config.packing.list_plain = debugged.list_plain;
         let storage = simurgh_storage::HandlerSettings {
-            access: access_policy(&config),
+            access: access_policy(config.max_memory_policy, config.lfu_log_factor, config.lfu_decay_minutes),
             bulk_max: config.proto_max_bulk_bytes,
             memory_max: config.max_memory_bytes,
             // Flushed data is always freed in the background.
@@ -82,14 +82,6 @@ impl Live {
             Origin::Import => &self.storage_for_import,
             Origin::Client | Origin::Transaction | Origin::Script | Origin::Replay | Origin::Timer => &self.storage,
         }
-    }
-}
-
-fn access_policy(config: &Config) -> AccessPolicy {
-    if MaxMemoryPolicy::is_lfu(config.max_memory_policy) {
-        AccessPolicy::Lfu { log_factor: config.lfu_log_factor, decay_minutes: config.lfu_decay_minutes }
-    } else {
-        AccessPolicy::Lru
     }
 }
 

@@ -42,7 +42,7 @@ chosen! {
     /// The keys to evict when memory is full.
     MaxMemoryPolicy by POLICIES: [
         VolatileLru, VolatileLfu, VolatileRandom, VolatileTtl, VolatileLrm, AllkeysLru, AllkeysLfu, AllkeysRandom,
-        AllkeysLrm, NoEviction
+        AllkeysLrm, NoEviction, VolatileDensity, AllkeysDensity
     ] {
         /// The key with an expiry that was unused for longest.
         VolatileLru,
@@ -64,10 +64,28 @@ chosen! {
         AllkeysLrm,
         /// Nothing: commands that need memory are refused.
         NoEviction,
+        /// The key with an expiry that has the fewest recent uses for its size.
+        VolatileDensity,
+        /// The key that has the fewest recent uses for its size.
+        AllkeysDensity,
     }
 }
 
 impl MaxMemoryPolicy {
+    /// Every policy.
+    pub const ALL: [Self; POLICIES.len()] = Self::BY_NAME;
+
+    /// Whether only keys with an expiry may be evicted.
+    pub fn is_volatile(self) -> bool {
+        use MaxMemoryPolicy::{VolatileDensity, VolatileLfu, VolatileLrm, VolatileLru, VolatileRandom, VolatileTtl};
+        matches!(self, VolatileLru | VolatileLfu | VolatileRandom | VolatileTtl | VolatileLrm | VolatileDensity)
+    }
+
+    /// Whether uses, idle time and size decide together.
+    pub fn is_density(self) -> bool {
+        matches!(self, MaxMemoryPolicy::VolatileDensity | MaxMemoryPolicy::AllkeysDensity)
+    }
+
     /// Whether access counters are kept instead of access times.
     pub fn is_lfu(self) -> bool {
         matches!(self, MaxMemoryPolicy::VolatileLfu | MaxMemoryPolicy::AllkeysLfu)

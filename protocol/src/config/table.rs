@@ -36,7 +36,7 @@ const ALWAYS_LAZY: &str = "large values are always freed in the background";
 const USE_TASKSET: &str = "threads are not bound to cores; start the server under taskset or a cpuset";
 const COPIES: &str = "a string value of 16 KiB or more is sent without a copy; the size is fixed";
 
-/// Names of the values of `maxmemory-policy`, in the order of Redis's error text.
+/// Names of the values of `maxmemory-policy`, in the order of Redis's error text. The last two are ours.
 pub(super) const POLICIES: &[&str] = &[
     "volatile-lru",
     "volatile-lfu",
@@ -48,6 +48,8 @@ pub(super) const POLICIES: &[&str] = &[
     "allkeys-random",
     "allkeys-lrm",
     "noeviction",
+    "volatile-density",
+    "allkeys-density",
 ];
 /// Names of the values of `appendfsync`; `write` is ours.
 pub(super) const FSYNC_MODES: &[&str] = &["everysec", "always", "no", "write"];
@@ -290,7 +292,7 @@ rows! {
     MaxMemory => memory("maxmemory", "0", SIZE).effect(ConfigEffect::LimitClients);
     /// The keys to evict when memory is full.
     MaxMemoryPolicy => choice("maxmemory-policy", "noeviction", POLICIES);
-    /// How many keys are compared to find one to evict.
+    /// How many keys are compared to find one to evict. The `*-density` policies compare three times as many.
     MaxMemorySamples => integer("maxmemory-samples", "5", Bounds::new(1, 64));
     /// How long a command may wait for eviction: 0 is least, 100 is without limit.
     MaxMemoryEvictionTenacity => integer("maxmemory-eviction-tenacity", "10", Bounds::new(0, 100));

@@ -92,8 +92,12 @@ impl RestoreOptions {
     fn access(&self, policy: AccessPolicy, now_ms: i64) -> u32 {
         match (policy, self.idle_seconds, self.frequency) {
             (AccessPolicy::Lru, Some(seconds), _) => lru_of_idle(seconds.min(IDLE_SECONDS_MAX) as u32, now_ms),
-            (AccessPolicy::Lfu { .. }, _, Some(frequency)) => lfu_of_frequency(frequency, now_ms),
-            (AccessPolicy::Lru, None, _) | (AccessPolicy::Lfu { .. }, _, None) => policy.fresh(now_ms),
+            (AccessPolicy::Lfu { .. } | AccessPolicy::Density, _, Some(frequency)) => {
+                lfu_of_frequency(frequency, now_ms)
+            }
+            (AccessPolicy::Lru, None, _) | (AccessPolicy::Lfu { .. } | AccessPolicy::Density, _, None) => {
+                policy.fresh(now_ms)
+            }
         }
     }
 }
@@ -147,7 +151,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
             return Ok(());
         }
     };
-    let access = options.access(cx.settings.access, cx.now_ms);
+    let access = options.access(cx.settings.access, cx.settings.access.clock_ms(cx.now_ms, &cx.layout.turnover));
     let entry = loaded.into_entry(key.bytes, expires_at, access).compressed(cx.settings.packing.string_codec);
     let new_type = entry.view().type_name();
     let old_type = cx.put(&key, entry);

@@ -46,7 +46,7 @@ impl Fixture {
     }
 
     pub fn with_shards(shards: usize) -> Self {
-        let layout = Layout { shards, databases: 16, hasher: KeyHasher::new(42), tier: None };
+        let layout = Layout::new(shards, 16, KeyHasher::new(42));
         Self {
             shards: Shard::all(&layout),
             layout,

@@ -164,7 +164,7 @@ pub fn copy(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if target == cx.database && from.bytes == to.bytes {
         return Err(CommandError::SameObject);
     }
-    let access = cx.settings.access.fresh(cx.now_ms);
+    let access = cx.settings.access.fresh(cx.settings.access.clock_ms(cx.now_ms, &cx.layout.turnover));
     let is_copied = cx.read(&from).is_some() && (!cx.in_database(target, |cx| cx.touch(&to)) || replace);
     if is_copied && let Some(source) = cx.peek(&from) {
         let (entry, new_type) = (Entry::copy_of(source, to.bytes, access), source.type_name());

@@ -84,7 +84,7 @@ impl Scratch {
 
 /// The [`JournalReplay`](simurgh_keyspace::cold::JournalReplay) of a server.
 pub fn replay_journal(value: Value, parts: &[Bytes], packing: &Packing, hasher: &KeyHasher) -> Result<Value, Error> {
-    let layout = Layout { shards: 1, databases: DATABASE + 1, hasher: hasher.clone(), tier: None };
+    let layout = Layout::new(1, DATABASE + 1, hasher.clone());
     let settings = HandlerSettings {
         access: AccessPolicy::Lru,
         bulk_max: LENGTH_MAX as u64,

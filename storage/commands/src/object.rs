@@ -62,7 +62,7 @@ pub fn idletime(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     match (describe(cx, args, |entry| entry.access()), policy) {
         (None, _) => cx.reply.null(),
         (Some(access), AccessPolicy::Lru) => cx.reply.integer(i64::from(idle_seconds(access, now_ms))),
-        (Some(_), AccessPolicy::Lfu { .. }) => {
+        (Some(_), AccessPolicy::Lfu { .. } | AccessPolicy::Density) => {
             return Err(CommandError::Text(
                 "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between \
                  policies at runtime LRU and LFU data will take some time to adjust.",
@@ -77,7 +77,7 @@ pub fn freq(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (policy, now_ms) = (cx.settings.access, cx.now_ms);
     match (describe(cx, args, |entry| entry.access()), policy) {
         (None, _) => cx.reply.null(),
-        (Some(access), AccessPolicy::Lfu { .. }) => {
+        (Some(access), AccessPolicy::Lfu { .. } | AccessPolicy::Density) => {
             cx.reply.integer(i64::from(policy.frequency(access, now_ms)));
         }
         (Some(_), AccessPolicy::Lru) => {

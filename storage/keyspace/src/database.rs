@@ -23,14 +23,17 @@ use crate::key_expiries::KeyExpiries;
 use crate::key_sizes::{Bin, KeySizes, bin_of};
 use crate::labels::{SeriesLabels, labels_of};
 use crate::prefix_sizes::PrefixSizes;
+use crate::recently_evicted::RecentlyEvicted;
 use crate::snapshot::SnapshotState;
 use simurgh_formats::engine::counts::KeyCounts;
 use simurgh_formats::rdb::value::LoadedValue;
 use simurgh_protocol::knobs::Knob;
+use simurgh_values::access::AccessPolicy;
 use simurgh_values::entry::{Encoding, Entry};
 use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::string::StringValue;
 use simurgh_values::tables::slot_table::SlotTable;
+use simurgh_values::turnover::Turnover;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -58,6 +61,7 @@ pub struct Database {
     /// `None` unless this is database 0 of a node with indexes.
     pub(crate) feed: Option<Box<Feed>>,
     pub labels: SeriesLabels,
+    pub(crate) recently_evicted: RecentlyEvicted,
 }
 
 impl std::fmt::Debug for Database {
@@ -82,6 +86,14 @@ impl Database {
     pub(crate) fn over(mut self, tier: Option<&Arc<Tier>>) -> Self {
         self.cold = tier.map(|tier| ColdKeys::new(tier, self.slots()));
         self
+    }
+
+    /// The access field of a key that is stored now.
+    #[must_use]
+    #[inline(always)]
+    pub fn fresh_access(&self, key: &Key<'_>, policy: AccessPolicy, wall_ms: i64, turnover: &Turnover) -> u32 {
+        let has_come_back = policy == AccessPolicy::Density && self.recently_evicted.has(key.hash);
+        policy.fresh(policy.clock_ms(wall_ms, turnover)) + u32::from(has_come_back)
     }
 
     fn cold_counts(&self) -> KeyCounts {

@@ -14,7 +14,8 @@ use crate::database::Database;
 use crate::effects::Effects;
 use crate::notify::Class;
 use crate::shard::Shard;
-use simurgh_values::access::{AccessPolicy, idle_seconds};
+use simurgh_protocol::config::MaxMemoryPolicy;
+use simurgh_values::access::{AccessPolicy, cost_per_hit, idle_seconds};
 use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::primitives::random::Random;
@@ -22,107 +23,40 @@ use simurgh_values::primitives::random::Random;
 /// Candidates kept from one eviction to the next.
 const POOL: usize = 16;
 
-/// `maxmemory-policy`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum EvictionPolicy {
-    /// Nothing goes; commands that need memory are refused.
-    #[default]
-    NoEviction,
-    /// Of all keys, the least recently used.
-    AllkeysLru,
-    /// Of all keys, the least frequently used.
-    AllkeysLfu,
-    /// Any key.
-    AllkeysRandom,
-    /// Of the keys with an expiry, the least recently used.
-    VolatileLru,
-    /// Of the keys with an expiry, the least frequently used.
-    VolatileLfu,
-    /// Any key with an expiry.
-    VolatileRandom,
-    /// The key that expires soonest.
-    VolatileTtl,
-    /// Of all keys, the least recently modified.
-    AllkeysLrm,
-    /// Of the keys with an expiry, the least recently modified.
-    VolatileLrm,
-}
-
-impl EvictionPolicy {
-    /// All of them, in the order in which Redis lists them.
-    pub const ALL: [Self; 10] = [
-        Self::VolatileLru,
-        Self::VolatileLfu,
-        Self::VolatileRandom,
-        Self::VolatileTtl,
-        Self::VolatileLrm,
-        Self::AllkeysLru,
-        Self::AllkeysLfu,
-        Self::AllkeysRandom,
-        Self::AllkeysLrm,
-        Self::NoEviction,
-    ];
-
-    /// The name in the configuration.
-    #[must_use]
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::NoEviction => "noeviction",
-            Self::AllkeysLru => "allkeys-lru",
-            Self::AllkeysLfu => "allkeys-lfu",
-            Self::AllkeysRandom => "allkeys-random",
-            Self::VolatileLru => "volatile-lru",
-            Self::VolatileLfu => "volatile-lfu",
-            Self::VolatileRandom => "volatile-random",
-            Self::VolatileTtl => "volatile-ttl",
-            Self::AllkeysLrm => "allkeys-lrm",
-            Self::VolatileLrm => "volatile-lrm",
-        }
-    }
-
-    /// The policy of a name, letter case aside.
-    #[must_use]
-    pub fn parse(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|policy| policy.name().eq_ignore_ascii_case(name))
-    }
-
-    /// The meaning of the access field under this policy.
-    #[must_use]
-    pub fn access(self, log_factor: u32, decay_minutes: u32) -> AccessPolicy {
-        match self.order() {
-            EvictionOrder::Frequency => AccessPolicy::Lfu { log_factor, decay_minutes },
-            EvictionOrder::Idle | EvictionOrder::Expiry | EvictionOrder::None => AccessPolicy::Lru,
-        }
-    }
-
-    /// Whether only keys with an expiry may go.
-    #[must_use]
-    pub fn is_volatile(self) -> bool {
-        match self {
-            Self::VolatileLru | Self::VolatileLfu | Self::VolatileRandom | Self::VolatileTtl | Self::VolatileLrm => {
-                true
-            }
-            Self::NoEviction | Self::AllkeysLru | Self::AllkeysLfu | Self::AllkeysRandom | Self::AllkeysLrm => false,
-        }
-    }
-
-    fn order(self) -> EvictionOrder {
-        match self {
-            Self::AllkeysLru | Self::VolatileLru | Self::AllkeysLrm | Self::VolatileLrm => EvictionOrder::Idle,
-            Self::AllkeysLfu | Self::VolatileLfu => EvictionOrder::Frequency,
-            Self::VolatileTtl => EvictionOrder::Expiry,
-            Self::AllkeysRandom | Self::VolatileRandom | Self::NoEviction => EvictionOrder::None,
-        }
-    }
-}
+/// A size varies much more than an idle time, so the best of five keys is often a poor choice by density.
+const DENSITY_SAMPLES_FACTOR: usize = 3;
 
 /// By what candidates are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum EvictionOrder {
     Idle,
     Frequency,
+    Density,
     Expiry,
     None,
+}
+
+impl EvictionOrder {
+    fn of(policy: MaxMemoryPolicy) -> Self {
+        use MaxMemoryPolicy as Policy;
+        match policy {
+            Policy::AllkeysLru | Policy::VolatileLru | Policy::AllkeysLrm | Policy::VolatileLrm => Self::Idle,
+            Policy::AllkeysLfu | Policy::VolatileLfu => Self::Frequency,
+            Policy::AllkeysDensity | Policy::VolatileDensity => Self::Density,
+            Policy::VolatileTtl => Self::Expiry,
+            Policy::AllkeysRandom | Policy::VolatileRandom | Policy::NoEviction => Self::None,
+        }
+    }
+}
+
+/// The meaning of the access field under a policy.
+#[must_use]
+pub fn access_policy(policy: MaxMemoryPolicy, log_factor: u32, decay_minutes: u32) -> AccessPolicy {
+    match EvictionOrder::of(policy) {
+        EvictionOrder::Frequency => AccessPolicy::Lfu { log_factor, decay_minutes },
+        EvictionOrder::Density => AccessPolicy::Density,
+        EvictionOrder::Idle | EvictionOrder::Expiry | EvictionOrder::None => AccessPolicy::Lru,
+    }
 }
 
 /// How many keys are drawn in place of a victim that is hidden.
@@ -151,13 +85,14 @@ struct Candidate {
     database: usize,
     hash: u64,
     access: u32,
+    bytes: u64,
     expires_at: Option<i64>,
 }
 
 /// The best candidates met so far; each shard has its pool.
 #[derive(Debug, Default)]
 pub(crate) struct Pool {
-    policy: EvictionPolicy,
+    policy: Option<MaxMemoryPolicy>,
     /// With their ranks at the last eviction. The best comes last.
     candidates: Vec<(u64, Candidate)>,
 }
@@ -166,12 +101,12 @@ pub(crate) struct Pool {
 #[derive(Debug)]
 pub struct Eviction<'a> {
     /// `maxmemory-policy`.
-    pub policy: EvictionPolicy,
+    pub policy: MaxMemoryPolicy,
     /// `maxmemory-samples`: keys drawn for each that goes.
     pub samples: usize,
     /// The meaning of the access field.
     pub access: AccessPolicy,
-    /// The time, in milliseconds of Unix time.
+    /// The time, by [`AccessPolicy::clock_ms`].
     pub now_ms: i64,
     /// The hash of this process.
     pub hasher: &'a KeyHasher,
@@ -182,14 +117,14 @@ pub struct Eviction<'a> {
 impl Eviction<'_> {
     /// The best key that a sample finds in the shard, or `None` if no key may go.
     pub fn nominate(&self, shard: &mut Shard, random: &mut Random) -> Option<Victim> {
-        let victim = match (self.policy, self.policy.order()) {
-            (EvictionPolicy::NoEviction, _) => None,
+        let victim = match (self.policy, EvictionOrder::of(self.policy)) {
+            (MaxMemoryPolicy::NoEviction, _) => None,
             // All keys are equally likely to go if fuller shards give up more.
             (_, EvictionOrder::None) => {
                 self.draw(shard, random).map(|drawn| Victim::new(drawn, self.keys_of(shard) as u64))
             }
             (_, EvictionOrder::Expiry) => soonest(shard, self.now_ms),
-            (_, EvictionOrder::Idle | EvictionOrder::Frequency) => self.choose(shard, random),
+            (_, EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::Density) => self.choose(shard, random),
         }?;
         let rank = victim.rank;
         let others = std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten();
@@ -200,8 +135,8 @@ impl Eviction<'_> {
     /// The lowest rank that is about as good as `rank`. Samples are no more exact, and a stricter bound would cost more of them.
     #[must_use]
     pub fn near(&self, rank: u64) -> u64 {
-        match self.policy.order() {
-            EvictionOrder::Idle | EvictionOrder::None => rank - rank / 3,
+        match EvictionOrder::of(self.policy) {
+            EvictionOrder::Idle | EvictionOrder::Density | EvictionOrder::None => rank - rank / 3,
             EvictionOrder::Frequency => rank,
             EvictionOrder::Expiry => rank.saturating_sub((u64::MAX - rank) / 8),
         }
@@ -211,7 +146,12 @@ impl Eviction<'_> {
     pub fn evict_victim(&self, shard: &mut Shard, victim: &Victim, effects: &mut Effects) -> Option<usize> {
         // It is the best of the pool, if it is from there.
         shard.eviction_pool.candidates.pop();
-        self.evict(shard, victim.database, &self.hasher.key(&victim.key), effects)
+        let key = self.hasher.key(&victim.key);
+        if self.policy.is_density() {
+            let database = shard.database_mut(victim.database);
+            database.recently_evicted.add(key.hash, database.entries.len);
+        }
+        self.evict(shard, victim.database, &key, effects)
     }
 
     /// How many keys of the shard may go.
@@ -254,20 +194,23 @@ impl Eviction<'_> {
     }
 
     fn judge_use(&self, KeyUse { access, expires_at, data_bytes }: KeyUse) -> Option<(u64, u64)> {
-        let rank = match (self.policy.order(), expires_at) {
+        let rank = match (EvictionOrder::of(self.policy), expires_at) {
             (_, None) if self.policy.is_volatile() => return None,
             (EvictionOrder::Expiry, at) => i64::MAX.abs_diff(at?),
-            (EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::None, _) => self.rank_access(access),
+            (EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::Density | EvictionOrder::None, _) => {
+                self.rank(access, data_bytes)
+            }
         };
         Some((rank, data_bytes))
     }
 
-    /// How much a key with this access field deserves to go.
+    /// How much a key with this access field and size deserves to go.
     #[must_use]
-    pub fn rank_access(&self, access: u32) -> u64 {
-        match self.policy.order() {
+    pub fn rank(&self, access: u32, bytes: u64) -> u64 {
+        match EvictionOrder::of(self.policy) {
             EvictionOrder::Idle => u64::from(idle_seconds(access, self.now_ms)),
             EvictionOrder::Frequency => u64::from(u32::MAX - self.access.frequency(access, self.now_ms)),
+            EvictionOrder::Density => cost_per_hit(access, bytes, self.now_ms),
             EvictionOrder::Expiry | EvictionOrder::None => 0,
         }
     }
@@ -275,8 +218,8 @@ impl Eviction<'_> {
     /// Draws some keys into the pool and names its best one that is still as it was.
     fn choose(&self, shard: &mut Shard, random: &mut Random) -> Option<Victim> {
         let mut pool = std::mem::take(&mut shard.eviction_pool);
-        if pool.policy != self.policy {
-            pool = Pool { policy: self.policy, candidates: Vec::new() };
+        if pool.policy != Some(self.policy) {
+            pool = Pool { policy: Some(self.policy), candidates: Vec::new() };
         }
         self.fill(&mut pool, shard, random);
         let mut chosen = self.find_best(&mut pool, shard);
@@ -291,8 +234,9 @@ impl Eviction<'_> {
 
     /// Draws keys; each takes a free place in the pool, or that of the worst candidate if it is better.
     fn fill(&self, pool: &mut Pool, shard: &Shard, random: &mut Random) {
-        let (candidates, mut left) = (&mut pool.candidates, self.samples.max(1));
-        candidates.iter_mut().for_each(|(rank, candidate)| *rank = self.rank_access(candidate.access));
+        let candidates = &mut pool.candidates;
+        let mut left = self.samples.max(1) * if self.policy.is_density() { DENSITY_SAMPLES_FACTOR } else { 1 };
+        candidates.iter_mut().for_each(|(rank, candidate)| *rank = self.rank(candidate.access, candidate.bytes));
         candidates.sort_by_key(|(rank, _)| *rank);
         let mut sample = Vec::with_capacity(left);
         while left > 0
@@ -300,7 +244,7 @@ impl Eviction<'_> {
         {
             left -= sample.len();
             for entry in sample.drain(..) {
-                let rank = self.rank_access(entry.access());
+                let rank = self.rank(entry.access(), self.size_of(entry));
                 if candidates.len() == POOL && rank <= candidates[0].0 {
                     continue;
                 }
@@ -336,7 +280,12 @@ impl Eviction<'_> {
 
     fn candidate(&self, database: usize, entry: EntryRef<'_>) -> Candidate {
         let hash = self.hasher.key(entry.key()).hash;
-        Candidate { database, hash, access: entry.access(), expires_at: entry.expires_at() }
+        Candidate { database, hash, access: entry.access(), bytes: self.size_of(entry), expires_at: entry.expires_at() }
+    }
+
+    /// The size of a collection lies outside its entry, so it is read only for a policy that needs it.
+    fn size_of(&self, entry: EntryRef<'_>) -> u64 {
+        if self.policy.is_density() { entry.memory() as u64 } else { 0 }
     }
 
     /// How many keys of a database may go.

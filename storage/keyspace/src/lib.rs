@@ -27,6 +27,7 @@ pub mod labels;
 pub mod notify;
 pub mod occupied;
 mod prefix_sizes;
+mod recently_evicted;
 pub mod shard;
 mod slot_keys;
 pub mod snapshot;

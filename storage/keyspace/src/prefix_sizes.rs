@@ -166,7 +166,7 @@ mod tests {
 
     #[test]
     fn c21_prefixes_are_counted_exactly_while_keys_and_prefixes_change() {
-        let layout = Layout { shards: 1, databases: 19, hasher: KeyHasher::new(1), tier: None };
+        let layout = Layout::new(1, 19, KeyHasher::new(1));
         let (mut shard, mut random) = (Shard::new(0, &layout), Random::new(1));
         let all = ["", "a", "a", "ab", "abc", "ac", "c"].map(|prefix| Arc::new(PrefixCounter::new(prefix.as_bytes())));
         for round in 0..600 {

@@ -14,6 +14,7 @@ use crate::wait_queues::WaitQueues;
 use crate::watch::WatchedKey;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use simurgh_values::primitives::key_hash::{Key, KeyHasher, SLOTS, slot_of};
+use simurgh_values::turnover::Turnover;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -28,9 +29,17 @@ pub struct Layout {
     pub hasher: KeyHasher,
     /// The storage engine, if there is one.
     pub tier: Option<Arc<Tier>>,
+    /// The clock of the `*-density` policies, which all shards share.
+    pub turnover: Arc<Turnover>,
 }
 
 impl Layout {
+    /// A layout with all data in memory.
+    #[must_use]
+    pub fn new(shards: usize, databases: usize, hasher: KeyHasher) -> Self {
+        Self { shards, databases, hasher, tier: None, turnover: Arc::default() }
+    }
+
     /// The shard that owns a slot.
     #[must_use]
     #[inline]

@@ -3,6 +3,7 @@
 //! ```text
 //! LRU: [ seconds of Unix time, low 24 bits ]
 //! LFU: [ minutes of Unix time, low 16 bits, of the last decay ][ logarithmic counter, 8 bits ]
+//! density: [ minutes of the turnover clock, low 16 bits, of the last use ][ uses since it was stored, 8 bits ]
 //! ```
 //!
 //! Under the policies `*-lrm` it has LRU's form, but only a change renews it (`storage/commands/src/execute.rs`).
@@ -10,12 +11,24 @@
 //! The counter grows with probability `1 / ((counter - 5) * lfu-log-factor + 1)` and loses one for every `lfu-decay-time`
 //! minutes (<https://redis.io/docs/latest/develop/reference/eviction/>).
 
+use crate::primitives::random::Random;
+use crate::turnover::Turnover;
+
 /// Bits of the access field.
 const MASK: u32 = (1 << 24) - 1;
 /// The counter that a fresh key starts with, so that it is not evicted at once.
 const LFU_INITIAL: u32 = 5;
 
-/// Which of the two the field holds, by `maxmemory-policy`, with LFU's parameters.
+/// More uses do not count, so that a key that once was hot leaves in the end.
+const USES_MAX: u32 = 31;
+/// A key that was just used counts as idle for this long, so that uses and size tell such keys apart.
+const IDLE_MINUTES_MIN: u64 = 8;
+/// A key that was never used is worth this many times less than its one store would make it.
+const NEWCOMER_PENALTY: u64 = 3;
+/// A stamp up to this far ahead was made by another thread after the clock was read.
+const AHEAD_MINUTES_MAX: u32 = 1024;
+
+/// Which of these the field holds, by `maxmemory-policy`, with LFU's parameters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessPolicy {
     /// Least recently used.
@@ -27,16 +40,38 @@ pub enum AccessPolicy {
         /// `lfu-decay-time`, in minutes; 0 never decays.
         decay_minutes: u32,
     },
+    /// Uses and the time of the last one.
+    Density,
 }
 
 impl AccessPolicy {
+    /// The time that the other functions take as `now_ms`.
+    #[must_use]
+    #[inline]
+    pub fn clock_ms(self, wall_ms: i64, turnover: &Turnover) -> i64 {
+        if self == Self::Density { wall_ms + turnover.lead_ms() } else { wall_ms }
+    }
+
     /// The field of a key written now.
     #[must_use]
     pub fn fresh(self, now_ms: i64) -> u32 {
         match self {
             Self::Lru => lru_clock(now_ms),
             Self::Lfu { .. } => minutes(now_ms) << 8 | LFU_INITIAL,
+            Self::Density => minutes(now_ms) << 8,
         }
+    }
+
+    /// [`AccessPolicy::used`] by the wall clock. Every lookup has a copy of this, so only LRU's case is inlined.
+    #[must_use]
+    #[inline(always)]
+    pub fn used_at(&self, access: u32, wall_ms: i64, turnover: &Turnover, random: &mut Random) -> u32 {
+        if *self == Self::Lru { lru_clock(wall_ms) } else { self.counted(access, wall_ms, turnover, random) }
+    }
+
+    #[inline(never)]
+    fn counted(&self, access: u32, wall_ms: i64, turnover: &Turnover, random: &mut Random) -> u32 {
+        self.used(access, self.clock_ms(wall_ms, turnover), || random.unit())
     }
 
     /// The field of a key used now; `random` decides whether LFU's counter grows.
@@ -50,20 +85,35 @@ impl AccessPolicy {
                 let grows = counter < 255 && random() < 1.0 / (f64::from(base) * f64::from(log_factor) + 1.0);
                 minutes(now_ms) << 8 | (counter + u32::from(grows))
             }
+            Self::Density => minutes(now_ms) << 8 | ((access & 0xff) + 1).min(USES_MAX),
         }
     }
 
-    /// LFU's counter after the decay due by now.
+    /// The counter of uses, after LFU's decay due by now.
     #[must_use]
     pub fn frequency(self, access: u32, now_ms: i64) -> u32 {
         let counter = access & 0xff;
         match self {
-            Self::Lru | Self::Lfu { decay_minutes: 0, .. } => counter,
+            Self::Lru | Self::Density | Self::Lfu { decay_minutes: 0, .. } => counter,
             Self::Lfu { decay_minutes, .. } => {
                 let elapsed = minutes(now_ms).wrapping_sub(access >> 8) & 0xffff;
                 counter.saturating_sub(elapsed / decay_minutes)
             }
         }
+    }
+}
+
+/// What a key of so many `bytes` costs for each hit that it promises, by its density field: the higher, the sooner it is evicted.
+///
+/// A key promises more hits the more it has had, and the more recent the last one is.
+#[must_use]
+pub fn cost_per_hit(access: u32, bytes: u64, now_ms: i64) -> u64 {
+    let elapsed = minutes(now_ms).wrapping_sub(access >> 8) & 0xffff;
+    let idle = if elapsed > 0xffff - AHEAD_MINUTES_MAX { 0 } else { u64::from(elapsed) };
+    let cost = bytes.saturating_mul((idle + IDLE_MINUTES_MIN) * u64::from(USES_MAX + 1));
+    match (access & 0xff).min(USES_MAX) {
+        0 => cost.saturating_mul(NEWCOMER_PENALTY),
+        uses => cost / u64::from(uses + 1),
     }
 }
 
@@ -79,7 +129,7 @@ pub fn lru_of_idle(idle: u32, now_ms: i64) -> u32 {
     lru_clock(now_ms).wrapping_sub(idle) & MASK
 }
 
-/// The LFU field with this counter, decayed last now.
+/// The LFU or density field with this counter, made now.
 #[must_use]
 pub fn lfu_of_frequency(frequency: u8, now_ms: i64) -> u32 {
     minutes(now_ms) << 8 | u32::from(frequency)
@@ -107,6 +157,14 @@ mod tests {
         assert_eq!(policy.frequency(access, 0), 6);
         assert_eq!(policy.frequency(access, 4 * 60_000), 2);
         assert_eq!(policy.frequency(access, 65_536 * 60_000), 6);
+    }
+
+    #[test]
+    fn a_use_that_is_stamped_after_the_clock_was_read_is_not_the_oldest() {
+        let used_at = |minute: i64| AccessPolicy::Density.used(0, minute * 60_000, || 0.0);
+        let cost = |access| cost_per_hit(access, 100, 65_535 * 60_000);
+        assert_eq!(cost(used_at(65_537)), cost(used_at(65_535)));
+        assert!(cost(used_at(65_534)) > cost(used_at(65_535)));
     }
 
     #[test]

@@ -25,3 +25,4 @@ pub mod sorted_set;
 pub mod stream;
 pub mod string;
 pub mod tables;
+pub mod turnover;

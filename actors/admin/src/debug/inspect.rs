@@ -28,7 +28,7 @@ pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
         let (encoding, length) = (entry.encoding_name(), serialized_length(entry));
         let (lru, idle) = match policy {
             access::AccessPolicy::Lru => (entry.access(), access::idle_seconds(entry.access(), now_ms)),
-            access::AccessPolicy::Lfu { .. } => (entry.access(), 0),
+            access::AccessPolicy::Lfu { .. } | access::AccessPolicy::Density => (entry.access(), 0),
         };
         let nodes = match entry.collection().as_deref() {
             Some(Collection::List(list)) if encoding == "quicklist" => describe_nodes(list, &live.storage.packing),

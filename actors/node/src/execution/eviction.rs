@@ -17,7 +17,7 @@ use simurgh_store::memory::gauge::Stock;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
 use simurgh_store::shard::Progress;
-use simurgh_store::shard::eviction::{EvictionPass, is_eviction_off, least_stock, policy_of};
+use simurgh_store::shard::eviction::{EvictionPass, is_eviction_off, least_stock};
 use simurgh_store::shard::hold::ShardHold;
 use simurgh_store::shard::{Effort, ShardMessage};
 use std::ops::ControlFlow::{self, Break, Continue};
@@ -150,7 +150,7 @@ pub(super) fn room_after_wait(node: &Node, waits: u8) -> Room {
 #[cold]
 pub(super) fn shards_to_evict_from(node: &Node, live: &Live, awaited: usize) -> ShardSet {
     let store = &node.store;
-    let least = least_stock(policy_of(live));
+    let least = least_stock(live.config.max_memory_policy);
     let long = node.locks.held_for_long();
     // A request avoids long holds, unless it must wait for one anyway, as for a script that has all shards.
     let shards = if long.has(awaited) { node.locks.all() } else { node.locks.all() - long };

@@ -389,7 +389,7 @@ mod tests {
     #[test]
     fn shards_that_publish_in_steps_stay_within_a_thousandth_of_the_limit() {
         const MAX: usize = 4 << 20;
-        let layout = Layout { shards: 16, databases: 1, hasher: KeyHasher::new(1), tier: None };
+        let layout = Layout::new(16, 1, KeyHasher::new(1));
         let (mut shards, gauge, mut writes) = (Shard::all(&layout), Gauge::new(16, None), 0);
         for number in 0..2000 {
             let name = format!("k{number}");
@@ -407,7 +407,7 @@ mod tests {
     /// C21: the total equals the sum of the shards, in any order of publishing.
     #[test]
     fn c21_the_keyspace_is_the_sum_of_what_shards_publish() {
-        let layout = Layout { shards: 4, databases: 2, hasher: KeyHasher::new(1), tier: None };
+        let layout = Layout::new(4, 2, KeyHasher::new(1));
         let mut shards = Shard::all(&layout);
         let gauge = Gauge::new(4, None);
         for round in 0..400usize {

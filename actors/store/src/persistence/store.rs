@@ -88,12 +88,8 @@ impl Store {
         let default_shards = if cores == 1 { 1 } else { (cores * SHARDS_PER_CORE).min(SHARDS_MAX) };
         let shards = if config.shards == 0 { default_shards } else { config.shards as usize };
         let hash_seed = random::entropy_u64();
-        let layout = Layout {
-            shards,
-            databases: config.databases as usize,
-            hasher: KeyHasher::for_mode(hash_seed, config.cluster.is_some()),
-            tier: None,
-        };
+        let layout =
+            Layout::new(shards, config.databases as usize, KeyHasher::for_mode(hash_seed, config.cluster.is_some()));
         let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
         let stream = ChangeStream::new(BacklogLimits::of(config), settings.renames());
         let memory = Arc::new(Gauge::new(shards, allocator));

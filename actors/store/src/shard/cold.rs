@@ -1,11 +1,12 @@
 //! The shards' part of a storage engine: fetches of cold keys, checkpoints, and eviction for `engine-max-size`.
 
 use super::context::ShardContext;
-use super::eviction::{eviction_terms, evicts_alike, is_eviction_off, policy_of};
+use super::eviction::{eviction_terms, evicts_alike, is_eviction_off};
 use crate::configuration::Live;
+use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{EncodedChange, Fetch, Fetched, LoadError, NamedKey, Need, SampledKey, ValuePin};
-use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use simurgh_storage::eviction::Eviction;
 use simurgh_storage::{Key, Layout, Shard, Shards};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
@@ -142,9 +143,9 @@ pub struct ColdEviction<'a> {
 
 impl<'a> ColdEviction<'a> {
     pub fn new(cx: &'a ShardContext, live: &'a Live, space: u64, sample: &'a [SampledKey]) -> Self {
-        let (mut terms, _) = eviction_terms(cx, live, policy_of(live));
+        let (mut terms, _) = eviction_terms(cx, live, live.config.max_memory_policy);
         // These samples come from the index of expiries, so each of their keys is among the best.
-        if terms.policy == EvictionPolicy::VolatileTtl {
+        if terms.policy == MaxMemoryPolicy::VolatileTtl {
             terms.samples = 1;
         }
         let places = PlacesByShard::new(&cx.layout, sample.iter().map(|sampled| sampled.name.key()));

@@ -6,7 +6,9 @@ use crate::memory::gauge::Stock;
 use crate::memory::recent_ranks::VISITS;
 use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
-use simurgh_storage::eviction::{Eviction, EvictionPolicy, Victim};
+use simurgh_protocol::config::MaxMemoryPolicy;
+use simurgh_storage::access::AccessPolicy;
+use simurgh_storage::eviction::{Eviction, Victim};
 use simurgh_storage::{Random, Shard, Shards};
 use std::sync::atomic::Ordering;
 
@@ -30,12 +32,8 @@ pub fn is_eviction_off(cx: &ShardContext, live: &Live) -> bool {
     cx.pause.is_active() || (cx.replication.is_replica() && live.config.replication.ignores_max_memory)
 }
 
-pub fn policy_of(live: &Live) -> EvictionPolicy {
-    EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default()
-}
-
 /// What a shard must have for the policy to find a key.
-pub fn least_stock(policy: EvictionPolicy) -> Stock {
+pub fn least_stock(policy: MaxMemoryPolicy) -> Stock {
     if policy.is_volatile() { Stock::ExpiringKeys } else { Stock::Keys }
 }
 
@@ -51,12 +49,12 @@ pub fn target_bytes(max: usize) -> usize {
 }
 
 /// The terms of one pass that evicts or drops keys, and a generator of its own.
-pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: EvictionPolicy) -> (Eviction<'a>, Random) {
+pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: MaxMemoryPolicy) -> (Eviction<'a>, Random) {
     let terms = Eviction {
         policy,
         samples: live.config.max_memory_samples as usize,
         access: live.storage.access,
-        now_ms: time::wall_ms(),
+        now_ms: live.storage.access.clock_ms(time::wall_ms(), &cx.layout.turnover),
         hasher: &cx.layout.hasher,
         events: live.storage.events,
     };
@@ -79,11 +77,15 @@ pub(super) fn free_some(cx: &ShardContext, shards: &mut dyn Shards, index: usize
 /// Drops a few entries of a held shard. Returns whether it found any.
 pub(super) fn drop_clean(cx: &ShardContext, shard: &mut Shard) -> bool {
     let live = &cx.configuration.current();
-    let is_lfu = live.config.max_memory_policy.is_lfu();
-    let policy = if is_lfu { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru };
+    let policy = match live.storage.access {
+        AccessPolicy::Lru => MaxMemoryPolicy::AllkeysLru,
+        AccessPolicy::Lfu { .. } => MaxMemoryPolicy::AllkeysLfu,
+        AccessPolicy::Density => MaxMemoryPolicy::AllkeysDensity,
+    };
     let (terms, mut random) = eviction_terms(cx, live, policy);
     let mut discarded = Vec::new();
-    let step = || shard.drop_some(terms.samples, |access| terms.rank_access(access), &mut random, &mut discarded);
+    // Sizes do not count here, because a large value also takes longer to load again.
+    let step = || shard.drop_some(terms.samples, |access| terms.rank(access, 1), &mut random, &mut discarded);
     let steps = if live.config.max_memory_bytes < 1 << 20 { 1 } else { STEPS_PER_HOLD };
     let dropped: usize = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
     cx.memory.publish(shard);
@@ -111,12 +113,12 @@ pub struct EvictionPass<'a> {
 impl<'a> EvictionPass<'a> {
     /// Returns nothing if the settings allow no eviction.
     pub fn begin(cx: &'a ShardContext, live: &'a Live) -> Option<Self> {
-        let policy = policy_of(live);
-        if policy == EvictionPolicy::NoEviction || live.config.import_mode {
+        let policy = live.config.max_memory_policy;
+        if policy == MaxMemoryPolicy::NoEviction || live.config.import_mode {
             return None;
         }
         let (terms, random) = eviction_terms(cx, live, policy);
-        cx.memory.recent_ranks.begin_pass(terms.now_ms);
+        cx.memory.recent_ranks.begin_pass(time::wall_ms());
         Some(Self { cx, live, terms, random, least_stock: least_stock(policy), spared: 0, is_off: false })
     }
 
@@ -169,6 +171,9 @@ impl<'a> EvictionPass<'a> {
             cx.stats.note_latency(&cx.configuration, "eviction-del", time::monotonic_ns() - began_ns);
             if keys > 0 {
                 gauge.note_eviction(keys, max);
+            }
+            if self.terms.policy.is_density() {
+                cx.layout.turnover.note_eviction(freed as u64, max as u64);
             }
             if effects.has_news() && cx.committer().has_listeners() {
                 gauge.grace.ask();

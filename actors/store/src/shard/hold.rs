@@ -97,7 +97,7 @@ mod tests {
     #[test]
     fn a_panic_with_a_shard_held_ends_the_process() {
         if std::env::var_os("PANICS_IN_HOLD").is_some() {
-            let layout = Layout { shards: 1, databases: 1, hasher: KeyHasher::new(1), tier: None };
+            let layout = Layout::new(1, 1, KeyHasher::new(1));
             let shards = ShardLocks::new(Shard::all(&layout), Tuning { spins: 0, wide: 2 });
             let _held = shards.try_hold_one(0);
             panic!("half a change");

@@ -4,14 +4,14 @@ use super::cold_removal::fetch_for_removal;
 use simurgh_engines::KeyRange;
 use simurgh_kernel::{blocking, random};
 use simurgh_node::Node;
+use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_storage::cold::{LoadError, SampledKey, Space};
-use simurgh_storage::eviction::EvictionPolicy;
 use simurgh_store::configuration::Live;
 use simurgh_store::news::Topic;
 use simurgh_store::persistence::engine::StorageEngine;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::cold::{ColdEviction, may_evict_cold};
-use simurgh_store::shard::eviction::{is_eviction_off, policy_of};
+use simurgh_store::shard::eviction::is_eviction_off;
 use std::sync::Arc;
 
 /// The bytes of heads in one sample.
@@ -33,7 +33,7 @@ pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Resul
         return Ok(());
     }
     engine.begin_eviction();
-    let policy = policy_of(&live);
+    let policy = live.config.max_memory_policy;
     let mut round = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 };
     let outcome = round.run().await;
     engine.end_eviction(&live.config, round.keys == 0 && round.may_evict());
@@ -46,7 +46,7 @@ struct EvictionRound<'a> {
     node: &'a Arc<Node>,
     engine: &'a StorageEngine,
     live: &'a Live,
-    policy: EvictionPolicy,
+    policy: MaxMemoryPolicy,
     left_bytes: u64,
     keys: u64,
 }
@@ -60,7 +60,7 @@ impl EvictionRound<'_> {
         if self.policy.is_volatile() && !self.node.store.shards.suspend().await.survey().has_expiring_keys {
             return Ok(());
         }
-        if self.policy != EvictionPolicy::VolatileTtl {
+        if self.policy != MaxMemoryPolicy::VolatileTtl {
             self.evict_anywhere().await?;
         }
         if self.policy.is_volatile() {

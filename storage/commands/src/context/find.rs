@@ -37,7 +37,7 @@ impl Context<'_> {
             if !is_due || self.origin == Origin::Replay || self.effects.shows_expired {
                 if traces.access && !self.no_touch {
                     let before = entry.view().access();
-                    let access = self.settings.access.used(before, self.now_ms, || self.random.unit());
+                    let access = self.settings.access.used_at(before, self.now_ms, &self.layout.turnover, self.random);
                     if access != before {
                         entry.set_access(access);
                     }

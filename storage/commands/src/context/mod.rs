@@ -144,6 +144,12 @@ impl<'a> Context<'a> {
         self.shard_of(key).database_mut(database)
     }
 
+    /// The access field of a key that is stored now.
+    fn fresh_access(&mut self, key: &Key<'_>) -> u32 {
+        let database = self.shards.shard(self.layout.shard_of(key)).database(self.database);
+        database.fresh_access(key, self.settings.access, self.now_ms, &self.layout.turnover)
+    }
+
     /// All shards, which must be held.
     pub fn each_shard(&mut self, mut with: impl FnMut(&mut Shard)) {
         for index in 0..self.layout.shards {
@@ -226,8 +232,8 @@ impl<'a> Context<'a> {
     /// [`Context::edit`], of a collection that comes to be if it is not there; one left empty does not stay.
     #[inline]
     pub fn edit_or_create<T: EmptyCollection>(&mut self, key: &Key<'_>) -> Result<Edit<'_, T>, CommandError> {
-        let access = self.settings.access.fresh(self.now_ms);
         if self.write(key).is_none() {
+            let access = self.fresh_access(key);
             self.database_of(key).insert_entry(key, Entry::of_collection(key.bytes, T::empty(), None, access));
             self.notify(Class::NEW, "new", key);
         }
@@ -238,7 +244,7 @@ impl<'a> Context<'a> {
     /// Puts a collection under its key in place of whatever was there, without expiry; an empty one removes the key. Whether there
     /// was or is anything: then the caller calls [`Context::changed`], as after every change.
     pub fn replace(&mut self, key: &Key<'_>, collection: Collection) -> bool {
-        let access = self.settings.access.fresh(self.now_ms);
+        let access = self.fresh_access(key);
         let old = self.take(key);
         let old_type = old.as_ref().map(|old| old.view().type_name());
         if let Some(old) = old {
@@ -348,7 +354,8 @@ impl<'a> Context<'a> {
         let entries = shard.database_mut(database);
         let Some(mut entry) = entries.occupied(key) else {
             let expires_at = if let Expiry::At(at) = expiry { Some(at) } else { None };
-            let (access, request) = (policy.fresh(now_ms), &self.effects.request);
+            let access = entries.fresh_access(key, *policy, now_ms, &self.layout.turnover);
+            let request = &self.effects.request;
             entries.insert_entry(key, Entry::received(key.bytes, value, encoding, expires_at, access, request));
             self.changed(key);
             self.notify(Class::NEW, "new", key);
@@ -366,7 +373,7 @@ impl<'a> Context<'a> {
         };
         let mut access = old_access;
         if !self.no_touch {
-            access = policy.used(old_access, now_ms, || self.random.unit());
+            access = policy.used_at(old_access, now_ms, &self.layout.turnover, self.random);
         }
         let collection = entry.store(value, encoding, expires_at, access, &self.effects.request);
         self.effects.change();

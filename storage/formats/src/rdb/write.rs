@@ -33,7 +33,9 @@ impl Access {
         const IDLE_SECONDS_MAX: u64 = (1 << 24) - 86_400;
         match (self, policy) {
             (Self::IdleSeconds(idle), AccessPolicy::Lru) => lru_of_idle(idle.min(IDLE_SECONDS_MAX) as u32, now_ms),
-            (Self::Frequency(frequency), AccessPolicy::Lfu { .. }) => lfu_of_frequency(frequency, now_ms),
+            (Self::Frequency(frequency), AccessPolicy::Lfu { .. } | AccessPolicy::Density) => {
+                lfu_of_frequency(frequency, now_ms)
+            }
             (Self::Unknown | Self::IdleSeconds(_) | Self::Frequency(_), _) => policy.fresh(now_ms),
         }
     }

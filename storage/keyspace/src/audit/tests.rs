@@ -15,7 +15,7 @@ use std::sync::Arc;
 const EXPIRES_AT: i64 = 1_700_000_000_000;
 
 fn first_shard_of(shards: usize) -> Shard {
-    Shard::new(0, &Layout { shards, databases: 16, hasher: KeyHasher::new(42), tier: None })
+    Shard::new(0, &Layout::new(shards, 16, KeyHasher::new(42)))
 }
 
 /// A shard with a string, an expiring string, a list and a hash with an expiring field in databases 3 and 0.

@@ -3,6 +3,7 @@
 use super::*;
 use crate::shard::Layout;
 use crate::watch::WatchFlag;
+use simurgh_values::access::lfu_of_frequency;
 use simurgh_values::entry::Encoding;
 use simurgh_values::string::StringValue;
 
@@ -16,7 +17,7 @@ struct EvictionFixture {
 
 impl EvictionFixture {
     fn new() -> Self {
-        let layout = Layout { shards: 1, databases: 16, hasher: KeyHasher::new(3), tier: None };
+        let layout = Layout::new(1, 16, KeyHasher::new(3));
         let mut effects = Effects::default();
         effects.recording = true;
         Self { shard: Shard::new(0, &layout), layout, random: Random::new(1), effects, now_ms: 1_700_000_000_000 }
@@ -28,11 +29,11 @@ impl EvictionFixture {
     }
 
     /// Evicts up to `count` keys; their names.
-    fn evict(&mut self, policy: EvictionPolicy, count: usize) -> Vec<String> {
+    fn evict(&mut self, policy: MaxMemoryPolicy, count: usize) -> Vec<String> {
         let eviction = Eviction {
             policy,
             samples: 5,
-            access: policy.access(10, 1),
+            access: access_policy(policy, 10, 1),
             now_ms: self.now_ms,
             hasher: &self.layout.hasher,
             events: Class::NONE,
@@ -55,21 +56,13 @@ fn number(name: &str) -> usize {
 }
 
 #[test]
-fn names_match_redis() {
-    for policy in EvictionPolicy::ALL {
-        assert_eq!(EvictionPolicy::parse(&policy.name().to_uppercase()), Some(policy));
-    }
-    assert_eq!(EvictionPolicy::parse("allkeys-fifo"), None);
-}
-
-#[test]
 fn noeviction_evicts_nothing_and_an_empty_shard_has_nothing() {
     let mut world = EvictionFixture::new();
-    for policy in EvictionPolicy::ALL {
+    for policy in MaxMemoryPolicy::ALL {
         assert_eq!(world.evict(policy, 1), Vec::<String>::new());
     }
     world.insert(0, "k", Some(i64::MAX), 0);
-    assert_eq!(world.evict(EvictionPolicy::NoEviction, 1), Vec::<String>::new());
+    assert_eq!(world.evict(MaxMemoryPolicy::NoEviction, 1), Vec::<String>::new());
 }
 
 /// Of 1000 keys last used a second apart, half are evicted: hardly any of the youngest third, and on average much older ones than
@@ -85,7 +78,7 @@ fn lru_takes_old_keys() {
             simurgh_values::access::lru_of_idle(age, world.now_ms),
         );
     }
-    let gone = world.evict(EvictionPolicy::AllkeysLru, 500);
+    let gone = world.evict(MaxMemoryPolicy::AllkeysLru, 500);
     assert_eq!(gone.len(), 500);
     let young = gone.iter().filter(|name| number(name) < 333).count();
     let mean = gone.iter().map(|name| number(name)).sum::<usize>() / 500;
@@ -100,7 +93,7 @@ fn lfu_takes_rarely_used_keys() {
         let access = simurgh_values::access::lfu_of_frequency(count, world.now_ms);
         world.insert(0, &format!("k{count}"), Some(i64::MAX), access);
     }
-    let gone = world.evict(EvictionPolicy::VolatileLfu, 100);
+    let gone = world.evict(MaxMemoryPolicy::VolatileLfu, 100);
     let mean = gone.iter().map(|name| number(name)).sum::<usize>() / 100;
     assert!(mean < 65, "mean counter {mean}");
 }
@@ -113,14 +106,14 @@ fn volatile_ttl_takes_what_expires_soonest_over_all_databases() {
         let expires_at = world.now_ms + 1000 * seconds as i64;
         world.insert(place % 3, &format!("k{seconds}"), Some(expires_at), 0);
     }
-    let gone: Vec<_> = world.evict(EvictionPolicy::VolatileTtl, 200).iter().map(|name| number(name)).collect();
+    let gone: Vec<_> = world.evict(MaxMemoryPolicy::VolatileTtl, 200).iter().map(|name| number(name)).collect();
     assert_eq!(gone, (0..200).collect::<Vec<_>>());
 }
 
 #[test]
 fn volatile_policies_leave_keys_without_expiry_alone() {
-    use EvictionPolicy::{VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};
-    for policy in [VolatileLru, VolatileLfu, VolatileRandom, VolatileTtl] {
+    use MaxMemoryPolicy::{VolatileDensity, VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};
+    for policy in [VolatileDensity, VolatileLru, VolatileLfu, VolatileRandom, VolatileTtl] {
         let mut world = EvictionFixture::new();
         for index in 0..400usize {
             let expires_at = (index % 10 == 0).then_some(world.now_ms + 5);
@@ -138,7 +131,7 @@ fn random_draws_are_even_over_databases_and_keys() {
     for index in 0..1000usize {
         world.insert(usize::from(index >= 100), &format!("k{index}"), (index % 2 == 0).then_some(i64::MAX), 0);
     }
-    for policy in [EvictionPolicy::AllkeysRandom, EvictionPolicy::VolatileRandom] {
+    for policy in [MaxMemoryPolicy::AllkeysRandom, MaxMemoryPolicy::VolatileRandom] {
         let eviction = Eviction {
             policy,
             samples: 1,
@@ -166,7 +159,7 @@ fn samples_are_even_over_keys_with_and_without_an_expiry() {
     for index in 0..2000usize {
         world.insert(usize::from(index >= 100), &format!("k{index}"), (index % 2 == 0).then_some(i64::MAX), 0);
     }
-    for policy in [EvictionPolicy::AllkeysLru, EvictionPolicy::VolatileLru] {
+    for policy in [MaxMemoryPolicy::AllkeysLru, MaxMemoryPolicy::VolatileLru] {
         let (access, hasher) = (AccessPolicy::Lru, &world.layout.hasher);
         let eviction = Eviction { policy, samples: 5, access, now_ms: 0, hasher, events: Class::NONE };
         let (mut drawn, mut sample) = ([0usize; 2000], Vec::new());
@@ -191,7 +184,7 @@ fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
         world.insert(0, &format!("k{index}"), None, old(1000 - index));
     }
     // By now the pool knows the oldest of the rest.
-    let first = world.evict(EvictionPolicy::AllkeysLru, 1).remove(0);
+    let first = world.evict(MaxMemoryPolicy::AllkeysLru, 1).remove(0);
     let next = if first == "k0" { "k1" } else { "k0" };
     let last = if first == "k2" { "k1" } else { "k2" };
     let (used, watched) = (world.layout.hasher.key(next.as_bytes()), world.layout.hasher.key(last.as_bytes()));
@@ -200,7 +193,7 @@ fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
     world.shard.watch(0, &watched, &flag);
     // Ten draws of two keys find both.
     let eviction = Eviction {
-        policy: EvictionPolicy::AllkeysLru,
+        policy: MaxMemoryPolicy::AllkeysLru,
         samples: 10,
         access: AccessPolicy::Lru,
         now_ms: world.now_ms,
@@ -217,4 +210,40 @@ fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
 fn evict_one(eviction: &Eviction<'_>, shard: &mut Shard, random: &mut Random, effects: &mut Effects) -> Option<usize> {
     let victim = eviction.nominate(shard, random)?;
     eviction.evict_victim(shard, &victim, effects)
+}
+
+#[test]
+fn density_evicts_unused_then_large_then_idle_keys() {
+    let mut world = EvictionFixture::new();
+    let used = |uses: u8, minutes_ago: i64| lfu_of_frequency(uses, world.now_ms - minutes_ago * 60_000);
+    let keys = [
+        ("unused", 1000, used(0, 0)),
+        ("large", 3000, used(1, 0)),
+        ("idle", 1000, used(1, 8)),
+        ("plain", 1000, used(1, 0)),
+        ("hot", 3000, used(20, 0)),
+    ];
+    for (name, bytes, access) in keys {
+        let key = world.layout.hasher.key(name.as_bytes());
+        world.shard.database_mut(0).insert(&key, StringValue::Bytes(&vec![7; bytes]), Encoding::Raw, None, access);
+    }
+    assert_eq!(world.evict(MaxMemoryPolicy::AllkeysDensity, 5), keys.map(|(name, ..)| name));
+}
+
+#[test]
+fn a_key_that_comes_back_soon_after_its_eviction_counts_as_used() {
+    let mut world = EvictionFixture::new();
+    (0..1000).for_each(|index| world.insert(0, &format!("k{index}"), None, 0));
+    let gone = world.evict(MaxMemoryPolicy::AllkeysDensity, 100);
+    let counted = |world: &EvictionFixture, names: &[String]| -> u32 {
+        let (layout, database) = (&world.layout, world.shard.database(0));
+        let fresh = |name: &String| {
+            database.fresh_access(&layout.hasher.key(name.as_bytes()), AccessPolicy::Density, 0, &layout.turnover)
+        };
+        names.iter().map(fresh).sum()
+    };
+    assert!(counted(&world, &gone) >= 90);
+    assert!(counted(&world, &(0..100).map(|index| format!("new{index}")).collect::<Vec<_>>()) <= 2);
+    drop(world.shard.flush_database(0));
+    assert_eq!(counted(&world, &gone), 0, "a flush frees the table");
 }

@@ -62,7 +62,7 @@ pub(crate) fn access_of(plan: &SnapshotPlan, entry: EntryRef<'_>) -> Access {
     match plan.access {
         None => Access::Unknown,
         Some((AccessPolicy::Lru, now_ms)) => Access::IdleSeconds(idle_seconds(entry.access(), now_ms).into()),
-        Some((policy @ AccessPolicy::Lfu { .. }, now_ms)) => {
+        Some((policy @ (AccessPolicy::Lfu { .. } | AccessPolicy::Density), now_ms)) => {
             Access::Frequency(u8::try_from(policy.frequency(entry.access(), now_ms)).unwrap_or(u8::MAX))
         }
     }

@@ -8,9 +8,9 @@ use crate::news::Topic;
 use crate::persistence::Store;
 use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
+use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::Backlog;
-use simurgh_storage::eviction::EvictionPolicy;
 use std::sync::atomic::Ordering::Relaxed;
 
 const CHANGED_KEYS_MAX: u64 = 100_000;
@@ -64,7 +64,7 @@ fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool 
 
 /// Whether the settings allow evicting keys for `engine-max-size`.
 fn may_evict(config: &Config) -> bool {
-    EvictionPolicy::parse(config.max_memory_policy.name()) != Some(EvictionPolicy::NoEviction) && !config.import_mode
+    config.max_memory_policy != MaxMemoryPolicy::NoEviction && !config.import_mode
 }
 
 impl StorageEngine {

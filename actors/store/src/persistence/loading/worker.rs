@@ -93,6 +93,11 @@ impl Shards for WorkerShards {
     }
 }
 
+fn access_field(context: &LoadContext, saved: Access, wall_ms: i64) -> u32 {
+    let policy = context.storage.access;
+    saved.field(policy, policy.clock_ms(wall_ms, &context.layout.turnover))
+}
+
 fn load_options(context: &LoadContext) -> LoadOptions<'_> {
     let (packing, hasher) = (&context.live.storage.packing, &context.layout.hasher);
     LoadOptions { packing, hasher, string_bytes_max: simurgh_storage::LENGTH_MAX }
@@ -225,7 +230,7 @@ impl LoadWorker {
         if database.get(&key).is_some() {
             return Err(RecoveryError::Repeated { path: path.to_owned(), offset: entry.offset });
         }
-        let access = entry.access.field(self.context.storage.access, now_ms);
+        let access = access_field(&self.context, entry.access, now_ms);
         let codec = self.context.live.storage.packing.string_codec;
         database.insert_entry(&key, value.into_entry(key.bytes, entry.expire_at_ms, access).compressed(codec));
         Ok(())
@@ -244,7 +249,7 @@ impl LoadWorker {
         }
         let Some(elements) = slice.elements(raw.kind, raw.value, &loading).map_err(malformed)? else { return Ok(()) };
         if database.get(&key).is_none() {
-            let access = raw.access.field(context.storage.access, time::wall_ms());
+            let access = access_field(context, raw.access, time::wall_ms());
             database.insert_loaded(&key, LoadedValue::Collection(elements), raw.expire_at_ms, access);
         } else if !database.append_slice(&key, &elements, &loading).map_err(failed)? {
             return Err(malformed(RdbFault::Repeated.into()));

@@ -63,7 +63,7 @@ impl PendingSnapshot {
             SnapshotJob::Rewrite | SnapshotJob::Save | SnapshotJob::FullSync => SnapshotFormat::Rdb,
         };
         let (now_ms, policy) = (time::wall_ms(), live.config.max_memory_policy);
-        let keeps_access = policy.is_lfu() || policy.is_lru() || policy.is_lrm();
+        let keeps_access = policy.is_lfu() || policy.is_lru() || policy.is_lrm() || policy.is_density();
         let access = keeps_access.then_some((live.storage.access, now_ms));
         let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &store.layout.hasher);
         plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);

@@ -103,7 +103,7 @@ struct PlacementFixture {
 
 impl PlacementFixture {
     fn new(seed: u64) -> Self {
-        let layout = Layout { shards: 100, databases: 3, hasher: KeyHasher::new(seed), tier: None };
+        let layout = Layout::new(100, 3, KeyHasher::new(seed));
         let watched = Watched { shards: Shard::all(&layout), allowed: ShardSet::EMPTY, request: String::new() };
         let settings = HandlerSettings {
             access: AccessPolicy::Lru,
