@@ -7,6 +7,7 @@ use simurgh_kernel::{process, random};
 use simurgh_node::client::Client;
 use simurgh_node::client::blocking::call_blocking;
 use simurgh_node::execution::revocation::recheck_user;
+use simurgh_node::replies::bulk_array;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, Command, CommandSpec, Lookup, ServerCommand, check_arity, top_level};
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
@@ -31,16 +32,14 @@ const PASSWORD_BITS: i64 = 256;
 
 /// ACL WHOAMI.
 pub fn whoami(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let name = client.session.user_name().to_vec();
-    client.reply.bulk(&name);
+    client.reply.bulk(client.session.user_name());
     Ok(())
 }
 
 /// ACL USERS.
 pub fn users(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let users = client.session.live.settings.users.iter();
-    client.reply.array(users.len());
-    users.for_each(|user| client.reply.bulk(user.name()));
+    bulk_array(&mut client.reply, users.map(|user| user.name()));
     Ok(())
 }
 
@@ -55,8 +54,7 @@ pub fn cat(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
         (2, _) => Categories::listed().map(|(_, name)| &name[1..]).collect(),
         _ => return Err(super::wrong_subcommand(args, "ACL")),
     };
-    client.reply.array(names.len());
-    names.iter().for_each(|name| client.reply.bulk(name.as_bytes()));
+    bulk_array(&mut client.reply, names);
     Ok(())
 }
 
@@ -72,8 +70,7 @@ fn hexadecimal(bytes: &[u8]) -> String {
 /// ACL LIST.
 pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let users = client.session.live.settings.users.iter();
-    client.reply.array(users.len());
-    users.for_each(|user| client.reply.bulk(&user.line()));
+    bulk_array(&mut client.reply, users.map(|user| user.line()));
     Ok(())
 }
 

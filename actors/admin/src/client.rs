@@ -167,15 +167,11 @@ pub fn unpause(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
 
 /// CLIENT HELP.
 pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.array(HELP.len());
-    for line in HELP {
-        client.reply.simple(line);
-    }
+    simurgh_protocol::command::replies::help("CLIENT", HELP, &mut client.reply);
     Ok(())
 }
 
 const HELP: &[&str] = &[
-    "CLIENT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
     "GETNAME",
     "    Return the name of this connection.",
     "ID",
@@ -234,8 +230,6 @@ const HELP: &[&str] = &[
     "    Choose whether this connection is spared when the memory of clients is short.",
     "NO-TOUCH (ON|OFF)",
     "    Choose whether this connection's commands count as no use of a key.",
-    "HELP",
-    "    Print this help.",
 ];
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use simurgh_node::client::Client;
 use simurgh_node::registry::tracking_mode::TrackingFlags;
+use simurgh_node::replies::{bulk_array, number_field};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -142,17 +143,14 @@ pub fn trackinginfo(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Sha
         ("broken_redirect", mode.has(TrackingFlags::BROKEN)),
     ];
     let prefixes = client.node.observers.tracking.prefixes_of(&client.shared);
-    let redirect = client.shared.tracking.redirect_told();
     let reply = &mut client.reply;
     reply.map(3);
     reply.bulk(b"flags");
     let set = flags.iter().filter(|(_, is_set)| *is_set);
     reply.set(set.clone().count());
     set.for_each(|(name, _)| reply.bulk(name.as_bytes()));
-    reply.bulk(b"redirect");
-    reply.integer(redirect);
+    number_field(reply, "redirect", client.shared.tracking.redirect_told());
     reply.bulk(b"prefixes");
-    reply.array(prefixes.len());
-    prefixes.iter().for_each(|prefix| reply.bulk(prefix));
+    bulk_array(reply, prefixes);
     Ok(())
 }

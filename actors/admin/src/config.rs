@@ -14,6 +14,7 @@ use simurgh_node::client::blocking::call_blocking;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
 use simurgh_node::listening::{BindError, ListenAddresses};
+use simurgh_node::replies::text_field;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ServerCommand};
@@ -40,10 +41,7 @@ pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
     let patterns: Vec<&[u8]> = args.from(2).collect();
     let found = client.node.configuration.current().settings.get(&patterns);
     client.reply.map(found.len());
-    for (name, value) in found {
-        client.reply.bulk(&name);
-        client.reply.bulk(&value);
-    }
+    found.iter().for_each(|(name, value)| text_field(&mut client.reply, name, value));
     Ok(())
 }
 

@@ -4,6 +4,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::reply_mode::ReplyMode;
 use simurgh_node::client::session::Close;
 use simurgh_node::client::transaction::end_watch;
+use simurgh_node::replies::{number_field, text_field};
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::parse_i64;
@@ -153,22 +154,16 @@ pub fn hello(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 fn greet(client: &mut Client) {
     let version = client.live().config.names.advertised_version.clone();
-    let id = i64::try_from(client.shared.id).unwrap_or(i64::MAX);
     let mode = if client.live().config.cluster.is_some() { "cluster" } else { "standalone" };
+    let protocol = if client.reply.protocol() == Protocol::Resp3 { 3 } else { 2 };
     let reply = &mut *client.reply;
     reply.map(7);
-    reply.bulk(b"server");
-    reply.bulk(b"redis");
-    reply.bulk(b"version");
-    reply.bulk(version.as_bytes());
-    reply.bulk(b"proto");
-    reply.integer(if reply.protocol() == Protocol::Resp3 { 3 } else { 2 });
-    reply.bulk(b"id");
-    reply.integer(id);
-    reply.bulk(b"mode");
-    reply.bulk(mode.as_bytes());
-    reply.bulk(b"role");
-    reply.bulk(if client.node.store.replication.is_replica() { b"replica" } else { b"master" });
+    text_field(reply, "server", "redis");
+    text_field(reply, "version", version);
+    number_field(reply, "proto", protocol);
+    number_field(reply, "id", client.shared.id);
+    text_field(reply, "mode", mode);
+    text_field(reply, "role", if client.node.store.replication.is_replica() { "replica" } else { "master" });
     reply.bulk(b"modules");
     super::module::reply_modules(reply);
 }

@@ -7,6 +7,7 @@ use super::cluster::shared_libraries;
 use simurgh_node::client::Client;
 use simurgh_node::execution::admit::Admission;
 use simurgh_node::execution::script::run_script;
+use simurgh_node::replies::{bulk_array, number_field, text_field};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
@@ -228,23 +229,19 @@ pub fn list(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 
 fn write_library(library: &Library, with_code: bool, reply: &mut Reply) {
     reply.map(3 + usize::from(with_code));
-    reply.bulk(b"library_name");
-    reply.bulk(library.name.as_bytes());
-    reply.bulk(b"engine");
-    reply.bulk(library.language.name().as_bytes());
+    text_field(reply, "library_name", library.name.as_bytes());
+    text_field(reply, "engine", library.language.name().as_bytes());
     reply.bulk(b"functions");
     reply.array(library.functions.len());
     library.functions.iter().for_each(|function| write_function(function, reply));
     if with_code {
-        reply.bulk(b"library_code");
-        reply.bulk(&library.source);
+        text_field(reply, "library_code", &library.source);
     }
 }
 
 fn write_function(function: &Function, reply: &mut Reply) {
     reply.map(3);
-    reply.bulk(b"name");
-    reply.bulk(function.name.as_bytes());
+    text_field(reply, "name", function.name.as_bytes());
     reply.bulk(b"description");
     match &function.description {
         Some(text) => reply.bulk(text),
@@ -266,23 +263,18 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
         None => reply.null(),
         Some((call, duration_ms)) => {
             reply.map(3);
-            reply.bulk(b"name");
-            reply.bulk(call.name.as_bytes());
+            text_field(reply, "name", call.name.as_bytes());
             reply.bulk(b"command");
-            reply.array(call.words.len());
-            call.words.iter().for_each(|word| reply.bulk(word));
-            reply.bulk(b"duration_ms");
-            reply.integer(i64::try_from(duration_ms).unwrap_or(i64::MAX));
+            bulk_array(reply, &call.words);
+            number_field(reply, "duration_ms", duration_ms);
         }
     }
     reply.bulk(b"engines");
     reply.map(1);
     reply.bulk(b"LUA");
     reply.map(2);
-    reply.bulk(b"libraries_count");
-    reply.count(figures.library_count);
-    reply.bulk(b"functions_count");
-    reply.count(figures.function_count);
+    number_field(reply, "libraries_count", figures.library_count);
+    number_field(reply, "functions_count", figures.function_count);
     Ok(())
 }
 

@@ -1,6 +1,7 @@
 //! HOTKEYS: the keys that take the most execution time and network bytes.
 
 use simurgh_node::client::Client;
+use simurgh_node::replies::number_field;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -104,21 +105,21 @@ fn write_results(session: &HotKeySession, is_running: bool, reply: &mut Reply) {
     let (options, totals) = (session.options, totals(session));
     reply.array(1);
     reply.map(3 + totals.len() + usize::from(options.tracks_cpu) + usize::from(options.tracks_net));
-    write_pair(b"tracking-active", is_running.into(), reply);
-    write_pair(b"sample-ratio", options.ratio, reply);
+    number_field(reply, "tracking-active", is_running);
+    number_field(reply, "sample-ratio", options.ratio);
     reply.bulk(b"selected-slots");
     reply.array(1);
     reply.array(2);
     reply.integer(0);
     reply.integer(LAST_SLOT);
-    totals.into_iter().for_each(|(name, value)| write_pair(name.as_bytes(), value, reply));
+    totals.into_iter().for_each(|(name, value)| number_field(reply, name, value));
     let by_cpu = options.tracks_cpu.then_some(("by-cpu-time-us", &session.by_nanos, 1000));
     let by_net = options.tracks_net.then_some(("by-net-bytes", &session.by_bytes, 1));
     for (name, keys, unit) in by_cpu.into_iter().chain(by_net) {
         let top = keys.top(options.count);
         reply.bulk(name.as_bytes());
         reply.array(2 * top.len());
-        top.iter().for_each(|(key, total)| write_pair(key, total.div_ceil(unit), reply));
+        top.iter().for_each(|(key, total)| number_field(reply, key, total.div_ceil(unit)));
     }
 }
 
@@ -138,11 +139,6 @@ fn totals(session: &HotKeySession) -> Vec<(&'static str, u64)> {
         totals.push(("total-net-bytes", session.sampled_bytes.get()));
     }
     totals
-}
-
-fn write_pair(name: &[u8], value: u64, reply: &mut Reply) {
-    reply.bulk(name);
-    reply.integer(i64::try_from(value).unwrap_or(i64::MAX));
 }
 
 /// HOTKEYS HELP.

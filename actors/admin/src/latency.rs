@@ -2,6 +2,7 @@
 
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
+use simurgh_node::replies::{number, number_field};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, CommandSpec, lookup_full_name};
 use simurgh_protocol::{Args, CommandError};
@@ -15,22 +16,17 @@ const COLUMNS: usize = 80;
 /// The rows of a graph. Each row shows three heights.
 const ROWS: usize = 4;
 
-fn integer(value: u64) -> i64 {
-    i64::try_from(value).unwrap_or(i64::MAX)
-}
-
 /// LATENCY LATEST.
 pub fn latest(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let node = client.node.clone();
-    let monitor = node.stats.latency();
+    let monitor = client.node.stats.latency();
     client.reply.array(monitor.events.len());
     for (name, event) in &monitor.events {
         let last = event.samples.back().copied().unwrap_or(LatencySample { time_s: 0, millis: 0 });
         client.reply.array(4);
         client.reply.bulk(name.as_bytes());
         client.reply.integer(last.time_s);
-        client.reply.integer(integer(last.millis));
-        client.reply.integer(integer(event.millis_max));
+        number(&mut client.reply, last.millis);
+        number(&mut client.reply, event.millis_max);
     }
     Ok(())
 }
@@ -43,8 +39,7 @@ fn named<'a>(monitor: &'a LatencyMonitor, name: &[u8]) -> Option<(&'static str, 
 
 /// LATENCY HISTORY event.
 pub fn history(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let node = client.node.clone();
-    let monitor = node.stats.latency();
+    let monitor = client.node.stats.latency();
     let Some((_, event)) = named(&monitor, args.at(2)) else {
         client.reply.array(0);
         return Ok(());
@@ -53,15 +48,14 @@ pub fn history(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     for sample in &event.samples {
         client.reply.array(2);
         client.reply.integer(sample.time_s);
-        client.reply.integer(integer(sample.millis));
+        number(&mut client.reply, sample.millis);
     }
     Ok(())
 }
 
 /// LATENCY RESET \[event ...\].
 pub fn reset(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let node = client.node.clone();
-    let mut monitor = node.stats.latency();
+    let mut monitor = client.node.stats.latency();
     let before = monitor.events.len();
     if args.len() == 2 {
         monitor.events.clear();
@@ -74,8 +68,7 @@ pub fn reset(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// LATENCY GRAPH event.
 pub fn graph(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let node = client.node.clone();
-    let monitor = node.stats.latency();
+    let monitor = client.node.stats.latency();
     let Some((name, event)) = named(&monitor, args.at(2)) else {
         return Err(CommandError::repeats("ERR No samples available for event '", args.at(2), "'"));
     };
@@ -192,11 +185,10 @@ pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards)
         wanted.push(spec);
         wanted.extend(spec.subcommands);
     }
-    let node = client.node.clone();
     let mut found = Vec::new();
     for spec in wanted {
         let Some(command) = spec.command else { continue };
-        let (calls, histogram) = node.stats.commands.histogram(command);
+        let (calls, histogram) = client.node.stats.commands.histogram(command);
         if calls > 0 {
             found.push((spec.name, calls, histogram));
         }
@@ -205,8 +197,7 @@ pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards)
     for (name, calls, histogram) in found {
         client.reply.bulk(name.as_bytes());
         client.reply.map(2);
-        client.reply.bulk(b"calls");
-        client.reply.integer(integer(calls));
+        number_field(&mut client.reply, "calls", calls);
         client.reply.bulk(b"histogram_usec");
         write_histogram(&histogram, &mut client.reply);
     }

@@ -2,6 +2,8 @@
 
 use simurgh_node::Node;
 use simurgh_node::client::Client;
+use simurgh_node::replies::{double_field, number_field};
+use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -10,8 +12,7 @@ use simurgh_store::stats::allocator::AllocatorFigures;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
-const HELP: [&str; 14] = [
-    "MEMORY <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
+const HELP: &[&str] = &[
     "DOCTOR",
     "    Return memory problems reports.",
     "MALLOC-STATS",
@@ -23,8 +24,6 @@ const HELP: [&str; 14] = [
     "USAGE <key> [SAMPLES <count>]",
     "    Return memory in bytes used by <key> and its value. Nested values are",
     "    sampled up to <count> times (default: 5, 0 means sample all).",
-    "HELP",
-    "    Print this help.",
 ];
 const NO_ALLOCATOR: &str = "Stats not supported for the current allocator";
 /// Ratios are meaningless below this many bytes.
@@ -34,24 +33,18 @@ const TABLE_BYTES_PER_KEY: usize = 12;
 
 /// MEMORY HELP.
 pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.array(HELP.len());
-    HELP.iter().for_each(|line| client.reply.simple(line));
+    write_help("MEMORY", HELP, &mut client.reply);
     Ok(())
 }
 
 /// MEMORY USAGE key \[SAMPLES count\]: the allocation of the entry, everything that belongs to it, and its share of
 /// the table. All elements are counted at all times, so no sample is taken.
 pub fn usage(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let mut index = 3;
-    while index < args.len() {
-        if !args.is(index, "SAMPLES") || index + 1 >= args.len() {
+    for index in (3..args.len()).step_by(2) {
+        let samples = args.get(index + 1).filter(|_| args.is(index, "SAMPLES")).ok_or(CommandError::Syntax)?;
+        if parse_i64(samples).ok_or(CommandError::NotAnInteger)? < 0 {
             return Err(CommandError::Syntax);
         }
-        let samples = parse_i64(args.at(index + 1)).ok_or(CommandError::NotAnInteger)?;
-        if samples < 0 {
-            return Err(CommandError::Syntax);
-        }
-        index += 2;
     }
     client.with_context(shards, None, |cx| {
         let key = cx.key(args.at(2));
@@ -192,39 +185,31 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
         ("allocator.resident", figures.resident),
         ("allocator.muzzy", figures.muzzy),
     ];
+    // By how much one figure exceeds another that it includes.
+    let excesses = [
+        ("allocator-fragmentation.ratio", "allocator-fragmentation.bytes", figures.active, figures.handed_out()),
+        ("allocator-rss.ratio", "allocator-rss.bytes", figures.resident, figures.active),
+        ("rss-overhead.ratio", "rss-overhead.bytes", picture.resident, figures.resident),
+        ("fragmentation", "fragmentation.bytes", picture.resident, picture.used),
+    ];
     let net = picture.used.saturating_sub(picture.startup);
     let reply = &mut client.reply;
-    reply.map(numbers.len() + picture.databases.len() + more.len() + 2 + allocator.len() + 8);
-    let number = |reply: &mut simurgh_protocol::Reply, (name, value): (&str, usize)| {
-        reply.bulk(name.as_bytes());
-        reply.count(value);
-    };
-    numbers.into_iter().for_each(|pair| number(reply, pair));
+    reply.map(numbers.len() + picture.databases.len() + more.len() + 2 + allocator.len() + 2 * excesses.len());
+    numbers.into_iter().for_each(|(name, value)| number_field(reply, name, value));
     for (database, keys) in &picture.databases {
         reply.bulk(format!("db.{database}").as_bytes());
         reply.map(2);
-        number(reply, ("overhead.hashtable.main", keys * TABLE_BYTES_PER_KEY));
-        number(reply, ("overhead.hashtable.expires", 0));
+        number_field(reply, "overhead.hashtable.main", keys * TABLE_BYTES_PER_KEY);
+        number_field(reply, "overhead.hashtable.expires", 0);
     }
-    more.into_iter().for_each(|pair| number(reply, pair));
-    reply.bulk(b"dataset.percentage");
-    reply.double(100.0 * ratio(picture.dataset(), net));
-    reply.bulk(b"peak.percentage");
-    reply.double(100.0 * ratio(picture.used, picture.peak));
-    allocator.into_iter().for_each(|pair| number(reply, pair));
-    reply.bulk(b"allocator-fragmentation.ratio");
-    reply.double(ratio(figures.active, figures.handed_out()));
-    number(reply, ("allocator-fragmentation.bytes", figures.active.saturating_sub(figures.handed_out())));
-    reply.bulk(b"allocator-rss.ratio");
-    reply.double(ratio(figures.resident, figures.active));
-    number(reply, ("allocator-rss.bytes", figures.resident.saturating_sub(figures.active)));
-    let resident = picture.resident;
-    reply.bulk(b"rss-overhead.ratio");
-    reply.double(ratio(resident, figures.resident));
-    number(reply, ("rss-overhead.bytes", resident.saturating_sub(figures.resident)));
-    reply.bulk(b"fragmentation");
-    reply.double(ratio(resident, picture.used));
-    number(reply, ("fragmentation.bytes", resident.saturating_sub(picture.used)));
+    more.into_iter().for_each(|(name, value)| number_field(reply, name, value));
+    double_field(reply, "dataset.percentage", 100.0 * ratio(picture.dataset(), net));
+    double_field(reply, "peak.percentage", 100.0 * ratio(picture.used, picture.peak));
+    allocator.into_iter().for_each(|(name, value)| number_field(reply, name, value));
+    for (ratio_name, bytes_name, whole, part) in excesses {
+        double_field(reply, ratio_name, ratio(whole, part));
+        number_field(reply, bytes_name, whole.saturating_sub(part));
+    }
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 //! recognise.
 
 use simurgh_node::client::Client;
+use simurgh_node::replies::{number_field, text_field};
 use simurgh_protocol::command::replies;
 use simurgh_protocol::data_types::MODULES;
 use simurgh_protocol::resp::Reply;
@@ -45,12 +46,9 @@ pub(super) fn reply_modules(reply: &mut Reply) {
     reply.array(MODULES.len());
     for module in MODULES {
         reply.map(4);
-        reply.bulk(b"name");
-        reply.bulk(module.name.as_bytes());
-        reply.bulk(b"ver");
-        reply.integer(module.version);
-        reply.bulk(b"path");
-        reply.bulk(b"");
+        text_field(reply, "name", module.name);
+        number_field(reply, "ver", module.version);
+        text_field(reply, "path", "");
         reply.bulk(b"args");
         reply.array(0);
     }

@@ -9,6 +9,7 @@ use simurgh_node::execution::slot_load::note_shard_messages;
 use simurgh_node::observers::Observers;
 use simurgh_node::observers::pubsub::{Published, Publisher};
 use simurgh_node::registry::subscriptions::SubscriptionKind;
+use simurgh_node::replies::{bulk_array, number_field};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::glob::Glob;
@@ -172,8 +173,7 @@ fn list(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<
     }
     let pattern = args.get(2).map(Glob::new);
     let names = client.node.observers.pubsub.names(kind, pattern.as_ref());
-    client.reply.array(names.len());
-    names.iter().for_each(|name| client.reply.bulk(name));
+    bulk_array(&mut client.reply, names);
     Ok(())
 }
 
@@ -181,8 +181,7 @@ fn numbers(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Resu
     client.reply.array((args.len() - 2) * 2);
     for name in args.from(2) {
         let count = client.node.observers.pubsub.subscribers(&client.node.store.layout.hasher, kind, name);
-        client.reply.bulk(name);
-        client.reply.count(count);
+        number_field(&mut client.reply, name, count);
     }
     Ok(())
 }

@@ -24,6 +24,7 @@ pub mod observers;
 pub mod peer_pool;
 pub mod readers;
 pub mod registry;
+pub mod replies;
 pub mod side_port;
 pub mod status;
 

@@ -7,6 +7,7 @@ use crate::order_reply::OrderReply;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{ClusterMap, GroupView, MapChange, Migration, MigrationState, Order, cluster_id};
 use simurgh_node::client::Client;
+use simurgh_node::replies::{number_field, text_field};
 use simurgh_protocol::Reply;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_replication::check_vacancy;
@@ -38,13 +39,11 @@ fn state_and_message(migration: &Migration) -> (&'static str, &str) {
     }
 }
 
-fn write_map(reply: &mut Reply, texts: &[(&str, &str)], numbers: &[(&str, u64)]) {
+/// A map whose texts stand before its numbers.
+pub(super) fn write_map(reply: &mut Reply, texts: &[(&str, impl AsRef<[u8]>)], numbers: &[(&str, u64)]) {
     reply.map(texts.len() + numbers.len());
-    texts.iter().flat_map(|(name, text)| [name, text]).for_each(|text| reply.bulk(text.as_bytes()));
-    for (name, number) in numbers {
-        reply.bulk(name.as_bytes());
-        reply.integer(i64::try_from(*number).unwrap_or(i64::MAX));
-    }
+    texts.iter().for_each(|(name, text)| text_field(reply, name, text));
+    numbers.iter().for_each(|(name, number)| number_field(reply, name, *number));
 }
 
 /// Both servers write a single slot as a range.

@@ -1,5 +1,6 @@
 //! CLUSTER INVENTORY and CLUSTER RECOVER, on which `simurgh cluster recover` and the other tools rest.
 
+use super::migrations::write_map;
 use super::view;
 use crate::group::give_order;
 use simurgh_cluster::SlotSet;
@@ -37,15 +38,7 @@ pub fn inventory(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards)
         ("keys", keys_in(&node.store.layout, shards, &SlotSet::all())),
         ("stray_keys", keys_in(&node.store.layout, shards, &strays)),
     ];
-    client.reply.map(texts.len() + numbers.len());
-    for (name, text) in texts {
-        client.reply.bulk(name.as_bytes());
-        client.reply.bulk(text.as_bytes());
-    }
-    for (name, number) in numbers {
-        client.reply.bulk(name.as_bytes());
-        client.reply.integer(i64::try_from(number).unwrap_or(i64::MAX));
-    }
+    write_map(&mut client.reply, &texts, &numbers);
     Ok(())
 }
 

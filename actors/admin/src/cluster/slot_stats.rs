@@ -3,6 +3,7 @@
 use super::{parse_slot, view};
 use crate::wrong_subcommand;
 use simurgh_node::client::Client;
+use simurgh_node::replies::number_field;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, HashSlot, SlotSet};
@@ -95,10 +96,7 @@ pub fn slot_stats(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
         reply.array(2);
         reply.count(slot.index());
         reply.map(metrics.len());
-        for (name, figure) in metrics.iter().zip(figures) {
-            reply.bulk(name.as_bytes());
-            reply.integer(i64::try_from(figure).unwrap_or(i64::MAX));
-        }
+        metrics.iter().zip(figures).for_each(|(name, figure)| number_field(reply, name, figure));
     }
     Ok(())
 }

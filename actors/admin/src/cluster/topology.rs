@@ -5,6 +5,7 @@ use simurgh_cluster::group::{GroupView, SlotMap, cluster_id};
 use simurgh_group::announced_ports;
 use simurgh_node::client::Client;
 use simurgh_node::execution::routing::client_route;
+use simurgh_node::replies::{bulk_array, text_field};
 use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::Shards;
@@ -61,8 +62,7 @@ pub fn info(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 pub fn overview(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     with_map(client, |map, reply| {
         reply.map(3);
-        reply.bulk(b"state");
-        reply.bulk(if map.view.is_cluster_up() { b"ok" } else { b"fail" });
+        text_field(reply, "state", if map.view.is_cluster_up() { "ok" } else { "fail" });
         reply.bulk(b"groups");
         map.write_overview(reply);
         reply.bulk(b"migrations");
@@ -77,11 +77,7 @@ pub fn replicas(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     if !view.shows_as_primary(primary) {
         return Err(CommandError::Text("ERR The specified node is not a master"));
     }
-    with_map(client, |map, reply| {
-        let lines = map.replicas_of(primary);
-        reply.array(lines.len());
-        lines.iter().for_each(|line| reply.bulk(line.as_bytes()));
-    })
+    with_map(client, |map, reply| bulk_array(reply, map.replicas_of(primary)))
 }
 
 /// CLUSTER LINKS: both directions for each node that this one hears. Redis's figures of buffers have no counterpart.
@@ -93,9 +89,8 @@ pub fn links(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
     client.reply.array(2 * heard.len());
     for (node, direction) in heard.iter().flat_map(|node| [(node, "to"), (node, "from")]) {
         client.reply.map(2);
-        ["direction", direction, "node", &cluster_id(node.0)]
-            .iter()
-            .for_each(|text| client.reply.bulk(text.as_bytes()));
+        text_field(&mut client.reply, "direction", direction);
+        text_field(&mut client.reply, "node", cluster_id(node.0));
     }
     Ok(())
 }

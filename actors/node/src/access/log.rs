@@ -1,5 +1,6 @@
 //! ACL LOG: refusals, newest first. Equal ones within a minute share an entry, so repeated guesses do not push others out.
 
+use crate::replies::{double_field, number_field, text_field};
 use simurgh_protocol::Reply;
 use std::collections::VecDeque;
 
@@ -73,28 +74,16 @@ impl AclLog {
 fn write_entry(entry: &AclLogEntry, now_ms: i64, reply: &mut Reply) {
     reply.map(10);
     let attempt = &entry.attempt;
-    reply.bulk(b"count");
-    reply.integer(entry.count);
-    let texts: [(&str, &[u8]); 4] = [
-        ("reason", attempt.reason.as_bytes()),
-        ("context", attempt.context.as_bytes()),
-        ("object", &attempt.object),
-        ("username", &attempt.username),
-    ];
-    for (name, text) in texts {
-        reply.bulk(name.as_bytes());
-        reply.bulk(text);
-    }
-    reply.bulk(b"age-seconds");
-    reply.double((now_ms - entry.updated_ms) as f64 / 1000.0);
-    reply.bulk(b"client-info");
-    reply.bulk(entry.client.as_bytes());
-    for (name, number) in
-        [("entry-id", entry.id), ("timestamp-created", entry.created_ms), ("timestamp-last-updated", entry.updated_ms)]
-    {
-        reply.bulk(name.as_bytes());
-        reply.integer(number);
-    }
+    number_field(reply, "count", entry.count);
+    text_field(reply, "reason", attempt.reason);
+    text_field(reply, "context", attempt.context);
+    text_field(reply, "object", &attempt.object);
+    text_field(reply, "username", &attempt.username);
+    double_field(reply, "age-seconds", (now_ms - entry.updated_ms) as f64 / 1000.0);
+    text_field(reply, "client-info", &entry.client);
+    number_field(reply, "entry-id", entry.id);
+    number_field(reply, "timestamp-created", entry.created_ms);
+    number_field(reply, "timestamp-last-updated", entry.updated_ms);
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use crate::observers::{Author, Heard, NO_CLIENT, Observers};
 use crate::registry::push::Push;
 use crate::registry::shared::ClientShared;
 use crate::registry::tracking_mode::TrackingFlags;
+use crate::replies::bulk_array;
 use simurgh_protocol::command::Origin;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::resp::Protocol;
@@ -32,10 +33,7 @@ impl Invalidation {
             reply.push(words.len() + 1);
             words.iter().for_each(|word| reply.bulk(word));
             match keys {
-                Some(keys) => {
-                    reply.array(keys.len());
-                    keys.iter().for_each(|key| reply.bulk(key));
-                }
+                Some(keys) => bulk_array(&mut reply, keys),
                 None => reply.null(),
             }
             reply.bytes().into()
