@@ -1,6 +1,7 @@
 //! ACL: shows and changes users. Their rules are in `simurgh_protocol::acl`.
 
 use super::group::give_order;
+use crate::options::at_most;
 use simurgh_cluster::group::Order;
 use simurgh_group::changed_users;
 use simurgh_kernel::{process, random};
@@ -126,9 +127,7 @@ pub fn dryrun(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// ACL LOG \[count | RESET\].
 pub fn log(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.len() > 3 {
-        return Err(super::wrong_subcommand(args, "ACL"));
-    }
+    at_most(args, 3, "ACL")?;
     if args.is(2, "RESET") {
         client.node.acl_log().clear();
         client.reply.ok();

@@ -1,6 +1,8 @@
 //! CLIENT subcommands for a connection's name, reply mode and flags
 //! (<https://redis.io/docs/latest/commands/?group=connection>). LIST and KILL have their own files.
 
+use crate::options::at_most;
+use crate::options::{on_or_off, timeout_ms};
 use simurgh_node::client::Client;
 use simurgh_node::client::reply_mode::ReplyMode;
 use simurgh_node::registry::inbox::WaitEnd;
@@ -105,24 +107,16 @@ pub fn reply(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     Ok(())
 }
 
-fn switch(args: &Args<'_>) -> Result<bool, CommandError> {
-    match (args.is(2, "ON"), args.is(2, "OFF")) {
-        (true, _) => Ok(true),
-        (_, true) => Ok(false),
-        (false, false) => Err(CommandError::Syntax),
-    }
-}
-
 /// CLIENT NO-EVICT (ON | OFF).
 pub fn no_evict(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.shared.no_evict.store(switch(args)?, Relaxed);
+    client.shared.no_evict.store(on_or_off(args.at(2))?, Relaxed);
     client.reply.ok();
     Ok(())
 }
 
 /// CLIENT NO-TOUCH (ON | OFF).
 pub fn no_touch(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.session.no_touch = switch(args)?;
+    client.session.no_touch = on_or_off(args.at(2))?;
     client.shared.no_touch.store(client.session.no_touch, Relaxed);
     client.reply.ok();
     Ok(())
@@ -139,19 +133,13 @@ pub fn capa(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 
 /// CLIENT PAUSE timeout \[WRITE | ALL\]. All shards are held, so no write is under way when it is answered.
 pub fn pause(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.len() > 4 {
-        return Err(super::wrong_subcommand(args, "CLIENT"));
-    }
+    at_most(args, 4, "CLIENT")?;
     let wanted = match (args.len(), args.is(3, "WRITE"), args.is(3, "ALL")) {
         (3, ..) | (_, _, true) => Paused::All,
         (_, true, _) => Paused::Writes,
         (_, false, false) => return Err(CommandError::Text("ERR CLIENT PAUSE mode must be WRITE or ALL")),
     };
-    let timeout_ms = parse_i64(args.at(2)).ok_or(CommandError::ArgumentNotAnInteger("timeout"))?;
-    if timeout_ms < 0 {
-        return Err(CommandError::Text("ERR timeout is negative"));
-    }
-    let ends_ms = timeout_ms.checked_add(client.batch.now_ms);
+    let ends_ms = timeout_ms(args.at(2))?.checked_add(client.batch.now_ms);
     let ends_ms = ends_ms.ok_or(CommandError::Text("ERR timeout is out of range"))?;
     client.node.store.pause.begin(wanted, ends_ms, client.batch.now_ms);
     client.reply.ok();

@@ -2,7 +2,8 @@
 //!
 //! A client must match every filter. If a filter other than ID is repeated, the last one applies.
 
-use crate::client_list::{ClientType, unknown_type};
+use crate::client_list::ClientType;
+use crate::options::choice;
 use simurgh_kernel::net::Address;
 use simurgh_node::registry::Clients;
 use simurgh_node::registry::line::flags;
@@ -16,6 +17,8 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Letters that Valkey knows as flags of a client.
 const FLAGS: &[u8] = b"ABEIMNOPRSTUbcdeirtux";
+/// Valkey knows one capability that a client may have.
+const CAPABILITIES: &[u8] = b"r";
 
 /// One condition that a client must meet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,7 +57,7 @@ impl ComparedText {
             ("LIB-NAME", Self::LibraryName),
             ("LIB-VER", Self::LibraryVersion),
         ];
-        texts.iter().find(|(name, _)| word.eq_ignore_ascii_case(name.as_bytes())).map(|(_, text)| *text)
+        choice(word, &texts)
     }
 
     fn is(self, client: &ClientShared, wanted: &[u8]) -> bool {
@@ -104,16 +107,9 @@ impl Condition {
     }
 
     fn is_same_kind(&self, other: &Self) -> bool {
-        let same_text = |own: &Self| matches!((own, other), (Self::Text(a, _), Self::Text(b, _)) if a == b);
-        match self {
-            Self::Text(..) => same_text(self),
-            Self::Ids(_)
-            | Self::AgeMin(_)
-            | Self::IdleMin(_)
-            | Self::Type(_)
-            | Self::Database(_)
-            | Self::Flags(_)
-            | Self::Capabilities(_) => std::mem::discriminant(self) == std::mem::discriminant(other),
+        match (self, other) {
+            (Self::Text(own, _), Self::Text(other, _)) => own == other,
+            _ => std::mem::discriminant(self) == std::mem::discriminant(other),
         }
     }
 }
@@ -178,41 +174,31 @@ impl Filter {
             self.add(is_negated, Condition::Ids(ids));
             return Ok(next);
         }
-        if is("TYPE") {
-            let wanted = ClientType::parse(value).ok_or_else(|| unknown_type(value))?;
-            self.add(is_negated, Condition::Type(wanted));
+        let condition = if is("TYPE") {
+            Condition::Type(ClientType::parse(value)?)
         } else if is("DB") {
-            self.add(is_negated, Condition::Database(database(value, is_negated, databases)?));
+            Condition::Database(database(value, is_negated, databases)?)
         } else if is("CAPA") {
-            self.add(is_negated, Condition::Capabilities(known_capabilities(value, is_negated)?));
+            Condition::Capabilities(letters(value, CAPABILITIES, "capa", is_negated)?)
         } else if is("FLAGS") {
-            self.add(is_negated, Condition::Flags(known_flags(value, is_negated)?));
+            Condition::Flags(letters(value, FLAGS, "flags", is_negated)?)
         } else if let Some(text) = ComparedText::named(name) {
-            self.add(is_negated, Condition::Text(text, value.to_vec()));
-        } else {
-            self.plain_option(args, index, value)?;
-        }
-        Ok(index + 2)
-    }
-
-    /// The options that have no opposite.
-    fn plain_option(&mut self, args: &Args<'_>, index: usize, value: &[u8]) -> Result<(), CommandError> {
-        if args.is(index, "MAXAGE") {
-            let error = CommandError::Text("ERR maxage should be greater than 0");
-            self.add(false, Condition::AgeMin(seconds(value, "maxage", error)?));
-        } else if args.is(index, "IDLE") {
-            let error = CommandError::Text("ERR idle should be greater than 0");
-            self.add(false, Condition::IdleMin(seconds(value, "idle", error)?));
-        } else if args.is(index, "SKIPME") {
-            self.keeps_caller = match (args.is(index + 1, "YES"), args.is(index + 1, "NO")) {
-                (true, _) => true,
-                (_, true) => false,
-                (false, false) => return Err(CommandError::Syntax),
-            };
+            Condition::Text(text, value.to_vec())
+        } else if is_negated {
+            // The options below have no opposite.
+            return Err(CommandError::Syntax);
+        } else if is("MAXAGE") {
+            Condition::AgeMin(seconds(value, "maxage")?)
+        } else if is("IDLE") {
+            Condition::IdleMin(seconds(value, "idle")?)
+        } else if is("SKIPME") {
+            self.keeps_caller = choice(value, &[("YES", true), ("NO", false)]).ok_or(CommandError::Syntax)?;
+            return Ok(index + 2);
         } else {
             return Err(CommandError::Syntax);
-        }
-        Ok(())
+        };
+        self.add(is_negated, condition);
+        Ok(index + 2)
     }
 
     fn add(&mut self, is_negated: bool, mut condition: Condition) {
@@ -257,9 +243,9 @@ fn ids(args: &Args<'_>, from: usize, is_negated: bool) -> Result<Vec<u64>, Comma
     all.map(|id| u64::try_from(id).ok().filter(|id| *id > 0).ok_or(error.clone())).collect()
 }
 
-fn seconds(value: &[u8], name: &'static str, too_small: CommandError) -> Result<i64, CommandError> {
+fn seconds(value: &[u8], name: &'static str) -> Result<i64, CommandError> {
     let seconds = parse_i64(value).ok_or(CommandError::ArgumentNotAnInteger(name))?;
-    if seconds > 0 { Ok(seconds) } else { Err(too_small) }
+    if seconds > 0 { Ok(seconds) } else { Err(CommandError::Owned(format!("ERR {name} should be greater than 0"))) }
 }
 
 fn database(value: &[u8], is_negated: bool, databases: usize) -> Result<u32, CommandError> {
@@ -270,49 +256,24 @@ fn database(value: &[u8], is_negated: bool, databases: usize) -> Result<u32, Com
     known.ok_or_else(|| CommandError::Owned(format!("ERR {name} number should be between 0 and {last}")))
 }
 
-fn known_flags(value: &[u8], is_negated: bool) -> Result<Vec<u8>, CommandError> {
-    let before = if is_negated {
-        "ERR Unknown flags found in the NOT-FLAGS filter: "
-    } else {
-        "ERR Unknown flags found in the provided filter: "
-    };
-    let all_known = value.iter().all(|flag| FLAGS.contains(flag));
-    if all_known { Ok(value.to_vec()) } else { Err(CommandError::repeats(before, value, "")) }
-}
-
-/// Valkey knows one capability that a client may have.
-fn known_capabilities(value: &[u8], is_negated: bool) -> Result<Vec<u8>, CommandError> {
-    let before = if is_negated {
-        "ERR Unknown capa found in the NOT-CAPA filter: "
-    } else {
-        "ERR Unknown capa found in the provided filter: "
-    };
-    if value.iter().all(|letter| *letter == b'r') {
-        Ok(value.to_vec())
-    } else {
-        Err(CommandError::repeats(before, value, ""))
+/// The value of the filter `name`, which may have only the `known` letters.
+fn letters(value: &[u8], known: &[u8], name: &str, is_negated: bool) -> Result<Vec<u8>, CommandError> {
+    if value.iter().all(|letter| known.contains(letter)) {
+        return Ok(value.to_vec());
     }
+    let filter = if is_negated { format!("NOT-{}", name.to_ascii_uppercase()) } else { "provided".to_owned() };
+    Err(CommandError::repeats(&format!("ERR Unknown {name} found in the {filter} filter: "), value, ""))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use simurgh_kernel::net::PeerAddress;
-    use simurgh_protocol::resp::Range;
+    use simurgh_store::fixture::with_words;
 
     fn parse(request: &str) -> Result<Filter, String> {
-        let mut start = 0;
-        let ranges: Vec<Range> = request
-            .split(' ')
-            .map(|word| {
-                let range = Range { start, length: word.len() as u32 };
-                start += word.len() as u32 + 1;
-                range
-            })
-            .collect();
-        Filter::of_kill(&Args::new(request.as_bytes(), &ranges), 16)
-            .and_then(|filter| filter.among(&AclUsers::new(b"")))
-            .map_err(|error| error.to_string())
+        let filter = with_words(request, |args| Filter::of_kill(args, 16));
+        filter.and_then(|filter| filter.among(&AclUsers::new(b""))).map_err(|error| error.to_string())
     }
 
     /// Client 7 from 127.0.0.1:50000, in database 2, named `me`, connected for ten seconds and idle for five.

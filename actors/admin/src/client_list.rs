@@ -1,6 +1,7 @@
 //! CLIENT LIST and CLIENT INFO. `registry/line.rs` writes the line of each client.
 
 use crate::client_filter::Filter;
+use crate::options::choice;
 use simurgh_node::client::Client;
 use simurgh_node::registry::line::write_line;
 use simurgh_node::registry::shared::ClientShared;
@@ -31,7 +32,7 @@ impl ClientType {
     }
 
     /// The type with this name.
-    pub fn parse(name: &[u8]) -> Option<Self> {
+    pub fn parse(name: &[u8]) -> Result<Self, CommandError> {
         let types = [
             ("normal", Self::Normal),
             ("slave", Self::Replica),
@@ -39,13 +40,8 @@ impl ClientType {
             ("pubsub", Self::Pubsub),
             ("master", Self::Master),
         ];
-        types.iter().find(|(known, _)| name.eq_ignore_ascii_case(known.as_bytes())).map(|(_, found)| *found)
+        choice(name, &types).ok_or_else(|| CommandError::repeats("ERR Unknown client type '", name, "'"))
     }
-}
-
-/// The error for a type that does not exist.
-pub(crate) fn unknown_type(name: &[u8]) -> CommandError {
-    CommandError::repeats("ERR Unknown client type '", name, "'")
 }
 
 /// CLIENT LIST, of all clients or of those that filters apply to.

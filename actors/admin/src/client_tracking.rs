@@ -1,5 +1,6 @@
 //! The commands of client-side caching: CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO.
 
+use crate::options::{choice, on_or_off};
 use simurgh_node::client::Client;
 use simurgh_node::registry::tracking_mode::TrackingFlags;
 use simurgh_node::replies::{bulk_array, number_field};
@@ -39,16 +40,11 @@ impl<'a> Options<'a> {
                 index += 1;
                 prefixes.push(args.at(index));
             } else {
-                let switch = switches.iter().find(|(word, _)| args.is(index, word));
-                mode = mode.with(switch.ok_or(CommandError::Syntax)?.1);
+                mode = mode.with(choice(args.at(index), &switches).ok_or(CommandError::Syntax)?);
             }
             index += 1;
         }
-        let is_on = args.is(2, "ON");
-        if !is_on && !args.is(2, "OFF") {
-            return Err(CommandError::Syntax);
-        }
-        Ok(Self { is_on, mode, redirect, prefixes })
+        Ok(Self { is_on: on_or_off(args.at(2))?, mode, redirect, prefixes })
     }
 
     /// Checks the options against each other and against the client's current mode.

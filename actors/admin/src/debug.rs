@@ -3,6 +3,7 @@
 mod digest;
 mod inspect;
 
+use crate::options::switches;
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
@@ -219,19 +220,9 @@ fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandErro
 
 /// Saves a snapshot and reloads the keys from it.
 fn reload(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
-    let (mut saves, mut flushes, mut merges) = (true, true, false);
-    for index in 2..args.len() {
-        if args.is(index, "NOSAVE") {
-            saves = false;
-        } else if args.is(index, "NOFLUSH") {
-            flushes = false;
-        } else if args.is(index, "MERGE") {
-            merges = true;
-        } else {
-            return Err(CommandError::Text("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options."));
-        }
-    }
-    load_anew(client, Reload::Snapshot { saves, flushes, merges })
+    let [no_save, no_flush, merges] = switches(args, 2, ["NOSAVE", "NOFLUSH", "MERGE"])
+        .ok_or(CommandError::Text("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options."))?;
+    load_anew(client, Reload::Snapshot { saves: !no_save, flushes: !no_flush, merges })
 }
 
 fn replicate(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {

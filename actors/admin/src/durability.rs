@@ -5,6 +5,7 @@
 //! connections are not delayed. A mode weaker than the server's has no effect. In a group the default
 //! is `quorum`, and any other mode is less.
 
+use crate::options::timeout_ms;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
@@ -79,16 +80,9 @@ pub(super) async fn wait_while(node: Arc<Node>, stages: &[AofStage]) {
 }
 
 pub(super) fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {
-    let timeout =
-        parse_i64(args.at(index)).ok_or(CommandError::Text("ERR timeout is not an integer or out of range"))?;
-    match timeout {
-        ..0 => Err(CommandError::Text("ERR timeout is negative")),
-        0 => Ok(None),
-        _ => {
-            let deadline = time::wall_ms().checked_add(timeout);
-            deadline.map(|_| Some(time::monotonic_in(timeout))).ok_or(CommandError::Text("ERR timeout is out of range"))
-        }
-    }
+    let timeout = timeout_ms(args.at(index))?;
+    time::wall_ms().checked_add(timeout).ok_or(CommandError::Text("ERR timeout is out of range"))?;
+    Ok((timeout > 0).then(|| time::monotonic_in(timeout)))
 }
 
 /// Answers at once if the condition holds or blocking is not allowed. Otherwise the connection waits.

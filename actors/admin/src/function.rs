@@ -4,6 +4,7 @@
 //! A command that changes libraries holds every shard and is logged as it came, but for the version of a payload.
 
 use super::cluster::shared_libraries;
+use crate::options::at_most;
 use simurgh_node::client::Client;
 use simurgh_node::execution::admit::Admission;
 use simurgh_node::execution::script::run_script;
@@ -156,9 +157,7 @@ pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// FUNCTION FLUSH \[ASYNC | SYNC\]: removes the libraries. The engines of other cores drop their copies within a second.
 pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.len() > 3 {
-        return Err(super::wrong_subcommand(args, "FUNCTION"));
-    }
+    at_most(args, 3, "FUNCTION")?;
     if args.len() == 3 && !args.is(2, "ASYNC") && !args.is(2, "SYNC") {
         return Err(CommandError::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
     }
@@ -182,9 +181,7 @@ pub fn dump(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// FUNCTION RESTORE payload \[FLUSH | APPEND | REPLACE\].
 pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.len() > 4 {
-        return Err(super::wrong_subcommand(args, "FUNCTION"));
-    }
+    at_most(args, 4, "FUNCTION")?;
     let policy = policy(args)?;
     let node = client.node.clone();
     let libraries = node.scripting.libraries().clone();

@@ -1,5 +1,6 @@
 //! GROUP: shows and changes the node's group.
 
+use crate::options::at_most;
 use crate::order_reply::OrderReply;
 use simurgh_cluster::group::{GroupView, Order, UserChanges, users_fit};
 use simurgh_group::{PreparedGroup, own_users};
@@ -111,9 +112,7 @@ pub fn status(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -
 
 /// GROUP SWITCHOVER \[node\].
 pub fn switchover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.len() > 3 {
-        return Err(super::wrong_subcommand(args, "GROUP"));
-    }
+    at_most(args, 3, "GROUP")?;
     give_order(client, Order::Switchover(name_at(args, 2)), None)
 }
 

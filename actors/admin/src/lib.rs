@@ -28,6 +28,7 @@ pub mod memory;
 pub mod migrate;
 pub mod module;
 pub mod monitor;
+mod options;
 mod order_reply;
 pub mod persistence;
 pub mod pubsub;

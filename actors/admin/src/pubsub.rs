@@ -3,6 +3,7 @@
 //! A confirmation is a push, one for each channel, and is sent under CLIENT REPLY OFF too. A message published before
 //! an UNSUBSCRIBE arrives before its confirmation.
 
+use crate::options::at_most;
 use simurgh_cluster::group::relay;
 use simurgh_node::client::Client;
 use simurgh_node::execution::slot_load::note_shard_messages;
@@ -168,9 +169,7 @@ fn send(client: &mut Client, args: &Args<'_>, send: Send) -> usize {
 }
 
 fn list(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(), CommandError> {
-    if args.len() > 3 {
-        return Err(super::wrong_subcommand(args, "PUBSUB"));
-    }
+    at_most(args, 3, "PUBSUB")?;
     let pattern = args.get(2).map(Glob::new);
     let names = client.node.observers.pubsub.names(kind, pattern.as_ref());
     bulk_array(&mut client.reply, names);

@@ -1,5 +1,6 @@
 //! SHUTDOWN: stops the node after syncing all acknowledged writes and, if required, saving a snapshot.
 
+use crate::options::switches;
 use simurgh_node::client::Client;
 use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
@@ -15,20 +16,8 @@ const FAILED: CommandError = CommandError::Text("ERR Errors trying to SHUTDOWN. 
 /// fails, the server goes on unless FORCE says otherwise. NOW skips the wait for replicas, and ABORT ends it. With SAFE and
 /// without FORCE, a primary that serves slots of a cluster goes on. FAILOVER asks for the handover that only NOW skips.
 pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (mut save, mut nosave, mut abort, mut now, mut force) = (false, false, false, false, false);
-    let (mut safe, mut failover) = (false, false);
-    for index in 1..args.len() {
-        match () {
-            () if args.is(index, "NOSAVE") => nosave = true,
-            () if args.is(index, "SAVE") => save = true,
-            () if args.is(index, "ABORT") => abort = true,
-            () if args.is(index, "NOW") => now = true,
-            () if args.is(index, "FORCE") => force = true,
-            () if args.is(index, "SAFE") => safe = true,
-            () if args.is(index, "FAILOVER") => failover = true,
-            () => return Err(CommandError::Syntax),
-        }
-    }
+    let names = ["SAVE", "NOSAVE", "ABORT", "NOW", "FORCE", "SAFE", "FAILOVER"];
+    let [save, nosave, abort, now, force, safe, failover] = switches(args, 1, names).ok_or(CommandError::Syntax)?;
     if (abort && (save || nosave || now || force || safe || failover)) || (save && nosave) {
         return Err(CommandError::Syntax);
     }

@@ -1,6 +1,7 @@
 //! SLOWLOG: a view of COMMANDLOG's list of slow commands.
 
 use super::commandlog::{forget, wanted, write_entries, write_len};
+use crate::options::at_most;
 use simurgh_node::client::Client;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError};
@@ -12,9 +13,7 @@ const ANSWERED: usize = 10;
 
 /// SLOWLOG GET \[count\].
 pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.len() > 3 {
-        return Err(super::wrong_subcommand(args, "SLOWLOG"));
-    }
+    at_most(args, 3, "SLOWLOG")?;
     let wanted = args.get(2).map_or(Ok(ANSWERED), wanted)?;
     write_entries(client, CommandLogKind::Slow, wanted);
     Ok(())

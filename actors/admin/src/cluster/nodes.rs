@@ -2,7 +2,8 @@
 
 use super::{change_map, find_node, map_of, view};
 use crate::group::{give_order, order_behind_fence};
-use crate::wrong_subcommand;
+use crate::options::at_most;
+use crate::options::switches;
 use simurgh_cluster::group::{GroupView, Hindrance, MapChange, NodeAddress, NodeRole, Order, is_valid_name};
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
@@ -36,9 +37,7 @@ fn check_may_erase(
 /// CLUSTER MEET host port \[bus-port\].
 pub fn meet(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
-    if args.len() > 5 {
-        return Err(wrong_subcommand(args, "CLUSTER"));
-    }
+    at_most(args, 5, "CLUSTER")?;
     let number = |index: usize, name: &'static str| {
         parse_i64(args.at(index)).ok_or_else(|| CommandError::repeats(name, args.at(index), ""))
     };
@@ -113,12 +112,8 @@ pub fn replicate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
 /// CLUSTER RESET \[HARD | SOFT\]. Both give the node a new id, because it forgets its votes.
 pub fn reset(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let view = view(client)?;
-    if args.len() > 3 {
-        return Err(wrong_subcommand(args, "CLUSTER"));
-    }
-    if args.len() == 3 && !args.is(2, "HARD") && !args.is(2, "SOFT") {
-        return Err(CommandError::Syntax);
-    }
+    at_most(args, 3, "CLUSTER")?;
+    switches(args, 2, ["HARD", "SOFT"]).ok_or(CommandError::Syntax)?;
     check_may_erase(client, &view, shards, "ERR CLUSTER RESET can't be called with master nodes containing keys")?;
     if client.node.store.pause.has_fence(WriteFence::Reset) {
         return Err(CommandError::Text("ERR a reset is under way"));
@@ -130,18 +125,14 @@ pub fn reset(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
 /// CLUSTER FAILOVER \[FORCE | TAKEOVER\]. While the primary answers, all forms are a switchover.
 pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let view = view(client)?;
-    if args.len() > 3 {
-        return Err(wrong_subcommand(args, "CLUSTER"));
-    }
-    if args.len() == 3 && !args.is(2, "FORCE") && !args.is(2, "TAKEOVER") {
-        return Err(CommandError::Syntax);
-    }
+    at_most(args, 3, "CLUSTER")?;
+    let [_, accepts_loss] = switches(args, 2, ["FORCE", "TAKEOVER"]).ok_or(CommandError::Syntax)?;
     let is_member = view.node(view.own_id).is_some_and(|own| own.role == NodeRole::Member);
     if !client.node.store.replication.is_replica() || view.primary().is_some_and(|primary| primary.id == view.own_id) {
         return Err(CommandError::Text("ERR You should send CLUSTER FAILOVER to a replica"));
     }
     let cannot_hand_over = matches!(view.hindrance(), Some(Hindrance::Loading | Hindrance::Unreachable));
-    let election = MapChange::Elect { accepts_loss: args.is(2, "TAKEOVER") };
+    let election = MapChange::Elect { accepts_loss };
     match (view.target_in(view.id).filter(|_| !cannot_hand_over), args.len()) {
         (Some(_), 2) => give_order(client, Order::TakeOver(None), None),
         (Some(_), _) if is_member => give_order(client, Order::TakeOver(Some(election)), None),

@@ -3,11 +3,11 @@
 use super::nodes::has_own_keys;
 use super::{change_map, find_node, map_of, parse_slot, view};
 use crate::group::give_order;
+use crate::options::timeout_ms;
 use simurgh_cluster::group::{GroupRecord, GroupView, MapChange, NodeId, Order};
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_node::client::Client;
 use simurgh_protocol::command::Origin;
-use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
 use simurgh_store::shard::contents::keys_in;
@@ -108,11 +108,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     match args.len().checked_sub(count) {
         Some(0) => {}
         Some(1) if args.is(count, "TIMEOUT") => return Err(CommandError::Text("ERR Missing timeout value")),
-        Some(2) if args.is(count, "TIMEOUT") => match parse_i64(args.at(count + 1)) {
-            None => return Err(CommandError::Text("ERR timeout is not an integer or out of range")),
-            Some(..0) => return Err(CommandError::Text("ERR timeout is negative")),
-            Some(_) => {}
-        },
+        Some(2) if args.is(count, "TIMEOUT") => _ = timeout_ms(args.at(count + 1))?,
         Some(_) | None => return Err(BAD_ACTION),
     }
     let primary = |unknown: &'static str| -> Result<NodeId, CommandError> {
