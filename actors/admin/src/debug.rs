@@ -30,98 +30,80 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return Err(NOT_ALLOWED);
     }
     let name = args.at(1).to_ascii_uppercase();
-    if let (Some(set), 3) = (switch(&name), args.len()) {
-        set(client, flag(args.at(2)));
-        client.reply.ok();
-        return Ok(());
-    }
+
     let replaces_data = name == b"RELOAD" && args.len() > 2 || name == b"POPULATE";
     if replaces_data && client.node.store.commitment.is_in_group() {
         return Err(CommandError::Text("ERR this would change the data of one node behind the back of its group"));
     }
     match (name.as_slice(), args.len()) {
-        (b"SLEEP", 3) => sleep(client, args.at(2)),
         (b"ERROR", 3) => Err(CommandError::Repeats(args.at(2).into())),
-        (b"LOG", 3) => {
-            tracing::warn!("DEBUG LOG: {}", String::from_utf8_lossy(args.at(2)));
-            client.reply.ok();
-            Ok(())
-        }
         (b"PROTOCOL", 3) => protocol(args.at(2), &mut client.reply),
         (b"OBJECT", 3) => inspect::object(client, args, shards),
         (b"HTSTATS-KEY", 3 | 4) => inspect::table_of_key(client, args, shards),
         (b"LISTPACK", 3) => inspect::listpack(client, args, shards),
         (b"HTSTATS", 3 | 4) => inspect::tables(client, args, shards),
-        (b"POPULATE", 3..=5) => inspect::populate(client, args, shards),
-        (b"AUDIT", 2) => audit(client, shards),
         (b"DIGEST", 2 | 3) => digest::all(client, args, shards),
         (b"DIGEST-VALUE", 2..) => digest::values(client, args, shards),
-        (b"CHANGE-REPL-ID", 2) => {
-            if client.node.store.commitment.is_in_group() {
-                return Err(CommandError::Text(
-                    "ERR the replication id of a group names its epoch, so it cannot change",
-                ));
-            }
-            client.node.store.stream.forget_history();
-            client.reply.ok();
-            Ok(())
-        }
-        (b"REPLICATE", 3..) => replicate(client, args),
         (b"LOADAOF", 2) => load_anew(client, Reload::Log),
         (b"RELOAD", 2..) => reload(client, args),
         (b"PANIC" | b"SEGFAULT" | b"ASSERT", 2) => simurgh_kernel::core::abort_node(),
-        (b"STOP-SUPERVISOR", 2) => {
-            client.node.store.supervisor.stop();
-            client.reply.ok();
-            Ok(())
-        }
-        (b"PANIC-TASK", 3) => panic_task(client, args.at(2)),
         (b"PANIC-CONNECTION", 2) => {
             client.pending.wait_for(async { simurgh_kernel::core::panic_as_asked() });
             Ok(())
         }
-        (b"QUICKLIST-PACKED-THRESHOLD", 3) => {
-            let bytes = memory_of(args.at(2)).filter(|bytes| *bytes < u64::from(u32::MAX));
-            let bytes = bytes.ok_or(LIST_PLAIN_RANGE)?;
-            client.node.configuration.debug(|debugged| debugged.list_plain = Some(bytes).filter(|bytes| *bytes > 0));
-            client.session.refresh();
-            client.reply.ok();
-            Ok(())
-        }
         (b"DICT-RESIZING", 3) => Err(CommandError::Text("ERR tables are always resized")),
-        (b"REPLYBUFFER", 4) if args.is(2, "RESIZING") => {
-            client.node.debug.keeps_reply_buffers.store(!flag(args.at(3)), Relaxed);
-            client.reply.ok();
-            Ok(())
-        }
-        (b"REPLYBUFFER", 4) => Err(CommandError::Text("ERR reply buffers have no peak to be forgotten by a timer")),
-        (b"SLOTMIGRATION", 4) if args.is(2, "PREVENT-PAUSE") => {
-            client.node.debug.holds_migrations.store(flag(args.at(3)), Relaxed);
-            client.reply.ok();
-            Ok(())
-        }
         (b"HELP", 2) => {
             write_help("DEBUG", HELP, &mut client.reply);
             Ok(())
         }
-        _ => Err(super::wrong_subcommand(args, "DEBUG")),
+        _ => act(client, &name, args, shards),
     }
 }
 
-/// The setter of a subcommand that takes 0 or 1.
-fn switch(name: &[u8]) -> Option<fn(&mut Client, bool)> {
-    match name {
-        b"SET-ACTIVE-EXPIRE" => Some(|client, is_on| client.node.debug.expiry_paused.store(!is_on, Relaxed)),
-        b"PAUSE-CRON" => Some(|client, is_paused| client.node.debug.cron_paused.store(is_paused, Relaxed)),
-        b"SET-DISABLE-DENY-SCRIPTS" => {
-            Some(|client, looks| client.node.scripting.looks_at_server.store(looks, Relaxed))
+/// The subcommands that answer OK.
+fn act(client: &mut Client, name: &[u8], args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let node = client.node.clone();
+    match (name, args.len()) {
+        (b"SLEEP", 3) => sleep(client, args.at(2))?,
+        (b"LOG", 3) => tracing::warn!("DEBUG LOG: {}", String::from_utf8_lossy(args.at(2))),
+        (b"POPULATE", 3..=5) => inspect::populate(client, args, shards)?,
+        (b"AUDIT", 2) => audit(client, shards)?,
+        (b"CHANGE-REPL-ID", 2) if node.store.commitment.is_in_group() => {
+            return Err(CommandError::Text("ERR the replication id of a group names its epoch, so it cannot change"));
         }
-        b"SET-SKIP-CHECKSUM-VALIDATION" => Some(|client, any_sum| {
-            client.node.configuration.debug(|debugged| debugged.any_sum = any_sum);
+        (b"CHANGE-REPL-ID", 2) => node.store.stream.forget_history(),
+        (b"REPLICATE", 3..) => {
+            let words: Vec<_> = args.from(2).collect();
+            node.store.stream.append_transient(&node.store.log, Some(client.session.database), &words);
+        }
+        (b"STOP-SUPERVISOR", 2) => node.store.supervisor.stop(),
+        (b"PANIC-TASK", 3) => panic_task(client, args.at(2))?,
+        (b"SET-ACTIVE-EXPIRE", 3) => node.debug.expiry_paused.store(!flag(args.at(2)), Relaxed),
+        (b"PAUSE-CRON", 3) => node.debug.cron_paused.store(flag(args.at(2)), Relaxed),
+        (b"SET-DISABLE-DENY-SCRIPTS", 3) => node.scripting.looks_at_server.store(flag(args.at(2)), Relaxed),
+        (b"SET-SKIP-CHECKSUM-VALIDATION", 3) => {
+            node.configuration.debug(|debugged| debugged.any_sum = flag(args.at(2)));
             client.session.refresh();
-        }),
-        _ => None,
+        }
+        (b"QUICKLIST-PACKED-THRESHOLD", 3) => {
+            let bytes = memory_of(args.at(2)).filter(|bytes| *bytes < u64::from(u32::MAX));
+            let bytes = bytes.ok_or(LIST_PLAIN_RANGE)?;
+            node.configuration.debug(|debugged| debugged.list_plain = Some(bytes).filter(|bytes| *bytes > 0));
+            client.session.refresh();
+        }
+        (b"REPLYBUFFER", 4) if args.is(2, "RESIZING") => {
+            node.debug.keeps_reply_buffers.store(!flag(args.at(3)), Relaxed)
+        }
+        (b"REPLYBUFFER", 4) => {
+            return Err(CommandError::Text("ERR reply buffers have no peak to be forgotten by a timer"));
+        }
+        (b"SLOTMIGRATION", 4) if args.is(2, "PREVENT-PAUSE") => {
+            node.debug.holds_migrations.store(flag(args.at(3)), Relaxed)
+        }
+        _ => return Err(super::wrong_subcommand(args, "DEBUG")),
     }
+    client.reply.ok();
+    Ok(())
 }
 
 const LIST_PLAIN_RANGE: CommandError =
@@ -201,7 +183,6 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     if !time::stand_still(duration) {
         client.pending.wait_for(async move { time::sleep(duration).await });
     }
-    client.reply.ok();
     Ok(())
 }
 
@@ -213,9 +194,7 @@ fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandErro
             return Err(CommandError::Repeats(text.as_bytes().into()));
         }
     }
-    simurgh_queries::audit(client, shards)?;
-    client.reply.ok();
-    Ok(())
+    simurgh_queries::audit(client, shards)
 }
 
 /// Saves a snapshot and reloads the keys from it.
@@ -223,13 +202,6 @@ fn reload(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
     let [no_save, no_flush, merges] = switches(args, 2, ["NOSAVE", "NOFLUSH", "MERGE"])
         .ok_or(CommandError::Text("ERR DEBUG RELOAD only supports the MERGE, NOFLUSH and NOSAVE options."))?;
     load_anew(client, Reload::Snapshot { saves: !no_save, flushes: !no_flush, merges })
-}
-
-fn replicate(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
-    let (store, words) = (&client.node.store, args.from(2).collect::<Vec<_>>());
-    store.stream.append_transient(&store.log, Some(client.session.database), &words);
-    client.reply.ok();
-    Ok(())
 }
 
 /// Asks the connection to reload the keyspace, because a handler cannot read files. With `appendonly no`, an earlier
@@ -309,10 +281,9 @@ fn protocol(kind: &[u8], reply: &mut Reply) -> Result<(), CommandError> {
     Ok(())
 }
 
-fn panic_task(client: &mut Client, name: &[u8]) -> Result<(), CommandError> {
+fn panic_task(client: &Client, name: &[u8]) -> Result<(), CommandError> {
     let supervisor = &client.node.store.supervisor;
     let found = supervisor.figures().find(|figures| figures.running > 0 && figures.service.name.as_bytes() == name);
     supervisor.ask_for_panic(found.ok_or(CommandError::Text("ERR no such task runs. See INFO actors"))?.service);
-    client.reply.ok();
     Ok(())
 }

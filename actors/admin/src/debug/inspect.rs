@@ -156,8 +156,6 @@ pub(super) fn populate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Sh
                 cx.log_instead(&[b"SET", &name, &value]);
             }
         }
-        Ok::<(), CommandError>(())
-    })?;
-    client.reply.ok();
-    Ok(())
+        Ok(())
+    })
 }
