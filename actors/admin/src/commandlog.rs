@@ -20,8 +20,7 @@ pub(super) fn wanted(word: &[u8]) -> Result<usize, CommandError> {
 
 /// Answers the newest entries of a kind.
 pub(super) fn write_entries(client: &mut Client, kind: CommandLogKind, wanted: usize) {
-    let node = client.node.clone();
-    let log = node.stats.command_logs.lock(kind);
+    let log = client.node.stats.command_logs.lock(kind);
     client.reply.array(wanted.min(log.entries.len()));
     log.entries.iter().take(wanted).for_each(|entry| write_entry(entry, &mut client.reply));
 }

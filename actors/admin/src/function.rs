@@ -4,6 +4,7 @@
 //! A command that changes libraries holds every shard and is logged as it came, but for the version of a payload.
 
 use super::cluster::shared_libraries;
+use super::scripting::{key_count, show_monitors};
 use crate::options::at_most;
 use simurgh_node::client::Client;
 use simurgh_node::execution::admit::Admission;
@@ -11,7 +12,6 @@ use simurgh_node::execution::script::run_script;
 use simurgh_node::replies::{bulk_array, number_field, text_field};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ConnectionCommand};
-use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply, planted};
 use simurgh_scripting::{Callable, Function, Library};
 use simurgh_storage::Shards;
@@ -76,24 +76,11 @@ pub fn fcall_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -
     call(client, args, shards, true)
 }
 
-/// How many of the words are keys.
-fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
-    let count = parse_i64(args.at(2)).ok_or(CommandError::Text("ERR Bad number of keys provided"))?;
-    if count > i64::try_from(args.len() - 3).unwrap_or(i64::MAX) {
-        return Err(CommandError::Text("ERR Number of keys can't be greater than number of args"));
-    }
-    usize::try_from(count).map_err(|_| CommandError::Text("ERR Number of keys can't be negative"))
-}
-
 fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
-    // Monitors are shown the call before the commands that it causes.
-    if client.node.observers.monitors.has_any() && !client.script.attempt.is_repeated() {
-        let command = if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall };
-        client.show_to_monitors(Command::Connection(command), args);
-    }
+    show_monitors(client, args, if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall });
     let found = client.node.scripting.function(args.at(1)).ok_or(CommandError::Text("ERR Function not found"))?;
     let function = found.function();
-    let keys = key_count(args)?;
+    let keys = key_count(args, CommandError::Text("ERR Bad number of keys provided"))?;
     let rules = Admission::of(client).admit_script(function.flags, is_ro)?;
     args.with_words(|request| {
         let callable = Callable::Function { library: &found.library, name: &function.name, request };
@@ -101,11 +88,7 @@ fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bo
     })
 }
 
-/// Notes a change of the libraries, which is logged as it was sent.
-fn changed(client: &mut Client, args: &Args<'_>) {
-    log_change(client, args.from(0));
-}
-
+/// Notes a change of the libraries, which is logged as `words`.
 fn log_change<'a>(client: &mut Client, words: impl ExactSizeIterator<Item = &'a [u8]> + Clone) {
     planted!(UnloggedLibrary, return);
     let database = client.session.database;
@@ -139,7 +122,7 @@ pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     library.functions = register(&node.scripting, &library, load_rules(client)).map_err(|error| error.reply())?;
     let name = library.name.clone();
     node.scripting.libraries().add(library, collision).map_err(|error| error.reply())?;
-    changed(client, args);
+    log_change(client, args.from(0));
     client.reply.bulk(name.as_bytes());
     Ok(())
 }
@@ -150,7 +133,7 @@ pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
         return shared_libraries::delete(client, args.at(2));
     }
     client.node.scripting.libraries().delete(args.at(2)).map_err(|error| error.reply())?;
-    changed(client, args);
+    log_change(client, args.from(0));
     client.reply.ok();
     Ok(())
 }
@@ -165,7 +148,7 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         return shared_libraries::replace(client, &Libraries::default());
     }
     client.node.scripting.libraries().flush();
-    changed(client, args);
+    log_change(client, args.from(0));
     tidy_engines(&client.node.scripting);
     client.reply.ok();
     Ok(())

@@ -28,7 +28,8 @@ fn words(kind: SubscriptionKind) -> (&'static str, &'static str) {
     }
 }
 
-fn confirm(client: &mut Client, word: &str, name: Option<&[u8]>, count: usize) {
+fn confirm(client: &mut Client, word: &str, kind: SubscriptionKind, name: Option<&[u8]>) {
+    let count = client.shared.subscriptions.told(kind);
     client.reply.out_of_band(|reply| {
         reply.push(3);
         reply.bulk(word.as_bytes());
@@ -45,8 +46,7 @@ fn begin(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result
     for name in args.from(1) {
         node.observers.pubsub.subscribe(&node.store.layout.hasher, kind, name, &client.shared);
         client.session.is_subscriber = true;
-        let count = client.shared.subscriptions.told(kind);
-        confirm(client, words(kind).0, Some(name), count);
+        confirm(client, words(kind).0, kind, Some(name));
     }
     Ok(())
 }
@@ -60,12 +60,10 @@ fn end(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(
         if node.observers.pubsub.unsubscribe(&node.store.layout.hasher, kind, name, &client.shared) {
             client.reply.take_pushes_first(&client.session, &client.pending);
         }
-        let count = client.shared.subscriptions.told(kind);
-        confirm(client, words(kind).1, Some(name), count);
+        confirm(client, words(kind).1, kind, Some(name));
     }
     if named.is_empty() {
-        let count = client.shared.subscriptions.told(kind);
-        confirm(client, words(kind).1, None, count);
+        confirm(client, words(kind).1, kind, None);
     }
     client.session.is_subscriber = client.shared.subscriptions.any();
     Ok(())

@@ -4,6 +4,7 @@
 use simurgh_node::client::Client;
 use simurgh_node::execution::admit::Admission;
 use simurgh_node::execution::script::run_script;
+use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_scripting::{Callable, Script, ScriptEngine, ScriptFlags, sha1_hex};
@@ -34,9 +35,9 @@ pub fn evalsha_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
     evaluate_kept(client, args, shards, true)
 }
 
-/// How many of the words are keys.
-fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
-    let count = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
+/// How many of the words are keys. EVAL and FCALL have different errors for a count that is no number.
+pub(super) fn key_count(args: &Args<'_>, no_number: CommandError) -> Result<usize, CommandError> {
+    let count = parse_i64(args.at(2)).ok_or(no_number)?;
     if count > i64::try_from(args.len() - 3).unwrap_or(i64::MAX) {
         return Err(CommandError::Text("ERR Number of keys can't be greater than number of args"));
     }
@@ -44,8 +45,8 @@ fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
 }
 
 fn evaluate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
-    show_monitors(client, args, is_ro, false);
-    let keys = key_count(args)?;
+    show_monitors(client, args, if is_ro { ConnectionCommand::EvalRo } else { ConnectionCommand::Eval });
+    let keys = key_count(args, CommandError::NotAnInteger)?;
     if let Some(found) = client.node.scripting.script_by_source(args.at(1)) {
         found.note_use();
         return run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro);
@@ -63,28 +64,21 @@ fn evaluate_kept(
     shards: &mut dyn Shards,
     is_ro: bool,
 ) -> Result<(), CommandError> {
-    show_monitors(client, args, is_ro, true);
+    show_monitors(client, args, if is_ro { ConnectionCommand::EvalshaRo } else { ConnectionCommand::Evalsha });
     let Some(found) = client.node.scripting.script_by_digest(args.at(1)) else {
         // A wrong count of keys is reported after a malformed digest, but before an unknown one.
         digest_of(args.at(1)).ok_or(NO_SCRIPT)?;
-        key_count(args)?;
+        key_count(args, CommandError::NotAnInteger)?;
         return Err(NO_SCRIPT);
     };
-    let keys = key_count(args)?;
+    let keys = key_count(args, CommandError::NotAnInteger)?;
     found.note_use();
     run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro)
 }
 
-/// Monitors are shown the script before its commands.
-fn show_monitors(client: &mut Client, args: &Args<'_>, is_ro: bool, is_kept: bool) {
-    use simurgh_protocol::command::{Command, ConnectionCommand};
+/// Monitors are shown a script or a function before the commands that it causes.
+pub(super) fn show_monitors(client: &mut Client, args: &Args<'_>, command: ConnectionCommand) {
     if client.node.observers.monitors.has_any() && !client.script.attempt.is_repeated() {
-        let command = match (is_kept, is_ro) {
-            (false, false) => ConnectionCommand::Eval,
-            (false, true) => ConnectionCommand::EvalRo,
-            (true, false) => ConnectionCommand::Evalsha,
-            (true, true) => ConnectionCommand::EvalshaRo,
-        };
         client.show_to_monitors(Command::Connection(command), args);
     }
 }

@@ -35,17 +35,13 @@ fn reply_token(client: &mut Client) -> Result<(), CommandError> {
 
 /// CLIENT AWAIT token timeout.
 pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (id, offset) =
-        parse_token(args.at(2)).ok_or(CommandError::Text("ERR this is not a token from CLIENT TOKEN"))?;
+    let place = str::from_utf8(args.at(2)).ok().and_then(parse_place);
+    let (id, offset) = place.ok_or(CommandError::Text("ERR this is not a token from CLIENT TOKEN"))?;
     let wanted = TokenWait { id, offset, deadline_ns: deadline(args, 3)? };
     if is_decided(&wanted, &client.node) {
         return reply(&wanted, client);
     }
     LateReply::block_until(client, decided(wanted, client.node.clone()), move |client| reply(&wanted, client))
-}
-
-fn parse_token(token: &[u8]) -> Option<(ReplicationId, u64)> {
-    parse_place(std::str::from_utf8(token).ok()?)
 }
 
 fn is_met(wanted: &TokenWait, node: &Node) -> bool {

@@ -1,6 +1,6 @@
 //! INFO memory: bytes in use, held by the allocator, and resident.
 
-use super::server::about;
+use super::server::ABOUT;
 use super::{InfoSource, Lines};
 use crate::memory::{process_memory, used_memory};
 use simurgh_kernel::time;
@@ -28,7 +28,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("allocator_active", figures.active);
     lines.field("allocator_resident", figures.resident);
     lines.field("allocator_muzzy", figures.muzzy);
-    lines.bytes("total_system_memory", about().machine_memory);
+    lines.bytes("total_system_memory", ABOUT.machine_memory);
     scripts(node, lines);
     lines.bytes("maxmemory", live.config.max_memory_bytes);
     lines.field("maxmemory_policy", live.config.max_memory_policy.name());

@@ -8,11 +8,7 @@ use simurgh_protocol::config::Supervised;
 use std::sync::LazyLock;
 use std::sync::atomic::Ordering::Relaxed;
 
-static ABOUT: LazyLock<process::About> = LazyLock::new(process::about);
-
-pub(super) fn about() -> &'static process::About {
-    &ABOUT
-}
+pub(super) static ABOUT: LazyLock<process::About> = LazyLock::new(process::about);
 
 pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
@@ -25,10 +21,10 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("redis_git_sha1", "00000000");
     lines.field("redis_git_dirty", 0);
     lines.field("redis_mode", if config.cluster.is_some() { "cluster" } else { "standalone" });
-    lines.field("os", &about().os);
+    lines.field("os", &ABOUT.os);
     lines.field("arch_bits", usize::BITS);
     lines.field("multiplexing_api", if node.stats.rings.get() > 0 { "io_uring" } else { net::READINESS_CALL });
-    lines.field("process_id", about().id);
+    lines.field("process_id", ABOUT.id);
     lines
         .field("process_supervised", if config.supervised == Supervised::No { "no" } else { config.supervised.name() });
     lines.field("run_id", &node.process.run_id);
@@ -39,7 +35,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("hz", config.hz);
     lines.field("configured_hz", config.hz);
     lines.field("lru_clock", (source.now_ms / 1000) & 0xff_ffff);
-    lines.field("executable", &about().executable);
+    lines.field("executable", &ABOUT.executable);
     lines.field("config_file", node.process.config_file.as_deref().unwrap_or(""));
     lines.field("threads", node.process.cores);
     lines.field("shards", node.store.layout.shards);
