@@ -5,7 +5,7 @@
 use crate::access::audit_line::AuditLine;
 use simurgh_kernel::actor::Supervisor;
 use simurgh_kernel::core::Core;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rotating_file::RotatingFile;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
@@ -83,10 +83,6 @@ impl AuditTrail {
         Ok(Some(trail))
     }
 
-    fn queue(&self) -> LockGuard<'_, AuditQueue> {
-        self.queue.lock()
-    }
-
     /// Whether runs of this command are recorded.
     pub fn covers(&self, command: Command) -> bool {
         let spec = command.spec();
@@ -95,7 +91,7 @@ impl AuditTrail {
     }
 
     pub fn record(&self, line: AuditLine) {
-        let (line, mut queue) = (line.finish(), self.queue());
+        let (line, mut queue) = (line.finish(), self.queue.lock());
         if queue.lines.len() < QUEUE_BYTES_MAX {
             queue.lines.push_str(&line);
         } else {
@@ -106,7 +102,7 @@ impl AuditTrail {
     }
 
     pub fn status(&self) -> AuditStatus {
-        let queue = self.queue();
+        let queue = self.queue.lock();
         let queued_bytes = queue.lines.len() + queue.writing_bytes;
         AuditStatus { dropped_lines: queue.dropped, queued_bytes, is_failing: queue.is_failing }
     }
@@ -114,7 +110,7 @@ impl AuditTrail {
     /// Writes what is queued, and ends the thread.
     pub async fn close(&self) {
         self.record(AuditLine::new("stop"));
-        self.queue().is_closing = true;
+        self.queue.lock().is_closing = true;
         self.has_lines.notify_one();
         match time::timeout(CLOSING_MAX, self.closed.notified()).await {
             Ok(()) => self.writer.stop(),
@@ -130,7 +126,7 @@ impl AuditTrail {
             let (lines, is_last) = self.take_lines();
             if !lines.is_empty() {
                 self.append(lines.as_bytes()).await;
-                self.queue().writing_bytes = 0;
+                self.queue.lock().writing_bytes = 0;
             }
             if is_last {
                 return self.closed.notify_one();
@@ -140,7 +136,7 @@ impl AuditTrail {
     }
 
     fn take_lines(&self) -> (String, bool) {
-        let mut queue = self.queue();
+        let mut queue = self.queue.lock();
         let (mut lines, gap) = (std::mem::take(&mut queue.lines), std::mem::take(&mut queue.gap));
         if gap > 0 {
             lines.push_str(&AuditLine::new("dropped").literal("lines", gap).finish());
@@ -151,7 +147,7 @@ impl AuditTrail {
 
     async fn append(&self, lines: &[u8]) {
         let Err(error) = self.file.append(lines) else { return };
-        self.queue().is_failing = true;
+        self.queue.lock().is_failing = true;
         let path = self.file.path.display();
         tracing::warn!(
             "cannot write the audit file {path}: {error}. Lines wait in memory; check its disk and permissions"
@@ -159,7 +155,7 @@ impl AuditTrail {
         while self.file.append(lines).is_err() {
             time::sleep(RETRY).await;
         }
-        self.queue().is_failing = false;
+        self.queue.lock().is_failing = false;
         tracing::info!("the audit file {path} is written again");
     }
 }

@@ -1,7 +1,7 @@
 //! When connections are accepted from the sockets of a service manager. Those sockets outlive the server, so a
 //! connection that stays in their queue during a stop and a start is served afterwards.
 
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
@@ -22,12 +22,8 @@ struct GateState {
 pub struct AcceptPause(Arc<AcceptGate>);
 
 impl AcceptGate {
-    fn state(&self) -> LockGuard<'_, GateState> {
-        self.0.lock()
-    }
-
     fn change(&self, change: impl FnOnce(&mut GateState)) {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         change(&mut state);
         state.listeners.drain(..).for_each(Waker::wake);
     }
@@ -42,7 +38,7 @@ impl AcceptGate {
     }
 
     pub fn poll_open(&self, cx: &Context<'_>) -> Poll<()> {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         if state.has_data && state.pauses == 0 {
             return Poll::Ready(());
         }

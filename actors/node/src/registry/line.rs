@@ -152,17 +152,11 @@ pub fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_bytes: usiz
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_kernel::net::PeerAddress;
-
-    fn client() -> ClientShared {
-        let address = |text: &str| Address::Tcp(text.parse().expect("an address"));
-        let address = PeerAddress { remote: address("127.0.0.1:50000"), local: address("127.0.0.1:6379") };
-        ClientShared::new(7, address, 1, 1_000)
-    }
+    use crate::registry::test_client;
 
     #[test]
     fn a_line_has_the_fields_of_redis_in_their_order() {
-        let client = client();
+        let client = test_client(7);
         client.texts().name = b"me".to_vec();
         client.output.store(OUTPUT_OWN + 5, Relaxed);
         let mut out = Vec::new();
@@ -185,7 +179,7 @@ mod tests {
 
     #[test]
     fn flags_stand_in_the_order_of_redis() {
-        let client = client();
+        let client = test_client(7);
         assert_eq!(flags(&client), "N");
         client.no_touch.store(true, Relaxed);
         client.no_evict.store(true, Relaxed);

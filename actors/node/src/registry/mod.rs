@@ -157,3 +157,11 @@ fn tcp_addresses(client: &ClientShared) -> impl Iterator<Item = SocketAddr> {
         Address::Unix(_) => None,
     })
 }
+
+/// A client from 127.0.0.1:50000 that has connected to core 1 at the time 1000.
+#[cfg(test)]
+pub(crate) fn test_client(id: u64) -> Arc<ClientShared> {
+    let address = |text: &str| Address::Tcp(text.parse().expect("an address"));
+    let address = PeerAddress { remote: address("127.0.0.1:50000"), local: address("127.0.0.1:6379") };
+    Arc::new(ClientShared::new(id, address, 1, 1_000))
+}

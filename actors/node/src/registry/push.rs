@@ -5,7 +5,7 @@
 use crate::registry::Clients;
 use crate::registry::limits::output_limit;
 use crate::registry::shared::ClientShared;
-use simurgh_protocol::config::{Config, OutputLimit};
+use simurgh_protocol::config::Config;
 use simurgh_protocol::planted;
 use simurgh_protocol::resp::Protocol;
 use simurgh_store::stream::embargo::Embargo;
@@ -53,12 +53,6 @@ impl Push {
     }
 }
 
-/// The output limit for a receiver of pushes.
-fn limit_of(config: &Config, receiver: &ClientShared) -> OutputLimit {
-    let is_monitor = receiver.is_monitor.load(Relaxed);
-    output_limit(config, is_monitor, receiver.subscriptions.any(), true)
-}
-
 impl Clients {
     /// Queues a push without waiting. A receiver beyond its output limit is disconnected.
     pub fn push(&self, config: &Config, receiver: &ClientShared, push: Push) {
@@ -67,7 +61,8 @@ impl Clients {
         }
         planted!(LostPush if receiver.commands.load(Relaxed) % 8 == 7, return);
         let waiting = receiver.inbox.push(push) as u64 + receiver.output.load(Relaxed);
-        let hard_bytes = limit_of(config, receiver).hard_bytes;
+        let is_monitor = receiver.is_monitor.load(Relaxed);
+        let hard_bytes = output_limit(config, is_monitor, receiver.subscriptions.any(), true).hard_bytes;
         if hard_bytes > 0 && waiting > hard_bytes {
             self.note_output_cut(receiver);
             receiver.kill();

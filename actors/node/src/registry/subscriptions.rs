@@ -1,7 +1,7 @@
 //! One client's subscriptions. They are shared state, so that the registry can be cleaned up however the connection
 //! ends. Only the client changes them, and their counts can be read without the lock.
 
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::lock::Lock;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -21,6 +21,10 @@ pub enum SubscriptionKind {
     ShardChannel,
 }
 
+impl SubscriptionKind {
+    pub const ALL: [Self; 3] = [Self::Channel, Self::Pattern, Self::ShardChannel];
+}
+
 /// The approximate overhead of a subscription, here and in the registry.
 const SUBSCRIPTION_BYTES: usize = 3 * size_of::<ChannelName>();
 
@@ -33,27 +37,13 @@ struct Names {
     bytes: AtomicUsize,
 }
 
-impl Names {
-    fn lock(&self) -> LockGuard<'_, BTreeSet<ChannelName>> {
-        self.names.lock()
-    }
-}
-
 /// A client's subscriptions.
 #[derive(Debug, Default)]
-pub struct Subscriptions {
-    channels: Names,
-    patterns: Names,
-    shard_channels: Names,
-}
+pub struct Subscriptions([Names; SubscriptionKind::ALL.len()]);
 
 impl Subscriptions {
     fn of(&self, kind: SubscriptionKind) -> &Names {
-        match kind {
-            SubscriptionKind::Channel => &self.channels,
-            SubscriptionKind::Pattern => &self.patterns,
-            SubscriptionKind::ShardChannel => &self.shard_channels,
-        }
+        &self.0[kind as usize]
     }
 
     /// How many there are of a kind.
@@ -65,9 +55,7 @@ impl Subscriptions {
     /// Whether there are any.
     #[must_use]
     pub fn any(&self) -> bool {
-        [SubscriptionKind::Channel, SubscriptionKind::Pattern, SubscriptionKind::ShardChannel]
-            .iter()
-            .any(|kind| self.count(*kind) > 0)
+        SubscriptionKind::ALL.iter().any(|kind| self.count(*kind) > 0)
     }
 
     /// The count in a confirmation: channels plus patterns, or shard channels alone.
@@ -83,22 +71,21 @@ impl Subscriptions {
 
     /// The approximate memory in bytes. A shared name counts for each subscriber.
     pub fn memory(&self) -> usize {
-        let kinds = [&self.channels, &self.patterns, &self.shard_channels];
-        kinds.iter().map(|kind| kind.count.load(Relaxed) * SUBSCRIPTION_BYTES + kind.bytes.load(Relaxed)).sum()
+        self.0.iter().map(|kind| kind.count.load(Relaxed) * SUBSCRIPTION_BYTES + kind.bytes.load(Relaxed)).sum()
     }
 
     /// Whether the client is subscribed to it.
     pub fn contains(&self, kind: SubscriptionKind, name: &[u8]) -> bool {
-        self.of(kind).lock().contains(name)
+        self.of(kind).names.lock().contains(name)
     }
 
     /// The names, in order.
     pub fn names(&self, kind: SubscriptionKind) -> Vec<ChannelName> {
-        self.of(kind).lock().iter().cloned().collect()
+        self.of(kind).names.lock().iter().cloned().collect()
     }
 
     pub fn insert(&self, kind: SubscriptionKind, name: ChannelName) {
-        let mut names = self.of(kind).lock();
+        let mut names = self.of(kind).names.lock();
         let length = name.len();
         if names.insert(name) {
             self.of(kind).bytes.fetch_add(length, Relaxed);
@@ -107,7 +94,7 @@ impl Subscriptions {
     }
 
     pub fn remove(&self, kind: SubscriptionKind, name: &[u8]) -> bool {
-        let mut names = self.of(kind).lock();
+        let mut names = self.of(kind).names.lock();
         let is_removed = names.remove(name);
         if is_removed {
             self.of(kind).bytes.fetch_sub(name.len(), Relaxed);
@@ -117,7 +104,7 @@ impl Subscriptions {
     }
 
     pub fn take(&self, kind: SubscriptionKind) -> BTreeSet<ChannelName> {
-        let mut names = self.of(kind).lock();
+        let mut names = self.of(kind).names.lock();
         self.of(kind).count.store(0, Relaxed);
         self.of(kind).bytes.store(0, Relaxed);
         std::mem::take(&mut *names)

@@ -72,14 +72,12 @@ impl Channels {
 
     fn add(&self, hasher: &KeyHasher, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
         let mut part = self.part(hasher, name);
-        if let Some((name, _)) = part.get_key_value(name) {
-            let name = name.clone();
-            part.entry(name.clone()).or_default().insert(client.id, client.clone());
-            return name;
+        let entry = part.entry(name.into());
+        let name = entry.key().clone();
+        if matches!(entry, Entry::Vacant(_)) {
+            self.count.fetch_add(1, Relaxed);
         }
-        let name: ChannelName = name.into();
-        part.insert(name.clone(), ChannelSubscribers::from([(client.id, client.clone())]));
-        self.count.fetch_add(1, Relaxed);
+        entry.or_default().insert(client.id, client.clone());
         name
     }
 
@@ -122,10 +120,6 @@ pub struct PubSub {
 }
 
 impl PubSub {
-    fn patterns(&self) -> LockGuard<'_, BTreeMap<SortedName, Pattern>> {
-        self.patterns.lock()
-    }
-
     fn of(&self, kind: SubscriptionKind) -> Option<&Channels> {
         match kind {
             SubscriptionKind::Channel => Some(&self.channels),
@@ -149,7 +143,7 @@ impl PubSub {
     pub fn names(&self, kind: SubscriptionKind, pattern: Option<&Glob>) -> Vec<ChannelName> {
         match self.of(kind) {
             Some(channels) => channels.names(pattern),
-            None => self.patterns().keys().map(|sorted| sorted.name.clone()).collect(),
+            None => self.patterns.lock().keys().map(|sorted| sorted.name.clone()).collect(),
         }
     }
 
@@ -157,7 +151,9 @@ impl PubSub {
     pub fn subscribers(&self, hasher: &KeyHasher, kind: SubscriptionKind, name: &[u8]) -> usize {
         match self.of(kind) {
             Some(channels) => channels.part(hasher, name).get(name).map_or(0, BTreeMap::len),
-            None => self.patterns().get(&SortedName::new(name.into())).map_or(0, |pattern| pattern.subscribers.len()),
+            None => {
+                self.patterns.lock().get(&SortedName::new(name.into())).map_or(0, |pattern| pattern.subscribers.len())
+            }
         }
     }
 
@@ -182,7 +178,7 @@ impl PubSub {
     }
 
     fn add_pattern(&self, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
-        let mut patterns = self.patterns();
+        let mut patterns = self.patterns.lock();
         let entry = patterns.entry(SortedName::new(name.into()));
         let name = entry.key().name.clone();
         let new = || Pattern { glob: Glob::new(&name), subscribers: ChannelSubscribers::new() };
@@ -205,7 +201,7 @@ impl PubSub {
         if let Some(channels) = self.of(kind) {
             return channels.remove(hasher, name, id);
         }
-        let mut patterns = self.patterns();
+        let mut patterns = self.patterns.lock();
         if let Entry::Occupied(mut pattern) = patterns.entry(SortedName::new(name.into())) {
             pattern.get_mut().subscribers.remove(&id);
             if pattern.get().subscribers.is_empty() {
@@ -217,7 +213,7 @@ impl PubSub {
 
     /// Ends all subscriptions of a client.
     pub fn unsubscribe_all(&self, hasher: &KeyHasher, client: &ClientShared) {
-        for kind in [SubscriptionKind::Channel, SubscriptionKind::Pattern, SubscriptionKind::ShardChannel] {
+        for kind in SubscriptionKind::ALL {
             for name in client.subscriptions.take(kind) {
                 self.forget(hasher, kind, &name, client.id);
             }
@@ -278,7 +274,8 @@ impl Observers {
             self.tell(config, receivers, &push, sender, &mut published);
         }
         if pubsub.pattern_count.load(Relaxed) > 0 {
-            for (sorted, pattern) in pubsub.patterns().iter().filter(|(_, pattern)| pattern.glob.matches(channel)) {
+            for (sorted, pattern) in pubsub.patterns.lock().iter().filter(|(_, pattern)| pattern.glob.matches(channel))
+            {
                 let push = encode(&[b"pmessage", &sorted.name, channel, message], sender);
                 let receivers = pattern.subscribers.values().filter(|client| is_meant(client));
                 self.tell(config, receivers, &push, sender, &mut published);

@@ -1,17 +1,11 @@
 //! Tests of the registry: subscriber counts, and cleanup after the last subscriber.
 
 use super::*;
-use simurgh_kernel::net::{Address, PeerAddress};
-
-fn client(id: u64) -> Arc<ClientShared> {
-    let address = |text: &str| Address::Tcp(text.parse().expect("an address"));
-    let address = PeerAddress { remote: address("127.0.0.1:50000"), local: address("127.0.0.1:6379") };
-    Arc::new(ClientShared::new(id, address, 0, 0))
-}
+use crate::registry::test_client;
 
 #[test]
 fn subscriptions_are_counted_once_and_gone_with_the_last_subscriber() {
-    let (pubsub, hasher, one, other) = (PubSub::default(), KeyHasher::new(1), client(1), client(2));
+    let (pubsub, hasher, one, other) = (PubSub::default(), KeyHasher::new(1), test_client(1), test_client(2));
     for kind in [SubscriptionKind::Channel, SubscriptionKind::Pattern, SubscriptionKind::ShardChannel] {
         assert!(pubsub.subscribe(&hasher, kind, b"a", &one));
         assert!(!pubsub.subscribe(&hasher, kind, b"a", &one));
@@ -34,7 +28,7 @@ fn subscriptions_are_counted_once_and_gone_with_the_last_subscriber() {
 
 #[test]
 fn names_are_listed_in_order_whatever_their_part() {
-    let (pubsub, hasher, one) = (PubSub::default(), KeyHasher::new(1), client(1));
+    let (pubsub, hasher, one) = (PubSub::default(), KeyHasher::new(1), test_client(1));
     for number in (0..300).rev() {
         pubsub.subscribe(&hasher, SubscriptionKind::Channel, format!("c{number:03}").as_bytes(), &one);
     }

@@ -124,19 +124,13 @@ pub(super) fn overlap<'a>(one: &'a [u8], others: impl IntoIterator<Item = &'a [u
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_kernel::net::{Address, PeerAddress};
-
-    fn client(id: u64) -> Arc<ClientShared> {
-        let address = |text: &str| Address::Tcp(text.parse().expect("an address"));
-        let address = PeerAddress { remote: address("127.0.0.1:50000"), local: address("127.0.0.1:6379") };
-        Arc::new(ClientShared::new(id, address, 0, 0))
-    }
+    use crate::registry::test_client;
 
     #[test]
     fn keys_are_told_by_prefix() {
         let prefixes = Prefixes::default();
         for (prefix, id) in [("b", 1), ("b", 2), ("", 3), ("zz", 1), ("d", 1)] {
-            prefixes.add(prefix.as_bytes(), &client(id));
+            prefixes.add(prefix.as_bytes(), &test_client(id));
         }
         let keys = ["a", "b", "ba", "c", "zz1"].map(|key| Changed { key: key.as_bytes().into(), author: 0 });
         let told = prefixes.told(&keys);
@@ -153,7 +147,7 @@ mod tests {
         for choice in 0..1 << words.len() {
             let chosen = || (0..words.len()).filter(|index| choice & (1 << index) != 0).map(|index| words[index]);
             let prefixes = Prefixes::default();
-            chosen().for_each(|prefix| prefixes.add(prefix, &client(1)));
+            chosen().for_each(|prefix| prefixes.add(prefix, &test_client(1)));
             for key in words {
                 let scanned = chosen().rev().filter(|prefix| key.starts_with(prefix));
                 assert!(prefixes.registry.lock().prefixes_of(key).map(|(prefix, _)| &prefix[..]).eq(scanned));
