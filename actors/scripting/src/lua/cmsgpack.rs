@@ -1,11 +1,12 @@
 //! `cmsgpack`: MessagePack as lua-cmsgpack 0.4 reads and writes it (<https://github.com/msgpack/msgpack/blob/master/spec.md>).
 #![allow(unsafe_code)]
 
+use super::arguments::{first_text, int, is_omitted};
 use super::memory::{CODEC_BUFFER_BYTES, REFERENCES_MAX, RESULTS_MAX};
 use super::meter::{self, OutputMeter};
 use super::native::guard::count_arguments;
 use super::native::values::{self, Builder, TableRef, ValueRef};
-use super::raise::{CodecError, bad_argument, bad_type, fault};
+use super::raise::{CodecError, bad_argument, fault};
 use mlua::{Lua, MultiValue, Table, Value, Variadic};
 
 /// Tables nested deeper are written as nil.
@@ -46,13 +47,13 @@ pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
     let unpack = lua.create_function(|lua, args: MultiValue| read(lua, &args, "unpack", None, 0))?;
     table.raw_set("unpack", unpack)?;
     let one = lua.create_function(|lua, args: MultiValue| {
-        let offset = integer(lua, &args, 1, "unpack_one", Some(0))?;
+        let offset = offset(lua, &args, 1, "unpack_one")?;
         read(lua, &args, "unpack_one", Some(1), offset)
     })?;
     table.raw_set("unpack_one", one)?;
     let limited = lua.create_function(|lua, args: MultiValue| {
-        let limit = integer(lua, &args, 1, "unpack_limit", None)?;
-        let offset = integer(lua, &args, 2, "unpack_limit", Some(0))?;
+        let limit = i64::from(int(lua, &args, 1, "unpack_limit")?);
+        let offset = offset(lua, &args, 2, "unpack_limit")?;
         read(lua, &args, "unpack_limit", Some(limit), offset)
     })?;
     table.raw_set("unpack_limit", limited)?;
@@ -60,16 +61,9 @@ pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
     Ok(table)
 }
 
-fn integer(lua: &Lua, args: &MultiValue, index: usize, function: &str, default: Option<i64>) -> mlua::Result<i64> {
-    let value = args.get(index);
-    match (value, default) {
-        (None | Some(Value::Nil), Some(default)) => Ok(default),
-        (Some(value), _) => match lua.coerce_number(value.clone())? {
-            Some(number) => Ok(i64::from(number as i64 as i32)),
-            None => Err(bad_type(lua, index + 1, function, "number", Some(value))),
-        },
-        (None, None) => Err(bad_type(lua, index + 1, function, "number", None)),
-    }
+/// The offset at `index`, which is 0 if it is omitted.
+fn offset(lua: &Lua, args: &MultiValue, index: usize, function: &str) -> mlua::Result<i64> {
+    if is_omitted(args, index) { Ok(0) } else { int(lua, args, index, function).map(i64::from) }
 }
 
 /// Appends `value` behind the first byte `kind` in as many bytes as its type has.
@@ -160,12 +154,7 @@ fn write_table(
 
 /// Decodes all values, or at most `limit`. With a limit, the next offset is returned first.
 fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset: i64) -> mlua::Result<MultiValue> {
-    let value = args.front();
-    let text = match value {
-        Some(value) => lua.coerce_string(value.clone())?,
-        None => None,
-    };
-    let text = text.ok_or_else(|| bad_type(lua, 1, function, "string", value))?;
+    let text = first_text(lua, args, function)?;
     let bytes = text.as_bytes();
     if offset < 0 || limit.is_some_and(|limit| limit < 0) {
         let text = format!("Invalid request to unpack with offset of {offset} and limit of {}.", bytes.len());

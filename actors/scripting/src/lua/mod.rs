@@ -6,6 +6,7 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "the kinds of Lua's values and errors are not our enum")]
 
 mod api;
+mod arguments;
 mod bit;
 mod cjson;
 mod cmsgpack;

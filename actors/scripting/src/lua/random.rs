@@ -1,7 +1,8 @@
 //! `math.random` with the generator that Redis uses, so that a script that seeds it draws the same numbers.
 
 use super::EngineShared;
-use super::raise::{bad_argument, bad_type, fault};
+use super::arguments::int;
+use super::raise::{bad_argument, fault};
 use mlua::{Lua, MultiValue, Table};
 use std::rc::Rc;
 
@@ -19,17 +20,6 @@ fn next(state: u64) -> (u64, f64) {
     let state = state.wrapping_mul(0x5_DEEC_E66D).wrapping_add(0xB) & MASK;
     let number = (state >> 17) % 0x7FFF_FFFF;
     (state, number as f64 / f64::from(0x7FFF_FFFF))
-}
-
-/// An argument as a C `int`: what does not fit is cut.
-fn int(lua: &Lua, args: &MultiValue, index: usize, function: &str) -> mlua::Result<i32> {
-    let value = args.get(index);
-    let number = match value {
-        Some(value) => lua.coerce_number(value.clone())?,
-        None => None,
-    };
-    let number = number.ok_or_else(|| bad_type(lua, index + 1, function, "number", value))?;
-    Ok(number as i64 as i32)
 }
 
 /// Adds `random` and `randomseed`.

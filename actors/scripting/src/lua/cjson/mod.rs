@@ -3,10 +3,13 @@
 mod decode;
 mod encode;
 
+use super::arguments::{first_text, is_omitted, whole};
 use super::native::guard::count_arguments;
-use super::raise::{bad_argument, bad_type};
+use super::raise::bad_argument;
+use mlua::IntoLuaMulti;
 use mlua::{Lua, MultiValue, Table, Value};
 use std::cell::Cell;
+use std::ops::RangeInclusive;
 use std::rc::Rc;
 
 /// How NaN and infinities are handled.
@@ -60,14 +63,6 @@ impl SharedJsonSettings {
     pub(super) fn reset(&self) {
         self.0.set(FIRST);
     }
-
-    fn get(&self) -> JsonSettings {
-        self.0.get()
-    }
-
-    fn set(&self, settings: JsonSettings) {
-        self.0.set(settings);
-    }
 }
 
 /// The library.
@@ -82,137 +77,106 @@ pub(super) fn table(lua: &Lua, settings: &SharedJsonSettings) -> mlua::Result<Ta
         let Some(value) = args.front().filter(|_| args.len() == 1) else {
             return Err(bad_argument(lua, 1, "encode", "expected 1 argument"));
         };
-        encode::encode(lua, value, &of.get())
+        encode::encode(lua, value, &of.0.get())
     })?;
     table.raw_set("encode", encode)?;
     let of = settings.clone();
     let decode = lua.create_function(move |lua, args: MultiValue| {
-        let Some(value) = args.front().filter(|_| args.len() == 1) else {
+        if args.len() != 1 {
             return Err(bad_argument(lua, 1, "decode", "expected 1 argument"));
-        };
-        match lua.coerce_string(value.clone())? {
-            Some(text) => {
-                super::meter::spend(lua, text.as_bytes().len())?;
-                decode::decode(lua, &text.as_bytes(), &of.get())
-            }
-            None => Err(bad_type(lua, 1, "decode", "string", Some(value))),
         }
+        let text = first_text(lua, &args, "decode")?;
+        super::meter::spend(lua, text.as_bytes().len())?;
+        decode::decode(lua, &text.as_bytes(), &of.0.get())
     })?;
     table.raw_set("decode", decode)?;
-    add_numbers(lua, &table, settings)?;
-    add_switches(lua, &table, settings)?;
+    for (name, setter) in SETTERS {
+        let of = settings.clone();
+        // A call that fails changes no setting.
+        let function = lua.create_function(move |lua, args: MultiValue| {
+            let mut changed = of.0.get();
+            let results = setter(&SetterCall { lua, args, name }, &mut changed)?;
+            of.0.set(changed);
+            Ok(results)
+        })?;
+        table.raw_set(name, function)?;
+    }
     count_arguments(lua, &table)?;
     Ok(table)
 }
 
-/// An integer option: the argument if there is one, else the current setting.
-fn integer(
-    lua: &Lua,
-    args: &MultiValue,
-    index: usize,
-    name: &str,
-    most: i64,
-    now: i64,
-    least: i64,
-) -> mlua::Result<i64> {
-    let Some(value) = args.get(index).filter(|value| !value.is_nil()) else { return Ok(now) };
-    let Some(number) = lua.coerce_number(value.clone())? else {
-        return Err(bad_type(lua, index + 1, name, "number", Some(value)));
-    };
-    let number = number as i64;
-    if (least..=most).contains(&number) {
-        return Ok(number);
-    }
-    Err(bad_argument(lua, index + 1, name, &format!("expected integer between {least} and {most}")))
+/// Changes the settings for which the call has arguments, and returns their values.
+type Setter = fn(&SetterCall<'_>, &mut JsonSettings) -> mlua::Result<MultiValue>;
+
+const INT_MAX: i64 = i32::MAX as i64;
+
+const SETTERS: [(&str, Setter); 7] = [
+    ("encode_max_depth", |call, json| call.answer(call.integer(0, 1..=INT_MAX, &mut json.encode_depth_max)?)),
+    ("decode_max_depth", |call, json| call.answer(call.integer(0, 1..=INT_MAX, &mut json.decode_depth_max)?)),
+    ("encode_number_precision", |call, json| call.answer(call.integer(0, 1..=14, &mut json.precision)?)),
+    ("encode_sparse_array", |call, json| {
+        let converts = call.switch(&mut json.sparse_convert)?;
+        let ratio = call.integer(1, 0..=INT_MAX, &mut json.sparse_ratio)?;
+        let safe = call.integer(2, 0..=INT_MAX, &mut json.sparse_safe)?;
+        call.answer((converts, ratio, safe))
+    }),
+    ("encode_keep_buffer", |call, json| call.answer(call.switch(&mut json.keeps_buffer)?)),
+    ("encode_invalid_numbers", |call, json| {
+        json.encode_invalid = call.choice(true)?.unwrap_or(json.encode_invalid);
+        match json.encode_invalid {
+            Invalid::Refused => call.answer(false),
+            Invalid::Allowed => call.answer(true),
+            Invalid::Null => call.answer("null"),
+        }
+    }),
+    ("decode_invalid_numbers", |call, json| call.answer(call.switch(&mut json.decode_invalid)?)),
+];
+
+/// A call of one of the [`SETTERS`].
+struct SetterCall<'a> {
+    lua: &'a Lua,
+    args: MultiValue,
+    name: &'static str,
 }
 
-/// A switch: `true`, `false`, `on`, `off`, or `null` where there is a third state.
-fn switch(lua: &Lua, args: &MultiValue, name: &str, now: Invalid, has_null: bool) -> mlua::Result<Invalid> {
-    match args.front() {
-        None | Some(Value::Nil) => Ok(now),
-        Some(Value::Boolean(value)) => Ok(if *value { Invalid::Allowed } else { Invalid::Refused }),
-        Some(value) => match lua.coerce_string(value.clone())? {
-            None => Err(bad_type(lua, 1, name, "string", Some(value))),
-            Some(text) => match &*text.as_bytes() {
-                b"off" => Ok(Invalid::Refused),
-                b"on" => Ok(Invalid::Allowed),
-                b"null" if has_null => Ok(Invalid::Null),
+impl SetterCall<'_> {
+    /// Gives `setting` the argument at `index`, if there is one. Returns the setting.
+    fn integer(&self, index: usize, allowed: RangeInclusive<i64>, setting: &mut i64) -> mlua::Result<i64> {
+        if !is_omitted(&self.args, index) {
+            *setting = whole(self.lua, &self.args, index, self.name)?;
+        }
+        if allowed.contains(setting) {
+            return Ok(*setting);
+        }
+        let expected = format!("expected integer between {} and {}", allowed.start(), allowed.end());
+        Err(bad_argument(self.lua, index + 1, self.name, &expected))
+    }
+
+    /// The same for a switch, which is always the first argument.
+    fn switch(&self, setting: &mut bool) -> mlua::Result<bool> {
+        *setting = self.choice(false)?.map_or(*setting, |chosen| chosen == Invalid::Allowed);
+        Ok(*setting)
+    }
+
+    /// The first argument, if there is one: `true`, `false`, `on`, `off`, or `null` where there is a third state.
+    fn choice(&self, has_null: bool) -> mlua::Result<Option<Invalid>> {
+        Ok(Some(match self.args.front() {
+            None | Some(Value::Nil) => return Ok(None),
+            Some(Value::Boolean(true)) => Invalid::Allowed,
+            Some(Value::Boolean(false)) => Invalid::Refused,
+            Some(_) => match &*first_text(self.lua, &self.args, self.name)?.as_bytes() {
+                b"on" => Invalid::Allowed,
+                b"off" => Invalid::Refused,
+                b"null" if has_null => Invalid::Null,
                 other => {
                     let option = String::from_utf8_lossy(other);
-                    Err(bad_argument(lua, 1, name, &format!("invalid option '{option}'")))
+                    return Err(bad_argument(self.lua, 1, self.name, &format!("invalid option '{option}'")));
                 }
             },
-        },
+        }))
     }
-}
 
-fn shown(value: Invalid, lua: &Lua) -> mlua::Result<Value> {
-    Ok(match value {
-        Invalid::Refused => Value::Boolean(false),
-        Invalid::Allowed => Value::Boolean(true),
-        Invalid::Null => Value::String(lua.create_string("null")?),
-    })
-}
-
-type JsonSettingField = fn(&mut JsonSettings) -> &mut i64;
-
-fn add_numbers(lua: &Lua, table: &Table, settings: &SharedJsonSettings) -> mlua::Result<()> {
-    let fields: [(&'static str, JsonSettingField, i64); 3] = [
-        ("encode_max_depth", |settings| &mut settings.encode_depth_max, i64::from(i32::MAX)),
-        ("decode_max_depth", |settings| &mut settings.decode_depth_max, i64::from(i32::MAX)),
-        ("encode_number_precision", |settings| &mut settings.precision, 14),
-    ];
-    for (name, field, most) in fields {
-        let of = settings.clone();
-        let function = lua.create_function(move |lua, args: MultiValue| {
-            let mut changed = of.get();
-            let number = integer(lua, &args, 0, name, most, *field(&mut changed), 1)?;
-            *field(&mut changed) = number;
-            of.set(changed);
-            Ok(number)
-        })?;
-        table.raw_set(name, function)?;
+    fn answer(&self, results: impl IntoLuaMulti) -> mlua::Result<MultiValue> {
+        results.into_lua_multi(self.lua)
     }
-    Ok(())
-}
-
-fn add_switches(lua: &Lua, table: &Table, settings: &SharedJsonSettings) -> mlua::Result<()> {
-    let of = settings.clone();
-    let sparse = lua.create_function(move |lua, args: MultiValue| {
-        let name = "encode_sparse_array";
-        let mut changed = of.get();
-        let now = if changed.sparse_convert { Invalid::Allowed } else { Invalid::Refused };
-        changed.sparse_convert = switch(lua, &args, name, now, false)? == Invalid::Allowed;
-        changed.sparse_ratio = integer(lua, &args, 1, name, i64::from(i32::MAX), changed.sparse_ratio, 0)?;
-        changed.sparse_safe = integer(lua, &args, 2, name, i64::from(i32::MAX), changed.sparse_safe, 0)?;
-        of.set(changed);
-        Ok((changed.sparse_convert, changed.sparse_ratio, changed.sparse_safe))
-    })?;
-    table.raw_set("encode_sparse_array", sparse)?;
-    let of = settings.clone();
-    let keep = lua.create_function(move |lua, args: MultiValue| {
-        let mut changed = of.get();
-        let now = if changed.keeps_buffer { Invalid::Allowed } else { Invalid::Refused };
-        changed.keeps_buffer = switch(lua, &args, "encode_keep_buffer", now, false)? == Invalid::Allowed;
-        of.set(changed);
-        Ok(changed.keeps_buffer)
-    })?;
-    table.raw_set("encode_keep_buffer", keep)?;
-    let of = settings.clone();
-    let encode = lua.create_function(move |lua, args: MultiValue| {
-        let mut changed = of.get();
-        changed.encode_invalid = switch(lua, &args, "encode_invalid_numbers", changed.encode_invalid, true)?;
-        of.set(changed);
-        shown(changed.encode_invalid, lua)
-    })?;
-    table.raw_set("encode_invalid_numbers", encode)?;
-    let of = settings.clone();
-    let decode = lua.create_function(move |lua, args: MultiValue| {
-        let mut changed = of.get();
-        let now = if changed.decode_invalid { Invalid::Allowed } else { Invalid::Refused };
-        changed.decode_invalid = switch(lua, &args, "decode_invalid_numbers", now, false)? == Invalid::Allowed;
-        of.set(changed);
-        Ok(changed.decode_invalid)
-    })?;
-    table.raw_set("decode_invalid_numbers", decode)
 }
