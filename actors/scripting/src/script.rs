@@ -28,30 +28,27 @@ impl ScriptFlags {
         read_first_line(source).map(|(flags, _)| flags)
     }
 
+    /// Each flag with its name.
+    fn named(&mut self) -> [(&'static str, &mut bool); 5] {
+        [
+            ("no-writes", &mut self.no_writes),
+            ("allow-oom", &mut self.allow_oom),
+            ("allow-stale", &mut self.allow_stale),
+            ("no-cluster", &mut self.no_cluster),
+            ("allow-cross-slot-keys", &mut self.allow_cross_slot_keys),
+        ]
+    }
+
     /// Adds a flag by its name; whether there is such a flag.
     pub fn set(&mut self, name: &str) -> bool {
-        let flag = match name {
-            "no-writes" => &mut self.no_writes,
-            "allow-oom" => &mut self.allow_oom,
-            "allow-stale" => &mut self.allow_stale,
-            "no-cluster" => &mut self.no_cluster,
-            "allow-cross-slot-keys" => &mut self.allow_cross_slot_keys,
-            _ => return false,
-        };
+        let Some((_, flag)) = self.named().into_iter().find(|(known, _)| *known == name) else { return false };
         *flag = true;
         true
     }
 
     /// The names of those that are set, in the order in which Redis tells them.
-    pub fn names(self) -> impl Iterator<Item = &'static str> {
-        let all = [
-            (self.no_writes, "no-writes"),
-            (self.allow_oom, "allow-oom"),
-            (self.allow_stale, "allow-stale"),
-            (self.no_cluster, "no-cluster"),
-            (self.allow_cross_slot_keys, "allow-cross-slot-keys"),
-        ];
-        all.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name)
+    pub fn names(mut self) -> impl Iterator<Item = &'static str> {
+        self.named().map(|(name, is_set)| is_set.then_some(name)).into_iter().flatten()
     }
 }
 
