@@ -30,7 +30,6 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return Err(NOT_ALLOWED);
     }
     let name = args.at(1).to_ascii_uppercase();
-
     let replaces_data = name == b"RELOAD" && args.len() > 2 || name == b"POPULATE";
     if replaces_data && client.node.store.commitment.is_in_group() {
         return Err(CommandError::Text("ERR this would change the data of one node behind the back of its group"));
@@ -92,13 +91,13 @@ fn act(client: &mut Client, name: &[u8], args: &Args<'_>, shards: &mut dyn Shard
             client.session.refresh();
         }
         (b"REPLYBUFFER", 4) if args.is(2, "RESIZING") => {
-            node.debug.keeps_reply_buffers.store(!flag(args.at(3)), Relaxed)
+            node.debug.keeps_reply_buffers.store(!flag(args.at(3)), Relaxed);
         }
         (b"REPLYBUFFER", 4) => {
             return Err(CommandError::Text("ERR reply buffers have no peak to be forgotten by a timer"));
         }
         (b"SLOTMIGRATION", 4) if args.is(2, "PREVENT-PAUSE") => {
-            node.debug.holds_migrations.store(flag(args.at(3)), Relaxed)
+            node.debug.holds_migrations.store(flag(args.at(3)), Relaxed);
         }
         _ => return Err(super::wrong_subcommand(args, "DEBUG")),
     }

@@ -10,8 +10,8 @@ use simurgh_node::client::Client;
 use simurgh_node::execution::admit::Admission;
 use simurgh_node::execution::script::run_script;
 use simurgh_node::replies::{bulk_array, number_field, text_field};
+use simurgh_protocol::command::ConnectionCommand;
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::{Args, CommandError, Reply, planted};
 use simurgh_scripting::{Callable, Function, Library};
 use simurgh_storage::Shards;
@@ -210,7 +210,7 @@ pub fn list(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 fn write_library(library: &Library, with_code: bool, reply: &mut Reply) {
     reply.map(3 + usize::from(with_code));
     text_field(reply, "library_name", library.name.as_bytes());
-    text_field(reply, "engine", library.language.name().as_bytes());
+    text_field(reply, "engine", library.language.name());
     reply.bulk(b"functions");
     reply.array(library.functions.len());
     library.functions.iter().for_each(|function| write_function(function, reply));

@@ -15,7 +15,6 @@ pub fn import_source(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Sha
     if !args.is(2, "OFF") && !client.live().config.import_mode {
         return Err(CommandError::Text("ERR Server is not in import mode"));
     }
-
     client.shared.is_import_source.store(on_or_off(args.at(2))?, Relaxed);
     client.choose_expiry();
     client.reply.ok();

@@ -98,11 +98,7 @@ fn prepare(client: &Client, args: &Args<'_>, credentials: Range<usize>) -> Resul
 }
 
 /// Runs a step whose records belong together. The request itself is never recorded.
-pub(super) fn as_command<R>(
-    client: &mut Client,
-    shards: &mut dyn Shards,
-    step: impl FnOnce(&mut Context<'_>) -> R,
-) -> R {
+fn as_command<R>(client: &mut Client, shards: &mut dyn Shards, step: impl FnOnce(&mut Context<'_>) -> R) -> R {
     client.with_context(shards, None, |cx| {
         cx.effects.begin();
         cx.effects.suppress();

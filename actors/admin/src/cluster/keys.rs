@@ -1,7 +1,6 @@
 //! The keys of one slot. Each command costs only that slot.
 
 use super::{parse_slot, view};
-use crate::migrate::as_command;
 use simurgh_cluster::HashSlot;
 use simurgh_node::client::Client;
 use simurgh_protocol::number::parse_i64;
@@ -65,16 +64,20 @@ pub fn flush(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     if routes.is_some_and(|routes| routes.assignment.map.running_migrations().any(|(_, it)| it.slots.contains(slot))) {
         return Err(CommandError::Owned(format!("TRYAGAIN Slot {slot} is being migrated")));
     }
-    as_command(client, shards, |cx| {
+    client.with_context(shards, None, |cx| {
+        cx.effects.begin();
+        cx.effects.suppress();
         let index = cx.layout.shard_of_slot(slot_for(slot));
-        loop {
+        let outcome = loop {
             match cx.shards.shard(index).remove_from_slot(slot, cx.effects, cx.discarded) {
                 Ok(Some((database, names))) => cx.in_database(database, |cx| {
                     names.iter().for_each(|name| cx.notify(Class::GENERIC, "del", &cx.key(name)))
                 }),
                 end @ (Ok(None) | Err(_)) => break end,
             }
-        }
+        };
+        cx.effects.finish(cx.database, None, std::iter::empty());
+        outcome
     })?;
     client.reply.ok();
     Ok(())

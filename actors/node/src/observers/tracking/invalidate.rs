@@ -76,7 +76,7 @@ impl Tracking {
 
     /// Starts a client's tracking, or changes its options.
     pub fn begin(&self, client: &Arc<ClientShared>, mode: TrackingFlags, redirect: u64, prefixes: &[&[u8]]) {
-        let _membership = self.membership.lock();
+        let _membership = self.lock_membership();
         if !client.tracking.get().has(TrackingFlags::ON) {
             self.clients.fetch_add(1, Relaxed);
         }
@@ -90,7 +90,7 @@ impl Tracking {
 
     /// Stops a client's tracking.
     pub fn end(&self, client: &ClientShared) {
-        let _membership = self.membership.lock();
+        let _membership = self.lock_membership();
         let mode = client.tracking.get();
         if !mode.has(TrackingFlags::ON) {
             return;

@@ -19,7 +19,7 @@ mod table;
 pub(crate) use broadcast::Changed;
 
 use broadcast::Prefixes;
-use simurgh_kernel::lock::Lock;
+use simurgh_kernel::lock::{Lock, LockGuard};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use table::Table;
@@ -45,6 +45,10 @@ pub struct TrackingCounts {
 }
 
 impl Tracking {
+    fn lock_membership(&self) -> LockGuard<'_, ()> {
+        self.membership.lock()
+    }
+
     /// Whether any client tracks keys.
     #[inline]
     pub fn is_active(&self) -> bool {
