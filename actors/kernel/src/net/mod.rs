@@ -80,6 +80,13 @@ pub enum Address {
     Unix(String),
 }
 
+/// A Unix socket without a name.
+impl Default for Address {
+    fn default() -> Self {
+        Address::Unix(String::new())
+    }
+}
+
 impl Address {
     /// The IP address without the port, or the path. An IPv4 address is never written in the form of IPv6.
     pub fn host(&self) -> String {
@@ -109,7 +116,7 @@ impl fmt::Display for Address {
 }
 
 /// Both ends of an accepted connection.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerAddress {
     /// The client's end.
     pub remote: Address,

@@ -13,7 +13,7 @@ use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
-use std::sync::atomic::Ordering::{self, Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
 use std::task::{Poll, Waker};
@@ -37,7 +37,7 @@ impl ClientTexts {
 }
 
 /// The part of a client's state that other threads can read.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct ClientShared {
     pub id: u64,
     pub address: PeerAddress,
@@ -133,56 +133,13 @@ impl ClientShared {
             address,
             core: AtomicUsize::new(core),
             connected_ms: now_ms,
-            inbox: Inbox::default(),
-            texts: Lock::default(),
-            user: Lock::default(),
-            watched: Lock::default(),
             last_interaction_ms: AtomicI64::new(now_ms),
-            last_command: AtomicU32::new(0),
-            database: AtomicU32::new(0),
             resp: AtomicU32::new(2),
             multi: AtomicI64::new(-1),
-            watch: AtomicU32::new(0),
-            watched_memory: AtomicU64::new(0),
-            query_buffer: AtomicU64::new(0),
-            query_buffer_free: AtomicU64::new(0),
-            multi_memory: AtomicU64::new(0),
-            output: AtomicU64::new(0),
-            output_capacity: AtomicU64::new(0),
-            output_peak: AtomicU64::new(0),
-            is_paused: AtomicBool::new(false),
-            awaits_server: AtomicBool::new(false),
-            counted_memory: AtomicU64::new(0),
             measured_buffers: AtomicU64::new(u64::MAX),
-            over_soft_since_ms: AtomicI64::new(0),
             has_ever_authenticated: AtomicBool::new(true),
-            net_input: AtomicU64::new(0),
-            net_output: AtomicU64::new(0),
-            commands: AtomicU64::new(0),
-            no_evict: AtomicBool::new(false),
-            no_touch: AtomicBool::new(false),
-            is_import_source: AtomicBool::new(false),
-            is_migration: AtomicBool::new(false),
-            may_redirect: AtomicBool::new(false),
-            follows_moved: AtomicBool::new(false),
-            has_chosen_quorum: AtomicBool::new(false),
-            outlasts_role: AtomicBool::new(false),
-            member: OnceLock::new(),
-            is_read_only: AtomicBool::new(false),
-            is_replica: AtomicBool::new(false),
-            stream_behind: AtomicU64::new(0),
-            is_primary: AtomicBool::new(false),
-            is_monitor: AtomicBool::new(false),
-            is_blocked: AtomicBool::new(false),
-            waiter: Lock::default(),
-            interruption: Lock::default(),
-            close_asap: AtomicBool::new(false),
-            killed: Notify::new(),
-            is_output_cut: AtomicBool::new(false),
-            subscriptions: Subscriptions::default(),
-            tracking: TrackingMode::default(),
             fixed_memory: AtomicUsize::new(size_of::<Self>()),
-            share: ClientContribution::default(),
+            ..Self::default()
         }
     }
 
@@ -194,7 +151,7 @@ impl ClientShared {
 
     /// Notes whether a request waits for the end of a pause.
     pub fn note_paused(&self, is_paused: bool) {
-        self.is_paused.store(is_paused, Ordering::Relaxed);
+        self.is_paused.store(is_paused, Relaxed);
         self.recount();
     }
 
@@ -215,13 +172,13 @@ impl ClientShared {
 
     /// Whether the client is blocked or paused.
     pub fn waits(&self) -> bool {
-        self.is_paused.load(Ordering::Relaxed) || self.is_blocked.load(Ordering::Relaxed)
+        self.is_paused.load(Relaxed) || self.is_blocked.load(Relaxed)
     }
 
     /// Its memory without buffers: fixed structures, names, subscriptions, prefixes and watched keys.
     pub fn memory_beside(&self) -> usize {
-        let watched = self.watched_memory.load(Ordering::Relaxed) as usize;
-        self.fixed_memory.load(Ordering::Relaxed)
+        let watched = self.watched_memory.load(Relaxed) as usize;
+        self.fixed_memory.load(Relaxed)
             + self.texts().memory()
             + self.subscriptions.memory()
             + self.tracking.memory()
@@ -298,8 +255,7 @@ impl ClientShared {
 
     /// Cancels the client's blocking command. Returns whether there was one.
     pub(crate) fn stop_wait(&self) -> bool {
-        let waiter = self.waiter.lock().clone();
-        waiter.is_some_and(|waiter| waiter.end())
+        self.waiter().is_some_and(|waiter| waiter.end())
     }
 
     /// Ends the client's blocking command on behalf of another client. Returns whether there was one.
@@ -331,12 +287,12 @@ impl ClientShared {
 
     /// For how long it has not sent anything.
     pub fn idle_seconds(&self, now_ms: i64) -> i64 {
-        (now_ms - self.last_interaction_ms.load(Ordering::Relaxed)).max(0) / 1000
+        (now_ms - self.last_interaction_ms.load(Relaxed)).max(0) / 1000
     }
 
     /// Asks the connection to close. Its blocked command is no longer served, because the popped item would be lost.
     pub fn kill(&self) {
-        self.close_asap.store(true, Ordering::Relaxed);
+        self.close_asap.store(true, Relaxed);
         self.killed.notify_waiters();
         self.stop_wait();
         self.share.end();
