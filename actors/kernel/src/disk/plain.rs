@@ -55,7 +55,7 @@ impl PlainDisk {
         let file = OpenOptions::new().read(true).write(true).create(fresh).truncate(fresh).open(self.at(path))?;
         let length = file.metadata()?.len();
         let on_ring = if self.ring { log_ring::open(file) } else { Err(file) };
-        let raw = on_ring.unwrap_or_else(|file| Box::new(PlainFile { file, done: None }));
+        let raw = on_ring.unwrap_or_else(|file| blocking_file(file, append_by_calls));
         Ok(LogFile::new(raw, length))
     }
 }
@@ -191,31 +191,31 @@ impl Disk for PlainDisk {
     }
 }
 
-/// A log file by system calls: everything is done when `start` returns.
-pub(crate) struct PlainFile {
+fn append_by_calls(file: &File, offset: u64, bytes: &[u8], sync: Sync) -> Result<(), Failure> {
+    transfer::write_all(bytes, offset, |bytes, offset| file.write_at(bytes, offset)).map_err(Failure::Write)?;
+    match sync {
+        Sync::Data => file.sync_data().map_err(Failure::Sync),
+        Sync::No => Ok(()),
+    }
+}
+
+/// A log file that `append` writes at an offset and syncs. Everything is done when `start` returns.
+pub(crate) fn blocking_file(
     file: File,
+    append: impl FnMut(&File, u64, &[u8], Sync) -> Result<(), Failure> + Send + 'static,
+) -> Box<dyn RawFile> {
+    Box::new(BlockingFile { file, append, done: None })
+}
+
+struct BlockingFile<Append> {
+    file: File,
+    append: Append,
     done: Option<Done>,
 }
 
-impl PlainFile {
-    /// A second handle of an open file, used by plain system calls.
-    pub fn duplicate_of(file: &File) -> io::Result<Box<dyn RawFile>> {
-        Ok(Box::new(Self { file: file.try_clone()?, done: None }))
-    }
-
-    fn append(&self, offset: u64, bytes: &[u8], sync: Sync) -> Result<(), Failure> {
-        transfer::write_all(bytes, offset, |bytes, offset| self.file.write_at(bytes, offset))
-            .map_err(Failure::Write)?;
-        match sync {
-            Sync::Data => self.file.sync_data().map_err(Failure::Sync),
-            Sync::No => Ok(()),
-        }
-    }
-}
-
-impl RawFile for PlainFile {
+impl<Append: FnMut(&File, u64, &[u8], Sync) -> Result<(), Failure> + Send> RawFile for BlockingFile<Append> {
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
-        let result = self.append(offset, &buffer, sync);
+        let result = (self.append)(&self.file, offset, &buffer, sync);
         self.done = Some(Done { result, buffer });
     }
 
@@ -227,7 +227,8 @@ impl RawFile for PlainFile {
         self.file.set_len(length)
     }
 
+    /// The second handle never has a ring.
     fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
-        Self::duplicate_of(&self.file)
+        Ok(blocking_file(self.file.try_clone()?, append_by_calls))
     }
 }

@@ -13,14 +13,13 @@ use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
 use std::sync::LazyLock;
-use std::task::{Context, Poll};
 
 use io_uring::types::{Fd, FsyncFlags};
 use io_uring::{IoUring, Probe, opcode, squeue};
 use rustix::io::Errno;
 
-use crate::disk::plain::PlainFile;
-use crate::disk::{Done, Failure, RawFile, Sync};
+use crate::disk::plain::blocking_file;
+use crate::disk::{Failure, RawFile, Sync};
 
 /// A write and a sync.
 const ENTRIES: u32 = 2;
@@ -39,10 +38,8 @@ pub fn available() -> bool {
 
 /// Gives the file a ring of its own. If the system refuses, the caller gets the file back for plain system calls.
 pub fn open(file: File) -> Result<Box<dyn RawFile>, File> {
-    match new_queues() {
-        Some(ring) => Ok(Box::new(RingFile { file, ring, done: None })),
-        None => Err(file),
-    }
+    let Some(mut ring) = new_queues() else { return Err(file) };
+    Ok(blocking_file(file, move |file, offset, bytes, sync| append(&mut ring, file, offset, bytes, sync)))
 }
 
 /// A ring for one file. A refusal is logged.
@@ -97,13 +94,6 @@ impl RingQueues for IoUring {
     }
 }
 
-/// A log file with a ring of its own.
-pub struct RingFile<Queues = IoUring> {
-    file: File,
-    ring: Queues,
-    done: Option<Done>,
-}
-
 /// The results of one submission: a count or a negative errno, or `None` for an entry that was not submitted.
 #[derive(Default)]
 struct Answers {
@@ -126,75 +116,79 @@ impl Answers {
     }
 }
 
-impl<Queues: RingQueues> RingFile<Queues> {
-    fn append(&mut self, mut offset: u64, mut bytes: &[u8], sync: Sync) -> Result<(), Failure> {
-        loop {
-            let part = &bytes[..bytes.len().min(PART_LENGTH_MAX)];
-            let with_sync = sync == Sync::Data && part.len() == bytes.len();
-            if part.is_empty() && !with_sync {
-                return Ok(());
-            }
-            let answers = self.submit(offset, part, with_sync).map_err(Failure::Write)?;
-            let written = written_length(answers.written);
-            // A failed sync outranks a failed write, which would be tried again.
-            if answers.is_durable(written.as_ref().is_ok_and(|written| *written == bytes.len()))? {
-                return Ok(());
-            }
-            let written = written?;
-            bytes = &bytes[written..];
-            offset += written as u64;
+fn append(
+    ring: &mut impl RingQueues,
+    file: &File,
+    mut offset: u64,
+    mut bytes: &[u8],
+    sync: Sync,
+) -> Result<(), Failure> {
+    loop {
+        let part = &bytes[..bytes.len().min(PART_LENGTH_MAX)];
+        let with_sync = sync == Sync::Data && part.len() == bytes.len();
+        if part.is_empty() && !with_sync {
+            return Ok(());
         }
+        let answers = submit(ring, file, offset, part, with_sync).map_err(Failure::Write)?;
+        let written = written_length(answers.written);
+        // A failed sync outranks a failed write, which would be tried again.
+        if answers.is_durable(written.as_ref().is_ok_and(|written| *written == bytes.len()))? {
+            return Ok(());
+        }
+        let written = written?;
+        bytes = &bytes[written..];
+        offset += written as u64;
     }
+}
 
-    /// Submits the write (unless `bytes` is empty) and the sync, and waits for both.
-    fn submit(&mut self, offset: u64, bytes: &[u8], with_sync: bool) -> io::Result<Answers> {
-        let fd = Fd(self.file.as_raw_fd());
-        let length = u32::try_from(bytes.len()).expect("a part is at most 1 GiB");
-        let link = if with_sync { squeue::Flags::IO_LINK } else { squeue::Flags::empty() };
-        let write = opcode::Write::new(fd, bytes.as_ptr(), length).offset(offset).build().flags(link).user_data(WRITE);
-        let sync = opcode::Fsync::new(fd).flags(FsyncFlags::DATASYNC).build().user_data(SYNC);
-        let entries: &[squeue::Entry] = match (bytes.is_empty(), with_sync) {
-            (false, true) => &[write, sync],
-            (false, false) => &[write],
-            (true, _) => &[sync],
-        };
-        // SAFETY: `fd` is open and `bytes` borrowed for the whole of this function, and `wait_for` returns only when the
-        // kernel has answered every entry (or could not have taken any), so it never reads `bytes` afterwards.
-        unsafe { self.ring.push(entries) }?;
-        self.wait_for(entries.len())
-    }
+/// Submits the write (unless `bytes` is empty) and the sync, and waits for both.
+fn submit(ring: &mut impl RingQueues, file: &File, offset: u64, bytes: &[u8], with_sync: bool) -> io::Result<Answers> {
+    let fd = Fd(file.as_raw_fd());
+    let length = u32::try_from(bytes.len()).expect("a part is at most 1 GiB");
+    let link = if with_sync { squeue::Flags::IO_LINK } else { squeue::Flags::empty() };
+    let write = opcode::Write::new(fd, bytes.as_ptr(), length).offset(offset).build().flags(link).user_data(WRITE);
+    let sync = opcode::Fsync::new(fd).flags(FsyncFlags::DATASYNC).build().user_data(SYNC);
+    let entries: &[squeue::Entry] = match (bytes.is_empty(), with_sync) {
+        (false, true) => &[write, sync],
+        (false, false) => &[write],
+        (true, _) => &[sync],
+    };
+    // SAFETY: `fd` is open and `bytes` borrowed for the whole of this function, and `wait_for` returns only when the
+    // kernel has answered every entry (or could not have taken any), so it never reads `bytes` afterwards.
+    unsafe { ring.push(entries) }?;
+    wait_for(ring, entries.len())
+}
 
-    /// Waits until all `count` entries are answered. Once the kernel may have taken them there is no way back, so an error
-    /// that does not mean "try again" ends the process: the buffer would stay shared.
-    fn wait_for(&mut self, count: usize) -> io::Result<Answers> {
-        let mut answers = Answers::default();
-        let mut answered = 0;
-        while answered < count {
-            match self.ring.enter(count - answered) {
-                Ok(()) => {}
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                // The kernel lacks memory, or wants completions to be taken first.
-                Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::AGAIN | Errno::BUSY)) => {
-                    std::thread::yield_now()
-                }
-                Err(error) => {
-                    tracing::error!(
-                        "io_uring failed during a write: {error}. The server stops; restart it with log-io-uring no"
-                    );
-                    std::process::abort();
-                }
+/// Waits until all `count` entries are answered. Once the kernel may have taken them there is no way back, so an error
+/// that does not mean "try again" ends the process: the buffer would stay shared.
+fn wait_for(ring: &mut impl RingQueues, count: usize) -> io::Result<Answers> {
+    let mut answers = Answers::default();
+    let mut answered = 0;
+    while answered < count {
+        match ring.enter(count - answered) {
+            Ok(()) => {}
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            // The kernel lacks memory, or wants completions to be taken first.
+            Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::AGAIN | Errno::BUSY)) => {
+                std::thread::yield_now()
             }
-            answers.is_split |= (1..count).contains(&self.ring.unsubmitted());
-            while let Some((operation, result)) = self.ring.take_completion() {
-                answered += 1;
-                match operation {
-                    WRITE => answers.written = Some(result),
-                    _ => answers.synced = Some(result),
-                }
+            Err(error) => {
+                tracing::error!(
+                    "io_uring failed during a write: {error}. The server stops; restart it with log-io-uring no"
+                );
+                std::process::abort();
             }
         }
-        Ok(answers)
+        answers.is_split |= (1..count).contains(&ring.unsubmitted());
+        while let Some((operation, result)) = ring.take_completion() {
+            answered += 1;
+            match operation {
+                WRITE => answers.written = Some(result),
+                _ => answers.synced = Some(result),
+            }
+        }
     }
+    Ok(answers)
 }
 
 const CANCELED: i32 = Errno::CANCELED.raw_os_error();
@@ -206,25 +200,6 @@ fn written_length(answer: Option<i32>) -> Result<usize, Failure> {
         Some(0) => Err(Failure::Write(io::ErrorKind::WriteZero.into())),
         Some(code) if code == -INTERRUPTED => Ok(0),
         Some(code) => usize::try_from(code).map_err(|_| Failure::Write(io::Error::from_raw_os_error(-code))),
-    }
-}
-
-impl RawFile for RingFile {
-    fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
-        let result = self.append(offset, &buffer, sync);
-        self.done = Some(Done { result, buffer });
-    }
-
-    fn poll_done(&mut self, _cx: &mut Context<'_>) -> Poll<Done> {
-        Poll::Ready(self.done.take().expect("a write was started"))
-    }
-
-    fn set_length(&mut self, length: u64) -> io::Result<()> {
-        self.file.set_len(length)
-    }
-
-    fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
-        PlainFile::duplicate_of(&self.file)
     }
 }
 
@@ -266,10 +241,9 @@ mod tests {
 
     /// The submissions that a durable append of one byte makes.
     fn submissions(script: &[Result<usize, Errno>]) -> Vec<Vec<u64>> {
-        let ring = ScriptedQueues { script: script.iter().copied().collect(), ..ScriptedQueues::default() };
-        let mut file = RingFile { file: tempfile::tempfile().unwrap(), ring, done: None };
-        file.append(0, b"x", Sync::Data).unwrap();
-        file.ring.submissions
+        let mut ring = ScriptedQueues { script: script.iter().copied().collect(), ..ScriptedQueues::default() };
+        append(&mut ring, &tempfile::tempfile().unwrap(), 0, b"x", Sync::Data).unwrap();
+        ring.submissions
     }
 
     #[test]
