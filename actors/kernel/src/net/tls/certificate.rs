@@ -1,7 +1,7 @@
 //! An X.509 certificate (RFC 5280), and what it allows by itself. `trust` decides whether to believe it.
 
 use super::CertificateFacts;
-use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
+use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer};
 use std::fmt;
 use x509_cert::Version;
 use x509_cert::certificate::{CertificateInner, Raw, TbsCertificateInner};
@@ -55,6 +55,7 @@ pub(super) struct Certificate {
 }
 
 /// A certificate in the form that webpki accepts for a peer: version 3, without `basicConstraints`.
+#[derive(Debug)]
 pub(super) struct StandIn {
     pub der: CertificateDer<'static>,
     /// The signed part of `der`.
@@ -109,14 +110,6 @@ impl Certificate {
 
     pub fn not_after(&self) -> Time {
         self.body().validity().not_after
-    }
-
-    pub fn has_expired(&self, now: UnixTime) -> bool {
-        now.as_secs() > self.not_after().to_unix_duration().as_secs()
-    }
-
-    pub fn is_early(&self, now: UnixTime) -> bool {
-        now.as_secs() < self.not_before().to_unix_duration().as_secs()
     }
 
     pub fn issuer_name(&self) -> String {

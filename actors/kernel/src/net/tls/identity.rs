@@ -2,8 +2,8 @@
 
 use super::certificate::{Certificate, Purpose};
 use super::files::LoadedIdentity;
-use super::refusal::{check_dates, check_key_usage, check_purpose};
-use super::trust::{TrustStore, check_signature_kind};
+use super::refusal::{check_dates, check_key_usage, check_purpose, check_signature_kind};
+use super::trust::TrustStore;
 use super::{CertificateFacts, TlsError, bundle, keys};
 use rustls::pki_types::UnixTime;
 use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
@@ -24,18 +24,11 @@ impl Identity {
         let mut chain: Vec<_> = bundle::parse(&files.certificate)?.into_iter().map(|entry| entry.certificate).collect();
         let key = keys::parse(&files.key.bytes, &files.passphrase).map_err(|cause| files.key.fault(cause))?;
         let path = files.certificate.path.clone();
-        match chain.iter().find(|certificate| keys::belongs_to(&*key, certificate)) {
-            Some(own) if own.der == chain[0].der => {}
-            Some(own) => {
-                return Err(files
-                    .certificate
-                    .fault(format_args!("the key belongs to {own}; put that certificate first")));
-            }
-            None => {
-                return Err(files
-                    .key
-                    .fault(format_args!("not the key of {}; change both files together", path.display())));
-            }
+        let Some(own) = chain.iter().find(|certificate| keys::belongs_to(&*key, certificate)) else {
+            return Err(files.key.fault(format!("not the key of {}; change both files together", path.display())));
+        };
+        if own.der != chain[0].der {
+            return Err(files.certificate.fault(format!("the key belongs to {own}; put that certificate first")));
         }
         trust.complete(&mut chain, now);
         Ok(Self { chain, key, path })

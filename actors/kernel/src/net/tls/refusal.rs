@@ -2,7 +2,7 @@
 
 use super::TlsError;
 use super::certificate::{Certificate, Purpose};
-use super::signatures::SUPPORTED;
+use super::signatures::{ALGORITHMS, SUPPORTED};
 use rustls::pki_types::UnixTime;
 use rustls::{AlertDescription, CertificateError, InvalidMessage};
 use std::cell::Cell;
@@ -41,13 +41,6 @@ impl Refusal {
         );
         Self::new(CertificateError::UnknownIssuer, text)
     }
-
-    pub fn unsupported_signature(certificate: &Certificate) -> Self {
-        let text = format!(
-            "the certificate {certificate} has a signature of an unsupported kind, such as SHA-1; use {SUPPORTED}"
-        );
-        Self::new(CertificateError::BadSignature, text)
-    }
 }
 
 impl From<Refusal> for rustls::Error {
@@ -58,11 +51,11 @@ impl From<Refusal> for rustls::Error {
 }
 
 pub(super) fn check_dates(certificate: &Certificate, now: UnixTime) -> Result<(), Refusal> {
-    if certificate.has_expired(now) {
+    if now.as_secs() > certificate.not_after().to_unix_duration().as_secs() {
         let text = format!("the certificate {certificate} expired at {}; renew it", certificate.not_after());
         return Err(Refusal::new(CertificateError::Expired, text));
     }
-    if certificate.is_early(now) {
+    if now.as_secs() < certificate.not_before().to_unix_duration().as_secs() {
         let text =
             format!("the certificate {certificate} is not valid before {}; check the clocks", certificate.not_before());
         return Err(Refusal::new(CertificateError::NotValidYet, text));
@@ -85,6 +78,16 @@ pub(super) fn check_key_usage(certificate: &Certificate, purpose: Purpose) -> Re
     }
     let text = format!("the keyUsage of the certificate {certificate} lacks digitalSignature; issue one that has it");
     Err(Refusal::new(CertificateError::InvalidPurpose, text))
+}
+
+pub(super) fn check_signature_kind(certificate: &Certificate) -> Result<(), Refusal> {
+    let used = certificate.signature_algorithm().map_err(Refusal::unreadable)?;
+    if ALGORITHMS.all.iter().any(|algorithm| *algorithm.signature_alg_id() == *used) {
+        return Ok(());
+    }
+    let text =
+        format!("the certificate {certificate} has a signature of an unsupported kind, such as SHA-1; use {SUPPORTED}");
+    Err(Refusal::new(CertificateError::BadSignature, text))
 }
 
 /// Turns an error that rustls has just returned into one that [`TlsError::within`] finds.

@@ -7,7 +7,7 @@
 use super::bundle::{self, BundleEntry};
 use super::certificate::{Certificate, Purpose, StandIn};
 use super::files::LoadedFile;
-use super::refusal::{Refusal, check_dates, check_key_usage, check_purpose};
+use super::refusal::{Refusal, check_dates, check_key_usage, check_purpose, check_signature_kind};
 use super::signatures::{ALGORITHMS, SUPPORTED};
 use super::{CertificateFacts, TlsError, pem};
 use rustls::CertificateError;
@@ -325,26 +325,13 @@ impl PathSearch<'_> {
     }
 }
 
-pub(super) fn check_signature_kind(certificate: &Certificate) -> Result<(), Refusal> {
-    let used = certificate.signature_algorithm().map_err(Refusal::unreadable)?;
-    if ALGORITHMS.all.iter().any(|algorithm| *algorithm.signature_alg_id() == *used) {
-        return Ok(());
-    }
-    Err(Refusal::unsupported_signature(certificate))
-}
-
 /// Checks the signature of a stand-in against the bytes that its issuer has really signed.
 ///
 /// A peer gains nothing by presenting the stand-in's body as an issuer: it has no `basicConstraints`, so it is none.
+#[derive(Debug)]
 struct OverRealBody<'a> {
     algorithm: &'static dyn SignatureVerificationAlgorithm,
     stand_in: Option<&'a StandIn>,
-}
-
-impl std::fmt::Debug for OverRealBody<'_> {
-    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        self.algorithm.fmt(out)
-    }
 }
 
 impl SignatureVerificationAlgorithm for OverRealBody<'_> {

@@ -12,6 +12,33 @@ use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Protoco
 use std::sync::Arc;
 use webpki::EndEntityCert;
 
+/// The methods that the traits of both sides have.
+macro_rules! handshake_methods {
+    () => {
+        fn verify_tls12_signature(
+            &self,
+            message: &[u8],
+            signer: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, rustls::Error> {
+            Ok(verify_handshake(ProtocolVersion::TLSv1_2, message, signer, signature)?)
+        }
+
+        fn verify_tls13_signature(
+            &self,
+            message: &[u8],
+            signer: &CertificateDer<'_>,
+            signature: &DigitallySignedStruct,
+        ) -> Result<HandshakeSignatureValid, rustls::Error> {
+            Ok(verify_handshake(ProtocolVersion::TLSv1_3, message, signer, signature)?)
+        }
+
+        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+            ALGORITHMS.supported_schemes()
+        }
+    };
+}
+
 /// Verifies the clients of a server.
 #[derive(Debug)]
 pub(super) struct ClientVerifier {
@@ -39,27 +66,7 @@ impl ClientCertVerifier for ClientVerifier {
         Ok(ClientCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        signer: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(verify_handshake(ProtocolVersion::TLSv1_2, message, signer, signature)?)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        signer: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(verify_handshake(ProtocolVersion::TLSv1_3, message, signer, signature)?)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ALGORITHMS.supported_schemes()
-    }
+    handshake_methods!();
 }
 
 /// Verifies the server of an outgoing connection.
@@ -87,27 +94,7 @@ impl ServerCertVerifier for ServerVerifier {
         Ok(ServerCertVerified::assertion())
     }
 
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        signer: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(verify_handshake(ProtocolVersion::TLSv1_2, message, signer, signature)?)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        signer: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Ok(verify_handshake(ProtocolVersion::TLSv1_3, message, signer, signature)?)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        ALGORITHMS.supported_schemes()
-    }
+    handshake_methods!();
 }
 
 fn check_name(own: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Refusal> {
