@@ -103,19 +103,12 @@ fn checked(pointer: *mut u8) -> *mut u8 {
 /// Read by jemalloc before `main`.
 // SAFETY: the name is jemalloc's own and the value is a NUL-terminated string that lives for ever, as it asks.
 #[unsafe(export_name = "_rjem_malloc_conf")]
-pub static MALLOC_CONF: Option<&'static c_char> = Some(CONF.first());
-
-struct Conf(&'static CStr);
+pub static MALLOC_CONF: Option<&'static c_char> = Some(CONF_START);
 
 /// On macOS jemalloc would complain that there are no huge pages.
-const CONF: Conf = Conf(if IS_LINUX { c"thp:always,metadata_thp:auto,narenas:2" } else { c"narenas:2" });
-
-impl Conf {
-    const fn first(&self) -> &'static c_char {
-        // SAFETY: a C string has at least its NUL byte.
-        unsafe { &*self.0.as_ptr() }
-    }
-}
+const CONF: &CStr = if IS_LINUX { c"thp:always,metadata_thp:auto,narenas:2" } else { c"narenas:2" };
+// SAFETY: a C string has at least its NUL byte.
+const CONF_START: &c_char = unsafe { &*CONF.as_ptr() };
 
 /// Starts jemalloc's background thread. Without it, freed pages go back to the system only during later allocations, so an idle
 /// server keeps them. It is not in [`CONF`] because it would not survive `daemonize`. On macOS jemalloc has no such thread.

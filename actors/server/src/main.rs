@@ -37,33 +37,24 @@ fn main() -> ExitCode {
     simurgh_kernel::service::share_c_heap();
     // Begun before the first allocation, or an empty server would keep huge pages that it hardly uses.
     let small_pages = SmallPages::begin();
-    let ended = match upgrade_role() {
-        Some(role) => {
-            drop(small_pages);
-            role()
-        }
-        None => run(small_pages),
-    };
-    match ended {
-        Ok(code) => code,
-        Err(error) => {
-            logging::report_fatal(&error);
-            ExitCode::FAILURE
-        }
-    }
-}
-
-/// The role for which an upgrade has started this process, if any.
-fn upgrade_role() -> Option<fn() -> anyhow::Result<ExitCode>> {
-    match std::env::args_os().nth(1)?.to_str()? {
-        upgrade::successor::FLAG => Some(serve::serve_as_successor),
-        upgrade::stand_in::FLAG => Some(|| upgrade::stand_in::run(&std::env::args_os().nth(2).unwrap_or_default())),
-        _ => None,
-    }
+    run(small_pages).unwrap_or_else(|error| {
+        logging::report_fatal(&error);
+        ExitCode::FAILURE
+    })
 }
 
 fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
-    if std::env::args_os().nth(1).is_some_and(|word| word == local_cluster::NODE_FLAG) {
+    // An upgrade and `local-cluster` start processes with a role as the first argument.
+    let role = std::env::args_os().nth(1).unwrap_or_default();
+    if role == upgrade::successor::FLAG {
+        drop(small_pages);
+        return serve::serve_as_successor();
+    }
+    if role == upgrade::stand_in::FLAG {
+        drop(small_pages);
+        return upgrade::stand_in::run(&std::env::args_os().nth(2).unwrap_or_default());
+    }
+    if role == local_cluster::NODE_FLAG {
         return serve::serve_in_local_cluster(small_pages);
     }
     let start = arguments::parse(std::env::args_os(), std::env::vars_os())?;
@@ -84,7 +75,7 @@ fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
         }
         Start::Serve(sources) => {
             drop(out);
-            return serve::serve(&sources, small_pages);
+            return serve::serve(&sources, None, small_pages);
         }
     }
     Ok(ExitCode::SUCCESS)

@@ -25,21 +25,17 @@ use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Serves until SHUTDOWN or a signal. `small_pages` lasts until the node's timer chooses the size of pages.
-pub fn serve(sources: &Sources, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
-    serve_with(sources, None, small_pages)
-}
-
 /// Serves as a child of `local-cluster`, and stops when that process closes the socket on standard input.
 pub fn serve_in_local_cluster(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     let lifeline = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
     lifeline.local_addr().context("this option is for the nodes that `simurgh local-cluster` starts")?;
     let sources = Sources { file: std::env::args_os().nth(2).map(Into::into), ..Sources::default() };
-    serve_with(&sources, Some(lifeline), small_pages)
+    serve(&sources, Some(lifeline), small_pages)
 }
 
-/// The end of `lifeline` counts as SIGTERM.
-fn serve_with(sources: &Sources, lifeline: Option<UnixStream>, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
+/// Serves until SHUTDOWN or a signal. The end of `lifeline` counts as SIGTERM. `small_pages` lasts until the node's
+/// timer chooses the size of pages.
+pub fn serve(sources: &Sources, lifeline: Option<UnixStream>, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     inherited::offer_activated().map_err(|error| {
         let advice =
             if simurgh_kernel::os::IS_LINUX { ". The socket unit needs ListenStream and Accept=no" } else { "" };

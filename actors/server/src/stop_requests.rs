@@ -2,15 +2,14 @@
 
 use crate::supervision;
 use simurgh_kernel::channel::ProcessChannel;
-use simurgh_kernel::interruption::unless;
+use simurgh_kernel::interruption::{first_of, unless};
 use simurgh_kernel::signal::{Signal, Signals};
 use simurgh_protocol::config::Config;
 use simurgh_system::{Node, pause_accepting};
-use std::future::poll_fn;
+use std::future::ready;
 use std::os::unix::net::UnixStream;
 use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 
 pub struct StopRequests {
     signals: Signals,
@@ -40,10 +39,7 @@ impl StopRequests {
 
     /// A request that has already arrived.
     pub async fn arrived(&mut self) -> Option<Signal> {
-        poll_fn(|cx| {
-            Poll::Ready(if let Poll::Ready(signal) = pin!(self.next()).poll(cx) { Some(signal) } else { None })
-        })
-        .await
+        first_of(async { Some(self.next().await) }, ready(None)).await
     }
 
     /// Begins an orderly stop on SIGTERM or SIGINT. Returns on a SIGINT that arrives while a stop is under way.
