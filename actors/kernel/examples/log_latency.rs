@@ -36,11 +36,5 @@ async fn measure(directory: &str) -> std::io::Result<()> {
             }
         }
     }
-    disk_cleanup(directory).await
-}
-
-#[cfg(not(madsim))]
-async fn disk_cleanup(directory: &str) -> std::io::Result<()> {
-    use simurgh_kernel::disk::{Disk, PlainDisk};
     PlainDisk::new(directory).unlink("log_latency.tmp").await
 }

@@ -6,7 +6,6 @@
 //! node must crash and recover from its files. Such code uses [`abort_on_panic`] or [`AbortOnUnwind`].
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::pin::Pin;
 use std::task::{Context, Poll};
 
 #[cfg(not(madsim))]
@@ -69,9 +68,12 @@ pub async fn rest_after(work: std::time::Duration) {
 }
 
 /// How many rounds of a spin loop take about this long. A round takes from 1 to 60 nanoseconds, depending on the processor.
-#[cfg(not(madsim))]
 pub fn spins_in(time: std::time::Duration) -> u32 {
     const ROUNDS: u32 = 500;
+    // Nothing else runs while a simulated task spins, so one round shows all that more would.
+    if cfg!(madsim) {
+        return 1;
+    }
     let measure = |_| {
         let began_ns = crate::time::monotonic_ns();
         (0..ROUNDS).for_each(|_| std::hint::spin_loop());
@@ -81,12 +83,6 @@ pub fn spins_in(time: std::time::Duration) -> u32 {
     u32::try_from(time.as_nanos() / u128::from(round_ns.max(1))).unwrap_or(u32::MAX)
 }
 
-/// Nothing else runs while a simulated task spins, so one round shows all that more would.
-#[cfg(madsim)]
-pub fn spins_in(_time: std::time::Duration) -> u32 {
-    1
-}
-
 /// How many processors this process may use.
 pub fn available_cores() -> usize {
     std::thread::available_parallelism().map_or(1, usize::from)
@@ -94,23 +90,17 @@ pub fn available_cores() -> usize {
 
 /// Runs an essential task: if it panics, the process aborts at once (in the simulator, the run fails).
 pub async fn abort_on_panic<F: Future>(future: F) -> F::Output {
-    /// Holds `None` after the task has ended in the simulator, where it may still be woken.
-    struct Guarded<F>(Option<Pin<Box<F>>>);
-    impl<F: Future> Future for Guarded<F> {
-        type Output = F::Output;
-        fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {
-            let Some(task) = &mut self.0 else { return Poll::Pending };
-            match catch_unwind(AssertUnwindSafe(|| task.as_mut().poll(cx))) {
-                Ok(poll) => poll,
-                Err(panic) => {
-                    let poll = abort(panic);
-                    self.0 = None;
-                    poll
-                }
-            }
-        }
-    }
-    Guarded(Some(Box::pin(future))).await
+    // `None` after the task has ended in the simulator, where it may still be woken.
+    let mut task = Some(Box::pin(future));
+    std::future::poll_fn(move |cx| {
+        let Some(running) = &mut task else { return Poll::Pending };
+        catch_unwind(AssertUnwindSafe(|| running.as_mut().poll(cx))).unwrap_or_else(|panic| {
+            let poll = abort(panic);
+            task = None;
+            poll
+        })
+    })
+    .await
 }
 
 /// The result of `future`, or `None` if it panics.
@@ -142,8 +132,9 @@ impl AbortOnUnwind {
 impl Drop for AbortOnUnwind {
     #[inline]
     fn drop(&mut self) {
-        if std::thread::panicking() {
-            essential_code_panicked();
+        // The simulator's panic hook fails the run for any panic, so there is nothing to add.
+        if !cfg!(madsim) && std::thread::panicking() {
+            std::process::abort();
         }
     }
 }
@@ -203,17 +194,6 @@ fn abort<T>(panic: Box<dyn std::any::Any + Send>) -> Poll<T> {
     }
     Poll::Pending
 }
-
-#[cfg(not(madsim))]
-#[cold]
-fn essential_code_panicked() {
-    std::process::abort()
-}
-
-/// The simulator's panic hook fails the run for any panic, so there is nothing to add.
-#[cfg(madsim)]
-#[cold]
-fn essential_code_panicked() {}
 
 #[cfg(not(madsim))]
 mod real {
@@ -314,7 +294,8 @@ mod real {
 
     /// Makes the calling thread a core for as long as `main` runs. For `main` alone.
     pub fn run<F: Future>(main: F) -> io::Result<F::Output> {
-        Ok(EventLoop(Some(event_loop()?)).block_on(main))
+        let runtime = Builder::new_current_thread().enable_all().build()?;
+        Ok(EventLoop(Some(runtime)).block_on(main))
     }
 
     /// A runtime that ends without waiting. A plain one waits for name lookups, which cannot be interrupted, and panics
@@ -344,10 +325,6 @@ mod real {
         };
         let mut builder = Builder::new_current_thread();
         builder.enable_all().on_thread_unpark(move || begins.begin()).on_thread_park(before_sleep).build()
-    }
-
-    fn event_loop() -> io::Result<Runtime> {
-        Builder::new_current_thread().enable_all().build()
     }
 }
 

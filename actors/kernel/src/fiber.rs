@@ -40,12 +40,6 @@ pub struct Fiber<R: Send + 'static> {
 // nothing to it. Its result is `Send`.
 unsafe impl<R: Send> Send for Fiber<R> {}
 
-impl<R: Send> std::fmt::Debug for Fiber<R> {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(formatter, "Fiber({:?})", self.home)
-    }
-}
-
 /// Restores the caller's own fiber as the current one after a resume, also on a panic.
 struct Outer(*const Yielder<(), ()>);
 
@@ -56,7 +50,6 @@ impl Drop for Outer {
 }
 
 /// The result of running a fiber.
-#[derive(Debug)]
 pub enum Turn<R: Send + 'static> {
     /// The fiber returned this value.
     Ended(R),

@@ -55,16 +55,12 @@ impl LogQueue {
         Ok(())
     }
 
-    fn write(&self, level: Level, line: &[u8]) {
-        self.target.lock()(level, line);
-    }
-
     /// Adds a line. It is dropped and counted if the target is stalled and the queue is full.
     pub fn push(&self, level: Level, line: &[u8]) {
         let mut state = self.state.lock();
         if !state.has_thread {
             drop(state);
-            return self.write(level, line);
+            return self.target.lock()(level, line);
         }
         if state.is_behind && state.bytes >= QUEUED_BYTES_MAX {
             state.dropped_count += 1;
@@ -99,7 +95,7 @@ impl LogQueue {
                 tracing::warn!("{dropped} lines of the log were dropped; check the disk or the program that takes it");
             }
             for (level, line) in &lines {
-                self.write(*level, line);
+                self.target.lock()(*level, line);
             }
             let mut state = self.state.lock();
             state.written_count += lines.len() as u64;

@@ -78,9 +78,8 @@ fn folder_of(path: &Path) -> &Path {
 fn permits(path: &Path, access: libc::c_int) -> io::Result<()> {
     let name = CString::new(path.as_os_str().as_encoded_bytes())?;
     // SAFETY: the pointer is to a C string that outlives the call.
-    if unsafe { libc::faccessat(libc::AT_FDCWD, name.as_ptr(), access, libc::AT_EACCESS) } == 0 {
-        return Ok(());
+    match os::checked(unsafe { libc::faccessat(libc::AT_FDCWD, name.as_ptr(), access, libc::AT_EACCESS) }) {
+        Err(error) if matches!(error.raw_os_error(), Some(libc::EACCES | libc::EROFS)) => Err(error),
+        Ok(_) | Err(_) => Ok(()),
     }
-    let error = io::Error::last_os_error();
-    if matches!(error.raw_os_error(), Some(libc::EACCES | libc::EROFS)) { Err(error) } else { Ok(()) }
 }

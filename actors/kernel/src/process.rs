@@ -1,8 +1,12 @@
 //! Process figures for INFO, and access to configuration files outside the data folder. In the simulator the figures
 //! are zero and writes fail.
+#![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
-use std::io;
+use std::fs::{self, File};
+use std::io::{self, Write};
 use std::path::Path;
+
+pub use source::{about, cpu_times, main_thread_cpu_times, resident_bytes};
 
 /// Processor time in seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
@@ -30,36 +34,15 @@ pub struct About {
     pub machine_memory: u64,
 }
 
-/// Bytes of memory that the process occupies.
-#[must_use]
-pub fn resident_bytes() -> u64 {
-    source::resident_bytes()
-}
-
-/// Processor time used so far.
-#[must_use]
-pub fn cpu_times() -> CpuTimes {
-    source::cpu_times()
-}
-
-/// Processor time of the thread that the process began with.
-#[must_use]
-pub fn main_thread_cpu_times() -> CpuTimes {
-    source::main_thread_cpu_times()
-}
-
-/// The process and its machine.
-#[must_use]
-pub fn about() -> About {
-    source::about()
-}
-
 /// The whole of a file, by its absolute path.
 ///
 /// # Errors
 /// The operating system's error.
 pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-    source::read_file(path)
+    if cfg!(madsim) {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    fs::read(path)
 }
 
 /// Replaces a file in one step: written and synced beside, renamed over, and the folder synced.
@@ -67,21 +50,48 @@ pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
 /// # Errors
 /// The operating system's error. The file is then unchanged.
 pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    source::replace_file(path, bytes)
+    if cfg!(madsim) {
+        return Err(io::ErrorKind::Unsupported.into());
+    }
+    let name = path.file_name().ok_or(io::ErrorKind::InvalidInput)?.to_string_lossy();
+    let temporary = path.with_file_name(format!("{name}.{}.tmp", std::process::id()));
+    let written = write_and_rename(path, &temporary, bytes);
+    if written.is_err() {
+        let _ = fs::remove_file(&temporary);
+    }
+    written
+}
+
+fn write_and_rename(path: &Path, temporary: &Path, bytes: &[u8]) -> io::Result<()> {
+    let mut file = File::create(temporary)?;
+    if let Ok(metadata) = fs::metadata(path) {
+        file.set_permissions(metadata.permissions())?;
+    }
+    file.write_all(bytes)?;
+    file.sync_all()?;
+    fs::rename(temporary, path)?;
+    match path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
+        Some(folder) => File::open(folder)?.sync_all(),
+        None => Ok(()),
+    }
 }
 
 #[cfg(not(madsim))]
 mod source {
-    //! The operating system and its files.
-    #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
+    //! The figures of the operating system.
 
     use super::{About, CpuTimes};
     use crate::os::figures;
-    use std::fs::{self, File};
-    use std::io::{self, Write};
-    use std::path::Path;
 
-    pub(super) use figures::{main_thread_cpu_times, resident_bytes};
+    /// Bytes of memory that the process occupies.
+    pub fn resident_bytes() -> u64 {
+        figures::resident_bytes()
+    }
+
+    /// Processor time of the thread that the process began with.
+    pub fn main_thread_cpu_times() -> CpuTimes {
+        figures::main_thread_cpu_times()
+    }
 
     /// User and system seconds of this process or of its children.
     #[allow(unsafe_code)]
@@ -96,12 +106,14 @@ mod source {
         (seconds(usage.ru_utime), seconds(usage.ru_stime))
     }
 
+    /// Processor time used so far.
     pub fn cpu_times() -> CpuTimes {
-        let ((user, system), (children_user, children_system)) =
-            (usage(libc::RUSAGE_SELF), usage(libc::RUSAGE_CHILDREN));
+        let (user, system) = usage(libc::RUSAGE_SELF);
+        let (children_user, children_system) = usage(libc::RUSAGE_CHILDREN);
         CpuTimes { user, system, children_user, children_system }
     }
 
+    /// The process and its machine.
     pub fn about() -> About {
         // After an upgrade the program is a file in memory, and the first argument names the installed one.
         let on_disk = std::env::current_exe().ok().filter(|path| !path.to_string_lossy().starts_with("/memfd:"));
@@ -116,43 +128,14 @@ mod source {
             machine_memory: figures::machine_memory(),
         }
     }
-
-    pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
-        fs::read(path)
-    }
-
-    pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-        let name = path.file_name().ok_or(io::ErrorKind::InvalidInput)?.to_string_lossy();
-        let temporary = path.with_file_name(format!("{name}.{}.tmp", std::process::id()));
-        let written = write_and_rename(path, &temporary, bytes);
-        if written.is_err() {
-            let _ = fs::remove_file(&temporary);
-        }
-        written
-    }
-
-    fn write_and_rename(path: &Path, temporary: &Path, bytes: &[u8]) -> io::Result<()> {
-        let mut file = File::create(temporary)?;
-        if let Ok(metadata) = fs::metadata(path) {
-            file.set_permissions(metadata.permissions())?;
-        }
-        file.write_all(bytes)?;
-        file.sync_all()?;
-        fs::rename(temporary, path)?;
-        match path.parent().filter(|folder| !folder.as_os_str().is_empty()) {
-            Some(folder) => File::open(folder)?.sync_all(),
-            None => Ok(()),
-        }
-    }
 }
 
 #[cfg(madsim)]
 mod source {
     //! A simulated node has no process.
+    #![allow(missing_docs, reason = "the real functions document these")]
 
     use super::{About, CpuTimes};
-    use std::io;
-    use std::path::Path;
 
     pub fn resident_bytes() -> u64 {
         0
@@ -168,14 +151,6 @@ mod source {
 
     pub fn about() -> About {
         About::default()
-    }
-
-    pub fn read_file(_path: &Path) -> io::Result<Vec<u8>> {
-        Err(io::ErrorKind::Unsupported.into())
-    }
-
-    pub fn replace_file(_path: &Path, _bytes: &[u8]) -> io::Result<()> {
-        Err(io::ErrorKind::Unsupported.into())
     }
 }
 

@@ -29,9 +29,7 @@ pub fn ignore_harmless_signals() {
 pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
     // SAFETY: the pointer is to a live `rlimit`.
-    if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } != 0 {
-        return Err(io::Error::last_os_error());
-    }
+    crate::os::checked(unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) })?;
     let is_granted = |&count: &u64| {
         let raised = libc::rlimit { rlim_cur: count, rlim_max: count };
         // SAFETY: the pointer is to a live `rlimit`.

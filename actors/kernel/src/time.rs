@@ -6,34 +6,20 @@ use std::time::Duration;
 #[cfg(madsim)]
 mod timer;
 
+pub use source::{monotonic_ns, stand_still, thread_cpu_ns, ticks, ticks_to_ns, wall_us};
 #[cfg(madsim)]
 pub use timer::{sleep, timeout};
 #[cfg(not(madsim))]
 pub use tokio::time::sleep;
-
-/// Nanoseconds since the process (or the simulation) began. Never goes backwards.
-pub fn monotonic_ns() -> u64 {
-    source::monotonic_ns()
-}
-
-/// The processor time of the calling thread in nanoseconds. Reading it is a system call.
-pub fn thread_cpu_ns() -> u64 {
-    source::thread_cpu_ns()
-}
 
 /// What [`monotonic_ns`] will read in `milliseconds`; its present reading for a negative number.
 pub fn monotonic_in(milliseconds: i64) -> u64 {
     monotonic_ns().saturating_add(u64::try_from(milliseconds).unwrap_or(0).saturating_mul(1_000_000))
 }
 
-/// Microseconds since the Unix epoch.
-pub fn wall_us() -> i64 {
-    source::wall_us()
-}
-
 /// Milliseconds since the Unix epoch: the unit of every expiry.
 pub fn wall_ms() -> i64 {
-    source::wall_us() / 1000
+    wall_us() / 1000
 }
 
 /// Sleeps until [`monotonic_ns`] reads at least `deadline_ns`; returns at once when it already does.
@@ -73,26 +59,6 @@ pub async fn until_deadline(deadline_ns: Option<u64>, future: impl Future<Output
     }
 }
 
-/// The processor's cycle counter: a few nanoseconds to read, for timing single commands. Only differences mean anything,
-/// and only after [`ticks_to_ns`].
-#[inline]
-pub fn ticks() -> u64 {
-    source::ticks()
-}
-
-/// How many nanoseconds lie between two readings of [`ticks`].
-#[inline]
-pub fn ticks_to_ns(start: u64, end: u64) -> u64 {
-    source::ticks_to_ns(start, end)
-}
-
-/// Blocks the thread for DEBUG SLEEP. Returns false in the simulator, where all nodes share one thread; the caller then
-/// sleeps instead.
-#[must_use]
-pub fn stand_still(duration: Duration) -> bool {
-    source::stand_still(duration)
-}
-
 /// Prepares the clocks, so that the first reading is not slower than the others (calibrating the cycle counter takes some
 /// milliseconds). Call once when the process starts.
 pub fn prepare() {
@@ -108,7 +74,7 @@ mod source {
     use std::sync::LazyLock;
     use std::time::Duration;
 
-    static START: LazyLock<u64> = LazyLock::new(since_boot_ns);
+    static START: LazyLock<u64> = LazyLock::new(|| clock_ns(libc::CLOCK_MONOTONIC));
     static COUNTER: LazyLock<CycleCounter> = LazyLock::new(|| {
         let clock = quanta::Clock::new();
         CycleCounter { tick_ns: clock.delta_as_nanos(0, 1 << 32), clock }
@@ -120,9 +86,10 @@ mod source {
         tick_ns: u64,
     }
 
+    /// Nanoseconds since the process (or the simulation) began. Never goes backwards.
     pub fn monotonic_ns() -> u64 {
         let start = *START;
-        since_boot_ns().saturating_sub(start)
+        clock_ns(libc::CLOCK_MONOTONIC).saturating_sub(start)
     }
 
     /// Asks the C library, because rustix finds no vDSO in a static binary and would make a system call each time.
@@ -134,31 +101,38 @@ mod source {
         now
     }
 
-    fn since_boot_ns() -> u64 {
-        let now = read_clock(libc::CLOCK_MONOTONIC);
+    fn clock_ns(clock: libc::clockid_t) -> u64 {
+        let now = read_clock(clock);
         now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
     }
 
+    /// The processor time of the calling thread in nanoseconds. Reading it is a system call.
     pub fn thread_cpu_ns() -> u64 {
-        let now = read_clock(libc::CLOCK_THREAD_CPUTIME_ID);
-        now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
+        clock_ns(libc::CLOCK_THREAD_CPUTIME_ID)
     }
 
+    /// Microseconds since the Unix epoch.
     pub fn wall_us() -> i64 {
         let now = read_clock(libc::CLOCK_REALTIME);
         now.tv_sec.saturating_mul(1_000_000).saturating_add(now.tv_nsec / 1000).max(0)
     }
 
+    /// Blocks the thread for DEBUG SLEEP. Returns false in the simulator, where all nodes share one thread; the caller then
+    /// sleeps instead.
+    #[must_use]
     pub fn stand_still(duration: Duration) -> bool {
         std::thread::sleep(duration);
         true
     }
 
+    /// The processor's cycle counter: a few nanoseconds to read, for timing single commands. Only differences mean anything,
+    /// and only after [`ticks_to_ns`].
     #[inline]
     pub fn ticks() -> u64 {
         COUNTER.clock.raw()
     }
 
+    /// How many nanoseconds lie between two readings of [`ticks`].
     #[inline]
     pub fn ticks_to_ns(start: u64, end: u64) -> u64 {
         ((u128::from(end.saturating_sub(start)) * u128::from(COUNTER.tick_ns)) >> 32) as u64
@@ -168,6 +142,7 @@ mod source {
 #[cfg(madsim)]
 mod source {
     //! Virtual time. Each machine has its own wall clock, which may be offset, drift or step.
+    #![allow(missing_docs, reason = "the real clocks document these")]
 
     use std::cell::RefCell;
     use std::collections::BTreeMap;

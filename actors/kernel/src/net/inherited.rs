@@ -4,6 +4,7 @@
 
 use super::Address;
 use crate::lock::Lock;
+use crate::os::checked;
 use crate::os::sockets::is_listener;
 use socket2::{Socket, Type};
 use std::io;
@@ -71,12 +72,9 @@ pub fn offer_activated() -> io::Result<()> {
     let count = number("LISTEN_FDS").ok_or_else(|| io::Error::other("LISTEN_FDS is not a number"))?;
     for raw in (FIRST_ACTIVATED..).take(count as usize) {
         // SAFETY: the call takes no pointers.
-        let offered = if unsafe { libc::fcntl(raw, libc::F_SETFD, libc::FD_CLOEXEC) } == 0 {
-            // SAFETY: the descriptor is open, and this process has not opened it, so it has no other owner.
-            offer(unsafe { OwnedFd::from_raw_fd(raw) }, true)
-        } else {
-            Err(io::Error::last_os_error())
-        };
+        let opened = checked(unsafe { libc::fcntl(raw, libc::F_SETFD, libc::FD_CLOEXEC) });
+        // SAFETY: the descriptor is open, and this process has not opened it, so it has no other owner.
+        let offered = opened.and_then(|_| offer(unsafe { OwnedFd::from_raw_fd(raw) }, true));
         offered.map_err(|error| io::Error::other(format!("descriptor {raw}: {error}")))?;
     }
     Ok(())

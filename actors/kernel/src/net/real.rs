@@ -4,8 +4,7 @@ use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
+use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
 use std::task::Poll;
@@ -88,7 +87,7 @@ impl Listener {
                 // On macOS, asking a reset connection for its address gives the error of a stopped listener.
                 accepted.map_err(|error| io::Error::new(io::ErrorKind::ConnectionAborted, error))
             }
-            Address::Unix(path) => Ok(AcceptedSocket::unix(socket.into(), path)),
+            Address::Unix(path) => Ok(AcceptedSocket::unix(socket, path)),
         }
     }
 
@@ -117,8 +116,7 @@ impl Listener {
 /// Removes a socket's file, and only a socket's: a path given by mistake must not cost the user another file.
 #[allow(clippy::disallowed_methods, reason = "a Unix socket's name is not data on a disk")]
 fn remove_unix_socket(path: &str) -> io::Result<()> {
-    use std::os::unix::fs::FileTypeExt;
-    match std::fs::symlink_metadata(Path::new(path)) {
+    match std::fs::symlink_metadata(path) {
         Ok(found) if found.file_type().is_socket() => std::fs::remove_file(path),
         Ok(_) => Err(io::Error::new(io::ErrorKind::AlreadyExists, "not a socket")),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
@@ -132,19 +130,17 @@ fn clamp_backlog(backlog: u32) -> i32 {
 
 /// An accepted connection that no event loop owns yet.
 #[derive(Debug)]
-pub struct AcceptedSocket(IncomingKind);
-
-#[derive(Debug)]
-enum IncomingKind {
-    Tcp(std::net::TcpStream),
-    Unix(std::os::unix::net::UnixStream, String),
+pub struct AcceptedSocket {
+    socket: Socket,
+    /// The path of a Unix socket.
+    path: Option<String>,
 }
 
 impl AcceptedSocket {
     /// Both ends of a connection within this process.
     pub fn pair() -> io::Result<(Self, Self)> {
         let (one, other) = sockets::pair()?;
-        let end = |socket: Socket| Self(IncomingKind::Unix(socket.into(), String::new()));
+        let end = |socket| Self { socket, path: Some(String::new()) };
         Ok((end(one), end(other)))
     }
 
@@ -155,19 +151,19 @@ impl AcceptedSocket {
             Address::Tcp(address)
         };
         let addresses = PeerAddress { remote: plain(remote), local: plain(stream.local_addr()?) };
-        Ok((Self(IncomingKind::Tcp(stream)), addresses))
+        Ok((Self { socket: stream.into(), path: None }, addresses))
     }
 
-    fn unix(stream: std::os::unix::net::UnixStream, path: &str) -> (Self, PeerAddress) {
+    fn unix(socket: Socket, path: &str) -> (Self, PeerAddress) {
         let end = Address::Unix(path.to_owned());
-        (Self(IncomingKind::Unix(stream, path.to_owned())), PeerAddress { remote: end.clone(), local: end })
+        (Self { socket, path: Some(path.to_owned()) }, PeerAddress { remote: end.clone(), local: end })
     }
 
     /// The reverse of [`NetStream::detach`], in any process.
     pub fn reattach(socket: OwnedFd) -> io::Result<(Self, PeerAddress)> {
         let socket = Socket::from(socket);
         if let Some(path) = socket.local_addr()?.as_pathname() {
-            return Ok(Self::unix(socket.into(), &path.to_string_lossy()));
+            return Ok(Self::unix(socket, &path.to_string_lossy()));
         }
         let remote = socket.peer_addr()?.as_socket().ok_or(io::ErrorKind::Unsupported)?;
         Self::tcp(socket.into(), remote)
@@ -175,9 +171,6 @@ impl AcceptedSocket {
 
     /// Gives the connection to the core of the caller.
     pub fn open(self) -> io::Result<NetStream> {
-        match self.0 {
-            IncomingKind::Tcp(stream) => NetStream::open(stream.into(), None, Leftovers::default()),
-            IncomingKind::Unix(stream, path) => NetStream::open(stream.into(), Some(path), Leftovers::default()),
-        }
+        NetStream::open(self.socket, self.path, Leftovers::default())
     }
 }

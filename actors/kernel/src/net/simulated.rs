@@ -231,6 +231,11 @@ impl NetStream {
         self.wire.lock().is_silent
     }
 
+    /// Writes some of `bytes`, returning how many were taken.
+    pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        Pin::new(self).poll_write(cx, bytes)
+    }
+
     /// Wakes the task at the moment.
     fn arm(&mut self, at_ns: u64, cx: &mut Context<'_>) {
         if self.armed.as_ref().is_some_and(|(at, waker)| *at == at_ns && waker.will_wake(cx.waker())) {
@@ -247,13 +252,6 @@ impl NetStream {
 impl Drop for NetStream {
     fn drop(&mut self) {
         wires::with(|network| self.wire.lock().close(network, self.side));
-    }
-}
-
-impl NetStream {
-    /// Writes some of `bytes`, returning how many were taken.
-    pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(self).poll_write(cx, bytes)
     }
 }
 

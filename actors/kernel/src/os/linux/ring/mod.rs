@@ -17,7 +17,7 @@ mod socket;
 
 pub use socket::RingSocket;
 
-use crate::lock::{Lock, LockGuard};
+use crate::lock::Lock;
 use buffers::ProvidedBuffers;
 use channel::{Channel, Operation, Stage};
 use io_uring::{IoUring, cqueue, squeue};
@@ -50,9 +50,10 @@ pub fn start() -> io::Result<()> {
     let ring = Ring::new()?;
     // SAFETY: the driver keeps the ring, and so its descriptor, for longer than this registration.
     let descriptor = unsafe { AsyncFd::register_with_interest(ring.queues.as_raw_fd(), Interest::READABLE) }?;
-    let ring = SharedRing(Arc::new(Lock::new(ring)));
+    let ring = Arc::new(Lock::new(ring));
     CURRENT.set(Some(ring.clone()));
-    crate::core::spawn(crate::core::abort_on_panic(RingDriver { descriptor, ring }.run()));
+    let driver = RingDriver { descriptor, ring };
+    crate::core::spawn(crate::core::abort_on_panic(poll_fn(move |cx| driver.poll(cx))));
     Ok(())
 }
 
@@ -62,17 +63,9 @@ pub(crate) fn current() -> Option<SharedRing> {
 }
 
 /// Sockets share their ring with its driver. The lock is contended only while a socket moves to another core.
-#[derive(Clone)]
-pub(crate) struct SharedRing(Arc<Lock<Ring>>);
+pub(crate) type SharedRing = Arc<Lock<Ring>>;
 
-impl SharedRing {
-    #[inline]
-    fn lock(&self) -> LockGuard<'_, Ring> {
-        self.0.lock()
-    }
-}
-
-struct Ring {
+pub(crate) struct Ring {
     queues: IoUring,
     buffers: ProvidedBuffers,
     channels: Slab<Channel>,
@@ -224,10 +217,6 @@ struct RingDriver {
 }
 
 impl RingDriver {
-    async fn run(self) {
-        poll_fn(|cx| self.poll(cx)).await
-    }
-
     /// Makes at most one turn, so that the connections which it wakes run before the next.
     fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut is_signalled = false;
