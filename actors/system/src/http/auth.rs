@@ -62,13 +62,8 @@ fn authenticate(
     let settings = &node.configuration.current().settings;
     let Some(credentials) = offered else {
         let default = settings.users.is_open().then(|| settings.users.default_user());
-        return request
-            .peer
-            .certificate
-            .as_ref()
-            .and_then(|certificate| certified_user(settings, certificate))
-            .or(default)
-            .cloned();
+        let certified = request.peer.certificate.as_ref().and_then(|certificate| certified_user(settings, certificate));
+        return certified.or(default).cloned();
     };
     let (name, password) = credentials?;
     let user = settings.users.authenticate(&name, &password);

@@ -2,6 +2,7 @@
 
 use super::request::HttpRequest;
 use super::response::HttpResponse;
+use crate::listener::is_protected_from;
 use simurgh_kernel::net::Address;
 use simurgh_node::Node;
 use simurgh_node::access::audit_line::AuditLine;
@@ -18,7 +19,7 @@ const CROSS_SITE: &str = "Requests from other websites are refused";
 pub(super) fn check(node: &Node, request: &HttpRequest) -> Result<(), HttpResponse> {
     let (live, remote) = (node.configuration.current(), &request.peer.address.remote);
     let host = request.header("host").unwrap_or_default();
-    if live.config.protected_mode && live.settings.users.is_open() && !remote.is_local() {
+    if is_protected_from(&node.configuration, remote) {
         Err(reject(node, remote, 403, PROTECTED))
     } else if !is_own_host(host, &own_names(&node.group, &live.settings)) {
         Err(reject(node, remote, 421, UNKNOWN_HOST))

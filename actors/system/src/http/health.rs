@@ -3,7 +3,6 @@
 use super::HttpServer;
 use super::response::HttpResponse;
 use simurgh_group::readiness::{absence, own_hindrance};
-use simurgh_kernel::core::Core;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
@@ -14,7 +13,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-const HEARTBEAT: Duration = Duration::from_secs(1);
+pub(super) const HEARTBEAT: Duration = Duration::from_secs(1);
 /// How long `/primary` waits for the members.
 const CONFIRMATION: Duration = Duration::from_millis(500);
 /// The listeners' thread counts as stuck once its heartbeat is this old.
@@ -34,17 +33,8 @@ pub(super) struct ReadinessCheck {
     failure: &'static str,
 }
 
-/// The monotonic time at which the thread that accepts clients last ran a task.
-pub(super) struct ListenerHeartbeat(Weak<AtomicU64>);
-
-impl ListenerHeartbeat {
-    pub fn start(node: &Node, listeners: &Core) -> Self {
-        Self(crate::heartbeat::start(node, listeners, HEARTBEAT))
-    }
-
-    fn is_stuck(&self) -> bool {
-        self.0.upgrade().is_none_or(|beat_ns| time::monotonic_ns().saturating_sub(beat_ns.load(Relaxed)) > STUCK_NS)
-    }
+fn is_stuck(heartbeat: &Weak<AtomicU64>) -> bool {
+    heartbeat.upgrade().is_none_or(|beat_ns| time::monotonic_ns().saturating_sub(beat_ns.load(Relaxed)) > STUCK_NS)
 }
 
 /// Always 200: a restart does not help against loading, a full disk or a slow command, and internal failures end the process.
@@ -94,7 +84,7 @@ pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<Rea
         ("loading", store.loading.is_loading(), "the data is being loaded"),
         ("primary", is_link_down, "the link to the primary is down or still syncing"),
         ("stopping", store.shutdown.is_asked(), "the server is shutting down"),
-        ("listener", server.listener_heartbeat.is_stuck(), "the thread that accepts clients is stuck"),
+        ("listener", is_stuck(&server.listener_heartbeat), "the thread that accepts clients is stuck"),
     ];
     if let Some(view) = server.node.group.view() {
         let is_absent = absence(&server.node, &view).is_some();

@@ -22,7 +22,7 @@ mod request;
 mod response;
 mod routes;
 
-use health::ListenerHeartbeat;
+use crate::heartbeat;
 use idle::IdleConnections;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::net::Listener;
@@ -31,14 +31,14 @@ use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
 use simurgh_store::services;
 use std::io;
-use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, Weak};
 
 /// The state that all HTTP connections share.
 pub(crate) struct HttpServer {
     pub node: Arc<Node>,
-    /// The cores that serve clients.
-    pub cores: Arc<Vec<Core>>,
-    listener_heartbeat: ListenerHeartbeat,
+    /// The monotonic time at which the thread that accepts clients last ran a task.
+    listener_heartbeat: Weak<AtomicU64>,
     idle: IdleConnections,
     /// One permit for each connection that `http-maxclients` allows.
     seats: Arc<Semaphore>,
@@ -49,12 +49,7 @@ pub(crate) struct HttpServer {
 
 /// Serves HTTP on `listeners` until the returned core is stopped. Starts nothing if there are none.
 /// `accepting` is the core that accepts the other clients.
-pub(crate) fn start(
-    node: &Arc<Node>,
-    cores: &Arc<Vec<Core>>,
-    accepting: &Core,
-    listeners: Vec<Listener>,
-) -> io::Result<Option<Core>> {
+pub(crate) fn start(node: &Arc<Node>, accepting: &Core, listeners: Vec<Listener>) -> io::Result<Option<Core>> {
     if listeners.is_empty() {
         return Ok(None);
     }
@@ -62,27 +57,19 @@ pub(crate) fn start(
     let console_seats = Semaphore::new(seats.available_permits() / 2);
     let server = Arc::new(HttpServer {
         node: node.clone(),
-        cores: cores.clone(),
-        listener_heartbeat: ListenerHeartbeat::start(node, accepting),
+        listener_heartbeat: heartbeat::start(node, accepting, health::HEARTBEAT),
         idle: IdleConnections::default(),
         seats: Arc::new(seats),
         console_seats,
         history: console::History::default(),
     });
     let core = Core::start("http", 0)?;
+    let supervisor = &node.store.supervisor;
     if node.configuration.current().config.http_console.allows(true) {
-        core.spawn(node.store.supervisor.restarting(
-            services::CONSOLE_HISTORY,
-            server.clone(),
-            console::record_history,
-        ));
+        core.spawn(supervisor.restarting(services::CONSOLE_HISTORY, server.clone(), console::record_history));
     }
     for listener in listeners {
-        core.spawn(node.store.supervisor.restarting(
-            services::HTTP,
-            (server.clone(), Arc::new(listener)),
-            listener::accept_all,
-        ));
+        core.spawn(supervisor.restarting(services::HTTP, (server.clone(), Arc::new(listener)), listener::accept_all));
     }
     Ok(Some(core))
 }

@@ -21,17 +21,6 @@ pub(super) enum HttpMethod {
     Options,
 }
 
-impl HttpMethod {
-    fn named(name: Option<&str>) -> Result<Self, HttpResponse> {
-        match name {
-            Some("GET") => Ok(Self::Get),
-            Some("HEAD") => Ok(Self::Head),
-            Some("OPTIONS") => Ok(Self::Options),
-            _ => Err(HttpResponse::text(405, "Use GET, HEAD or OPTIONS").with_header("Allow", METHODS)),
-        }
-    }
-}
-
 /// The other end of a connection.
 pub(super) struct HttpPeer {
     pub address: PeerAddress,
@@ -62,7 +51,13 @@ impl HttpRequest {
             }
             Err(error) => return Err(HttpResponse::text(400, format_args!("This port speaks HTTP/1: {error}"))),
         };
-        let request = Self::new(&parsed, HttpMethod::named(parsed.method)?, peer.clone());
+        let method = match parsed.method {
+            Some("GET") => HttpMethod::Get,
+            Some("HEAD") => HttpMethod::Head,
+            Some("OPTIONS") => HttpMethod::Options,
+            _ => return Err(HttpResponse::text(405, "Use GET, HEAD or OPTIONS").with_header("Allow", METHODS)),
+        };
+        let request = Self::new(&parsed, method, peer.clone());
         request.check()?;
         input.drain(..length);
         Ok(Some(request))

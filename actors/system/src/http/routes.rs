@@ -30,7 +30,7 @@ async fn guarded_route(server: &Arc<HttpServer>, request: &HttpRequest) -> Resul
             auth::authorize(&server.node, request, Command::Server(ServerCommand::Info))?;
             Ok(metrics::scrape(server).await)
         }
-        path if path == "/" || path.starts_with("/console/") => Ok(console::respond(server, request)),
+        path if path == "/" || path.starts_with("/console/") => console::respond(server, request),
         _ => Err(HttpResponse::text(404, "No such page; try /, /metrics, /livez or /readyz")),
     }
 }

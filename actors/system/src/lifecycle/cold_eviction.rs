@@ -127,14 +127,9 @@ impl EvictionRound<'_> {
         let mut eviction = ColdEviction::new(&store.shards.context, self.live, space, sample);
         store.shards.ask(&eviction.places.shards(), ShardMessage::RankCold(&mut eviction)).await;
         let victims = eviction.choose_victims(&store.layout, candidates_min, self.left_bytes);
-        let outcome = fetch_for_removal(
-            self.node,
-            self.engine,
-            (space, &victims),
-            &mut ShardMessage::EvictCold(&mut eviction),
-            || true,
-        )
-        .await;
+        let outcome =
+            fetch_for_removal(self.node, self.engine, space, &victims, ShardMessage::EvictCold(&mut eviction), || true)
+                .await;
         self.left_bytes = self.left_bytes.saturating_sub(eviction.freed_bytes);
         self.keys += eviction.evicted_keys;
         if eviction.evicted_keys > 0 {

@@ -13,20 +13,21 @@ use std::sync::Arc;
 pub(super) async fn fetch_for_removal(
     node: &Arc<Node>,
     engine: &StorageEngine,
-    (space, names): (u64, &[NamedKey]),
-    remove: &mut ShardMessage<'_, '_>,
+    space: u64,
+    names: &[NamedKey],
+    mut remove: ShardMessage<'_, '_>,
     goes_on: impl Fn() -> bool,
 ) -> Result<bool, LoadError> {
     let wanted: Vec<WantedKey<'_>> =
         names.iter().map(|name| WantedKey { home: KeyHome::Space(space), key: name.key(), need: Need::Head }).collect();
-    let (unread, outcome) = fetch_small(&node.store, engine, &wanted, Some(&mut *remove)).await;
+    let (unread, outcome) = fetch_small(&node.store, engine, &wanted, Some(&mut remove)).await;
     outcome?;
     make_room(node, &node.configuration.current());
     for place in unread {
         if !goes_on() {
             return Ok(false);
         }
-        fetch_one(&node.store, engine, &wanted[place], remove).await?;
+        fetch_one(&node.store, engine, &wanted[place], &mut remove).await?;
         make_room(node, &node.configuration.current());
     }
     Ok(true)

@@ -55,11 +55,8 @@ async fn expire(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadErro
             let tier = engine.tier.clone();
             let (names, due) = blocking::run(move || (due.step(&tier, now_ms), due)).await;
             let names = names?;
-            if !fetch_for_removal(node, engine, (id, &names), &mut ShardMessage::ExpireFetched, || {
-                may_expire(node, engine)
-            })
-            .await?
-            {
+            let goes_on = || may_expire(node, engine);
+            if !fetch_for_removal(node, engine, id, &names, ShardMessage::ExpireFetched, goes_on).await? {
                 return Ok(());
             }
             pass = (!names.is_empty()).then_some(due);

@@ -20,7 +20,7 @@ pub use crate::lifecycle::stop::Running;
 use crate::sampling::CollectorError;
 use simurgh_group::{GroupError, PreparedGroup};
 use simurgh_kernel::core;
-use simurgh_kernel::disk::{DirectoryLock, Disk};
+use simurgh_kernel::disk::Disk;
 use simurgh_kernel::net::tls::TlsError;
 use simurgh_node::listening::{BindError, bind};
 use simurgh_protocol::config::{Config, ConfigValues, LogLevel};
@@ -91,7 +91,9 @@ pub fn start_node_with<'a>(
     on_listening: Box<dyn FnOnce() + Send + 'a>,
 ) -> BoxFuture<'a, Result<Running, StartError>> {
     Box::pin(async move {
-        let lock = lock_folder(options.disk.as_ref()).await?;
+        let lock = options.disk.lock_directory("").await.map_err(|error| {
+            if error.kind() == io::ErrorKind::WouldBlock { StartError::Locked } else { StartError::Disk(error) }
+        })?;
         let engine = open_configured_engine(&options).await?;
         let mut starting = StartingNode::new(options, None, engine)?;
         let group = PreparedGroup::at_start(&starting.node).await?;
@@ -128,13 +130,5 @@ async fn open_configured_engine(options: &NodeOptions) -> Result<Option<OpenedEn
             Err(RecoveryError::EngineMode { is_for_cluster })
         }
         Some(_) | None => Ok(Some(opened)),
-    }
-}
-
-async fn lock_folder(disk: &dyn Disk) -> Result<DirectoryLock, StartError> {
-    match disk.lock_directory("").await {
-        Ok(lock) => Ok(lock),
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(StartError::Locked),
-        Err(error) => Err(StartError::Disk(error)),
     }
 }

@@ -32,7 +32,7 @@ impl Preflight {
             Ok(tls) => self.warnings.extend(tls.iter().flat_map(LoadedTls::warnings)),
             Err(error) => self.errors.push(StartError::Tls(error).to_string()),
         }
-        if let Err(error) = crate::sampling::check(settings) {
+        if let Err(error) = crate::sampling::collector_of(settings) {
             self.errors.push(error.to_string());
         }
         if let Err(error) = simurgh_group::check_directives(settings) {

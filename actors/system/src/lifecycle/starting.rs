@@ -101,8 +101,7 @@ impl StartingNode {
                 Address::Unix(path) => tracing::info!("listening on the Unix socket {path}"),
             }
         }
-        self.http_core =
-            crate::http::start(&self.node, &self.cores, &self.listeners, http_sockets).map_err(StartError::Thread)?;
+        self.http_core = crate::http::start(&self.node, &self.listeners, http_sockets).map_err(StartError::Thread)?;
         let (node, supervisor) = (&self.node, &self.node.store.supervisor);
         self.listeners.spawn(supervisor.task(services::SOCKETS, serve_sockets(node.clone(), node.listening.begin())));
         self.listeners.spawn(supervisor.restarting(services::TIMER, node.clone(), cron::run));

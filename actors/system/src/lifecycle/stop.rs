@@ -71,9 +71,7 @@ impl Running {
         simurgh_group::save_epochs(&self.node).await;
         self.http_core.iter().for_each(Core::stop);
         self.listeners.stop();
-        for core in self.cores.iter() {
-            core.stop();
-        }
+        self.cores.iter().for_each(Core::stop);
         self.background.iter().for_each(Core::stop);
         Stopped { is_kept, aof: aof.filter(|_| self.node.store.log.queued_bytes() == 0) }
     }

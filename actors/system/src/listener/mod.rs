@@ -7,13 +7,11 @@ mod handshake;
 mod spare_seats;
 
 use crate::connection::serve;
-use handshake::handshake;
-use handshake::needs_tls;
-use simurgh_kernel::core::{self, Core};
+use handshake::{handshake, needs_tls};
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt, is_exhausted};
 use simurgh_kernel::sync::mpsc;
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::access::audit_line::AuditLine;
 use simurgh_node::listening::AcceptPause;
@@ -23,7 +21,6 @@ use simurgh_store::news::Topic;
 use simurgh_store::services;
 use std::future::poll_fn;
 use std::io;
-use std::ops::ControlFlow;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -36,12 +33,6 @@ const SMALL_DATA_BYTES: u64 = 32 << 20;
 /// How long they wait at most.
 const LOADING_WAIT: Duration = Duration::from_secs(5);
 
-struct ListenerState {
-    node: Arc<Node>,
-    listener: Arc<Listener>,
-    next: usize,
-}
-
 /// Starts a listener for each socket that the node gets.
 pub(crate) async fn serve_sockets(node: Arc<Node>, mut sockets: mpsc::UnboundedReceiver<Arc<Listener>>) {
     while let Some(listener) = sockets.recv().await {
@@ -49,60 +40,53 @@ pub(crate) async fn serve_sockets(node: Arc<Node>, mut sockets: mpsc::UnboundedR
     }
 }
 
+/// Accepts connections until the socket is stopped.
 async fn listen((node, listener): (Arc<Node>, Arc<Listener>)) {
-    let mut state = ListenerState { node, listener, next: 0 };
-    while state.accept().await.is_continue() {}
-}
-
-impl ListenerState {
-    /// Accepts a connection and assigns it to a core. Breaks if the socket was stopped.
-    async fn accept(&mut self) -> ControlFlow<()> {
-        match self.next_connection().await {
-            Ok((incoming, address)) => self.admit(incoming, address).await,
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return ControlFlow::Break(()),
+    let mut next_core = 0;
+    loop {
+        match next_connection(&node, &listener).await {
+            Ok((incoming, address)) => admit(&node, &mut next_core, incoming, address).await,
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return,
             Err(error) if is_exhausted(&error) => {
                 tracing::warn!(%error, "cannot accept connections for now; raise the limit of open files or lower maxclients");
                 time::sleep(EXHAUSTED_PAUSE).await;
             }
             Err(error) => tracing::debug!(%error, "a connection was gone before it was accepted"),
         }
-        ControlFlow::Continue(())
     }
+}
 
-    /// Leaves connections in the queue of a service manager's socket while this node would refuse or close them.
-    async fn next_connection(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
-        let mut accepted = pin!(self.listener.accept());
-        poll_fn(|cx| {
-            let is_closed =
-                || self.node.store.shutdown.is_asked() || self.node.listening.gate.poll_open(cx).is_pending();
-            if self.listener.is_activated() && is_closed() { Poll::Pending } else { accepted.as_mut().poll(cx) }
-        })
-        .await
+/// Leaves connections in the queue of a service manager's socket while this node would refuse or close them.
+async fn next_connection(node: &Node, listener: &Listener) -> io::Result<(AcceptedSocket, PeerAddress)> {
+    let mut accepted = pin!(listener.accept());
+    poll_fn(|cx| {
+        let is_closed = || node.store.shutdown.is_asked() || node.listening.gate.poll_open(cx).is_pending();
+        if listener.is_activated() && is_closed() { Poll::Pending } else { accepted.as_mut().poll(cx) }
+    })
+    .await
+}
+
+/// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
+/// takes one descriptor, and leaves those that are reserved for snapshots.
+async fn admit(node: &Arc<Node>, next_core: &mut usize, incoming: AcceptedSocket, address: PeerAddress) {
+    let live = node.configuration.current();
+    let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
+    if !is_tls && is_protected_from(&node.configuration, &remote) {
+        return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
     }
-
-    /// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
-    /// takes one descriptor, and leaves those that are reserved for snapshots.
-    async fn admit(&mut self, incoming: AcceptedSocket, address: PeerAddress) {
-        let node = &self.node;
-        let live = node.configuration.current();
-        let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
-        if !is_tls && is_protected_from(&node.configuration, &remote) {
-            return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
+    let core = *next_core;
+    let limit = live.config.max_clients as usize;
+    let is_spare = node.clients.len() >= limit;
+    let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };
+    match node.clients.add(address, core, time::wall_ms(), limit + spare_seats) {
+        // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
+        Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+        Some(shared) => {
+            *next_core = (core + 1) % node.process.cores;
+            node.core(core).spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0));
         }
-        let core = self.next % node.process.cores;
-        let limit = live.config.max_clients as usize;
-        let is_spare = node.clients.len() >= limit;
-        let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };
-        match node.clients.add(address, core, time::wall_ms(), limit + spare_seats) {
-            // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
-            Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
-            Some(shared) => {
-                self.next = self.next.wrapping_add(1);
-                node.core(core).spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0));
-            }
-            // A TLS client cannot be told without a handshake.
-            None => turn_away(node, &remote, incoming.open().ok().filter(|_| !is_tls), FULL).await,
-        }
+        // A TLS client cannot be told without a handshake.
+        None => turn_away(node, &remote, incoming.open().ok().filter(|_| !is_tls), FULL).await,
     }
 }
 
@@ -114,21 +98,20 @@ pub fn pause_accepting(node: &Node) -> AcceptPause {
 /// Serves a connection whose bytes the caller relays from `address`. The caller has applied TLS and protected mode.
 pub(crate) async fn admit_relayed(
     node: &Arc<Node>,
-    cores: &[Core],
     incoming: AcceptedSocket,
     address: PeerAddress,
     certificate: Option<CertificateFacts>,
 ) {
-    let (node, remote, core) = (node.clone(), address.remote.clone(), cores.len() - 1);
+    let (own, remote, core) = (node.clone(), address.remote.clone(), node.process.cores - 1);
     let limit = node.configuration.current().config.max_clients as usize;
     match node.clients.add(address, core, time::wall_ms(), limit) {
         Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
-        Some(shared) => cores[core].spawn(async move {
-            let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
-            node.stats.total_connections_received.add(1);
-            serve(node, shared, stream, certificate);
+        Some(shared) => node.core(core).spawn(async move {
+            let Ok(stream) = incoming.open() else { return own.clients.remove(shared.id) };
+            own.stats.total_connections_received.add(1);
+            serve(own, shared, stream, certificate);
         }),
-        None => turn_away(&node, &remote, incoming.open().ok(), FULL).await,
+        None => turn_away(node, &remote, incoming.open().ok(), FULL).await,
     }
 }
 
@@ -167,7 +150,8 @@ async fn secure(
     None
 }
 
-fn is_protected_from(configuration: &Configuration, remote: &Address) -> bool {
+/// Whether protected mode keeps this address out.
+pub(crate) fn is_protected_from(configuration: &Configuration, remote: &Address) -> bool {
     let live = configuration.current();
     live.config.protected_mode && live.settings.users.is_open() && !remote.is_local()
 }

@@ -27,7 +27,7 @@ pub enum CollectorError {
 
 /// The address of an OTLP/HTTP receiver.
 #[derive(Clone)]
-pub(super) struct Collector {
+pub(crate) struct Collector {
     /// As in a URL: an IPv6 address has brackets.
     host: String,
     port: u16,

@@ -23,8 +23,8 @@ use std::time::Duration;
 
 const ROUND: Duration = Duration::from_secs(1);
 
-/// The collector that `otlp-endpoint` names, if any.
-fn collector_of(settings: &ConfigValues) -> Result<Option<Collector>, CollectorError> {
+/// The collector that `otlp-endpoint` names, if any. Fails if [`start`] would.
+pub(crate) fn collector_of(settings: &ConfigValues) -> Result<Option<Collector>, CollectorError> {
     let endpoint = settings.string(ConfigKey::OtlpEndpoint);
     if endpoint.is_empty() {
         return Ok(None);
@@ -33,11 +33,6 @@ fn collector_of(settings: &ConfigValues) -> Result<Option<Collector>, CollectorE
         return Err(CollectorError::NotBuilt);
     }
     Collector::at(&endpoint).map(Some).ok_or(CollectorError::Endpoint)
-}
-
-/// Fails if [`start`] would.
-pub(crate) fn check(settings: &ConfigValues) -> Result<(), CollectorError> {
-    collector_of(settings).map(drop)
 }
 
 /// Starts sampling on `core`, if `/metrics` or a collector takes the results.

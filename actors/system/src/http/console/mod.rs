@@ -29,21 +29,18 @@ use simurgh_protocol::command::{Command, ServerCommand};
 const OFF: &str = "The console is off for this address; see http-console. Other pages are /metrics, /livez and /readyz";
 
 /// Answers `/` and the paths below `/console/`. After status 101, the caller passes the connection to [`relay`].
-pub(super) fn respond(server: &HttpServer, request: &HttpRequest) -> HttpResponse {
+pub(super) fn respond(server: &HttpServer, request: &HttpRequest) -> Result<HttpResponse, HttpResponse> {
     let (node, remote) = (&server.node, &request.peer.address.remote);
     if !node.configuration.current().config.http_console.allows(remote.is_local()) {
-        return reject(node, remote, 403, OFF);
+        return Err(reject(node, remote, 403, OFF));
     }
-    match request.path.as_str() {
+    Ok(match request.path.as_str() {
         "/console/socket" => websocket::handshake(request),
-        "/console/history" => match authorize_console(node, request, Some(Command::Server(ServerCommand::Info))) {
-            Ok(_) => HttpResponse::text(200, server.history.lines(time::monotonic_ns()).trim_end()),
-            Err(refusal) => refusal,
-        },
-        "/console/permissions" => match authorize_console(node, request, None) {
-            Ok(user) => permissions::answer(node, request, &user),
-            Err(refusal) => refusal,
-        },
+        "/console/history" => {
+            authorize_console(node, request, Some(Command::Server(ServerCommand::Info)))?;
+            HttpResponse::text(200, server.history.lines(time::monotonic_ns()).trim_end())
+        }
+        "/console/permissions" => permissions::answer(node, request, &*authorize_console(node, request, None)?),
         path => assets::serve(path),
-    }
+    })
 }

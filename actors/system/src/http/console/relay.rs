@@ -39,7 +39,7 @@ pub(in crate::http) async fn relay(
     };
     let (near, far) = AcceptedSocket::pair()?;
     let (from_client, to_client) = split(near.open()?);
-    admit_relayed(&server.node, &server.cores, far, peer.address.clone(), peer.certificate.clone()).await;
+    admit_relayed(&server.node, far, peer.address.clone(), peer.certificate.clone()).await;
     let requests = copy_requests(FrameReader::new(early.chain(from_browser)), to_client, &browser);
     match first_of(requests, copy_replies(from_client, &browser)).await {
         Ok(()) => browser.close(NORMAL_CLOSURE).await,

@@ -54,7 +54,7 @@ fn latencies(stats: &Stats, called: &CalledCommands, percents: &[f64], page: &mu
             histograms.push((label, histogram.doublings(), micros));
         }
     }
-    page.begin("histogram", "redis_commands_latencies_usec", "Execution times of the most called commands.");
+    page.histogram("redis_commands_latencies_usec", "Execution times of the most called commands.");
     histograms.iter().for_each(|(label, buckets, micros)| page.buckets(&[*label], buckets, micros));
 }
 

@@ -31,6 +31,10 @@ impl Exposition {
         self.begin("counter", name, help)
     }
 
+    pub fn histogram(&mut self, name: &'static str, help: &str) -> &mut Self {
+        self.begin("histogram", name, help)
+    }
+
     pub fn value(&mut self, value: impl Display) {
         self.line("", &[], value);
     }

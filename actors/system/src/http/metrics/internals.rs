@@ -3,21 +3,17 @@
 use super::exposition::{Exposition, seconds};
 use crate::http::HttpServer;
 use crate::http::health::{Traffic, readiness_checks};
-use simurgh_kernel::core::Core;
 use simurgh_node::Node;
 use simurgh_store::stats::traces::RequestStage;
 
 pub(super) fn write(server: &HttpServer, page: &mut Exposition) {
     let (node, stats) = (&server.node, &server.node.stats);
-    page.gauge("simurgh_ready", "1 if this check of /readyz/writes passes.").by(
-        "check",
-        readiness_checks(server, Traffic::ReadsAndWrites)
-            .into_iter()
-            .map(|check| (check.name, u8::from(!check.has_failed))),
-    );
+    let checks = readiness_checks(server, Traffic::ReadsAndWrites);
+    page.gauge("simurgh_ready", "1 if this check of /readyz/writes passes.")
+        .by("check", checks.iter().map(|check| (check.name, u8::from(!check.has_failed))));
     page.counter("simurgh_http_rejections_total", "HTTP connections and requests refused before authentication.")
         .value(stats.http_rejections.get());
-    page.begin("histogram", "simurgh_request_stage_seconds", "Time of sampled batches of requests in each stage.");
+    page.histogram("simurgh_request_stage_seconds", "Time of sampled batches of requests in each stage.");
     for stage in RequestStage::ALL {
         page.durations(&[("stage", stage.name())], stats.traces.durations(stage));
     }
@@ -25,19 +21,15 @@ pub(super) fn write(server: &HttpServer, page: &mut Exposition) {
         .value(stats.traces.dropped.get());
     actors(node, page);
     append_only_file(node, page);
-    cores(node, &server.cores, page);
+    cores(node, page);
 }
 
 fn append_only_file(node: &Node, page: &mut Exposition) {
     let (log, stats) = (&node.store.log, &node.stats);
-    page.begin("histogram", "simurgh_aof_write_seconds", "Writes to the append-only file without a sync.")
+    page.histogram("simurgh_aof_write_seconds", "Writes to the append-only file without a sync.")
         .durations(&[], &stats.aof_writes);
-    page.begin(
-        "histogram",
-        "simurgh_aof_sync_seconds",
-        "Syncs of the append-only file, with any write submitted together.",
-    )
-    .durations(&[], &stats.aof_syncs);
+    page.histogram("simurgh_aof_sync_seconds", "Syncs of the append-only file, with any write submitted together.")
+        .durations(&[], &stats.aof_syncs);
     if node.configuration.current().config.append_only {
         page.gauge("simurgh_aof_queued_bytes", "Records that wait to be written.").value(log.queued_bytes());
         page.gauge("simurgh_aof_unsynced_bytes", "Records that a power cut would lose.")
@@ -45,7 +37,8 @@ fn append_only_file(node: &Node, page: &mut Exposition) {
     }
 }
 
-fn cores(node: &Node, cores: &[Core], page: &mut Exposition) {
+fn cores(node: &Node, page: &mut Exposition) {
+    let Some(cores) = node.cores.get() else { return };
     let turns = || cores.iter().map(|core| (core.index().to_string(), core.turns()));
     page.counter("simurgh_core_busy_seconds_total", "Time in which a core was awake.")
         .by("core", turns().map(|(core, turns)| (core, seconds(turns.awake_ns()))));

@@ -103,11 +103,8 @@ impl NodeImage {
         store.stats.changes.add(self.unsaved_changes);
         let (lineage, backlog) = (self.stream.identity.lineage, std::mem::take(&mut self.stream.backlog));
         let replicated = self.stream.identity.is_replicated.then_some((lineage.id, self.stream.database));
-        store.stream.resume(StreamStart {
-            lineage,
-            mark: StreamMark { offset: self.stream.offset, replicated },
-            backlog,
-        });
+        let mark = StreamMark { offset: self.stream.offset, replicated };
+        store.stream.resume(StreamStart { lineage, mark, backlog });
         store.stream.continue_role(&self.stream, store.replication.is_replica());
         if let Some(mirror) = sink.map(RecordMirror::to) {
             store.stream.set_mirror(Some(mirror.clone()), 0);

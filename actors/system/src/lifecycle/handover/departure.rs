@@ -36,7 +36,14 @@ impl DataCopy {
     /// The next record of the snapshot. After `None`, go on with [`Self::take_changes`].
     pub async fn next_piece(&mut self) -> Result<Option<HandoverRecord>, HandoverError> {
         let Some(copy) = &mut self.0 else { return Ok(None) };
-        copy.next_piece().await
+        if copy.position.is_some() {
+            return Ok(copy.position.take());
+        }
+        match copy.pieces.recv().await {
+            Some(piece) => Ok(Some(record("snapshot", [piece]))),
+            None if matches!((&mut copy.ended).await, Ok(Ok(()))) => Ok(None),
+            None => Err(SNAPSHOT_ENDED),
+        }
     }
 
     /// The changes since the last call.
@@ -53,19 +60,6 @@ struct MemoryCopy {
     pieces: mpsc::Receiver<Vec<u8>>,
     ended: oneshot::Receiver<SnapshotOutcome>,
     changes: Arc<RecordQueue>,
-}
-
-impl MemoryCopy {
-    async fn next_piece(&mut self) -> Result<Option<HandoverRecord>, HandoverError> {
-        if self.position.is_some() {
-            return Ok(self.position.take());
-        }
-        match self.pieces.recv().await {
-            Some(piece) => Ok(Some(record("snapshot", [piece]))),
-            None if matches!((&mut self.ended).await, Ok(Ok(()))) => Ok(None),
-            None => Err(SNAPSHOT_ENDED),
-        }
-    }
 }
 
 impl Drop for MemoryCopy {
@@ -130,12 +124,8 @@ impl Running {
         let (store, changes) = (self.node.store.clone(), Arc::new(RecordQueue::default()));
         let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
         store.stream.begin_recording(&store.log);
-        let transfer = SyncTransfer {
-            slots: None,
-            target: SnapshotTarget::Links(vec![sender]),
-            head: store.stream.head(),
-            dialect: RdbDialect::Default,
-        };
+        let target = SnapshotTarget::Links(vec![sender]);
+        let transfer = SyncTransfer { slots: None, target, head: store.stream.head(), dialect: RdbDialect::Default };
         let (plan, ended) = store.begin_transfer(&mut held, transfer).ok_or(SNAPSHOT_ENDED)?;
         let tail = store.stream.set_mirror(Some(RecordMirror::to(changes.clone())), StreamTail::BACKLOG_BYTES_MAX);
         let position = Some(record("position", [number(tail.offset), number(tail.database), tail.backlog]));
@@ -144,13 +134,10 @@ impl Running {
 
     /// Syncs the append-only file, so that little is left to sync during the pause.
     pub async fn sync_ahead(&self) {
-        let (log, end) = (&self.node.store.log, self.node.store.log.end());
+        let Store { log, news, .. } = &*self.node.store;
+        let end = log.end();
         log.want_synced(0, end);
-        self.node
-            .store
-            .news
-            .until(Topic::Log, || log.synced() >= end || log.stage() != AofStage::On || log.refuses())
-            .await;
+        news.until(Topic::Log, || log.synced() >= end || log.stage() != AofStage::On || log.refuses()).await;
     }
 
     /// Holds all requests back, unless it returns false. After true, [`Self::hand_over`] must follow.

@@ -80,19 +80,17 @@ impl NodeImage {
 
     /// The records that complete a copy of the data.
     pub fn records(&self) -> impl Iterator<Item = (HandoverRecord, Option<BorrowedFd<'_>>)> {
+        let counters = [
+            number(self.last_client_id),
+            number(self.last_save_s),
+            number(self.unsaved_changes),
+            self.stream.ancestry.to_string().into_bytes(),
+            number(self.stream.dropped_writes),
+        ];
         let mut records = vec![
             settings_record(&self.settings),
             identity_record(self.stream.identity),
-            record(
-                "counters",
-                [
-                    number(self.last_client_id),
-                    number(self.last_save_s),
-                    number(self.unsaved_changes),
-                    self.stream.ancestry.to_string().into_bytes(),
-                    number(self.stream.dropped_writes),
-                ],
-            ),
+            record("counters", counters),
             record("expect", [number(self.keys()), number(self.stream.offset)]),
         ];
         records.extend(self.aof.map(|ClosedAof { sealer, length, base_bytes, has_timestamps }| {
