@@ -190,10 +190,8 @@ impl StreamApplier {
         self.unsynced.truncate(UNSYNCED_MAX - 1);
         self.unsynced.push_back(head);
         self.note_syncs();
-        Some(
-            ReplicaReport { applied: Some(if withholds { 0 } else { head.offset }), synced: self.synced, round: None }
-                .encode(),
-        )
+        let applied = if withholds { 0 } else { head.offset };
+        Some(ReplicaReport { applied: Some(applied), synced: self.synced, round: None }.encode())
     }
 
     /// Returns whether more of the stream is on the disk than before.

@@ -4,9 +4,9 @@
 //! files count until a new base replaces them. It takes the first record of the primary's next epoch in the same step. So by the
 //! order of elections its log never gets shorter, and no peer takes it for a node that has lost data.
 
-use super::LinkError;
-use super::primary_link::{PrimaryLink, check_epoch};
+use super::primary_link::{PrimaryLink, TICK, check_epoch};
 use super::receive_snapshot::{DataOrigin, replace_data};
+use super::{CORE, LinkError};
 use simurgh_cluster::group::LinkReader;
 use simurgh_cluster::replication::{CommandSplitter, PeerError};
 use simurgh_kernel::{rehearsal, time};
@@ -26,10 +26,6 @@ use simurgh_store::stream::peers::Replication;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The core of the link.
-const CORE: usize = 0;
-/// The longest wait for bytes before the link checks its timers.
-const TICK: Duration = Duration::from_millis(100);
 /// A rewrite that another snapshot holds up must not keep the member from its link for longer than this.
 const INCREMENT_PATIENCE: Duration = Duration::from_millis(500);
 

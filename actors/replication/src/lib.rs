@@ -60,6 +60,9 @@ use simurgh_store::persistence::loading::RecoveryError;
 use simurgh_store::persistence::snapshotter::SnapshotError;
 use simurgh_store::stream::SubscriptionEnd;
 
+/// The core of the role's actor, and of its children such as the link to a primary.
+const CORE: usize = 0;
+
 /// Why a link ended.
 #[derive(Debug, thiserror::Error)]
 enum LinkError {

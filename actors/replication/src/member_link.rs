@@ -3,11 +3,10 @@
 //! It applies what arrives at once, and acknowledges each sync unasked. Its own clients' replies wait until the primary says that
 //! what they saw is committed.
 
-use super::LinkError;
 use super::apply::StreamApplier;
 use super::cut_back::CutBack;
-use super::primary_link::{Applied, Detour, PrimaryLink};
-use crate::primary_link::check_epoch;
+use super::primary_link::{Applied, Detour, PrimaryLink, TICK, check_epoch};
+use super::{CORE, LinkError};
 use simurgh_cluster::group::{Checkpoints, EpochStart, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
 use simurgh_kernel::interruption::unless;
@@ -21,14 +20,9 @@ use simurgh_store::stream::log::Promise;
 use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
 use std::convert::Infallible;
 use std::future::poll_fn;
-use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 
-/// The core of the link.
-const CORE: usize = 0;
-/// The longest wait for bytes.
-const TICK: Duration = Duration::from_millis(100);
 /// The longest wait for the disk or the end of a pause, before the link acknowledges again.
 const SHORT_TICK: Duration = Duration::from_millis(5);
 /// A member notes a place in its file after so many bytes, because it may have to serve the others from there.
@@ -200,10 +194,9 @@ impl PrimaryLink<'_> {
     /// Tells the group whether this member can acknowledge.
     fn note_health(&self, progress: &MemberProgress, can_acknowledge: bool) {
         let (store, pending) = (&self.node.store, self.input.len() as u64);
-        let is_killed = self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed));
         store.replication.update_upstream(self.epoch, |upstream| {
             upstream.pending = pending;
-            if !can_acknowledge || is_killed {
+            if !can_acknowledge || self.is_killed() {
                 return;
             }
             upstream.in_step_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);

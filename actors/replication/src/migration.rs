@@ -4,8 +4,7 @@
 //! is replaced without sending a key twice.
 
 use super::LinkError;
-use super::outgoing::PeerExchange;
-use crate::outgoing::connect_to;
+use super::outgoing::{PeerExchange, connect_to};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;

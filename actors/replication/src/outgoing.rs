@@ -109,13 +109,13 @@ pub fn admits_members(node: &Node, users: &AclUsers) -> bool {
 
 /// A further connection to a primary, with the credentials of the link.
 pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
-    let mut socket = connect_in_time(node, primary).await?;
+    let mut socket = connect_within(timeout_of(node), node, primary).await?;
     present_password(node, &mut socket).await.map(|()| socket)
 }
 
 /// A connection to the primary of `group`. The password counts only if there is no `group-secret`, or that primary has another one.
 async fn sign_in_as_peer(node: &Node, (group, primary): (GroupId, &HostPort)) -> Result<NetStream, LinkError> {
-    let mut socket = connect_in_time(node, primary).await?;
+    let mut socket = connect_within(timeout_of(node), node, primary).await?;
     let secret = node.configuration.current().settings.text(ConfigKey::GroupSecret);
     if let Some(ticket) = node.group.view().and_then(|view| PeerTicket::issue(&view, group, &secret))
         && authenticate(node, &mut socket, Some(PEER_LOGIN), ticket.as_bytes()).await? == b"+OK"
@@ -125,9 +125,9 @@ async fn sign_in_as_peer(node: &Node, (group, primary): (GroupId, &HostPort)) ->
     present_password(node, &mut socket).await.map(|()| socket)
 }
 
-async fn connect_in_time(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
+pub(super) async fn connect_within(limit: Duration, node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
     let connected = connect_to(node, primary, ConfigKey::TlsReplication);
-    Ok(time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??)
+    Ok(time::timeout(limit, connected).await.map_err(|_| LinkError::Timeout)??)
 }
 
 async fn present_password(node: &Node, socket: &mut NetStream) -> Result<(), LinkError> {

@@ -17,7 +17,6 @@ const BATCHES_AHEAD: usize = 8;
 const INPUT_BYTES_MAX: usize = 4 << 20;
 
 /// What a batch needs beside its arguments.
-#[derive(Debug)]
 pub(super) struct BatchLookups {
     pub commands: Vec<CommandLookup>,
     /// The first key of a type that this server lacks.
@@ -39,7 +38,6 @@ impl BatchLookups {
 }
 
 /// A batch from the other core.
-#[derive(Debug)]
 pub(super) struct ParsedBatch {
     /// Its place in the input.
     start: usize,
@@ -48,7 +46,6 @@ pub(super) struct ParsedBatch {
 }
 
 /// The link's end of a task that parses one input. Dropping it ends that task.
-#[derive(Debug)]
 pub(super) struct ParseAhead(mpsc::Receiver<ParsedBatch>);
 
 impl ParseAhead {

@@ -3,9 +3,8 @@
 use super::LinkError;
 use super::apply::StreamApplier;
 use super::cut_back::{CutBack, ask_for_fork};
-use super::outgoing::{password_of, timeout_of, user_of};
+use super::outgoing::{connect_within, password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
-use crate::outgoing::connect_to;
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{
     CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
@@ -39,7 +38,7 @@ const READ_BYTES: usize = 128 << 10;
 /// A link that is behind reads so many times more at once, so that another core can parse ahead.
 const READ_FACTOR_BEHIND: usize = 8;
 /// The longest wait for bytes before the link checks its timers.
-const TICK: Duration = Duration::from_millis(100);
+pub(super) const TICK: Duration = Duration::from_millis(100);
 /// The link stops applying after this time, to acknowledge. One read can hold minutes of work, such as commands on large cold values.
 const APPLY_NS_MAX: u64 = 100_000_000;
 
@@ -73,13 +72,8 @@ impl LinkOrder {
         let (Role::Replica(primary) | Role::Handing { target: primary, .. }) = peers.role().clone() else {
             return None;
         };
-        Some(Self {
-            node: node.clone(),
-            dispatch,
-            epoch: node.store.replication.epoch(),
-            primary,
-            member: peers.member,
-        })
+        let epoch = node.store.replication.epoch();
+        Some(Self { node: node.clone(), dispatch, epoch, primary, member: peers.member })
     }
 }
 
@@ -112,7 +106,7 @@ pub(super) struct PrimaryLink<'a> {
     heard_ns: u64,
     socket: NetStream,
     /// The link in CLIENT LIST. A shutdown waits until it is gone.
-    pub client: Option<Arc<ClientShared>>,
+    client: Option<Arc<ClientShared>>,
     /// The primary has accepted PSYNC, or is preparing its answer.
     is_fed: bool,
 }
@@ -183,9 +177,7 @@ impl<'a> PrimaryLink<'a> {
             upstream.stage = UpstreamStage::Connecting;
             upstream.attempts = (upstream.attempts.0 + 1, upstream.attempts.1 + 1);
         });
-        let socket = time::timeout(patience_of(node, member), connect_to(node, primary, ConfigKey::TlsReplication))
-            .await
-            .map_err(|_| LinkError::Timeout)??;
+        let socket = connect_within(patience_of(node, member), node, primary).await?;
         let now_ns = time::monotonic_ns();
         Ok(Self {
             node,
@@ -315,8 +307,7 @@ impl<'a> PrimaryLink<'a> {
             let awaits_files = self.awaits_save || awaits_base;
             self.node.store.replication.update_upstream(self.epoch, |upstream| {
                 upstream.pending = self.input.len() as u64;
-                let is_killed = self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed));
-                if !awaits_files && !is_killed {
+                if !awaits_files && !self.is_killed() {
                     upstream.stage = UpstreamStage::Connected;
                 }
             });
@@ -396,6 +387,10 @@ impl<'a> PrimaryLink<'a> {
             Some(_) => self.node.store.commitment.require_full_sync(),
             None => self.node.store.stream.forget_history(),
         }
+    }
+
+    pub fn is_killed(&self) -> bool {
+        self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed))
     }
 
     pub fn set_stage(&self, stage: UpstreamStage) {

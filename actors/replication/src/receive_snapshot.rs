@@ -5,8 +5,7 @@
 
 use super::LinkError;
 use super::cut_back::unload_member;
-use super::primary_link::PrimaryLink;
-use crate::primary_link::check_epoch;
+use super::primary_link::{PrimaryLink, check_epoch};
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::core;
@@ -74,13 +73,8 @@ impl PrimaryLink<'_> {
         tracing::info!("Loading the primary's snapshot");
         let loaded = self.load(frame).await?;
         self.awaits_save = store.has_unrenewed_snapshot().await;
-        replace_data(
-            node,
-            self.epoch,
-            loaded,
-            Some(DataOrigin { id, offset, ancestry: &self.ancestry, is_own: false }),
-        )
-        .await?;
+        let origin = DataOrigin { id, offset, ancestry: &self.ancestry, is_own: false };
+        replace_data(node, self.epoch, loaded, Some(origin)).await?;
         if self.awaits_save {
             store.snapshots.schedule(SnapshotJob::Save);
         }

@@ -9,8 +9,7 @@ use super::link_pace::LinkPace;
 use super::member_feed::MemberFeed;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::interruption::unless;
-use simurgh_kernel::net::AsyncWrite;
-use simurgh_kernel::net::NetStream;
+use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::registry::shared::ClientShared;
@@ -23,9 +22,7 @@ use simurgh_store::persistence::snapshotter::SnapshotError;
 use simurgh_store::stream::ancestry::Ancestry;
 use simurgh_store::stream::fork::BytesBeforeCut;
 use simurgh_store::stream::log::Promise;
-use simurgh_store::stream::peers::{
-    AttachedReplica, ReplicaCandidate, ReplicaStage, Replication, SyncRequest, seconds_since,
-};
+use simurgh_store::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
 use simurgh_store::stream::{StreamSubscription, SubscriptionEnd};
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -70,7 +67,7 @@ pub(super) async fn serve_replica(
     (socket, input): (&mut NetStream, Vec<u8>),
     ReplicaCandidate { profile, request }: ReplicaCandidate,
 ) {
-    let address = attach(&node.store.replication, client, &profile, request);
+    let address = attach(node, client, &profile, request);
     let _ = socket.set_nodelay(!node.configuration.current().config.replication.gathers_packets);
     let mut link = ReplicaLink {
         node,
@@ -90,8 +87,7 @@ pub(super) async fn serve_replica(
         writing_since_ns: None,
         over_soft_limit_since_ns: None,
     };
-    let ended = link.run(&address).await;
-    let Err(error) = ended else { return };
+    let Err(error) = link.run(&address).await else { return };
     if matches!(error, LinkError::Subscription(SubscriptionEnd::TooSlow)) {
         node.stats.client_output_buffer_limit_disconnections.add(1);
     }
@@ -107,12 +103,7 @@ pub(super) async fn serve_replica(
     }
 }
 
-fn attach(
-    replication: &Replication,
-    client: &ClientShared,
-    profile: &ReplicaProfile,
-    request: SyncRequest,
-) -> HostPort {
+fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request: SyncRequest) -> HostPort {
     let host = profile.address.clone().unwrap_or_else(|| client.address.remote.host());
     let address = HostPort { host, port: profile.port };
     let replica = AttachedReplica {
@@ -127,7 +118,7 @@ fn attach(
     };
     client.is_replica.store(true, Relaxed);
     client.recount();
-    replication.attach_replica(client.id, replica);
+    node.store.replication.attach_replica(client.id, replica);
     tracing::info!("Replica {address} asks for synchronization");
     address
 }

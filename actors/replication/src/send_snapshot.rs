@@ -109,10 +109,8 @@ impl<'a> ReplicaLink<'a> {
     async fn send_keyless(&mut self) -> Result<(), LinkError> {
         let (head, bytes) = {
             let _held = self.hold_when(has_data).await?;
-            (
-                self.subscribe(false),
-                keyless_snapshot(&self.node.store, self.profile.filter == SnapshotFilter::Functions),
-            )
+            let has_functions = self.profile.filter == SnapshotFilter::Functions;
+            (self.subscribe(false), keyless_snapshot(&self.node.store, has_functions))
         };
         self.announce(&head).await?;
         let mark = fresh_id();
@@ -275,16 +273,16 @@ impl<'a> ReplicaLink<'a> {
 
     /// All shards are held. A reader that wants only the snapshot starts no backlog.
     fn subscribe(&mut self, allows_zero: bool) -> StreamHead {
+        let store = &self.node.store;
         if self.profile.snapshot_only {
-            return self.node.store.stream.head();
+            return store.stream.head();
         }
-        self.node.store.files.index_end(&self.node.store.log, &self.node.store.stream);
-        let head =
-            self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
-        self.node.store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
+        store.files.index_end(&store.log, &store.stream);
+        let head = self.subscription.insert(store.stream.subscribe_at_cut(&store.log, allows_zero)).head;
+        store.replication.role_actor.send_once(RoleMessage::BacklogStarted);
         rehearsal::testify(|| HistoryOffered {
             id: head.lineage.id.to_string(),
-            is_by_primary: !self.node.store.replication.is_replica(),
+            is_by_primary: !store.replication.is_replica(),
         });
         head
     }

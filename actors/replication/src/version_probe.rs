@@ -4,8 +4,7 @@
 //! nothing. It goes only to the host that the link comes from.
 
 use super::LinkError;
-use super::outgoing::PeerExchange;
-use crate::outgoing::connect_to;
+use super::outgoing::{PeerExchange, connect_to};
 use simurgh_kernel::net::Address;
 use simurgh_kernel::time;
 use simurgh_node::Node;

@@ -2,6 +2,7 @@
 
 use super::change::{change_role, redirect_waits};
 use super::urgent_hold::hold_for_group;
+use crate::CORE;
 use crate::cut_back::load_member;
 use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
@@ -22,8 +23,6 @@ use simurgh_store::stream::log::{AofStage, Promise};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The core of the role's actor.
-const CORE: usize = 0;
 const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 
 /// The tasks that wait on behalf of a duty end with it.
@@ -53,15 +52,7 @@ impl DutyKeeper {
                 node.store.fail(&format!("This member cannot load its files again: {error}")).await;
             }
         };
-        self.perform(node, &mut held, Assignment { group, node: id, duty });
-    }
-
-    fn perform(
-        &mut self,
-        node: &Arc<Node>,
-        held: &mut AllShards<'_>,
-        Assignment { group, node: id, duty }: Assignment,
-    ) {
+        let held = &mut held;
         match (group, duty) {
             (Some(group), Duty::Lead { epoch, members, successor }) => {
                 if !node.store.commitment.leads(MemberClaim { group, epoch, node: id }) {
@@ -121,11 +112,8 @@ impl DutyKeeper {
             }
             is_synced
         };
-        self.report_when(
-            node,
-            is_synced,
-            GroupEvent::LogSettled { epoch, end: head.as_ref().and_then(StreamHead::place) },
-        );
+        let end = head.as_ref().and_then(StreamHead::place);
+        self.report_when(node, is_synced, GroupEvent::LogSettled { epoch, end });
     }
 
     /// Holds writes back, and reports when the successor and a majority have them all.

@@ -20,13 +20,8 @@ impl<'a> SlotChanges<'a> {
     /// All shards are held.
     pub fn begin(node: &'a Node, slots: SlotSet) -> Self {
         let subscription = node.store.stream.subscribe_at_cut(&node.store.log, true);
-        Self {
-            node,
-            offset: subscription.head.offset,
-            subscription,
-            filter: SlotFilter::new(slots),
-            collected: Vec::new(),
-        }
+        let offset = subscription.head.offset;
+        Self { node, offset, subscription, filter: SlotFilter::new(slots), collected: Vec::new() }
     }
 
     /// Reads the stream up to where it ends now.

@@ -116,10 +116,8 @@ impl Export<'_> {
         let (store, slots) = (&self.node.store, self.migration.slots.clone());
         let (sender, mut pieces) = mpsc::channel(PIECES_AHEAD);
         let (plan, ended) = loop {
-            store
-                .news
-                .until(Topic::State, || store.may_transfer() && !store.awaits_base() && !store.pause.is_fenced())
-                .await;
+            let is_ready = || store.may_transfer() && !store.awaits_base() && !store.pause.is_fenced();
+            store.news.until(Topic::State, is_ready).await;
             let mut held = store.shards.suspend().await;
             if store.replication.is_replica() {
                 return Err("this node is no longer the primary".to_owned());

@@ -90,16 +90,13 @@ impl SlotKeeper {
             testify(node);
             let SlotAssignment { map, group, .. } = &routes.assignment;
             for (number, _) in map.running_migrations().filter(|(_, migration)| migration.from == *group) {
-                let is_interrupted = match self.exports.get(&number) {
-                    Some(Some(_)) => continue,
-                    Some(None) => true,
-                    None => false,
-                };
-                let export = node
-                    .store
-                    .supervisor
-                    .task(services::SLOT_EXPORT, export::run(node.clone(), number, is_interrupted));
-                self.exports.insert(number, Some(ChildTask::spawn(export)));
+                if matches!(self.exports.get(&number), Some(Some(_))) {
+                    continue;
+                }
+                let is_interrupted = self.exports.contains_key(&number);
+                let export = export::run(node.clone(), number, is_interrupted);
+                let task = ChildTask::spawn(node.store.supervisor.task(services::SLOT_EXPORT, export));
+                self.exports.insert(number, Some(task));
             }
             if !std::mem::replace(&mut self.is_purge_started, true) {
                 core::spawn(node.store.supervisor.restarting(services::SLOT_PURGE, node.clone(), purge::run));

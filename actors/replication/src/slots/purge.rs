@@ -2,6 +2,7 @@
 //!
 //! The map lists such slots until their deletion is committed, so a new primary goes on where the last one stopped.
 
+use crate::CORE;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{MapChange, Order};
 use simurgh_kernel::rehearsal::testify;
@@ -17,8 +18,6 @@ use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The core of the role's actor.
-const CORE: usize = 0;
 /// The pause after a purge. Slots that move key by key leave one at a time, and one entry should serve many.
 const REST: Duration = Duration::from_millis(100);
 
