@@ -36,7 +36,6 @@ pub(super) struct GroupArguments {
     pub file: Arc<StateFile>,
     pub entered: Arc<Notify>,
     pub loaded: oneshot::Receiver<LoadedData>,
-    pub events: broadcast::Sender<SentinelEvent>,
     pub first: Option<(Order, oneshot::Sender<OrderOutcome>)>,
 }
 
@@ -71,8 +70,9 @@ pub(super) struct GroupActor {
 impl GroupActor {
     /// Waits for the data, unless the node may vote without it.
     pub async fn start(
-        GroupArguments { node, settings, saved, listeners, file, entered, loaded, events, first }: GroupArguments,
+        GroupArguments { node, settings, saved, listeners, file, entered, loaded, first }: GroupArguments,
     ) -> Self {
+        let events = node.group.sentinel.lock().events.clone();
         let mut data = DataWatch::new(entered);
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
         let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
@@ -163,11 +163,8 @@ impl GroupActor {
         self.follow_configuration().await;
         let _ = self.step(GroupEvent::Ticked).await;
         self.dialers.close_unused();
-        self.timer = self
-            .node
-            .group
-            .mailbox
-            .send_after(Duration::from_millis(self.controller.next_tick_ms()), GroupMessage::Tick);
+        let pause = Duration::from_millis(self.controller.next_tick_ms());
+        self.timer = self.node.group.mailbox.send_after(pause, GroupMessage::Tick);
     }
 
     async fn follow_configuration(&mut self) {

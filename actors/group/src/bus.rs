@@ -126,10 +126,8 @@ impl Bus {
                 let Err(error) = bus.listen(stream, &address.remote).await;
                 // A peer that has gone is reported by the view.
                 if !matches!(error, BusError::Io(_) | BusError::Silent) {
-                    bus.complain(format!(
-                        "A connection from {} to the group's port is closed: {error}",
-                        address.remote.host()
-                    ));
+                    let host = address.remote.host();
+                    bus.complain(format!("A connection from {host} to the group's port is closed: {error}"));
                 }
                 drop(permit);
             });
@@ -230,16 +228,14 @@ impl Dialers {
     }
 
     pub fn to(&mut self, address: NodeAddress) -> &mpsc::Sender<Bytes> {
-        let has_room = self.channels.len() < DIALERS_MAX;
-        if !has_room && !self.channels.contains_key(&address) {
+        if self.channels.len() >= DIALERS_MAX && !self.channels.contains_key(&address) {
             let oldest = self.channels.iter().min_by_key(|(_, (_, used_ms))| *used_ms).map(|(old, _)| old.clone());
             self.channels.retain(|known, _| Some(known) != oldest.as_ref());
         }
         let (channel, used_ms) = self.channels.entry(address).or_insert_with_key(|address| {
             let (channel, frames) = mpsc::channel(QUEUED_FRAMES);
-            core::spawn(
-                self.bus.node.store.supervisor.task(services::BUS_LINK, self.bus.clone().dial(address.clone(), frames)),
-            );
+            let dialling = self.bus.clone().dial(address.clone(), frames);
+            core::spawn(self.bus.node.store.supervisor.task(services::BUS_LINK, dialling));
             (channel, 0)
         });
         *used_ms = monotonic_ms();

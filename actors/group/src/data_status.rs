@@ -68,11 +68,8 @@ impl DataWatch {
         }
         let (store, config) = (&node.store, &node.configuration.current().config);
         self.had_keys |= store.commitment.copy() != CopyState::Unknown;
-        let is_busy = node
-            .cores
-            .get()
-            .filter(|_| !store.replication.is_replica())
-            .is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
+        let is_busy = !store.replication.is_replica()
+            && node.cores.get().is_some_and(|cores| self.cores.is_busy(cores, stall_ms(config.group_timeout_ms)));
         DataStatus {
             synced: self.synced,
             has_keys: self.had_keys,
@@ -118,11 +115,8 @@ impl DataWatch {
         if elapsed_ms >= 1000 {
             let (commands, memory_bytes) = (node.stats.total_commands_processed.get(), node.store.memory.used() as u64);
             let commands_per_second = commands.saturating_sub(earlier).saturating_mul(1000) / elapsed_ms;
-            self.load = (
-                NodeLoad { keys: node.store.shards.context.last_visits.keys(), memory_bytes, commands_per_second },
-                now_ns,
-                commands,
-            );
+            let keys = node.store.shards.context.last_visits.keys();
+            self.load = (NodeLoad { keys, memory_bytes, commands_per_second }, now_ns, commands);
         }
         self.load.0
     }

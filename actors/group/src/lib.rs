@@ -39,6 +39,5 @@ pub use epoch_file::save_epochs;
 pub use sentinel_port::route::SentinelRoute;
 pub use sentinel_port::sockets::move_sentinel_port;
 pub use settings::{announced_ports, check_directives, conflict_with_group};
-pub use start::GroupError;
-pub use start::{LoadingGroup, PreparedGroup, announce_stop};
+pub use start::{GroupError, LoadingGroup, PreparedGroup, announce_stop};
 pub use users::{changed_users, own_users};

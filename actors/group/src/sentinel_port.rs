@@ -8,6 +8,7 @@ mod login;
 pub mod route;
 pub mod sockets;
 
+use crate::bus::send;
 use greeting::Greeting;
 use login::Login;
 use route::SentinelRoute;
@@ -15,7 +16,7 @@ use simurgh_cluster::group::sentinel::{self, AskedPort, Question, SentinelEvent}
 use simurgh_cluster::group::{GroupState, GroupView, Order};
 use simurgh_cluster::replication::take_line;
 use simurgh_kernel::interruption::unless;
-use simurgh_kernel::net::{Address, Listener, NetStream, WriteExt};
+use simurgh_kernel::net::{Address, Listener, NetStream};
 use simurgh_kernel::sync::{Semaphore, broadcast};
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
@@ -125,11 +126,7 @@ impl SentinelSession {
                 (_, Some(Ok(event))) => self.pass_on(&event),
                 (_, None) => self.answer_all(&mut input).await,
             }
-            let sent = async {
-                stream.write_all(self.reply.bytes()).await?;
-                stream.flush().await
-            };
-            time::timeout(PATIENCE, sent).await.map_err(late)??;
+            time::timeout(PATIENCE, send(&mut stream, self.reply.bytes())).await.map_err(late)??;
             self.reply.buffer().clear();
             core::yield_now().await;
         }

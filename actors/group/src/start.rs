@@ -124,17 +124,12 @@ impl PreparedGroup {
         let supervisor = &node.store.supervisor;
         file_core.spawn(supervisor.task(services::STATE_FILE, file.clone().keep_writing(node.clone())));
         let entered = Arc::new(Notify::new());
-        file_core.spawn(supervisor.restarting(
-            services::EPOCH_FILE,
-            (node.clone(), entered.clone()),
-            epoch_file::keep_writing,
-        ));
+        let watched = (node.clone(), entered.clone());
+        file_core.spawn(supervisor.restarting(services::EPOCH_FILE, watched, epoch_file::keep_writing));
         node.group.keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         sentinel_port::sockets::serve(node, sentinel);
-        let events = node.group.sentinel.lock().events.clone();
-        let arguments =
-            GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, events, first };
+        let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, file, entered, loaded, first };
         core.spawn(supervisor.actor(services::GROUP, &node.group.mailbox, GroupActor::start(arguments)));
         node.group.keep_core(core);
         LoadingGroup(loading)

@@ -209,14 +209,8 @@ impl<'a> Attempt<'a> {
         let mut count = BATCH_KEYS;
         while let Some((names, fields)) = next_batch(hits, count) {
             let (member, keeper) = (member.clone(), self.keeper.clone());
-            let copies = HitCopies {
-                member,
-                ticket: self.ticket,
-                keeper,
-                contents: vec![None; names.len()],
-                count: 0,
-                bytes: 0,
-            };
+            let contents = vec![None; names.len()];
+            let copies = HitCopies { member, ticket: self.ticket, keeper, contents, count: 0, bytes: 0 };
             let copying = copy_hits(self.node.clone(), names, fields, copies);
             let copied = if is_partial { self.pace.wait_late(copying) } else { self.pace.wait(copying) };
             let copies = copied.ok_or_else(timed_out)??;

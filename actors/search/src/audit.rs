@@ -31,12 +31,8 @@ pub fn audit(client: &mut Client, shards: &mut dyn Shards) -> Result<(), Command
     let store = &client.node.store;
     let version = store.indexes.version_in_hold(&store.memory);
     for (member, state) in version.roster.members.iter().zip(&version.states).filter(|(_, state)| state.is_built) {
-        let failed = |fault| {
-            CommandError::Owned(format!(
-                "ERR the index {} fails its audit: {fault}",
-                member.definition.name().escape_ascii()
-            ))
-        };
+        let name = member.definition.name().escape_ascii();
+        let failed = |fault| CommandError::Owned(format!("ERR the index {name} fails its audit: {fault}"));
         state.index.audit().map_err(failed)?;
         if !member.definition.skips_initial_scan()
             && state.index.digest() != fresh_build(store, member, shards)?.digest()

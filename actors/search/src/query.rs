@@ -7,7 +7,7 @@
 //! | a transaction or script | in one piece, with all shards held, so it sees its own changes |
 
 use crate::access::{Access, Failure};
-use crate::attempt::{BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere};
+use crate::attempt::{Attempt, BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere};
 use crate::cluster::choice::Choice;
 use crate::slices::{self, Pace};
 use crate::words::OwnedWords;
@@ -74,25 +74,19 @@ impl Query {
     /// Answers from this node's keys. Returns the position that the reply waits for.
     fn run(&self, pace: &Pace) -> (Found, u64) {
         pace.set_limit_ms(self.settings.timeout_ms);
-        persevere(
-            &self.node,
-            pace,
-            self.settings.query_bytes_max,
-            || (),
-            |attempt, ()| {
-                let request = self.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
-                let answer = pace.with_budget(&request, |budget| {
-                    let scope = Scope::whole(attempt.now_ms);
-                    let part = request.reads_index().then(|| {
-                        attempt.with_index(&request, |attempt, opened| {
-                            attempt.part(&request, opened, (&scope, None), budget)
-                        })
-                    });
-                    request.finish(part.transpose()?.into_iter().collect(), budget).map_err(Into::into)
+        let run = |attempt: &mut Attempt<'_>, ()| {
+            let request = self.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
+            let answer = pace.with_budget(&request, |budget| {
+                let scope = Scope::whole(attempt.now_ms);
+                let part = request.reads_index().then(|| {
+                    attempt
+                        .with_index(&request, |attempt, opened| attempt.part(&request, opened, (&scope, None), budget))
                 });
-                answer.map(|answer| (request, answer))
-            },
-        )
+                request.finish(part.transpose()?.into_iter().collect(), budget).map_err(Into::into)
+            });
+            answer.map(|answer| (request, answer))
+        };
+        persevere(&self.node, pace, self.settings.query_bytes_max, || (), run)
     }
 
     /// Answers with all shards held.

@@ -29,12 +29,9 @@ pub fn serve(node: &Arc<Node>, listeners: Vec<Listener>) {
         }
     }
     let Some(core) = &sockets.core else { return };
+    let supervisor = &node.store.supervisor;
     for listener in &sockets.listeners {
-        core.spawn(node.store.supervisor.restarting(
-            services::SENTINEL_PORT,
-            (node.clone(), listener.clone()),
-            super::accept,
-        ));
+        core.spawn(supervisor.restarting(services::SENTINEL_PORT, (node.clone(), listener.clone()), super::accept));
     }
 }
 

@@ -105,14 +105,8 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let (node, shared, theirs) = (client.node.clone(), client.shared.clone(), &question.task.1);
     let query_bytes_max = settings::in_force(client.live()).query_bytes_max;
     let settings = Settings { query_bytes_max, ..theirs.clone() };
-    let query = Query {
-        node: node.clone(),
-        client: shared.clone(),
-        access: None,
-        words: OwnedWords::new(args.from(2)),
-        settings,
-        seed: 0,
-    };
+    let words = OwnedWords::new(args.from(2));
+    let query = Query { node: node.clone(), client: shared.clone(), access: None, words, settings, seed: 0 };
     let epoch = node.store.replication.epoch();
     DeferredRead::start(client, async move {
         let run = move |pace: &Pace| {

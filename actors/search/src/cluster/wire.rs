@@ -80,11 +80,10 @@ pub(crate) fn encode(message: &impl Serialize) -> Vec<u8> {
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, &'static str> {
     let bytes = bytes.strip_prefix(&[VERSION]).ok_or("the other node runs another release. Finish the upgrade")?;
     let decoded = bincode::serde::decode_from_slice(bytes, bincode::config::standard().with_limit::<BYTES_MAX>());
-    decoded
-        .ok()
-        .filter(|(_, length)| *length == bytes.len())
-        .map(|(message, _)| message)
-        .ok_or("the message is damaged")
+    match decoded {
+        Ok((message, length)) if length == bytes.len() => Ok(message),
+        _ => Err("the message is damaged"),
+    }
 }
 
 /// Decodes the first argument of a coordinator's command.

@@ -34,10 +34,8 @@ struct FailedRead {
 /// Queues the next keys. Returns their weight and the last ticket.
 async fn step(walk: &mut DocumentWalk, store: &Store) -> Result<(usize, u64), FailedRead> {
     let mut listed = Ok(Default::default());
-    store
-        .shards
-        .ask(&[store.layout.shard_of_slot(walk.place.slot)], ShardMessage::ListDocuments(walk, &mut listed))
-        .await;
+    let shard = store.layout.shard_of_slot(walk.place.slot);
+    store.shards.ask(&[shard], ShardMessage::ListDocuments(walk, &mut listed)).await;
     let (wanted, next) = listed.map_err(|error| FailedRead { error, key: None })?;
     let keys: Vec<Key<'_>> = wanted.iter().map(|key| store.layout.hasher.key(&key.name)).collect();
     let (mut weight, mut ticket) = (0, 0);

@@ -13,8 +13,7 @@ use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::core::{self, Core};
 use simurgh_node::Node;
 use simurgh_protocol::rarely;
-use simurgh_store::indexes::IndexerMessage;
-use simurgh_store::indexes::Roster;
+use simurgh_store::indexes::{IndexerMessage, Roster};
 use simurgh_store::persistence::Store;
 use simurgh_store::services;
 use std::sync::Arc;
@@ -52,10 +51,9 @@ impl Actor for Indexer {
     async fn handle(&mut self, message: IndexerMessage) {
         let indexes = &self.node.store.indexes;
         match message {
-            IndexerMessage::Apply => self.apply().await,
             IndexerMessage::Build => self.begin_builds(),
             IndexerMessage::Rest if indexes.begin_rest() => {}
-            IndexerMessage::Rest => self.apply().await,
+            IndexerMessage::Apply | IndexerMessage::Rest => self.apply().await,
         }
     }
 }
