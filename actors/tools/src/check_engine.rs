@@ -18,8 +18,9 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let kind = folder.engine(&folder.manifest()?)?;
     let kind = kind.with_context(|| format!("{} has no storage engine. Use `simurgh check-aof`", path.display()))?;
     let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (kind, opener(&folder.path)));
-    let exported = core::run(export_engine(disk, &folder.prefix, engine, OnDamage::Skip, |_| Ok(())))?
-        .with_context(|| cannot("read", &folder.path))?;
+    let exported =
+        core::run(export_engine(Default::default(), disk, &folder.prefix, engine, OnDamage::Skip, |_| Ok(())))?
+            .with_context(|| cannot("read", &folder.path))?;
     let is_whole = tell_losses(&exported, out)? && !exported.lacks_labels;
     if exported.lacks_labels {
         writeln!(out, "damaged: the list of the labels of time series. Each series still has its own labels")?;

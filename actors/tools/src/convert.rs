@@ -147,7 +147,7 @@ fn from_engine(
         let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
         let mut has_write_failed = false;
         let write = |piece: &[u8]| file.write_all(piece).inspect_err(|_| has_write_failed = true);
-        let exported = core::run(export_engine(disk, &folder.prefix, engine, on_damage, write))?
+        let exported = core::run(export_engine(Default::default(), disk, &folder.prefix, engine, on_damage, write))?
             .with_context(|| if has_write_failed { cannot("write", target) } else { cannot("load", &folder.path) })?;
         file.sync_all().with_context(|| cannot("write", target))?;
         tell_losses(&exported, out)?;

@@ -32,7 +32,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("rdb_changes_since_last_save", node.stats.changes.get().saturating_sub(state.changes_saved));
     lines.field("rdb_bgsave_in_progress", u8::from(state.is_saving()));
     lines.field("rdb_last_save_time", state.last_save_s);
-    lines.field("rdb_last_bgsave_status", status(state.saves.is_ok));
+    lines.field("rdb_last_bgsave_status", status(state.saves.is_ok()));
     lines.field("rdb_last_bgsave_time_sec", state.saves.seconds);
     lines.field("rdb_current_bgsave_time_sec", seconds_of(SnapshotJob::Save));
     lines.field("rdb_saves", state.saves.count);
@@ -49,7 +49,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled || is_base_postponed));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
     lines.field("aof_current_rewrite_time_sec", seconds_of(SnapshotJob::Rewrite));
-    lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok));
+    lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok()));
     lines.field("aof_rewrites", state.rewrites.count);
     lines.field("aof_rewrites_consecutive_failures", state.rewrites.failures);
     lines.field("aof_last_write_status", status(!node.store.log.refuses()));

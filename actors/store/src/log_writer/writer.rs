@@ -243,18 +243,12 @@ impl AofWriter {
         if has_records {
             store.stats.note_latency(&store.configuration, "aof-write", nanos);
         }
-        match (sync, mode) {
-            (Sync::Data, FsyncMode::Always) => {
-                store.stats.note_latency(&store.configuration, "aof-fsync-always", nanos)
-            }
-            (Sync::Data, FsyncMode::Off | FsyncMode::No | FsyncMode::EverySecond | FsyncMode::Write) => {
-                store.stats.note_latency(&store.configuration, "aof-write-pending-fsync", nanos);
-            }
-            (Sync::No, _) if self.syncer.is_busy() => {
-                store.stats.note_latency(&store.configuration, "aof-write-pending-fsync", nanos)
-            }
-            (Sync::No, _) => store.stats.note_latency(&store.configuration, "aof-write-alone", nanos),
-        }
+        let event = match sync {
+            Sync::Data if mode == FsyncMode::Always => "aof-fsync-always",
+            Sync::No if !self.syncer.is_busy() => "aof-write-alone",
+            Sync::Data | Sync::No => "aof-write-pending-fsync",
+        };
+        store.stats.note_latency(&store.configuration, event, nanos);
     }
 
     /// Whether nothing is queued and nothing was written for a `TICK`.
@@ -276,9 +270,7 @@ impl AofWriter {
         match done.result {
             Ok(()) => self.vouched = self.synced,
             Err(Failure::Write(error)) => tracing::debug!(%error, "the append-only file did not take an idle seal"),
-            Err(failure @ (Failure::Sync(_) | Failure::Poisoned(_))) => {
-                self.sync_failed(&failure).await;
-            }
+            Err(failure @ (Failure::Sync(_) | Failure::Poisoned(_))) => self.sync_failed(&failure).await,
         }
         self.keep(done.buffer);
     }

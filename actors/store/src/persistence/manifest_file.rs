@@ -3,11 +3,11 @@
 use super::kept::KeptLog;
 use crate::facts::DiskFact;
 use crate::persistence::Store;
-use crate::persistence::recovery::{RecoveryError, read_manifest};
+use crate::persistence::recovery::{RecoveryError, append_all, disk_error, read_manifest};
 use crate::stream::ChangeStream;
 use crate::stream::log::{AofLog, AofStage};
 use simurgh_cluster::replication::{IncrementIndex, IncrementPlace};
-use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_kernel::disk::{Disk, LogFile};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::rehearsal::testify;
 use simurgh_protocol::config::Config;
@@ -157,39 +157,34 @@ pub(crate) async fn install_manifest_in_steps(
     disk: &dyn Disk,
     place: &AofLocation,
     manifest: &Manifest,
-    after_sync: &(dyn Fn() + std::marker::Sync),
+    after_sync: &(dyn Fn() + Sync),
 ) -> ManifestInstalled {
     let path = place.path(&manifest_name(&place.prefix));
     let temporary = place.path(&temporary_name(&manifest_name(&place.prefix)));
     let failed = |error| RecoveryError::Disk { path: path.clone(), error };
-    if let Err(error) = write_new(disk, &temporary, manifest.format()).await {
+    let renamed = async {
+        write_new(disk, &temporary, manifest.format()).await?;
+        after_sync();
+        // The files that the manifest names must be there before the manifest is.
+        disk.sync_directory(&place.folder).await.map_err(failed)?;
+        after_sync();
+        disk.rename(&temporary, &path).await.map_err(failed)
+    };
+    if let Err(error) = renamed.await {
         return ManifestInstalled::No(error);
     }
-    after_sync();
-    // The files that the manifest names must be there before the manifest is.
     if let Err(error) = disk.sync_directory(&place.folder).await {
-        return ManifestInstalled::No(failed(error));
+        return ManifestInstalled::Unknown(failed(error));
     }
     after_sync();
-    if let Err(error) = disk.rename(&temporary, &path).await {
-        return ManifestInstalled::No(failed(error));
-    }
-    match disk.sync_directory(&place.folder).await {
-        Ok(()) => {
-            after_sync();
-            testify(|| DiskFact::Replaced(path.clone()));
-            testify(|| DiskFact::ManifestInstalled { folder: place.folder.clone(), manifest: manifest.clone().into() });
-            ManifestInstalled::Yes
-        }
-        Err(error) => ManifestInstalled::Unknown(failed(error)),
-    }
+    testify(|| DiskFact::Replaced(path.clone()));
+    testify(|| DiskFact::ManifestInstalled { folder: place.folder.clone(), manifest: manifest.clone().into() });
+    ManifestInstalled::Yes
 }
 
 /// Writes a whole new file, and syncs it.
 pub async fn write_new(disk: &dyn Disk, path: &str, bytes: Vec<u8>) -> Result<LogFile, RecoveryError> {
-    let failed = |error| RecoveryError::Disk { path: path.to_owned(), error };
-    let mut file = disk.create(path).await.map_err(failed)?;
-    let done = file.append(bytes, Sync::Data).await;
-    done.result.map_err(|failure| failed(io::Error::other(failure.to_string())))?;
+    let mut file = disk.create(path).await.map_err(disk_error(path))?;
+    append_all(&mut file, bytes, path).await?;
     Ok(file)
 }

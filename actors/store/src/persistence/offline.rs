@@ -6,7 +6,7 @@ mod export;
 pub use crate::persistence::engine::ENGINE_FOLDER;
 pub use crate::persistence::recovery::RecoveryError;
 pub use copy::{CopyError, FinishedCopy, copy_log, date_of};
-pub use export::{Exported, OnDamage, export_engine, export_with_settings};
+pub use export::{Exported, OnDamage, export_engine};
 
 use crate::persistence::loading::{Loader, disk_error};
 use crate::persistence::recovery::Strays;

@@ -16,7 +16,7 @@ mod strays;
 mod unused;
 
 pub use crate::persistence::loading::RecoveryError;
-pub(crate) use crate::persistence::loading::disk_error;
+pub(crate) use crate::persistence::loading::{disk_error, length_of};
 pub use rival::check_choice;
 pub(crate) use strays::Strays;
 
@@ -26,7 +26,7 @@ use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions,
 use crate::persistence::{AofLocation, Store, last_snapshot, write_new};
 use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
-use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_kernel::disk::{Disk, Failure, LogFile, Sync};
 use simurgh_kernel::{random, time};
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
@@ -231,15 +231,6 @@ async fn bytes_of(
     Ok(bytes)
 }
 
-/// The length of a file, if it exists.
-async fn length_of(disk: &dyn Disk, path: &str) -> Result<Option<u64>, RecoveryError> {
-    match disk.length(path).await {
-        Ok(length) => Ok(Some(length)),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(disk_error(path)(error)),
-    }
-}
-
 /// Copies a range of a file, as far as it exists, into a new one and syncs that; returns length and sum of the copy.
 pub(crate) async fn copy_file(
     (source, from): (&dyn Disk, &str),
@@ -256,8 +247,7 @@ pub(crate) async fn copy_file(
             return append_all(&mut file, piece, to).await.map(|()| whole);
         }
         whole.absorb(&piece);
-        let done = file.append(piece, Sync::No).await;
-        done.result.map_err(|failure| disk_error(to)(io::Error::other(failure.to_string())))?;
+        file.append(piece, Sync::No).await.result.map_err(write_error(to))?;
     }
 }
 
@@ -364,8 +354,7 @@ async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &AofEnd) -
             break;
         }
         let length = piece.len() as u64;
-        let done = file.rewrite(offset, piece).await.result;
-        done.map_err(|failure| disk_error(path)(io::Error::other(failure.to_string())))?;
+        file.rewrite(offset, piece).await.result.map_err(write_error(path))?;
         offset += length;
     }
     append_all(file, Vec::new(), path).await?;
@@ -387,10 +376,11 @@ async fn write_start(file: &mut LogFile, sealer: &Sealer, path: &str) -> Result<
 
 /// Appends and syncs.
 pub(crate) async fn append_all(file: &mut LogFile, bytes: Vec<u8>, path: &str) -> Result<(), RecoveryError> {
-    file.append(bytes, Sync::Data)
-        .await
-        .result
-        .map_err(|failure| disk_error(path)(io::Error::other(failure.to_string())))
+    file.append(bytes, Sync::Data).await.result.map_err(write_error(path))
+}
+
+fn write_error(path: &str) -> impl FnOnce(Failure) -> RecoveryError + '_ {
+    move |failure| disk_error(path)(io::Error::other(failure.to_string()))
 }
 
 /// The base of an empty data set.

@@ -6,7 +6,7 @@ use crate::persistence::Store;
 use crate::persistence::loading::{LoadedData, Loader, PendingDefinitions};
 use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
 use crate::scripting::functions::Collision;
-use crate::shard::{ShardMessage, Suspension};
+use crate::shard::ShardMessage;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name};
 use std::sync::Arc;
@@ -41,30 +41,16 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     }
     let _copy = store.memory.transient.add_copy();
     store.stream.void_mirror();
-    match source {
-        Reload::Log => {
-            let loaded = reload_log(store).await?;
-            held.all().send(ShardMessage::Replace(loaded));
-            Ok(())
-        }
-        Reload::Snapshot { saves, flushes, merges } => {
-            if saves {
-                let (begun, _) =
-                    PendingSnapshot::cut(store, &mut held.all(), SnapshotJob::Save, None).expect("none runs");
-                let saved = writing::perform(store, begun, Some(&mut held)).await;
-                saved.map_err(|error| RecoveryError::Save(error.to_string()))?;
-            }
-            reload_snapshot(store, &mut held, flushes, merges).await
-        }
+    let Reload::Snapshot { saves, flushes, merges } = source else {
+        let loaded = reload_log(store).await?;
+        held.all().send(ShardMessage::Replace(loaded));
+        return Ok(());
+    };
+    if saves {
+        let (begun, _) = PendingSnapshot::cut(store, &mut held.all(), SnapshotJob::Save, None).expect("none runs");
+        let saved = writing::perform(store, begun, Some(&mut held)).await;
+        saved.map_err(|error| RecoveryError::Save(error.to_string()))?;
     }
-}
-
-async fn reload_snapshot(
-    store: &Arc<Store>,
-    held: &mut Suspension<'_>,
-    flushes: bool,
-    merges: bool,
-) -> Result<(), RecoveryError> {
     let definitions = match (flushes, merges) {
         (true, _) => PendingDefinitions::of(store),
         (false, true) => PendingDefinitions::beside(store, Collision::Replace),

@@ -117,10 +117,8 @@ impl Store {
 
     fn has_lagging_replica(&self, counts: impl Fn(&AttachedReplica) -> bool) -> bool {
         let offset = self.stream.head().offset;
-        self.replication
-            .peers()
-            .online()
-            .any(|replica| counts(replica) && replica.acknowledges && replica.applied < offset)
+        let peers = self.replication.peers();
+        peers.online().any(|replica| counts(replica) && replica.acknowledges && replica.applied < offset)
     }
 
     async fn write_last_files(&self, saves: bool, forced: bool) -> bool {

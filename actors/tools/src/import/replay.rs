@@ -15,7 +15,7 @@ use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::aof::manifest::Manifest;
-use simurgh_store::persistence::offline::{OnDamage, check_folder, export_with_settings};
+use simurgh_store::persistence::offline::{OnDamage, check_folder, export_engine};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, symlink};
@@ -85,6 +85,6 @@ fn export(folder: &AofFolder, engine: EngineKind, target: &Path) -> Result<()> {
     let mut file = File::create(target).with_context(|| cannot("create", target))?;
     let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
     let write = |piece: &[u8]| file.write_all(piece);
-    core::run(export_with_settings(settings, disk, &folder.prefix, engine, OnDamage::Fail, write))??;
+    core::run(export_engine(settings, disk, &folder.prefix, engine, OnDamage::Fail, write))??;
     Ok(())
 }

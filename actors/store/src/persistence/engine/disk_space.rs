@@ -28,7 +28,7 @@ pub(super) struct DiskSpace {
     /// The most data since the last compaction.
     peak_bytes: u64,
     /// A dead space or dead pages have been deleted since then.
-    has_swept: bool,
+    pub has_swept: bool,
     /// When the last one began, and the bytes of all batches until then.
     compacted: (u64, u64),
 }
@@ -61,10 +61,6 @@ impl StorageEngine {
 }
 
 impl DiskSpace {
-    pub fn note_sweep(&mut self) {
-        self.has_swept = true;
-    }
-
     /// Logs the engine's troubles, and replaces a view that keeps merged files.
     pub async fn follow_engine(&mut self, engine: &StorageEngine) {
         let status = engine.disk().status();

@@ -10,7 +10,6 @@ use simurgh_engines::View;
 use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_kernel::{blocking, core};
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::Key;
 use simurgh_storage::cold::{Fetch, Fetched, LoadError};
 use std::collections::VecDeque;
 
@@ -24,14 +23,7 @@ const BYTES_PER_THREAD: usize = 512 << 10;
 type Reader = fn(Fetch, &dyn View) -> Option<Fetched>;
 
 /// Lets clients take turns at loading a large value. Otherwise each of them would build a copy of its own.
-#[derive(Default)]
-pub(super) struct LoadTurns([Mutex<()>; 32]);
-
-impl LoadTurns {
-    fn of(&self, key: &Key<'_>) -> &Mutex<()> {
-        &self.0[key.hash as usize % self.0.len()]
-    }
-}
+pub(super) type LoadTurns = [Mutex<()>; 32];
 
 /// Makes keys resident as far as that takes little memory. Each of their shards handles `then` before anything can be dropped.
 ///
@@ -52,7 +44,7 @@ pub async fn fetch_one(
     wanted: &WantedKey<'_>,
     then: &mut ShardMessage<'_, '_>,
 ) -> Result<(), LoadError> {
-    let _turn = engine.load_turns.of(&wanted.key).lock().await;
+    let _turn = engine.load_turns[wanted.key.hash as usize % engine.load_turns.len()].lock().await;
     let read_whole: Reader = |fetch, view| Some(fetch.read(view));
     fetch_by(store, engine, std::slice::from_ref(wanted), read_whole, Some(then)).await.1
 }

@@ -6,19 +6,14 @@ use simurgh_kernel::time;
 use std::time::Duration;
 
 /// `key-load-delay`, which may change while a node loads.
+#[derive(Default)]
 pub(super) struct LoadDelay {
     /// The generation of the configuration that it was read from.
-    generation: u64,
+    generation: Option<u64>,
     /// Microseconds for each key, or, below 0, keys for each microsecond.
     value: i64,
     /// Keys since the last pause, for a negative value.
     keys: u64,
-}
-
-impl Default for LoadDelay {
-    fn default() -> Self {
-        Self { generation: u64::MAX, value: 0, keys: 0 }
-    }
 }
 
 impl LoadDelay {
@@ -27,9 +22,9 @@ impl LoadDelay {
         let mut waited = Duration::ZERO;
         loop {
             let generation = store.configuration.generation();
-            if generation != self.generation {
+            if self.generation != Some(generation) {
                 let value = store.configuration.current().config.key_load_delay;
-                *self = Self { generation, value, keys: 0 };
+                *self = Self { generation: Some(generation), value, keys: 0 };
             }
             let pause_us = match self.value {
                 0 => return,

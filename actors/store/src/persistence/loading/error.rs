@@ -1,5 +1,6 @@
 //! Why data does not load. Each text names the file, the cause and the next step.
 
+use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::ManifestError;
 use simurgh_storage::aof::replay::{DamageReason, ReplayError};
 use simurgh_storage::aof::whole::FileChecksum;
@@ -122,6 +123,15 @@ pub enum RecoveryError {
 
 pub(crate) fn disk_error(path: &str) -> impl FnOnce(io::Error) -> RecoveryError + '_ {
     move |error| RecoveryError::Disk { path: if path.is_empty() { "the data folder" } else { path }.to_owned(), error }
+}
+
+/// The length of a file, if it exists.
+pub(crate) async fn length_of(disk: &dyn Disk, path: &str) -> Result<Option<u64>, RecoveryError> {
+    match disk.length(path).await {
+        Ok(length) => Ok(Some(length)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(disk_error(path)(error)),
+    }
 }
 
 fn disk_advice(error: &io::Error) -> &'static str {

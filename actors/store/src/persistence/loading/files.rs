@@ -7,7 +7,7 @@ use super::left_out::LeftOutKeys;
 use super::origin::StreamOrigin;
 use super::pool::slice_sizes;
 use super::scripts::ReplayedScripts;
-use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
+use super::{LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
 use crate::memory::transient::CopyGuard;
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
@@ -24,7 +24,6 @@ use simurgh_storage::cold::EngineMarker;
 use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -163,11 +162,8 @@ impl<'a> Loader<'a> {
     /// Loads one file; only the last may have a torn end.
     pub async fn load(&mut self, path: String, file: &ManifestFile, is_last: bool) -> Result<(), RecoveryError> {
         let disk = self.store.disk.clone();
-        let length = match disk.length(&path).await {
-            Ok(length) => length.min(self.file_end),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(RecoveryError::Missing { path }),
-            Err(error) => return Err(disk_error(&path)(error)),
-        };
+        let Some(length) = length_of(disk.as_ref(), &path).await? else { return Err(RecoveryError::Missing { path }) };
+        let length = length.min(self.file_end);
         tracing::info!(file = %path, bytes = length, "reading");
         self.read = FileChecksum::default();
         let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;

@@ -39,7 +39,7 @@ mod worker;
 
 pub use definitions::PendingDefinitions;
 pub use error::RecoveryError;
-pub(crate) use error::disk_error;
+pub(crate) use error::{disk_error, length_of};
 pub(crate) use files::PIECE;
 pub use files::{LoadedData, Loader};
 pub(crate) use origin::StreamOrigin;

@@ -58,15 +58,14 @@ impl WorkerPool {
     /// Starts the workers, at most one for each shard.
     pub fn start(context: &Arc<LoadContext>, workers: usize) -> Result<Self, RecoveryError> {
         let workers = workers.clamp(1, context.layout.shards);
-        let failure = WorkerFailure::default();
         let mut pool = Self {
             context: context.clone(),
             cores: Vec::new(),
             queues: Vec::new(),
-            batches: Vec::new(),
+            batches: (0..workers).map(|_| LoadBatch::default()).collect(),
             masks: vec![ShardSet::EMPTY; workers],
             alone: None,
-            failure,
+            failure: WorkerFailure::default(),
         };
         for index in 0..workers {
             let core = Core::start("load", index).map_err(RecoveryError::Thread)?;
@@ -76,7 +75,6 @@ impl WorkerPool {
             core.spawn(abort_on_panic(async move { worker.run(jobs, failure).await }));
             pool.cores.push(core);
             pool.queues.push(queue);
-            pool.batches.push(LoadBatch::default());
         }
         for shard in 0..context.layout.shards {
             pool.masks[shard % workers].insert(shard);

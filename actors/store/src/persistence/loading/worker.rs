@@ -142,29 +142,24 @@ impl LoadWorker {
     /// Works until the queue ends or something cannot be built.
     pub async fn run(mut self, mut jobs: mpsc::Receiver<WorkerMessage>, failure: WorkerFailure) {
         while let Some(job) = jobs.recv().await {
-            let done = match job {
-                WorkerMessage::Build(batch) => self.build(&batch),
-                WorkerMessage::BuildHuge { key, bytes, path } => self.build_huge(&key, bytes, &path),
-                WorkerMessage::Expect { database, keys } => {
-                    self.expect(database, keys);
-                    Ok(())
-                }
-                WorkerMessage::Lend(answer) => {
-                    // The receiver is gone if loading has ended meanwhile.
-                    let _ = answer.send(std::mem::take(&mut self.share.shards));
-                    Ok(())
-                }
-                WorkerMessage::Return(shards) => {
-                    self.take(shards);
-                    Ok(())
-                }
-            };
-            if let Err(error) = done {
+            if let Err(error) = self.handle(job) {
                 failure.lock().get_or_insert(error);
                 return;
             }
             core::yield_now().await;
         }
+    }
+
+    fn handle(&mut self, job: WorkerMessage) -> Result<(), RecoveryError> {
+        match job {
+            WorkerMessage::Build(batch) => self.build(&batch)?,
+            WorkerMessage::BuildHuge { key, bytes, path } => self.build_huge(&key, bytes, &path)?,
+            WorkerMessage::Expect { database, keys } => self.expect(database, keys),
+            // The receiver is gone if loading has ended meanwhile.
+            WorkerMessage::Lend(answer) => _ = answer.send(std::mem::take(&mut self.share.shards)),
+            WorkerMessage::Return(shards) => self.take(shards),
+        }
+        Ok(())
     }
 
     fn expect(&mut self, database: usize, keys: usize) {

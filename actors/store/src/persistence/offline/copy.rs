@@ -135,8 +135,13 @@ impl CopyPlan {
         for file in manifest.increments() {
             let path = path(source, file);
             let report = read(source.0, &path, before).await?;
-            let length = usable_length(&report, manifest.increments().last() == Some(file));
-            let length = length.ok_or_else(|| CopyError::Damaged { path: path.clone(), report: report.to_string() })?;
+            // The last one may be in the middle of a write.
+            let is_in_write =
+                manifest.increments().last() == Some(file) && matches!(report.verdict, AofVerdict::Torn(_));
+            if report.verdict != AofVerdict::Sound && !is_in_write {
+                return Err(CopyError::Damaged { path, report: report.to_string() });
+            }
+            let length = report.keep;
             before = report.then;
             if let Some(until) = until {
                 plan.search(source.0, &path, length, until).await?;
@@ -185,12 +190,6 @@ impl CopyPlan {
             _ => Ok(()),
         }
     }
-}
-
-/// How much of an increment is whole. The last one may be in the middle of a write.
-fn usable_length(report: &AofReport, is_last: bool) -> Option<u64> {
-    (report.verdict == AofVerdict::Sound || is_last && matches!(report.verdict, AofVerdict::Torn(_)))
-        .then_some(report.keep)
 }
 
 async fn read(disk: &dyn Disk, path: &str, before: PrecedingFile) -> Result<AofReport, RecoveryError> {

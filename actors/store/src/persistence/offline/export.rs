@@ -43,24 +43,12 @@ pub struct Exported {
 /// Passes the pieces of a snapshot to `write`: the engine's last checkpoint, with the increments behind it. The disk's root is the
 /// folder of the append-only file `prefix`.
 ///
-/// # Errors
-/// [`RecoveryError`].
-pub async fn export_engine(
-    disk: Arc<dyn Disk>,
-    prefix: &str,
-    engine: (EngineKind, EngineOpener),
-    on_damage: OnDamage,
-    write: impl FnMut(&[u8]) -> io::Result<()>,
-) -> Result<Exported, RecoveryError> {
-    export_with_settings(ConfigValues::default(), disk, prefix, engine, on_damage, write).await
-}
-
-/// As [`export_engine`]. With `maxmemory` and `storage-engine` in `settings`, an append-only file that has no engine yet is
+/// With `maxmemory` and `storage-engine` in `settings`, an append-only file that has no engine yet is
 /// replayed into a new one in its folder, in bounded memory.
 ///
 /// # Errors
 /// [`RecoveryError`].
-pub async fn export_with_settings(
+pub async fn export_engine(
     settings: ConfigValues,
     disk: Arc<dyn Disk>,
     prefix: &str,

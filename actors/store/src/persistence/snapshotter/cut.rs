@@ -98,17 +98,11 @@ impl PendingSnapshot {
         let stream = transfer.as_ref().map_or_else(|| store.stream.head(), |it| it.head);
         let (ended, waits) = oneshot::channel();
         let is_whole = active.plan.slots.is_none();
-        let libraries = store
-            .scripting
-            .libraries()
-            .all()
-            .filter(|_| is_whole)
-            .map(|library| library.source.clone().into())
-            .collect();
+        let sources = || store.scripting.libraries().all().map(|library| library.source.clone().into()).collect();
         let begun = PendingSnapshot {
             active,
             hints: Vec::new(),
-            libraries,
+            libraries: if is_whole { sources() } else { Vec::new() },
             catalog: if is_whole { store.indexes.roster().catalog.clone() } else { Catalog::default() },
             position,
             stream,

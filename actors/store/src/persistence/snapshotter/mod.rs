@@ -144,7 +144,7 @@ impl Snapshots {
     fn change(&self, change: impl FnOnce(&mut SnapshotQueue)) {
         let mut queue = self.queue.lock();
         change(&mut queue);
-        self.save_failed.store(!queue.saves.is_ok, Ordering::Release);
+        self.save_failed.store(!queue.saves.is_ok(), Ordering::Release);
         self.is_active.store(queue.active.is_some(), Ordering::Release);
         drop(queue);
         self.news.announce(Topic::State);

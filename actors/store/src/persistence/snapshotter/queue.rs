@@ -52,8 +52,6 @@ pub struct ActiveSnapshot {
 /// The history of one kind of snapshot.
 #[derive(Debug)]
 pub struct SnapshotHistory {
-    /// The last one succeeded, or there was none.
-    pub is_ok: bool,
     /// The duration of the last job; -1 before the first.
     pub seconds: i64,
     /// When the last one was begun, in milliseconds of Unix time.
@@ -68,7 +66,14 @@ pub struct SnapshotHistory {
 
 impl Default for SnapshotHistory {
     fn default() -> Self {
-        Self { is_ok: true, seconds: -1, tried_ms: 0, count: 0, failures: 0, held_bytes: 0 }
+        Self { seconds: -1, tried_ms: 0, count: 0, failures: 0, held_bytes: 0 }
+    }
+}
+
+impl SnapshotHistory {
+    /// Whether the last one succeeded, or there was none.
+    pub fn is_ok(&self) -> bool {
+        self.failures == 0
     }
 }
 
@@ -148,9 +153,9 @@ impl SnapshotQueue {
         let now_s = now.now_ms / 1000;
         let points = &now.config.save_points;
         // A failed save refuses writes, so no save point may ever be met again. A group must not wait for an operator's BGSAVE.
-        let is_retried = !self.saves.is_ok && now.is_in_group && !points.is_empty();
+        let is_retried = !self.saves.is_ok() && now.is_in_group && !points.is_empty();
         let is_met = is_save_due(points, now.changes.saturating_sub(self.changes_saved), now_s - self.last_save_s);
-        (self.saves.is_ok || now_s - self.saves.tried_ms / 1000 > SAVE_RETRY_SECONDS)
+        (self.saves.is_ok() || now_s - self.saves.tried_ms / 1000 > SAVE_RETRY_SECONDS)
             && (self.save_scheduled || is_retried || is_met)
     }
 
@@ -196,7 +201,6 @@ impl SnapshotQueue {
         record.held_bytes = active.plan.peak_bytes();
         match outcome {
             Ok(()) => {
-                record.is_ok = true;
                 record.failures = 0;
                 record.count += 1;
                 if active.job == SnapshotJob::Save {
@@ -209,10 +213,7 @@ impl SnapshotQueue {
             }
             // A cancellation is not a failure.
             Err(SnapshotError::Cancelled) => {}
-            Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => {
-                record.is_ok = false;
-                record.failures += 1;
-            }
+            Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => record.failures += 1,
         }
     }
 
@@ -317,7 +318,7 @@ mod tests {
     #[test]
     fn a_failed_snapshot_is_tried_again_after_a_while() {
         let config = config(&[(1, 1)]);
-        let saves = SnapshotHistory { is_ok: false, tried_ms: 100_000, ..SnapshotHistory::default() };
+        let saves = SnapshotHistory { failures: 1, tried_ms: 100_000, ..SnapshotHistory::default() };
         let state = SnapshotQueue { saves, ..SnapshotQueue::default() };
         assert_eq!(state.due(&circumstances(&config, 1, (0, 0), 105_999)), None);
         assert_eq!(state.due(&circumstances(&config, 1, (0, 0), 106_000)), Some(SnapshotJob::Save));

@@ -188,16 +188,13 @@ async fn forget_history(store: &Store, place: &AofLocation) {
             return;
         }
     }
-    match install_manifest(store.disk.as_ref(), place, &manifest).await {
-        ManifestInstalled::Yes => *store.files.manifest.lock() = Some(manifest),
-        ManifestInstalled::No(error) => {
-            tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them")
-        }
-        // Either manifest describes the same data, because history files are not loaded.
-        ManifestInstalled::Unknown(error) => {
-            tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
-            *store.files.manifest.lock() = Some(manifest);
-        }
+    let installed = install_manifest(store.disk.as_ref(), place, &manifest).await;
+    if let ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) = &installed {
+        tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
+    }
+    // Either manifest describes the same data, because history files are not loaded.
+    if matches!(installed, ManifestInstalled::Yes | ManifestInstalled::Unknown(_)) {
+        *store.files.manifest.lock() = Some(manifest);
     }
 }
 

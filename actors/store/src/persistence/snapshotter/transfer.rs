@@ -124,7 +124,7 @@ impl Store {
     /// Whether a save is running, or is scheduled and not held back by a failure.
     pub fn has_save_ahead(&self) -> bool {
         let state = self.snapshots.status();
-        state.save_scheduled && state.saves.is_ok || state.is_active(SnapshotJob::Save)
+        state.save_scheduled && state.saves.is_ok() || state.is_active(SnapshotJob::Save)
     }
 
     /// Whether the append-only file still holds the data from before a full sync.

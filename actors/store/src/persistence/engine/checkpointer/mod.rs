@@ -77,7 +77,7 @@ impl Actor for Checkpointer {
             }
             CheckpointMessage::BeginDue => {
                 if self.sweep(engine).await {
-                    self.space.note_sweep();
+                    self.space.has_swept = true;
                     engine.checkpointer.send_once(CheckpointMessage::BeginDue);
                 } else {
                     self.space.compact_if_due(&store, engine).await;
@@ -85,7 +85,11 @@ impl Actor for Checkpointer {
             }
         }
         trim_memory(&store);
-        self.measure(engine).await;
+        self.space.follow_engine(engine).await;
+        if time::monotonic_ns() >= self.measure_at_ns {
+            self.measure_at_ns = time::monotonic_ns() + SLOW_TICK_NS;
+            self.space.measure(&store, engine).await;
+        }
         store.news.announce(Topic::Engine);
     }
 }
@@ -130,14 +134,6 @@ impl Checkpointer {
             false
         })
     }
-
-    async fn measure(&mut self, engine: &StorageEngine) {
-        self.space.follow_engine(engine).await;
-        if time::monotonic_ns() >= self.measure_at_ns {
-            self.measure_at_ns = time::monotonic_ns() + SLOW_TICK_NS;
-            self.space.measure(&self.store, engine).await;
-        }
-    }
 }
 
 impl Store {
@@ -167,16 +163,11 @@ impl Store {
                 }
                 self.begin_snapshot(&mut held, SnapshotJob::Rewrite)
             };
-            match ended {
-                Some(ended) => return matches!(ended.await, Ok(Ok(()))),
-                None => {
-                    self.news
-                        .until(Topic::State, || {
-                            self.snapshots.status().checkpoint.is_none() || self.shutdown.connections_gone()
-                        })
-                        .await
-                }
+            if let Some(ended) = ended {
+                return matches!(ended.await, Ok(Ok(())));
             }
+            let may_retry = || self.snapshots.status().checkpoint.is_none() || self.shutdown.connections_gone();
+            self.news.until(Topic::State, may_retry).await;
         }
     }
 }
