@@ -7,7 +7,7 @@ use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, CommandSpec, lookup_full_name};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use simurgh_store::stats::commands::{spec_of, write_histogram};
+use simurgh_store::stats::commands::write_histogram;
 use simurgh_store::stats::latency::{LatencyEvent, LatencyMonitor, LatencySample};
 use std::fmt::Write as _;
 
@@ -177,7 +177,7 @@ pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards)
     let plugins = client.node.scripting.plugins();
     let mut wanted: Vec<&'static CommandSpec> = Vec::new();
     if args.len() == 2 {
-        wanted.extend((0..Command::COUNT).map(spec_of).chain(plugins.table.specs()));
+        wanted.extend((0..Command::COUNT).filter_map(Command::spec_at).chain(plugins.table.specs()));
     }
     for name in args.from(2) {
         let plugin = || plugins.table.named(name).map(|command| Command::Plugin(command).spec());

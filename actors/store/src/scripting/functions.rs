@@ -16,7 +16,8 @@ use simurgh_kernel::time;
 use simurgh_protocol::command::{DeclarationError, PluginCommand};
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{
-    CallError, Function, HAS_WASM, HeaderError, Host, Language, Library, LogLevel, ScriptEngine, WasmEngine, Watchdog,
+    CallError, Function, HAS_WASM, HeaderError, Host, Language, Library, LogLevel, LuaEngine, ScriptEngine, WasmEngine,
+    Watchdog,
 };
 use simurgh_storage::rdb::functions::FunctionsError;
 use std::collections::BTreeMap;
@@ -112,10 +113,7 @@ impl Libraries {
     pub fn function(&self, name: &[u8]) -> Option<(Arc<Library>, usize)> {
         // Only commands have a dot, and FCALL would pass over their permissions and keys.
         let name = std::str::from_utf8(name).ok().filter(|name| !name.contains('.'))?;
-        if let Some(found) = self.functions.get(name) {
-            return Some(found.clone());
-        }
-        self.functions.get(name.to_ascii_lowercase().as_str()).cloned()
+        self.functions.get(name).or_else(|| self.functions.get(name.to_ascii_lowercase().as_str())).cloned()
     }
 
     /// All libraries, by name.
@@ -340,19 +338,9 @@ fn register_lua(
         LoadTimeLimit::Until(end) => soon().min(end),
         LoadTimeLimit::Endless => u64::MAX,
     };
-    let mut fault = None;
-    let registered = with_engine(scripting, Engines::Functions, |engine| {
-        let loaded = engine.load(library, Rc::new(Deadline(until)), &mut LibraryLoadHost);
-        Ok(loaded.unwrap_or_else(|text| {
-            fault = Some(text);
-            Vec::new()
-        }))
-    });
-    match (registered, fault) {
-        (_, Some(text)) => Err(LibraryError::Engine(text)),
-        (Ok(functions), None) => Ok(functions),
-        (Err(error), None) => Err(LibraryError::Engine(error.to_string().into_bytes())),
-    }
+    let load = |engine: &mut LuaEngine| Ok(engine.load(library, Rc::new(Deadline(until)), &mut LibraryLoadHost));
+    let loaded = with_engine(scripting, Engines::Functions, load);
+    loaded.unwrap_or_else(|error| Err(error.to_string().into_bytes())).map_err(LibraryError::Engine)
 }
 
 /// Ends a library that takes too long to load.

@@ -6,7 +6,7 @@ use super::Scripting;
 use simurgh_protocol::command::{Command, CommandSpec, DeclarationError, PluginCommand, is_plugin_name};
 use simurgh_scripting::{Function, Library, WasmEngine};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
@@ -68,10 +68,6 @@ impl PluginTable {
     pub fn specs(&self) -> Vec<&'static CommandSpec> {
         self.commands.keys().map(|command| Command::Plugin(*command).spec()).collect()
     }
-
-    fn library_ids(&self) -> BTreeSet<u64> {
-        self.commands.values().map(|(library, _)| library.id).collect()
-    }
 }
 
 /// A core's view of its node's plug-ins.
@@ -107,7 +103,7 @@ impl Scripting {
             }
             let table = self.libraries().plugins.clone();
             let mut guests = at.map(|at| views.remove(at).guests.take()).unwrap_or_default();
-            guests.keep_libraries(&table.library_ids());
+            guests.keep_libraries(&table.commands.values().map(|(library, _)| library.id).collect());
             let view = Rc::new(CorePlugins { seed: self.seed, table, guests: RefCell::new(guests) });
             views.truncate(NODES_MAX - 1);
             views.insert(0, view.clone());

@@ -176,11 +176,8 @@ impl LongScripts {
 
     /// The shards of slow scripts.
     pub fn busy(&self) -> ShardSet {
-        self.scripts
-            .lock()
-            .iter()
-            .filter(|script| script.is_slow())
-            .fold(ShardSet::EMPTY, |set, script| set | script.held())
+        let scripts = self.scripts.lock();
+        scripts.iter().filter(|script| script.is_slow()).fold(ShardSet::EMPTY, |set, script| set | script.held())
     }
 
     /// The BUSY error for a request that needs these shards.

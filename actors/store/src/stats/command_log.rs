@@ -68,22 +68,7 @@ impl CommandLog {
 
 /// The logs of a node, one for each kind.
 #[derive(Debug, Default)]
-pub struct CommandLogs {
-    slow: Lock<CommandLog>,
-    large_request: Lock<CommandLog>,
-    large_reply: Lock<CommandLog>,
-}
-
-impl CommandLogs {
-    pub fn lock(&self, kind: CommandLogKind) -> LockGuard<'_, CommandLog> {
-        let log = match kind {
-            CommandLogKind::Slow => &self.slow,
-            CommandLogKind::LargeRequest => &self.large_request,
-            CommandLogKind::LargeReply => &self.large_reply,
-        };
-        log.lock()
-    }
-}
+pub struct CommandLogs([Lock<CommandLog>; CommandLogKind::LargeReply as usize + 1]);
 
 /// A command's words, truncated in length and number, with a note of the omitted amount.
 fn kept_words(command: Command, args: &Args<'_>, config: &Config) -> Vec<Vec<u8>> {
@@ -107,6 +92,10 @@ fn kept_word(word: &[u8], bytes_max: usize) -> Vec<u8> {
 }
 
 impl CommandLogs {
+    pub fn lock(&self, kind: CommandLogKind) -> LockGuard<'_, CommandLog> {
+        self.0[kind as usize].lock()
+    }
+
     /// Keeps a command. EXEC is left out, because the commands of its transaction are kept.
     #[cold]
     pub fn record(

@@ -10,12 +10,12 @@ pub use histogram::{Histogram, write_histogram};
 
 use histogram::Buckets;
 use simurgh_kernel::lock::Lock;
-use simurgh_protocol::command::{Command, CommandSpec, top_level};
+use simurgh_protocol::command::{Command, CommandSpec};
 use std::cell::Cell;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{LazyLock, OnceLock};
 
 /// A thread gets its own histogram of a command after this many calls.
 const SHARED_CALLS_MAX: u64 = 4096;
@@ -164,17 +164,6 @@ impl ErrorCodes {
             *self = Self { counts: BTreeMap::from([(NO_LONGER_TOLD_APART.to_owned(), 1)]), is_full: true };
         }
     }
-}
-
-/// The spec of the command with this number.
-pub fn spec_of(index: usize) -> &'static CommandSpec {
-    static SPECS: LazyLock<Vec<&'static CommandSpec>> = LazyLock::new(|| {
-        let all = top_level().iter().flat_map(|top| std::iter::once(top).chain(top.subcommands));
-        let mut specs: Vec<_> = all.filter(|spec| spec.command.is_some()).copied().collect();
-        specs.sort_by_key(|spec| spec.command.map(Command::index));
-        specs
-    });
-    SPECS[index]
 }
 
 impl Default for CommandStats {
@@ -416,7 +405,7 @@ mod tests {
     #[test]
     fn every_number_has_its_spec() {
         for index in 0..Command::COUNT {
-            assert_eq!(spec_of(index).command.map(Command::index), Some(index));
+            assert_eq!(Command::spec_at(index).and_then(|spec| spec.command).map(Command::index), Some(index));
         }
     }
 }

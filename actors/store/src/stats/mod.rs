@@ -85,10 +85,8 @@ impl BusyCounter {
     }
 
     fn sum(&self) -> u64 {
-        self.lanes
-            .iter()
-            .chain([&self.shared_lane])
-            .fold(0, |sum, lane| sum.wrapping_add(lane.0.load(Ordering::Relaxed)))
+        let lanes = self.lanes.iter().chain([&self.shared_lane]);
+        lanes.fold(0, |sum, lane| sum.wrapping_add(lane.0.load(Ordering::Relaxed)))
     }
 
     /// The sum of all lanes since the last reset.

@@ -64,63 +64,56 @@ struct SampleState {
 pub struct Samples(Lock<SampleState>);
 
 impl Samples {
-    fn with<R>(&self, with: impl FnOnce(&mut SampleState) -> R) -> R {
-        with(&mut self.0.lock())
-    }
-
     /// Takes a sample unless the last one is recent.
     pub fn take(&self, sample: Sample) {
-        self.with(|state| {
-            let is_due = state.samples.back().is_none_or(|last| sample.at_ms - last.at_ms >= SAMPLE_MS);
-            if is_due {
-                state.samples.push_back(sample);
-            }
-            if state.samples.len() > SAMPLES {
-                state.samples.pop_front();
-            }
-        });
+        let mut state = self.0.lock();
+        let is_due = state.samples.back().is_none_or(|last| sample.at_ms - last.at_ms >= SAMPLE_MS);
+        if is_due {
+            state.samples.push_back(sample);
+        }
+        if state.samples.len() > SAMPLES {
+            state.samples.pop_front();
+        }
     }
 
     /// The current rates.
     #[must_use]
     pub fn rates(&self) -> Rates {
-        self.with(|state| {
-            let (Some(first), Some(last)) = (state.samples.front(), state.samples.back()) else {
-                return Rates::default();
-            };
-            let seconds = (last.at_ms - first.at_ms) as f64 / 1000.0;
-            if seconds <= 0.0 {
-                return Rates::default();
-            }
-            let per_second = |first: u64, last: u64| last.saturating_sub(first) as f64 / seconds;
-            let (turns, busy_ns) = (last.turns.saturating_sub(first.turns), last.busy_ns.saturating_sub(first.busy_ns));
-            Rates {
-                turns: per_second(first.turns, last.turns) as u64,
-                turn_us: busy_ns.checked_div(turns).unwrap_or(0) / 1000,
-                commands: per_second(first.commands, last.commands) as u64,
-                replication_kib: (
-                    per_second(first.replication.0, last.replication.0) / 1024.0,
-                    per_second(first.replication.1, last.replication.1) / 1024.0,
-                ),
-                input_kib: per_second(first.input, last.input) / 1024.0,
-                output_kib: per_second(first.output, last.output) / 1024.0,
-            }
-        })
+        let state = self.0.lock();
+        let (Some(first), Some(last)) = (state.samples.front(), state.samples.back()) else {
+            return Rates::default();
+        };
+        let seconds = (last.at_ms - first.at_ms) as f64 / 1000.0;
+        if seconds <= 0.0 {
+            return Rates::default();
+        }
+        let per_second = |first: u64, last: u64| last.saturating_sub(first) as f64 / seconds;
+        let (turns, busy_ns) = (last.turns.saturating_sub(first.turns), last.busy_ns.saturating_sub(first.busy_ns));
+        Rates {
+            turns: per_second(first.turns, last.turns) as u64,
+            turn_us: busy_ns.checked_div(turns).unwrap_or(0) / 1000,
+            commands: per_second(first.commands, last.commands) as u64,
+            replication_kib: (
+                per_second(first.replication.0, last.replication.0) / 1024.0,
+                per_second(first.replication.1, last.replication.1) / 1024.0,
+            ),
+            input_kib: per_second(first.input, last.input) / 1024.0,
+            output_kib: per_second(first.output, last.output) / 1024.0,
+        }
     }
 
     /// Records the memory in use and returns the peak.
     pub fn note_memory(&self, bytes: usize, time_s: i64) -> Peak {
-        self.with(|state| {
-            if bytes > state.peak.bytes {
-                state.peak = Peak { bytes, time_s };
-            }
-            state.peak
-        })
+        let mut state = self.0.lock();
+        if bytes > state.peak.bytes {
+            state.peak = Peak { bytes, time_s };
+        }
+        state.peak
     }
 
     /// Resets the rates and the peak, for CONFIG RESETSTAT.
     pub fn reset(&self) {
-        self.with(|state| *state = SampleState::default());
+        *self.0.lock() = SampleState::default();
     }
 }
 
