@@ -90,14 +90,14 @@ pub(super) struct Applied {
     position: u64,
     at_ms: i64,
     /// The event that is being applied. It loses its documents one by one.
-    current: Option<QueuedEvent>,
+    pub current: Option<QueuedEvent>,
     /// The last event was not the last of its commit.
     is_open: bool,
     /// The places of the indexes that may need upkeep, and the one that had it last.
     unkept: BTreeSet<usize>,
     last_kept: usize,
     /// Indexes that wait to be freed.
-    dropped: Vec<Arc<IndexState>>,
+    pub dropped: Vec<Arc<IndexState>>,
     pub totals: Totals,
     /// The applied documents that were gone, since the start.
     pub removals: u64,
@@ -114,14 +114,6 @@ impl Applied {
         debug_assert_eq!(self.totals.bytes, self.states.iter().map(|state| state.index.bytes()).sum::<usize>());
         let (roster, states) = (self.roster.clone(), self.states.clone());
         Version { roster, states, ticket: self.ticket, position: self.position, at_ms: self.at_ms }
-    }
-
-    pub fn has_event(&self) -> bool {
-        self.current.is_some()
-    }
-
-    pub fn begin(&mut self, event: QueuedEvent) {
-        self.current = Some(event);
     }
 
     /// Goes on with the current event until it ends or `allowance` is used up. Returns the weight of what it has applied.
@@ -183,8 +175,8 @@ impl Applied {
         self.roster.place_of(member)
     }
 
-    pub fn state(&self, place: usize) -> &Arc<IndexState> {
-        &self.states[place]
+    pub fn state_of(&self, member: &Member) -> Option<Arc<IndexState>> {
+        self.place_of(member).map(|place| self.states[place].clone())
     }
 
     pub fn change<R>(&mut self, place: usize, change: impl FnOnce(&mut IndexState) -> R) -> R {
@@ -234,13 +226,5 @@ impl Applied {
             state.unsaved_vectors += linked;
             linked
         })
-    }
-
-    pub fn has_dropped(&self) -> bool {
-        !self.dropped.is_empty()
-    }
-
-    pub fn take_dropped(&mut self) -> Vec<Arc<IndexState>> {
-        std::mem::take(&mut self.dropped)
     }
 }

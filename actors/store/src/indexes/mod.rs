@@ -190,8 +190,7 @@ impl Indexes {
 
     /// One index as far as it is applied, also in the middle of a commit. `None` if its life has ended or is still in the queue.
     pub fn state_of(&self, member: &Member) -> Option<Arc<IndexState>> {
-        let applied = self.applied.lock();
-        applied.place_of(member).map(|place| applied.state(place).clone())
+        self.applied.lock().state_of(member)
     }
 
     /// Changes that state for a hint. The change must leave the index's documents alone.
@@ -219,7 +218,8 @@ impl Indexes {
             self.backlog.note_linked(linked);
             self.note_sizes(&applied, memory);
         }
-        let (is_due, dropped) = (has_events || applied.needs_upkeep(), applied.take_dropped());
+        let is_due = has_events || applied.needs_upkeep();
+        let dropped = std::mem::take(&mut applied.dropped);
         drop(applied);
         // Freeing a large index takes long, so the lock is released first.
         drop(dropped);
@@ -244,7 +244,10 @@ impl Indexes {
 
     /// Gives `applied` the next event, unless it is in the middle of one. Returns false if there is none.
     fn load_event(&self, applied: &mut Applied) -> bool {
-        applied.has_event() || self.queue.lock().pop().map(|event| applied.begin(event)).is_some()
+        if applied.current.is_none() {
+            applied.current = self.queue.lock().events.pop_front();
+        }
+        applied.current.is_some()
     }
 
     fn serve_readers(&self, applied: &Applied) -> bool {
@@ -298,10 +301,10 @@ impl Indexes {
     /// Whether a step would do anything.
     pub fn has_work(&self) -> bool {
         let queue = self.queue.lock();
-        let has_events = queue.has_events() || (!queue.readers.is_empty() && !queue.is_open);
+        let has_events = !queue.events.is_empty() || (!queue.readers.is_empty() && !queue.is_open);
         drop(queue);
         // A query may have applied events itself, and left the rest of one, or upkeep.
         let applied = self.applied.lock();
-        has_events || applied.has_event() || applied.needs_upkeep() || applied.has_dropped()
+        has_events || applied.current.is_some() || applied.needs_upkeep() || !applied.dropped.is_empty()
     }
 }

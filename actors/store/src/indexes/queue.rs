@@ -23,21 +23,20 @@ pub(super) enum Event {
 }
 
 impl Event {
-    pub fn weight(&self) -> usize {
+    fn documents(&self) -> &[Document] {
         match self {
-            Self::Changed(documents) | Self::Walked(_, documents) => documents.iter().map(Document::weight).sum(),
-            Self::Built(_) | Self::Roster(_) | Self::Reader(_) => 0,
+            Self::Changed(documents) | Self::Walked(_, documents) => documents,
+            Self::Built(_) | Self::Roster(_) | Self::Reader(_) => &[],
         }
+    }
+
+    pub fn weight(&self) -> usize {
+        self.documents().iter().map(Document::weight).sum()
     }
 
     /// How many of its documents are gone.
     pub fn removals(&self) -> usize {
-        match self {
-            Self::Changed(documents) | Self::Walked(_, documents) => {
-                documents.iter().filter(|document| document.content.is_none()).count()
-            }
-            Self::Built(_) | Self::Roster(_) | Self::Reader(_) => 0,
-        }
+        self.documents().iter().filter(|document| document.content.is_none()).count()
     }
 }
 
@@ -54,7 +53,7 @@ pub(super) struct QueuedEvent {
 
 #[derive(Default)]
 pub(super) struct Queue {
-    events: VecDeque<QueuedEvent>,
+    pub events: VecDeque<QueuedEvent>,
     pub last_ticket: u64,
     /// The last event is not whole, so the commit of its hold must add one that is.
     pub is_open: bool,
@@ -76,13 +75,5 @@ impl Queue {
             is_whole,
         });
         self.last_ticket
-    }
-
-    pub fn pop(&mut self) -> Option<QueuedEvent> {
-        self.events.pop_front()
-    }
-
-    pub fn has_events(&self) -> bool {
-        !self.events.is_empty()
     }
 }

@@ -16,7 +16,7 @@ const UNREAD_NS: u64 = 3_000_000_000;
 pub struct LargeReplies(Arc<Lock<Vec<Arc<ReplyWatch>>>>);
 
 /// One client's reply buffer.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct ReplyWatch {
     all: std::sync::Weak<Lock<Vec<Arc<ReplyWatch>>>>,
     copies: usize,
@@ -37,8 +37,7 @@ impl LargeReplies {
     }
 
     fn watch_with(&self, copies: usize) -> Arc<dyn GrowthWatch> {
-        let (all, bytes, noted_at_ns) = (Arc::downgrade(&self.0), AtomicUsize::new(0), AtomicU64::new(0));
-        Arc::new(ReplyWatch { all, copies, bytes, noted_at_ns, is_listed: AtomicBool::new(false) })
+        Arc::new(ReplyWatch { all: Arc::downgrade(&self.0), copies, ..ReplyWatch::default() })
     }
 
     /// Their bytes together.

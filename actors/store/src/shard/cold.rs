@@ -187,10 +187,8 @@ impl<'a> ColdEviction<'a> {
                 self.places.add(index, place);
                 continue;
             };
-            if cx
-                .change(self.live, shards, index, |shard, effects| self.terms.evict(shard, database, &key, effects))
-                .is_some()
-            {
+            let evict = |shard: &mut Shard, effects: &mut _| self.terms.evict(shard, database, &key, effects);
+            if cx.change(self.live, shards, index, evict).is_some() {
                 self.evicted_keys += 1;
                 self.freed_bytes += bytes;
             }

@@ -31,7 +31,7 @@ pub struct SnapshotCut {
 
 impl SnapshotCut {
     pub(super) fn make(layout: &Layout, shards: &mut dyn Shards, plan: &Arc<SnapshotPlan>) -> Self {
-        let hints = hints(layout, shards);
+        let hints: Vec<_> = (0..layout.databases).map(|number| size_of_database(layout, shards, number)).collect();
         (0..layout.shards).for_each(|index| shards.shard(index).begin_snapshot(plan));
         let cold = ColdExport::begin(shards, layout, plan);
         let keys = match &plan.slots {
@@ -42,20 +42,15 @@ impl SnapshotCut {
     }
 }
 
-/// The size of each database.
-fn hints(layout: &Layout, shards: &mut dyn Shards) -> Vec<DatabaseSizeHint> {
-    let mut hints = Vec::new();
-    for number in 0..layout.databases {
-        let mut hint = DatabaseSizeHint { database: number as u32, keys: 0, expires: 0, hashes_expiring: 0 };
-        for index in 0..layout.shards {
-            let database = shards.shard(index).database(number);
-            hint.keys += database.len() as u64;
-            hint.expires += database.expiring() as u64;
-            hint.hashes_expiring += database.hashes_expiring() as u64;
-        }
-        hints.push(hint);
+fn size_of_database(layout: &Layout, shards: &mut dyn Shards, number: usize) -> DatabaseSizeHint {
+    let mut hint = DatabaseSizeHint { database: number as u32, keys: 0, expires: 0, hashes_expiring: 0 };
+    for index in 0..layout.shards {
+        let database = shards.shard(index).database(number);
+        hint.keys += database.len() as u64;
+        hint.expires += database.expiring() as u64;
+        hint.hashes_expiring += database.hashes_expiring() as u64;
     }
-    hints
+    hint
 }
 
 /// Visits the keys that a snapshot has not written yet.

@@ -1,16 +1,11 @@
 //! Exponential backoff, counted in turns.
 
 /// The number of turns to skip. Each failure doubles it, up to `MOST`.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Backoff<const MOST: u32> {
     left: u32,
-    next: u32,
-}
-
-impl<const MOST: u32> Default for Backoff<MOST> {
-    fn default() -> Self {
-        Self { left: 0, next: 1 }
-    }
+    /// What the last failure has cost, or 0 after a success.
+    last: u32,
 }
 
 impl<const MOST: u32> Backoff<MOST> {
@@ -26,7 +21,8 @@ impl<const MOST: u32> Backoff<MOST> {
 
     /// Notes a failed attempt.
     pub fn fail(&mut self) {
-        (self.left, self.next) = (self.next, (self.next * 2).min(MOST));
+        self.last = (self.last * 2).clamp(1, MOST);
+        self.left = self.last;
     }
 
     /// Notes a successful attempt.

@@ -291,7 +291,16 @@ impl ChangeStream {
         self.has_backlog.load(Ordering::Acquire)
     }
 
-    pub(super) fn start_backlog(&self, state: &mut StreamState) {
+    /// Starts a backlog under a new id, unless there is one.
+    pub(super) fn ensure_backlog(&self, state: &mut StreamState) {
+        if !state.subscribers.has_backlog() {
+            // Changes may have gone uncounted under the old id, or a copy of the data folder may use it too.
+            state.branch(Lineage::new(fresh_id()));
+            self.start_backlog(state);
+        }
+    }
+
+    fn start_backlog(&self, state: &mut StreamState) {
         state.subscribers.start_backlog(state.head.offset);
         self.note_source(state);
     }
@@ -367,7 +376,7 @@ impl ChangeStream {
         let is_shared = is_in_lineage || (follows_ancestry && state.ancestry.contains(id, offset));
         let cursor = is_shared.then(|| state.subscribers.add(offset))??;
         state.is_id_unused = false;
-        Some(StreamSubscription::new(self, cursor, state.head))
+        Some(StreamSubscription { stream: self, number: cursor, head: state.head })
     }
 
     /// The insertions within `offsets` of this primary's current history `id`, if the append-only file got all changes there.
@@ -380,11 +389,7 @@ impl ChangeStream {
     /// The bytes that follow a snapshot which is cut now, at an offset above 0 unless `allows_zero`. All shards are held.
     pub fn subscribe_at_cut(&self, log: &AofLog, allows_zero: bool) -> StreamSubscription<'_> {
         let mut state = self.state();
-        if !state.subscribers.has_backlog() {
-            // Changes may have gone uncounted under the old id, or a copy of the data folder may use it too.
-            state.branch(Lineage::new(fresh_id()));
-            self.start_backlog(&mut state);
-        }
+        self.ensure_backlog(&mut state);
         planted!(ZeroOffset, let allows_zero = true);
         if state.head.offset == 0 && !allows_zero && !state.is_relay {
             state.push_command(&[b"PING"]);
@@ -393,7 +398,8 @@ impl ChangeStream {
         state.is_id_unused = false;
         log.note_mark(state.mark());
         let head = state.head;
-        StreamSubscription::new(self, state.subscribers.add(head.offset).expect("a backlog has its own end"), head)
+        let number = state.subscribers.add(head.offset).expect("a backlog has its own end");
+        StreamSubscription { stream: self, number, head }
     }
 
     /// A primary's snapshot has replaced the data. All shards are held.

@@ -61,11 +61,7 @@ impl ChangeStream {
         let mut state = self.state();
         (state.is_relay, state.is_id_unused) = (false, false);
         state.later_epochs.clear();
-        if !state.subscribers.has_backlog() {
-            // Changes may have gone uncounted under the old id.
-            state.branch(Lineage::new(super::fresh_id()));
-            self.start_backlog(&mut state);
-        }
+        self.ensure_backlog(&mut state);
         self.note_source(&mut state);
         let start = EpochStart { group, epoch, offset: state.head.offset };
         let before = state.before();

@@ -164,10 +164,8 @@ impl Subscribers {
     }
 
     fn index_of(&self, number: u64) -> usize {
-        self.cursors
-            .iter()
-            .position(|cursor| cursor.number == number)
-            .expect("a cursor lives until its subscription is dropped")
+        let index = self.cursors.iter().position(|cursor| cursor.number == number);
+        index.expect("a cursor lives until its subscription is dropped")
     }
 
     fn poll_read(&mut self, number: u64, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<(), SubscriptionEnd>> {
@@ -199,17 +197,13 @@ impl ChangeStream {
 
 /// One reader of the stream.
 pub struct StreamSubscription<'a> {
-    stream: &'a ChangeStream,
-    number: u64,
+    pub(super) stream: &'a ChangeStream,
+    pub(super) number: u64,
     /// Where the stream stood when the subscription began.
     pub head: StreamHead,
 }
 
-impl<'a> StreamSubscription<'a> {
-    pub(super) fn new(stream: &'a ChangeStream, number: u64, head: StreamHead) -> Self {
-        Self { stream, number, head }
-    }
-
+impl StreamSubscription<'_> {
     /// Replaces `out` with the next bytes. Returns a position of the append-only file that covers them.
     pub fn poll_read(&self, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<u64, SubscriptionEnd>> {
         let mut state = self.stream.state();
