@@ -122,7 +122,10 @@ impl Pending {
 
     /// Adds an [`uninterrupted`] wait. Earlier replies leave afterwards.
     pub fn wait_for(&mut self, work: impl Future<Output = ()> + Send + 'static) {
+        // A view stays in front, because it keeps a turn and an old version of its value.
+        let view = if self.has_view { self.next_wait() } else { None };
         self.wait(|_| Box::pin(uninterrupted(work)));
+        view.into_iter().for_each(|view| self.wait(view));
     }
 
     #[inline]
