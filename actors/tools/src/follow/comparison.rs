@@ -123,8 +123,9 @@ async fn compare_key(servers: &mut impl ComparedServers, shard: usize, key: &[u8
     servers.catch_up_with(shard).await?;
     let (source, target) = servers.holders(shard, key);
     let is_equal = KeySample::read(target, key).await? == before;
+    let has_expired_there = is_expiring && target.ask(&[b"EXISTS", key]).await? == Value::Integer(0);
     // WATCH does not see a field of a hash expire.
-    let is_steady = !is_expiring && KeySample::read(source, key).await? == before;
+    let is_steady = !has_expired_there && KeySample::read(source, key).await? == before;
     source.ask(&["MULTI"]).await?;
     Ok((source.ask(&["EXEC"]).await? != Value::Null && is_steady).then_some(is_equal))
 }
