@@ -12,7 +12,7 @@ use simurgh_formats::rdb::value::LoadOptions;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_values::access::{AccessPolicy, lfu_of_frequency, lru_of_idle};
+use simurgh_values::access::{AccessPolicy, lru_of_idle};
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, LENGTH_MAX};
 use simurgh_values::hash::Hash;
@@ -93,7 +93,7 @@ impl RestoreOptions {
         match (policy, self.idle_seconds, self.frequency) {
             (AccessPolicy::Lru, Some(seconds), _) => lru_of_idle(seconds.min(IDLE_SECONDS_MAX) as u32, now_ms),
             (AccessPolicy::Lfu { .. } | AccessPolicy::Density, _, Some(frequency)) => {
-                lfu_of_frequency(frequency, now_ms)
+                policy.restored(frequency, now_ms)
             }
             (AccessPolicy::Lru, None, _) | (AccessPolicy::Lfu { .. } | AccessPolicy::Density, _, None) => {
                 policy.fresh(now_ms)

@@ -13,6 +13,7 @@ use crate::cold::{KeyUse, Need, SampledKey, stored_bytes_of};
 use crate::database::Database;
 use crate::effects::Effects;
 use crate::notify::Class;
+use crate::recently_evicted::RecentlyEvicted;
 use crate::shard::Shard;
 use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_values::access::{AccessPolicy, cost_per_hit, idle_seconds};
@@ -220,6 +221,9 @@ impl Eviction<'_> {
         let mut pool = std::mem::take(&mut shard.eviction_pool);
         if pool.policy != Some(self.policy) {
             pool = Pool { policy: Some(self.policy), candidates: Vec::new() };
+            for number in shard.used_databases().map(|(number, _)| number).collect::<Vec<_>>() {
+                shard.database_mut(number).recently_evicted = RecentlyEvicted::default();
+            }
         }
         self.fill(&mut pool, shard, random);
         let mut chosen = self.find_best(&mut pool, shard);

@@ -85,8 +85,14 @@ impl AccessPolicy {
                 let grows = counter < 255 && random() < 1.0 / (f64::from(base) * f64::from(log_factor) + 1.0);
                 minutes(now_ms) << 8 | (counter + u32::from(grows))
             }
-            Self::Density => minutes(now_ms) << 8 | ((access & 0xff) + 1).min(USES_MAX),
+            Self::Density => minutes(now_ms) << 8 | (uses_of(access) + 1).min(USES_MAX),
         }
+    }
+
+    /// The field of a key that is restored now with this counter.
+    #[must_use]
+    pub fn restored(self, frequency: u8, now_ms: i64) -> u32 {
+        lfu_of_frequency(if self == Self::Density { frequency.min(USES_MAX as u8) } else { frequency }, now_ms)
     }
 
     /// The counter of uses, after LFU's decay due by now.
@@ -94,13 +100,19 @@ impl AccessPolicy {
     pub fn frequency(self, access: u32, now_ms: i64) -> u32 {
         let counter = access & 0xff;
         match self {
-            Self::Lru | Self::Density | Self::Lfu { decay_minutes: 0, .. } => counter,
+            Self::Density => uses_of(access),
+            Self::Lru | Self::Lfu { decay_minutes: 0, .. } => counter,
             Self::Lfu { decay_minutes, .. } => {
                 let elapsed = minutes(now_ms).wrapping_sub(access >> 8) & 0xffff;
                 counter.saturating_sub(elapsed / decay_minutes)
             }
         }
     }
+}
+
+/// A larger counter is left from another policy, and says nothing.
+fn uses_of(access: u32) -> u32 {
+    Some(access & 0xff).filter(|uses| *uses <= USES_MAX).unwrap_or(1)
 }
 
 /// What a key of so many `bytes` costs for each hit that it promises, by its density field: the higher, the sooner it is evicted.
@@ -111,7 +123,7 @@ pub fn cost_per_hit(access: u32, bytes: u64, now_ms: i64) -> u64 {
     let elapsed = minutes(now_ms).wrapping_sub(access >> 8) & 0xffff;
     let idle = if elapsed > 0xffff - AHEAD_MINUTES_MAX { 0 } else { u64::from(elapsed) };
     let cost = bytes.saturating_mul((idle + IDLE_MINUTES_MIN) * u64::from(USES_MAX + 1));
-    match (access & 0xff).min(USES_MAX) {
+    match uses_of(access) {
         0 => cost.saturating_mul(NEWCOMER_PENALTY),
         uses => cost / u64::from(uses + 1),
     }
@@ -165,6 +177,13 @@ mod tests {
         let cost = |access| cost_per_hit(access, 100, 65_535 * 60_000);
         assert_eq!(cost(used_at(65_537)), cost(used_at(65_535)));
         assert!(cost(used_at(65_534)) > cost(used_at(65_535)));
+    }
+
+    #[test]
+    fn density_takes_no_idle_time_for_uses_and_bounds_a_restored_counter() {
+        let policy = AccessPolicy::Density;
+        assert_eq!(policy.frequency(AccessPolicy::Lru.fresh(200_000), 0), 1);
+        assert_eq!(policy.frequency(policy.restored(200, 0), 0), USES_MAX);
     }
 
     #[test]

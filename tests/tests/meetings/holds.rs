@@ -63,3 +63,17 @@ fn a_skipped_reply_stays_skipped_over_several_holds() {
     send(&mut client, "CLIENT REPLY SKIP\r\nSCAN 0 COUNT 1000\r\nCLIENT REPLY SKIP\r\nINFO\r\nECHO next");
     assert_eq!(read(&mut client), "next");
 }
+
+#[test]
+fn each_request_of_a_hold_gets_its_own_wait() {
+    let (_server, mut client) = server_with("");
+    ask_ok(&mut client, &["CONFIG", "SET", "save", "3600 1"]);
+    ask_ok(&mut client, "FT.CREATE names SCHEMA name TAG");
+    // FLUSHALL waits for its snapshot and for the indexes, and the next request for a census or for the disk.
+    for (waiting, reply) in [("INFO keyspace", "db0:keys=1,"), ("WAITAOF 1 0 0", "1 0")] {
+        let replies = pipeline(&mut client, &["HSET a name x", "FLUSHALL", "SET k v", waiting, "GET k"]);
+        assert_eq!(replies[..3], ["1", "OK", "OK"]);
+        assert_has(&replies[3], reply);
+        assert_eq!(replies[4], "v");
+    }
+}

@@ -5,7 +5,7 @@ use simurgh_tests::kit::*;
 
 #[test]
 fn eviction_keeps_hot_keys_while_any_shard_has_cold_ones() {
-    for policy in ["allkeys-lfu", "volatile-ttl"] {
+    for policy in ["allkeys-lfu", "volatile-ttl", "volatile-density"] {
         let server = cache(&format!("--threads 2 --shards 256 --lfu-decay-time 0 --maxmemory-policy {policy}"));
         let mut client = connect(&server);
         let sessions: Vec<_> = (0..500).map(|number| format!("session:{number}")).collect();

@@ -43,6 +43,12 @@ fn frequencies_are_kept() {
 }
 
 #[test]
+fn the_uses_that_density_counts_are_kept() {
+    let policy = "--maxmemory-policy allkeys-density";
+    check_after_each_load(policy, ("FREQ", "7"), |peer| assert_eq!(peer.ask("OBJECT FREQ key"), "7"));
+}
+
+#[test]
 fn a_key_without_a_figure_for_the_policy_starts_fresh() {
     let mut primary = Peer::ours("");
     restore(&mut primary, "IDLETIME", "5000");

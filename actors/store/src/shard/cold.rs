@@ -1,7 +1,7 @@
 //! The shards' part of a storage engine: fetches of cold keys, checkpoints, and eviction for `engine-max-size`.
 
 use super::context::ShardContext;
-use super::eviction::{eviction_terms, evicts_alike, is_eviction_off};
+use super::eviction::{eviction_terms, evicts_alike, is_eviction_off, note_turnover};
 use crate::configuration::Live;
 use simurgh_protocol::config::MaxMemoryPolicy;
 use simurgh_protocol::knobs::Knob;
@@ -191,6 +191,7 @@ impl<'a> ColdEviction<'a> {
             if cx.change(self.live, shards, index, evict).is_some() {
                 self.evicted_keys += 1;
                 self.freed_bytes += bytes;
+                note_turnover(cx, self.live, bytes, self.live.config.engine_max_bytes);
             }
         }
     }

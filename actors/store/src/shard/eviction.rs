@@ -62,6 +62,13 @@ pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: MaxM
     (terms, cx.random_for(pass))
 }
 
+/// Advances the clock of the `*-density` policies, after `bytes` have left a cache of `capacity`.
+pub(super) fn note_turnover(cx: &ShardContext, live: &Live, bytes: u64, capacity: u64) {
+    if live.config.max_memory_policy.is_density() {
+        cx.layout.turnover.note_eviction(bytes, capacity);
+    }
+}
+
 /// Takes a step if memory is still full. Returns whether it has found something to free.
 pub(super) fn free_some(cx: &ShardContext, shards: &mut dyn Shards, index: usize) -> bool {
     let live = cx.configuration.current();
@@ -83,12 +90,17 @@ pub(super) fn drop_clean(cx: &ShardContext, shard: &mut Shard) -> bool {
         AccessPolicy::Density => MaxMemoryPolicy::AllkeysDensity,
     };
     let (terms, mut random) = eviction_terms(cx, live, policy);
+    let bytes_before = shard.bytes();
     let mut discarded = Vec::new();
     // Sizes do not count here, because a large value also takes longer to load again.
     let step = || shard.drop_some(terms.samples, |access| terms.rank(access, 1), &mut random, &mut discarded);
     let steps = if live.config.max_memory_bytes < 1 << 20 { 1 } else { STEPS_PER_HOLD };
     let dropped: usize = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
     cx.memory.publish(shard);
+    // There is one clock, and it matters more to the keys that `engine-max-size` deletes.
+    if live.config.engine_max_bytes == 0 {
+        note_turnover(cx, live, bytes_before.saturating_sub(shard.bytes()) as u64, live.config.max_memory_bytes);
+    }
     // If the thread that frees values is behind, this thread frees them. Otherwise further loads would pile them up.
     let waiting_bytes = || cx.memory.transient.usage(time::monotonic_ns()).discarded_bytes as u64;
     if !discarded.is_empty() && waiting_bytes() <= live.config.max_memory_bytes / DISCARDED_SHARE {
@@ -172,9 +184,7 @@ impl<'a> EvictionPass<'a> {
             if keys > 0 {
                 gauge.note_eviction(keys, max);
             }
-            if self.terms.policy.is_density() {
-                cx.layout.turnover.note_eviction(freed as u64, max as u64);
-            }
+            note_turnover(cx, self.live, freed as u64, max as u64);
             if effects.has_news() && cx.committer().has_listeners() {
                 gauge.grace.ask();
             }

@@ -3,7 +3,7 @@
 
 use super::value::{self, LoadedValue, kind_of, write_value_to};
 use super::{VALKEY_VERSIONS, VERSION_WRITTEN};
-use simurgh_values::access::{AccessPolicy, lfu_of_frequency, lru_of_idle};
+use simurgh_values::access::{AccessPolicy, lru_of_idle};
 use simurgh_values::codec::crc64::crc64;
 use simurgh_values::codec::length::write_length;
 use simurgh_values::codec::opcode::{self};
@@ -34,7 +34,7 @@ impl Access {
         match (self, policy) {
             (Self::IdleSeconds(idle), AccessPolicy::Lru) => lru_of_idle(idle.min(IDLE_SECONDS_MAX) as u32, now_ms),
             (Self::Frequency(frequency), AccessPolicy::Lfu { .. } | AccessPolicy::Density) => {
-                lfu_of_frequency(frequency, now_ms)
+                policy.restored(frequency, now_ms)
             }
             (Self::Unknown | Self::IdleSeconds(_) | Self::Frequency(_), _) => policy.fresh(now_ms),
         }
