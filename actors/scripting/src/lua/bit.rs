@@ -1,72 +1,51 @@
 //! `bit`: operations on 32-bit words (the interface of LuaBitOp, <https://bitop.luajit.org/api.html>).
 
-use super::native::guard::count_arguments;
-use super::raise::bad_type;
-use mlua::{Lua, MultiValue, Table};
+use super::native::direct::{Direct, DirectCall};
+use std::ffi::c_int;
+
+/// The library. Its functions own nothing that needs dropping.
+pub(super) const FUNCTIONS: &[(&str, Direct)] = &[
+    ("tobit", |call| map(call, |word| word)),
+    ("bnot", |call| map(call, |word| !word)),
+    ("bswap", |call| map(call, u32::swap_bytes)),
+    ("band", |call| fold(call, |one, other| one & other)),
+    ("bor", |call| fold(call, |one, other| one | other)),
+    ("bxor", |call| fold(call, |one, other| one ^ other)),
+    ("lshift", |call| shift(call, |word, by| word << by)),
+    ("rshift", |call| shift(call, |word, by| word >> by)),
+    ("arshift", |call| shift(call, |word, by| ((word as i32) >> by) as u32)),
+    ("rol", |call| shift(call, u32::rotate_left)),
+    ("ror", |call| shift(call, u32::rotate_right)),
+    ("tohex", to_hex),
+];
 
 /// An argument as a word: rounded to an integer, of which the low 32 bits count.
-fn word(lua: &Lua, args: &MultiValue, index: usize, function: &str) -> mlua::Result<u32> {
-    let value = args.get(index);
-    let number = match value {
-        Some(value) => lua.coerce_number(value.clone())?,
-        None => None,
-    };
-    let number = number.ok_or_else(|| bad_type(lua, index + 1, function, "number", value))?;
+fn word(call: &DirectCall<'_>, index: c_int) -> u32 {
     // Adding 2^52 + 2^51 leaves the integer's low bits in the low bits of the sum.
-    Ok((number + 6_755_399_441_055_744.0).to_bits() as u32)
+    (call.number(index) + 6_755_399_441_055_744.0).to_bits() as u32
 }
 
-fn signed(word: u32) -> f64 {
-    f64::from(word as i32)
+fn push_signed(call: &mut DirectCall<'_>, word: u32) {
+    call.push_number(f64::from(word as i32));
 }
 
-type Map = fn(u32) -> u32;
-type Fold = fn(u32, u32) -> u32;
-type Shift = fn(u32, u32) -> u32;
+fn map(call: &mut DirectCall<'_>, operation: impl Fn(u32) -> u32) {
+    push_signed(call, operation(word(call, 1)));
+}
 
-const FOLDS: [(&str, Fold); 3] = [("band", |a, b| a & b), ("bor", |a, b| a | b), ("bxor", |a, b| a ^ b)];
-const SHIFTS: [(&str, Shift); 5] = [
-    ("lshift", |word, by| word << by),
-    ("rshift", |word, by| word >> by),
-    ("arshift", |word, by| ((word as i32) >> by) as u32),
-    ("rol", u32::rotate_left),
-    ("ror", u32::rotate_right),
-];
-const MAPS: [(&str, Map); 3] = [("tobit", |word| word), ("bnot", |word| !word), ("bswap", u32::swap_bytes)];
+fn fold(call: &mut DirectCall<'_>, operation: impl Fn(u32, u32) -> u32) {
+    let first = word(call, 1);
+    push_signed(call, (2..=call.arguments).map(|index| word(call, index)).fold(first, operation));
+}
 
-/// The library.
-pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
-    let table = lua.create_table()?;
-    for (name, map) in MAPS {
-        table.raw_set(
-            name,
-            lua.create_function(move |lua, args: MultiValue| Ok(signed(map(word(lua, &args, 0, name)?))))?,
-        )?;
-    }
-    for (name, fold) in FOLDS {
-        let function = lua.create_function(move |lua, args: MultiValue| {
-            let mut result = word(lua, &args, 0, name)?;
-            for index in 1..args.len() {
-                result = fold(result, word(lua, &args, index, name)?);
-            }
-            Ok(signed(result))
-        })?;
-        table.raw_set(name, function)?;
-    }
-    for (name, shift) in SHIFTS {
-        let function = lua.create_function(move |lua, args: MultiValue| {
-            let (left, by) = (word(lua, &args, 0, name)?, word(lua, &args, 1, name)?);
-            Ok(signed(shift(left, by & 31)))
-        })?;
-        table.raw_set(name, function)?;
-    }
-    let tohex = lua.create_function(|lua, args: MultiValue| {
-        let number = word(lua, &args, 0, "tohex")?;
-        let digits = if args.len() > 1 { word(lua, &args, 1, "tohex")? as i32 } else { 8 };
-        let text = if digits < 0 { format!("{number:08X}") } else { format!("{number:08x}") };
-        Ok(text[8 - digits.unsigned_abs().min(8) as usize..].to_owned())
-    })?;
-    table.raw_set("tohex", tohex)?;
-    count_arguments(lua, &table)?;
-    Ok(table)
+fn shift(call: &mut DirectCall<'_>, operation: impl Fn(u32, u32) -> u32) {
+    push_signed(call, operation(word(call, 1), word(call, 2) & 31));
+}
+
+fn to_hex(call: &mut DirectCall<'_>) {
+    let number = word(call, 1);
+    let digits = if call.arguments > 1 { word(call, 2) as i32 } else { 8 };
+    let alphabet = if digits < 0 { b"0123456789ABCDEF" } else { b"0123456789abcdef" };
+    let text: [u8; 8] = std::array::from_fn(|place| alphabet[(number >> (28 - 4 * place)) as usize & 15]);
+    call.push_text(&text[8 - digits.unsigned_abs().min(8) as usize..]);
 }

@@ -155,10 +155,9 @@ impl LuaEngine {
         let json = cjson::SharedJsonSettings::new();
         let known = lua.create_table()?;
         known.raw_set("redis", &redis)?;
-        known.raw_set("bit", bit::table(&lua)?)?;
+        native::direct::add_libraries(&lua, &shared, &known)?;
         known.raw_set("cjson", cjson::table(&lua, &json)?)?;
         known.raw_set("cmsgpack", cmsgpack::table(&lua)?)?;
-        known.raw_set("struct", structure::table(&lua)?)?;
         known.raw_set("os", clock(&lua, &shared)?)?;
         random::add(&lua, &shared, &known)?;
         native::guard::count_arguments(&lua, &known)?;

@@ -381,7 +381,7 @@ fn too_many_values_are_refused() {
     let too_many = "ERR user_script:1: stack overflow (too many arguments) script: SHA, on @user_script:1.";
     let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for call in
-        ["redis.log(3, unpack(t))", "redis.sha1hex(unpack(t))", "cjson.encode(unpack(t))", "bit.band(unpack(t))"]
+        ["redis.log(3, unpack(t))", "redis.sha1hex(unpack(t))", "cjson.encode(unpack(t))", "cmsgpack.pack(unpack(t))"]
     {
         let text = run_on(&mut engine, &mut server, &format!("{many} return {call}"), Protocol::Resp2);
         assert_eq!(text, too_many, "{call}");
@@ -392,6 +392,7 @@ fn too_many_values_are_refused() {
     let returned = "stack overflow (too many return values at once; use unpack_one or unpack_limit instead.) \
                     script: SHA, on @user_script:1.";
     for (source, expected) in [
+        ("return bit.bor(unpack({('a'):rep(7990):byte(1, -1)}))", ":97".to_owned()),
         ("return #{struct.unpack(('b'):rep(7989), ('a'):rep(7989))}", ":7990".to_owned()),
         ("return #{struct.unpack(('b'):rep(7998), ('a'):rep(7998))}", format!("ERR user_script:1: {results}")),
         ("return #{struct.unpack(('c1'):rep(7998), ('a'):rep(7998))}", format!("ERR user_script:1: {results}")),

@@ -19,6 +19,7 @@
 #![allow(unsafe_code)]
 
 pub(super) mod call;
+pub(super) mod direct;
 pub(super) mod guard;
 pub(super) mod metered;
 mod read;
