@@ -12,8 +12,7 @@ const ALIGNMENT_MAX: usize = 8;
 const SIZE_MAX: usize = i32::MAX as usize;
 
 /// The library. Its functions own nothing that needs dropping.
-pub(super) const FUNCTIONS: &[(&str, Direct)] =
-    &[("pack", |call| call.push_joined(pack)), ("unpack", unpack), ("size", size)];
+pub(super) const FUNCTIONS: &[(&str, Direct)] = &[("pack", pack), ("unpack", unpack), ("size", size)];
 
 /// A format being read.
 struct StructFormat<'a> {
@@ -116,8 +115,12 @@ impl<'a> StructFormat<'a> {
     }
 }
 
-fn pack(call: &DirectCall<'_>, out: &mut JoinedText) {
-    let mut format = StructFormat::of(call);
+fn pack(call: &mut DirectCall<'_>) {
+    let format = StructFormat::of(call);
+    call.push_joined(|call, out| write_items(call, format, out));
+}
+
+fn write_items(call: &DirectCall<'_>, mut format: StructFormat<'_>, out: &mut JoinedText) {
     let mut index = 2;
     while let Some(item) = format.next(call, out.length) {
         let zeros = item.padding + usize::from(item.letter == b'x');
