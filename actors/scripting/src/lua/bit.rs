@@ -35,7 +35,7 @@ fn map(call: &mut DirectCall<'_>, operation: impl Fn(u32) -> u32) {
 
 fn fold(call: &mut DirectCall<'_>, operation: impl Fn(u32, u32) -> u32) {
     let first = word(call, 1);
-    push_signed(call, (2..=call.arguments).map(|index| word(call, index)).fold(first, operation));
+    push_signed(call, (2..=call.arguments).rev().map(|index| word(call, index)).fold(first, operation));
 }
 
 fn shift(call: &mut DirectCall<'_>, operation: impl Fn(u32, u32) -> u32) {

@@ -30,9 +30,9 @@ struct StructItem {
 }
 
 impl<'a> StructFormat<'a> {
-    /// The format in argument 1.
+    /// The format in argument 1, up to its first zero byte.
     fn of(call: &DirectCall<'a>) -> Self {
-        let text = call.text(1);
+        let text = call.text(1).split(|byte| *byte == 0).next().unwrap_or_default();
         call.spend(text.len());
         Self { text, ignores_unknown: false, is_little: cfg!(target_endian = "little"), align: 1 }
     }
@@ -81,7 +81,7 @@ impl<'a> StructFormat<'a> {
                     call.fail(format_args!("alignment {} is not a power of 2", self.align));
                 }
             }
-            _ if self.ignores_unknown => {}
+            _ if self.ignores_unknown && letter.is_ascii_alphanumeric() => {}
             _ => {
                 let mut text = *b"invalid format option '?'\0";
                 text[text.len() - 3] = letter;
@@ -141,12 +141,16 @@ fn write_items(call: &DirectCall<'_>, mut format: StructFormat<'_>, out: &mut Jo
                 }
             }
             _ => {
-                let value = call.number(index);
-                format.write(out, if value < 0.0 { value as i64 as u64 } else { value as u64 }, item.size);
+                format.write(out, bits_of(call.number(index)), item.size);
             }
         }
         index += 1;
     }
+}
+
+/// A number as an integer of 64 bits. From 2^64 on it is 0, as in Redis on x86-64.
+fn bits_of(number: f64) -> u64 {
+    if number < 0.0 { number as i64 as u64 } else { u64::try_from(number as u128).unwrap_or(0) }
 }
 
 /// An integer of `size` bytes, by its low 64 bits.
@@ -155,18 +159,25 @@ fn integer(bits: u64, size: usize, is_signed: bool) -> f64 {
     if is_signed && size > 0 { (((bits << unused) as i64) >> unused) as f64 } else { bits as f64 }
 }
 
+/// A negative length or position wraps in C, to far beyond the end.
+fn length_of(number: f64) -> usize {
+    if number <= -1.0 { usize::MAX } else { number as usize }
+}
+
 fn unpack(call: &mut DirectCall<'_>) {
     let mut format = StructFormat::of(call);
     let data = call.text(2);
     let start = if call.is_omitted(3) { 1.0 } else { call.number(3) };
-    // A negative position wraps in C, to far beyond the end.
-    let mut at = if start <= -1.0 { usize::MAX } else { start as usize };
-    at = at.checked_sub(1).unwrap_or_else(|| call.bad_argument(3, c"offset must be 1 or greater"));
+    let mut at =
+        length_of(start).checked_sub(1).unwrap_or_else(|| call.bad_argument(3, c"offset must be 1 or greater"));
+    if at > data.len() && !format.text.is_empty() {
+        call.bad_argument(2, c"data string too short");
+    }
     while let Some(mut item) = format.next(call, at) {
         at = at.saturating_add(item.padding);
         if item.letter == b'c' && item.size == 0 {
             let Some(size) = call.pop_number() else { call.fail(format_args!("format 'c0' needs a previous size")) };
-            item.size = size as usize;
+            item.size = length_of(size);
         }
         let Some((bytes, rest)) = data.get(at..).and_then(|rest| rest.split_at_checked(item.size)) else {
             call.bad_argument(2, c"data string too short")
