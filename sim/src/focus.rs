@@ -112,7 +112,7 @@ fn shows_in_node(mistake: Node) -> &'static str {
         | Node::LateRestore
         | Node::StaleLogWins => "operator",
         Node::ReadyKeysLeft => "swarm alone shards waiting-consumers family:walks",
-        Node::ScriptHidesOutput => "swarm alone small-windows family:users",
+        Node::ScriptResendsOutput => "swarm alone small-windows",
         Node::StalePause | Node::StopUsesPause => "swarm alone family:pause",
         Node::LatePromise | Node::UnfinishedWaiter => "swarm alone",
         Node::SnapshotEvicts => "swarm alone cache family:snapshots",

@@ -79,8 +79,8 @@ plantable_mistakes! {
         StaleLogWins => "stale-log-wins",
         /// A step of SCAN that expires an awaited key leaves the key in the list of ready keys.
         ReadyKeysLeft => "ready-keys-left",
-        /// A script hides the replies that wait, so a refusal inside it miscounts them.
-        ScriptHidesOutput => "script-hides-output",
+        /// A script forgets how much of the earlier replies was sent, so those bytes are sent again.
+        ScriptResendsOutput => "script-resends-output",
         /// A hold keeps expired keys after the pause that asked for it has ended.
         StalePause => "stale-pause",
         /// A batch's writes get the durability that holds at the end of the batch.

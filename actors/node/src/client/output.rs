@@ -93,7 +93,6 @@ impl Output {
     /// Takes the replies together with the count of their sent bytes, which means nothing for another buffer.
     pub(crate) fn lend(&mut self) -> LentReplies {
         let lent = LentReplies { reply: std::mem::take(&mut self.buffer), sent: self.sent };
-        planted!(ScriptHidesOutput, return lent);
         (self.sent, self.is_lent) = (0, true);
         lent
     }
@@ -101,8 +100,9 @@ impl Output {
     /// Undoes [`Output::lend`].
     pub(crate) fn take_back(&mut self, lent: LentReplies) {
         self.buffer = lent.reply;
-        self.sent = lent.sent;
         self.is_lent = false;
+        planted!(ScriptResendsOutput, return);
+        self.sent = lent.sent;
     }
 
     pub(crate) fn is_lent(&self) -> bool {
