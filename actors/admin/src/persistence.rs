@@ -8,13 +8,14 @@ use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_store::persistence::Store;
-use simurgh_store::persistence::snapshotter::{SnapshotJob, SnapshotOutcome};
+use simurgh_store::persistence::snapshotter::{SnapshotError, SnapshotJob, SnapshotOutcome};
 
 const SAVING: CommandError = CommandError::Text("ERR Background save already in progress");
 const REWRITING: CommandError = CommandError::Text(
     "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE \
      whenever possible.",
 );
+const SAVE_CANCELLED: CommandError = CommandError::Text("ERR the save was cancelled, as by FLUSHALL or a stop");
 const NOTHING_TO_CANCEL: CommandError =
     CommandError::Text("ERR Background saving is currently not in progress or scheduled");
 
@@ -77,7 +78,12 @@ pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     let node = client.node.clone();
     check_save(&node.store)?;
     let ended = begin(client, shards, SnapshotJob::Save).ok_or(REWRITING)?;
-    let saved = async { ended.await.ok().and_then(Result::ok).ok_or(CommandError::Text("ERR")) };
+    let saved = async {
+        ended.await.unwrap_or(Err(SnapshotError::Cancelled)).map_err(|error| match error {
+            SnapshotError::Cancelled => SAVE_CANCELLED,
+            SnapshotError::Disk { .. } | SnapshotError::Switch(_) => CommandError::Text("ERR"),
+        })
+    };
     LateReply::confirm(client, GivenUp::WhenKilled, saved)
 }
 

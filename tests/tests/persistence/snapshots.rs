@@ -1,7 +1,7 @@
 //! Snapshots and rewrites on the real binary: the exact cut, failures, and leftover files.
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, connect, start, wait_for_info};
+use simurgh_tests::kit::{ask, assert_has, connect, connect_resp3, info_number, read, send, start, wait_for_info};
 use simurgh_tests::server::{Program, Server};
 use std::time::{Duration, Instant};
 
@@ -147,6 +147,47 @@ fn flushall_cancels_a_running_snapshot_and_saves_an_empty_one() {
     server.launch().expect("it comes back");
     let mut client = connect(&server);
     assert_eq!(ask(&mut client, "DBSIZE"), "0");
+}
+
+/// A server whose save takes a second, and has begun.
+fn start_saving_slowly() -> (Server, TestClient) {
+    let (server, mut client) = start_connected(&["--enable-debug-command", "yes", "--rdb-key-save-delay", "10000"]);
+    ask(&mut client, "DEBUG POPULATE 100");
+    assert_eq!(ask(&mut client, "BGSAVE"), "Background saving started");
+    (server, client)
+}
+
+#[test]
+fn a_scheduled_rewrite_outlasts_a_reload() {
+    let (_server, mut client) = start_saving_slowly();
+    assert_eq!(ask(&mut client, "MULTI"), "OK");
+    ask(&mut client, "BGREWRITEAOF");
+    assert_has(&ask(&mut client, "EXEC"), "scheduled");
+    let rewrites = info_number(&mut client, "aof_rewrites");
+    assert_eq!(ask(&mut client, "DEBUG RELOAD"), "OK");
+    wait_for_info(&mut client, "aof_rewrites", &(rewrites + 1).to_string());
+}
+
+#[test]
+fn two_reloads_both_succeed_and_empty_the_caches_of_clients() {
+    let (server, mut client) = start_saving_slowly();
+    let (mut other, mut tracker) = (connect(&server), connect_resp3(&server));
+    assert_eq!(ask(&mut tracker, "CLIENT TRACKING ON"), "OK");
+    send(&mut client, "DEBUG RELOAD");
+    send(&mut other, "DEBUG RELOAD");
+    assert_eq!([read(&mut client), read(&mut other)], ["OK", "OK"]);
+    assert_has(&read(&mut tracker), "invalidate");
+}
+
+#[test]
+fn a_cancelled_save_says_so() {
+    let (server, mut client) = start_connected(&["--rdb-key-save-delay", "10000000"]);
+    let mut saver = connect(&server);
+    ask(&mut client, "SET key value");
+    send(&mut saver, "SAVE");
+    wait_for_info(&mut client, "rdb_bgsave_in_progress", "1");
+    ask(&mut client, "BGSAVE CANCEL");
+    assert_has(&read(&mut saver), "ERR the save was cancelled");
 }
 
 /// Redis ends where a key of the file is there already; here the file is refused, and nothing of it is taken.

@@ -35,7 +35,8 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     if source == Reload::Log {
         store.finish_base().await;
     }
-    let mut held = store.snapshots.quiesce().await.suspend(&store.shards).await.prolong();
+    let quiet = store.snapshots.quiesce().await;
+    let mut held = quiet.suspend(&store.shards).await.prolong();
     if store.is_unloaded() {
         return Err(RecoveryError::Unloaded);
     }
@@ -44,6 +45,7 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
     let Reload::Snapshot { saves, flushes, merges } = source else {
         let loaded = reload_log(store).await?;
         held.all().send(ShardMessage::Replace(loaded));
+        held.all().send(ShardMessage::InvalidateCaches);
         return Ok(());
     };
     if saves {
@@ -67,6 +69,7 @@ pub async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryEr
             return Err(RecoveryError::KeyThere);
         }
     }
+    held.all().send(ShardMessage::InvalidateCaches);
     beside.definitions.install();
     Ok(())
 }

@@ -157,12 +157,17 @@ impl Snapshots {
 
     /// Cancels a running or scheduled snapshot of this kind. Returns whether there was one.
     pub fn cancel(&self, job: SnapshotJob) -> bool {
-        let mut queue = self.queue.lock();
+        let was_scheduled = self.queue.lock().set_scheduled(job, false);
+        self.cancel_running(job) || was_scheduled
+    }
+
+    fn cancel_running(&self, job: SnapshotJob) -> bool {
+        let queue = self.queue.lock();
         if let Some(active) = queue.running(job).filter(|active| !active.plan.is_cancelled()) {
             active.plan.cancel();
             self.news.announce(Topic::State);
         }
-        queue.set_scheduled(job, false) || queue.is_active(job)
+        queue.is_active(job)
     }
 
     pub async fn quiesce(&self) -> Quiet<'_> {
@@ -196,12 +201,12 @@ impl Snapshots {
 }
 
 impl Quiet<'_> {
-    /// Cancels all snapshots and checkpoints, and suspends the shards once they have ended.
+    /// Cancels the running snapshot and checkpoint, and suspends the shards once they have ended. What is scheduled stays so.
     pub async fn suspend<'s>(&self, shards: &'s ShardMailbox) -> AllShards<'s> {
         loop {
             let changed = self.snapshots.news.next(Topic::State);
             for job in [SnapshotJob::Save, SnapshotJob::FullSync, SnapshotJob::Rewrite] {
-                self.snapshots.cancel(job);
+                self.snapshots.cancel_running(job);
             }
             if let Some(all) = Some(shards.suspend().await).filter(|_| self.snapshots.status().is_at_rest()) {
                 return all;
