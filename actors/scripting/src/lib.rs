@@ -142,8 +142,8 @@ impl Callable<'_> {
     #[must_use]
     pub fn reach(&self) -> KeyReach {
         match self {
-            Self::Script { script, .. } => script.reach(),
-            Self::Function { library, .. } => library.reach(),
+            Self::Script { script, .. } => script.reach,
+            Self::Function { library, .. } => library.reach,
         }
     }
 }

@@ -87,7 +87,8 @@ pub struct Library {
     /// Its functions, by name.
     pub functions: Vec<Function>,
     body: usize,
-    reach: KeyReach,
+    /// The shards that any of its functions can need, unless commands have been renamed.
+    pub reach: KeyReach,
 }
 
 /// Whether a library or function may be called so.
@@ -136,12 +137,6 @@ impl Library {
     #[must_use]
     pub fn is_plugin(&self) -> bool {
         self.functions.iter().any(|function| function.command.is_some())
-    }
-
-    /// The shards that any of its functions can need, unless commands have been renamed.
-    #[must_use]
-    pub fn reach(&self) -> KeyReach {
-        self.reach
     }
 
     /// The source after the header. The header's newline stays, to keep line numbers.

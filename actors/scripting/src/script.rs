@@ -74,7 +74,8 @@ pub struct Script {
     /// The flags of the header line.
     pub flags: ScriptFlags,
     body: usize,
-    reach: KeyReach,
+    /// The shards that its commands can need, unless commands have been renamed.
+    pub reach: KeyReach,
 }
 
 impl Script {
@@ -86,12 +87,6 @@ impl Script {
         let (flags, body) = read_first_line(source)?;
         let reach = KeyReach::of(&source[body..], SourceKind::Script);
         Ok(Self { source: source.into(), flags, body, reach })
-    }
-
-    /// The shards that its commands can need, unless commands have been renamed.
-    #[must_use]
-    pub fn reach(&self) -> KeyReach {
-        self.reach
     }
 
     /// The source after the header. The header's newline stays, to keep line numbers.

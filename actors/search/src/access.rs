@@ -2,7 +2,7 @@
 
 use simurgh_node::client::Client;
 use simurgh_protocol::acl::AclUser;
-use simurgh_protocol::command::{Command, Lookup};
+use simurgh_protocol::command::Command;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_search::{Change, Definition, SearchError};
 use simurgh_storage::feed::INDEXED_DATABASE;
@@ -20,9 +20,8 @@ pub(crate) struct Access {
 
 impl Access {
     pub fn of(client: &Client, args: &Args<'_>) -> Self {
-        let Lookup::Found(command) = client.node.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
-            unreachable!("a handler runs only for a known command")
-        };
+        let found = client.node.configuration.renames.lookup_recorded(args.at(0), args.get(1));
+        let command = found.command().expect("a handler runs only for a known command");
         let identity = &client.session.identity;
         Self { command, user: identity.user.clone().filter(|_| identity.is_restricted) }
     }

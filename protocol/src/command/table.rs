@@ -99,6 +99,15 @@ pub enum Lookup {
     MissingSubcommand(&'static CommandSpec),
 }
 
+impl Lookup {
+    /// The command, if one was found.
+    #[inline]
+    #[must_use]
+    pub fn command(self) -> Option<Command> {
+        if let Self::Found(command) = self { Some(command) } else { None }
+    }
+}
+
 /// A value in the lookup table.
 #[derive(Clone, Copy)]
 enum NameTarget {

@@ -1,7 +1,9 @@
 //! State that changes with each request must not outlast it, although several requests share one hold.
 
 use super::fixture::{block, pipeline, server_with};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, read, send, send_pipeline, wait_for_reply};
+use simurgh_tests::kit::{
+    ask, ask_ok, assert_has, connect, info, read, send, send_pipeline, wait_for_reply, wait_until,
+};
 use std::time::Duration;
 
 #[test]
@@ -19,6 +21,16 @@ fn a_walk_that_expires_an_awaited_key_ends_the_wait() {
         assert_eq!(ask(&mut client, "SCAN 0 COUNT 1000"), "0 ");
         assert_has(&read(&mut waiter), "NOGROUP");
     }
+}
+
+#[test]
+fn a_client_that_a_pause_holds_is_listed_with_the_command_that_waits() {
+    let (server, mut admin) = server_with("--appendonly no");
+    let mut writer = connect(&server);
+    let list = format!("CLIENT LIST ID {}", ask(&mut writer, "CLIENT ID"));
+    ask_ok(&mut admin, "CLIENT PAUSE 600000 WRITE");
+    send(&mut writer, "SET key value");
+    wait_until("the SET is listed", || ask(&mut admin, &list).contains(" cmd=set "));
 }
 
 #[test]

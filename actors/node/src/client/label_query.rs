@@ -8,7 +8,7 @@ use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::node::Node;
 use crate::readers::ReadWork;
 use simurgh_kernel::blocking;
-use simurgh_protocol::command::{Command, Lookup, lookup};
+use simurgh_protocol::command::lookup;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::Shards;
 use simurgh_storage::series::{LabelQuery, Part, Selection};
@@ -82,13 +82,9 @@ fn select(
 /// Tells whether the client's user may see a key that this request has found.
 pub fn may_read<'a>(client: &Client, args: &Args<'a>) -> impl Fn(&[u8]) -> bool + use<'a> {
     let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
-    let request = command_of(args).map(|command| client.session.acl_request(command, args));
+    // An admitted request has its command's original name.
+    let request = lookup(args.at(0), None).command().map(|command| client.session.acl_request(command, args));
     move |key| user.as_ref().is_none_or(|user| request.as_ref().is_some_and(|it| user.allows_found_key(it, key)))
-}
-
-/// An admitted request has its command's original name.
-fn command_of(args: &Args<'_>) -> Option<Command> {
-    if let Lookup::Found(command) = lookup(args.at(0), None) { Some(command) } else { None }
 }
 
 fn answer(query: &LabelQuery, selection: Selection, reply: &mut Reply) -> Result<(), CommandError> {

@@ -259,6 +259,8 @@ fn waits_for_end_of(session: &Session, paused: Paused, incoming: &Incoming, next
     if is_refused || session.is_monitor {
         return false;
     }
+    // CLIENT LIST names the command that waits.
+    session.shared.note_command(Some(command));
     match (paused, &session.transaction) {
         (Paused::All, _) => true,
         (Paused::Writes, _) if awaits_failover(session, command, &incoming.args(next)) => true,

@@ -189,7 +189,7 @@ fn run_setup(client: &mut Client, setup: Vec<u8>, shards: &mut dyn Shards) -> Op
         incoming.find_plugins(&client.node.scripting, &client.node.store.layout);
         incoming.peek()?;
         while let Some(request) = incoming.peek() {
-            let Lookup::Found(command) = request.found else { return None };
+            let command = request.found.command()?;
             if client.session.transaction.is_some() {
                 client.queue(command, &incoming.args(request), &request.placement);
             } else if !restore_choice(&mut client.session, command, &incoming.args(request)) {

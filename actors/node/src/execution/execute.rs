@@ -68,8 +68,7 @@ impl Client {
         // Each step begins anew, because earlier replies may have been sent since the last one.
         self.reply.step_mode(ReplyMode::begin);
         if self.pending.walking.is_none() {
-            let last = if let Lookup::Found(command) = next.found { command.index() as u32 + 1 } else { 0 };
-            self.shared.last_command.store(last, Relaxed);
+            self.shared.note_command(next.found.command());
             let mut admission = Admission::of(self).admit_request(next.found, &args);
             if matches!(
                 admission,

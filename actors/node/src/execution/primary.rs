@@ -17,7 +17,6 @@ use simurgh_store::configuration::Live;
 use simurgh_store::shard::AllShards;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// The session of a replica's primary.
 ///
@@ -65,9 +64,7 @@ impl PrimarySession {
     /// Runs one command on the general path, and returns whether it succeeded.
     pub(super) fn run_one(&mut self, held: &mut ShardHold<'_>, next: &PrimaryCommand<'_>) -> bool {
         let &PrimaryCommand { ref args, raw, lookup: CommandLookup { found, first_hash, .. } } = next;
-        if let Lookup::Found(command) = found {
-            self.client.shared.last_command.store(command.index() as u32 + 1, Relaxed);
-        }
+        self.client.shared.note_command(found.command());
         match self.admit(found, args) {
             Ok(command @ Command::Connection(ConnectionCommand::Multi | ConnectionCommand::Exec)) => {
                 if command == Command::EXEC {

@@ -4,7 +4,7 @@
 use super::primary::PrimarySession;
 use super::residence::database_after;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Lookup, check_arity};
+use simurgh_protocol::command::check_arity;
 use simurgh_storage::cold::Need;
 use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::each_needed_key;
@@ -21,9 +21,8 @@ pub fn keys_of_batch<'a>(
     let (layout, terms) = (&node.store.layout, page_terms(&session.client.session.live.config, true));
     let mut indexes = Vec::new();
     for (index, args) in commands.enumerate() {
-        let Lookup::Found(command) = node.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
-            continue;
-        };
+        let found = node.configuration.renames.lookup_recorded(args.at(0), args.get(1));
+        let Some(command) = found.command() else { continue };
         if check_arity(command.spec(), args.len()).is_err() {
             continue;
         }

@@ -11,7 +11,6 @@ use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_storage::{Context, Shards, effort};
-use std::sync::atomic::Ordering::Relaxed;
 
 /// A slower command ends the run, so that the latency monitor sees it and the next command gets a fresh time.
 const UNNOTICED_NS: u64 = 100_000;
@@ -138,7 +137,7 @@ impl<'a, S: Source<'a>> Run<S> {
         let done = &requests[..self.done + usize::from(unusual.is_some())];
         let Some(last) = done.last() else { return done };
         let command = Command::Data(S::command(last).expect("a run has only plain commands"));
-        client.shared.last_command.store(command.index() as u32 + 1, Relaxed);
+        client.shared.note_command(Some(command));
         client.batch.commands += done.len() as u64;
         client.batch.ticks = self.ticks;
         if let Some(outcome) = unusual {

@@ -51,7 +51,7 @@ pub struct ClientShared {
     /// When the client last sent a command, in milliseconds of Unix time.
     pub last_interaction_ms: AtomicI64,
     /// `Command::index() + 1` of its last command; 0 before the first.
-    pub last_command: AtomicU32,
+    pub(super) last_command: AtomicU32,
     pub database: AtomicU32,
     pub resp: AtomicU32,
     /// Commands queued by MULTI; -1 outside.
@@ -147,6 +147,11 @@ impl ClientShared {
     pub fn note_watched(&self, flag: Option<WatchFlag>) {
         *self.watched.lock() = flag;
         self.recount();
+    }
+
+    #[inline]
+    pub fn note_command(&self, command: Option<Command>) {
+        self.last_command.store(command.map_or(0, |command| command.index() as u32 + 1), Relaxed);
     }
 
     /// Notes whether a request waits for the end of a pause.

@@ -3,7 +3,7 @@
 use super::KeyReach;
 use super::flow::Value;
 use simurgh_protocol::command::{
-    BeginSearch, CommandFlags, CommandSpec, CommandTraits, FindKeys, KeySpec, Lookup, ShardNeed, each_key, lookup,
+    BeginSearch, CommandFlags, CommandSpec, CommandTraits, FindKeys, KeySpec, ShardNeed, each_key, lookup,
 };
 use simurgh_protocol::resp::{Args, Range};
 
@@ -37,8 +37,7 @@ fn literal<'a>(word: &Value<'a>) -> Option<&'a [u8]> {
 /// The command's row, if the words leave no doubt about it and scripts may call it.
 fn row(words: &[Value<'_>]) -> Option<&'static CommandSpec> {
     let name = literal(words.first()?)?;
-    let Lookup::Found(command) = lookup(name, words.get(1).and_then(literal)) else { return None };
-    let spec = command.spec();
+    let spec = lookup(name, words.get(1).and_then(literal)).command()?.spec();
     (spec.subcommands.is_empty() && !spec.flags.contains(CommandFlags::NOSCRIPT)).then_some(spec)
 }
 

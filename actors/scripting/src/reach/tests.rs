@@ -9,7 +9,7 @@ fn assert_reach(expected: KeyReach, sources: &[&str]) {
     for source in sources {
         let script = Script::new(source.as_bytes()).expect("a script");
         assert_eq!(engine.compile(&sha1_hex(&script.source), &script), Ok(()), "{source}");
-        assert_eq!(script.reach(), expected, "{source}");
+        assert_eq!(script.reach, expected, "{source}");
     }
 }
 
@@ -124,9 +124,9 @@ fn a_library_has_declared_keys_only_in_its_callbacks() {
         (Any, "redis.register_type('mine')"),
     ] {
         let library = Library::new(1, format!("#!lua name=a\n{get} {rest}").as_bytes()).expect("a library");
-        assert_eq!(library.reach(), expected, "{rest}");
+        assert_eq!(library.reach, expected, "{rest}");
     }
-    assert_eq!(Library::new(1, b"#!wasm name=a\n").expect("a library").reach(), Any);
+    assert_eq!(Library::new(1, b"#!wasm name=a\n").expect("a library").reach, Any);
 }
 
 #[test]

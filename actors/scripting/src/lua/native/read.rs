@@ -105,8 +105,8 @@ impl<'a> ReplyReader<'a> {
                 b',' => self.push_double(state)?,
                 b'=' => self.push_verbatim(state)?,
                 b'*' | b'>' => self.push_array(state, depth)?,
-                b'%' => self.push_map(state, depth)?,
-                b'~' => self.push_set(state, depth)?,
+                b'%' => self.push_pairs(state, depth, false)?,
+                b'~' => self.push_pairs(state, depth, true)?,
                 b'|' => self.push_without_attributes(state, depth)?,
                 _ => return None,
             }
@@ -185,7 +185,8 @@ impl<'a> ReplyReader<'a> {
         Some(())
     }
 
-    unsafe fn push_map(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
+    /// Pushes a map, or a set as a map to `true`.
+    unsafe fn push_pairs(&mut self, state: *mut lua_State, depth: usize, is_set: bool) -> Option<()> {
         let count = self.count()?.unwrap_or(0);
         // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
         unsafe {
@@ -193,25 +194,14 @@ impl<'a> ReplyReader<'a> {
             lua_createtable(state, 0, 0);
             for _ in 0..count {
                 self.push(state, depth + 1)?;
-                self.push(state, depth + 1)?;
+                if is_set {
+                    lua_pushboolean(state, 1);
+                } else {
+                    self.push(state, depth + 1)?;
+                }
                 lua_rawset(state, -3);
             }
-            wrap(state, b"map");
-        }
-        Some(())
-    }
-
-    unsafe fn push_set(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
-        let count = self.count()?.unwrap_or(0);
-        // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
-        unsafe {
-            lua_createtable(state, 0, 0);
-            for _ in 0..count {
-                self.push(state, depth + 1)?;
-                lua_pushboolean(state, 1);
-                lua_rawset(state, -3);
-            }
-            wrap(state, b"set");
+            wrap(state, if is_set { b"set" } else { b"map" });
         }
         Some(())
     }
