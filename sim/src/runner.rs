@@ -112,7 +112,10 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
     });
     // A replica that changes its own data may fail to apply its primary's commands, and to replay them.
     let is_divergence = |line: &String| line.contains("from the primary failed") || line.contains("failed on replay");
-    let unexplained = errors.unexplained().filter(|line| !(may_diverge && is_divergence(line)));
+    // A checkpoint knows that the read of an old head has failed, but not why.
+    let has_failed_read = tally::tally().reached.get("a read of an engine failed").is_some_and(|count| *count > 0);
+    let is_failed_read = |line: &String| has_failed_read && line.contains("an overwritten key cannot be read");
+    let unexplained = errors.unexplained().filter(|line| !(may_diverge && is_divergence(line) || is_failed_read(line)));
     findings.extend(unexplained.map(|line| (Finding::Broken, format!("an error was logged: {line}"))));
     for (finding, what) in &findings {
         println!("{finding:?}: {what}");
