@@ -102,6 +102,7 @@ marks! {
     WaiterOfOtherDatabase = "a client served a waiter of another database",
     DirectoryFailed = "a file could not be created, renamed or deleted, or its directory synced",
     NoSyncHandle = "no descriptor was free for a sync in the background",
+    UnlockedCommit = "a commit took no lock",
     WriteLeftToWriter = "a core left its records to the log writer",
     NextShardBusy = "a hold found its next shard busy",
     ContinuedFromFile = "a replica continued from the append-only file",

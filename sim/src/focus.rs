@@ -105,6 +105,7 @@ fn shows_in_node(mistake: Node) -> &'static str {
         Node::HalfAtShutdown => "teller stops",
         Node::UnloggedLibrary => "teller always kills",
         Node::ForgottenSelect
+        | Node::UnselectedWindow
         | Node::StaleRewrite
         | Node::ForeignStartLine
         | Node::StopWithoutBase

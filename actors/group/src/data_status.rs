@@ -123,7 +123,7 @@ impl DataWatch {
 
     fn follow_syncs(&mut self, node: &Node) {
         let store = &node.store;
-        let head = store.stream.marked_head_unless_busy(&store.log);
+        let head = store.stream.marked_head_unless_busy();
         self.last_write = head.map(|head| head.last_write);
         let head = head.and_then(|head| Some((head.place()?, head.file_position)));
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.

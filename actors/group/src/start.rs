@@ -165,7 +165,7 @@ impl LoadingGroup {
         };
         node.store.stream.recall_ancestry(epoch_file::read(node).await.unwrap_or_default());
         let has_keys = survey.keys > 0 || node.scripting.libraries().all().next().is_some();
-        let end = node.store.stream.marked_head(&node.store.log).and_then(|head| head.place());
+        let end = node.store.stream.marked_head().and_then(|head| head.place());
         node.store.commitment.doubt_log_end(end.is_some());
         let _ = self.0.send(LoadedData { has_keys, end });
         let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };

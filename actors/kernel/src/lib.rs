@@ -22,12 +22,14 @@
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
 //! | [`lock`] | a mutex that ignores poisoning |
+//! | [`append_lock`] | a mutex around a buffer, to which threads append without it |
 //! | [`condition`] | a wait for what another task changes |
 //! | [`queued_lock`] | the shards' locks, whose releasing thread runs a waiter's job |
 //! | [`actor`] | supervised actors (ractor) |
 //! | [`rehearsal`] | what simulated timelines count and observe in the node |
 
 pub mod actor;
+pub mod append_lock;
 pub mod blocking;
 #[cfg(not(madsim))]
 pub mod channel;
@@ -60,6 +62,7 @@ pub mod service;
 pub mod signal;
 #[cfg(madsim)]
 pub mod simulation;
+mod spin;
 pub mod time;
 #[cfg(not(madsim))]
 mod workers;

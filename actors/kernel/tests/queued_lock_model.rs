@@ -4,6 +4,8 @@
 //! `tests/model/run` runs it; `SIMURGH_SCHEDULES` sets the number of schedules of all tests together.
 #![cfg(feature = "model-check")]
 
+mod schedules;
+
 use shuttle::future::block_on;
 use shuttle::rand::{Rng, thread_rng};
 use shuttle::scheduler::PctScheduler;
@@ -248,27 +250,14 @@ fn scenario(roles: &[ThreadRole], spins: u32) {
     }
 }
 
-fn number_from(variable: &str, default: u64) -> u64 {
-    std::env::var(variable).map_or(default, |text| text.parse().expect("a number"))
-}
-
-/// The tests below explore twelve scenarios.
-fn schedules() -> usize {
-    number_from("SIMURGH_SCHEDULES", 100_000) as usize / 12
-}
-
-fn seed() -> u64 {
-    number_from("SIMURGH_SEED", 2_000_000_000)
-}
-
 fn explore(roles: &'static [ThreadRole], spins: u32) {
-    shuttle::check_random_with_seed(move || scenario(roles, spins), seed(), schedules());
+    shuttle::check_random_with_seed(move || scenario(roles, spins), schedules::seed(), schedules::count());
 }
 
 #[test]
 fn every_job_runs_once_alone_and_in_order() {
     explore(&[ThreadRole::Command; 3], 1);
-    let by_priority = PctScheduler::new_from_seed(seed(), 3, schedules());
+    let by_priority = PctScheduler::new_from_seed(schedules::seed(), 3, schedules::count());
     shuttle::Runner::new(by_priority, shuttle::Config::default())
         .run(|| scenario(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Waker], 0));
 }

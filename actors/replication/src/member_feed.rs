@@ -58,7 +58,7 @@ impl ReplicaLink<'_> {
     pub(super) async fn feed_member(&mut self, claim: MemberClaim) -> Result<(), LinkError> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
         let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
-        let mut head = node.store.stream.marked_head(&node.store.log);
+        let mut head = node.store.stream.marked_head();
         let (mut sent_offset, mut patience, mut pacer) = (0, heartbeat, Pacer::default());
         loop {
             if let Some(head) = head {
@@ -87,7 +87,7 @@ impl ReplicaLink<'_> {
     fn poll_due(&self, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<Result<Option<StreamHead>, LinkError>> {
         let store = &self.node.store;
         let subscription = self.subscription.as_ref().expect("a sync has subscribed");
-        if let Poll::Ready(head) = subscription.poll_read_marked(cx.waker(), bytes, &store.log)? {
+        if let Poll::Ready(head) = subscription.poll_read_marked(cx.waker(), bytes)? {
             return Poll::Ready(Ok(Some(head)));
         }
         let round = self.feed.sent.round;

@@ -88,7 +88,7 @@ impl PrimaryLink<'_> {
         reader.strip(&mut self.input, 0);
         loop {
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
-            let head = store.stream.marked_head(&store.log).ok_or_else(|| self.give_up_copy())?;
+            let head = store.stream.marked_head().ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
             check_epoch(self.node, self.epoch)?;
             let has_file = self.note_head(&mut progress, &head);

@@ -5,6 +5,8 @@ plantable_mistakes! {
     NodeMistake {
         /// Replies do not wait for the log.
         EarlyReply => "early-reply",
+        /// A commit without a lock ignores which database the log has selected.
+        UnselectedWindow => "unselected-window",
         /// A read does not wait for the write that it saw.
         UnheldRead => "unheld-read",
         /// Records that queued during a sync are announced as synced.

@@ -439,6 +439,13 @@ impl Effects {
         }))
     }
 
+    /// The records with their database, if they are one run in the buffer.
+    #[inline]
+    pub fn only_run(&self) -> Option<(usize, &[u8])> {
+        let ([run], None) = (&self.runs[..], &self.large_record) else { return None };
+        Some((run.database, &self.bytes))
+    }
+
     /// Forgets the records, keeping the memory for the next batch.
     pub fn clear(&mut self) {
         self.large_record = None;

@@ -102,7 +102,7 @@ impl DutyKeeper {
 
     /// Reports the log's end once a restart would find it. The log stands still, because the node neither leads nor follows.
     fn promise(&mut self, node: &Arc<Node>, id: NodeId, epoch: u64) {
-        let head = node.store.stream.marked_head(&node.store.log);
+        let head = node.store.stream.marked_head();
         let position = head.map_or(0, |head| head.file_position);
         node.store.log.sync_soon(CORE, position);
         let is_synced = move |node: &Node| {

@@ -85,7 +85,7 @@ impl Actor for LogWriter {
         let has_written = writing.write_group(false).await;
         // Going on at once would take the cores' groups from them in small pieces.
         let is_paced = log.is_paced() && !self.store.replication.is_replica();
-        let leaves_to_cores = (log.mode() != FsyncMode::Always || is_paced) && log.is_disk_quick();
+        let leaves_to_cores = (log.mode() != FsyncMode::Always || is_paced) && log.disk_speed.is_quick();
         if has_written && !leaves_to_cores {
             log.writer.send_once(LogMessage::Appended);
         }
@@ -99,7 +99,11 @@ async fn write_for(writing: Arc<Mutex<AofWriter>>, store: Arc<Store>, core: usiz
         store.log.appended(core).await;
         // If the disk hung, this core could not send its clients to the next primary.
         let leads_quorum = store.log.waits_for_quorum() && !store.replication.is_replica();
-        if store.log.mode() != FsyncMode::Off && store.log.is_disk_quick() && !store.log.refuses() && !leads_quorum {
+        if store.log.mode() != FsyncMode::Off
+            && store.log.disk_speed.is_quick()
+            && !store.log.refuses()
+            && !leads_quorum
+        {
             // Without a sync to share, looking for more requests costs more than the writes that it saves.
             if store.log.mode() == FsyncMode::Always {
                 while_more_comes(&store.log).await;

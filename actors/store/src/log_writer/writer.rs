@@ -116,8 +116,9 @@ impl AofWriter {
         // Read before the records are taken, so that a file is closed with all that preceded `appendonly no`.
         let stage = self.store.log.stage();
         self.resume(stage);
-        let (began_ns, adders) = (time::monotonic_ns(), self.group_commit.take(self.store.log.appends()));
-        let RecordGroup { group, position, cut } = self.store.log.take(std::mem::take(&mut self.spare));
+        let began_ns = time::monotonic_ns();
+        let RecordGroup { group, position, appends, cut } = self.store.log.take(std::mem::take(&mut self.spare));
+        let adders = self.group_commit.take(appends);
         // Read afterwards, so that a record made under `always` is synced.
         let mode = self.store.log.mode();
         planted!(ForgottenLastGroup if is_last, return false);
@@ -225,7 +226,7 @@ impl AofWriter {
         self.append(group, sync, wants_room).await;
         let nanos = time::monotonic_ns() - began_ns;
         self.store.stats.log_ns.add(nanos);
-        self.store.log.note_disk(nanos, self.core.is_some());
+        self.store.log.disk_speed.note(nanos, self.core.is_some());
         self.last_group_ns = began_ns + nanos;
         self.tell_latency(nanos, has_records, mode, sync);
         planted!(FalseVouching, let sync = Sync::Data);

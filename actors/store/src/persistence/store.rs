@@ -114,7 +114,7 @@ impl Store {
             layout,
             hash_seed,
             memory: parts.memory.clone(),
-            log: AofLog::new(cores, news.clone()),
+            log: AofLog::new(&stream, cores, news.clone()),
             stream,
             replication: parts.replication.clone(),
             commitment: Commitment::default(),

@@ -37,7 +37,7 @@ impl Store {
 
 /// Waits on `core` until the files hold the whole stream, which stands still. Returns false if they cannot do so now.
 pub async fn settle_files(store: &Store, core: usize) -> bool {
-    let position = store.stream.marked_head(&store.log).map_or_else(|| store.log.end(), |head| head.file_position);
+    let position = store.stream.marked_head().map_or_else(|| store.log.end(), |head| head.file_position);
     store.log.sync_soon(core, position);
     loop {
         let progress = store.news.next(Topic::Log);

@@ -8,16 +8,15 @@
 
 use super::ancestry::Ancestry;
 use super::fork::BytesBeforeCut;
-use super::log::{AofLog, FsyncMode, StreamBefore};
+use super::log::{AofBuffer, AofLog, FsyncMode, StreamBefore};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
 use super::throttle::WriteThrottle;
 use super::verbatim::MessageAllowance;
-use crossbeam_utils::CachePadded;
 use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;
-use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::append_lock::{AppendGuard, AppendLock};
 use simurgh_kernel::random;
 use simurgh_protocol::command::Renames;
 use simurgh_protocol::planted;
@@ -71,6 +70,8 @@ impl StreamHead {
 #[derive(Debug)]
 pub(super) struct StreamState {
     pub head: StreamHead,
+    /// The records that wait for the append-only file.
+    pub file: AofBuffer,
     pub ancestry: Ancestry,
     pub subscribers: Subscribers,
     pub mirror: Option<Arc<dyn StreamMirror>>,
@@ -118,7 +119,7 @@ impl StreamState {
     }
 
     #[inline]
-    fn has_selected(&self, database: usize) -> bool {
+    pub fn has_selected(&self, database: usize) -> bool {
         !self.must_select && self.head.database == database as u32
     }
 
@@ -185,22 +186,33 @@ impl StreamState {
         before: Option<&StreamBefore>,
     ) -> u64 {
         if effects.has_records() && log.mode() != FsyncMode::Off {
-            self.head.file_position = log.append(core, effects, now_ms, self.mark(), is_verbatim, before);
+            let mark = self.mark();
+            self.head.file_position = log.append(&mut self.file, core, now_ms, |file| {
+                before.into_iter().for_each(|before| file.align(before));
+                file.add(effects, mark, is_verbatim);
+            });
         } else {
             self.insertions.restart_at(self.head.offset);
-            log.note_mark(self.mark());
+            self.note_mark(log);
         }
         self.head.file_position
+    }
+
+    /// The stream has moved without a change of data. The writer's next round stores its offset.
+    pub fn note_mark(&mut self, log: &AofLog) {
+        if log.mode() != FsyncMode::Off {
+            self.file.skip_to(self.mark());
+        }
     }
 
     /// Follows commands that change no data. The append-only file gets them in a group, and otherwise only the new offset.
     pub fn write_transient(&mut self, log: &AofLog, before: Option<StreamBefore>) {
         let count = before.map_or(0, |before| self.head.offset - before.mark.offset);
         match before.filter(|_| count <= self.subscribers.kept_bytes() && self.has_room_for(log, count as usize)) {
-            Some(before) => _ = log.append_verbatim(None, &self.subscribers.last_bytes(count), &before, self.mark()),
+            Some(before) => self.write_verbatim(log, None, &self.subscribers.last_bytes(count), &before),
             None => {
                 self.note_gap();
-                log.note_mark(self.mark());
+                self.note_mark(log);
             }
         }
     }
@@ -221,8 +233,7 @@ impl StreamState {
 /// The change stream of a node.
 #[derive(Debug)]
 pub struct ChangeStream {
-    /// Each commit writes here, and each hold reads the flags below.
-    pub(super) state: CachePadded<Lock<StreamState>>,
+    pub(super) state: Arc<AppendLock<StreamState>>,
     has_backlog: AtomicBool,
     wants_records: AtomicBool,
     pub throttle: WriteThrottle,
@@ -234,6 +245,7 @@ impl ChangeStream {
         let throttle = subscribers.pacer.throttle.clone();
         let state = StreamState {
             head,
+            file: AofBuffer::default(),
             ancestry: Ancestry::default(),
             subscribers,
             insertions: StreamInsertions::default(),
@@ -251,14 +263,14 @@ impl ChangeStream {
             before_cut: None,
         };
         Self {
-            state: Lock::new(state).into(),
+            state: AppendLock::new(state).into(),
             has_backlog: AtomicBool::new(false),
             wants_records: AtomicBool::new(false),
             throttle,
         }
     }
 
-    pub(super) fn state(&self) -> LockGuard<'_, StreamState> {
+    pub(super) fn state(&self) -> AppendGuard<'_, StreamState> {
         self.state.lock()
     }
 
@@ -323,6 +335,11 @@ impl ChangeStream {
 
     /// Adds what this node's commands changed, while their shards are held. Returns the position in the append-only file.
     pub fn append(&self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
+        log.try_append(self, core, effects, now_ms).unwrap_or_else(|| self.append_locked(log, core, effects, now_ms))
+    }
+
+    #[inline(never)]
+    fn append_locked(&self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
         let mut state = self.state();
         let before = state.before();
         let mut is_verbatim = !state.is_relay;
@@ -396,7 +413,7 @@ impl ChangeStream {
         }
         state.select_again();
         state.is_id_unused = false;
-        log.note_mark(state.mark());
+        state.note_mark(log);
         let head = state.head;
         let number = state.subscribers.add(head.offset).expect("a backlog has its own end");
         StreamSubscription { stream: self, number, head }

@@ -22,8 +22,8 @@ impl StreamHead {
 
 impl StreamState {
     /// The head, with a position of the file from which a restart would find exactly this id and offset.
-    pub(super) fn marked_head(&self, log: &AofLog) -> StreamHead {
-        StreamHead { file_position: log.position_after_mark(), ..self.head }
+    pub(super) fn marked_head(&self) -> StreamHead {
+        StreamHead { file_position: self.file.position_after_mark(), ..self.head }
     }
 
     fn enter(&mut self, start: EpochStart) {
@@ -44,15 +44,15 @@ impl StreamState {
 
 impl ChangeStream {
     /// As `StreamState::marked_head`. `None` if the files name no stream that could be continued.
-    pub fn marked_head(&self, log: &AofLog) -> Option<StreamHead> {
+    pub fn marked_head(&self) -> Option<StreamHead> {
         let state = self.state();
-        state.marks_id.then(|| state.marked_head(log))
+        state.marks_id.then(|| state.marked_head())
     }
 
     /// The same, but also `None` while another thread has the stream. Appending a large value takes long.
-    pub fn marked_head_unless_busy(&self, log: &AofLog) -> Option<StreamHead> {
+    pub fn marked_head_unless_busy(&self) -> Option<StreamHead> {
         let state = self.state.try_lock()?;
-        state.marks_id.then(|| state.marked_head(log))
+        state.marks_id.then(|| state.marked_head())
     }
 
     /// Adds this node's own changes from now on, under the id of `epoch`. Returns where the epoch begins, and the end of its
@@ -69,7 +69,7 @@ impl ChangeStream {
         let database = state.head.database as usize;
         state.select(database, &[]);
         state.write_transient(log, before);
-        (start, state.marked_head(log))
+        (start, state.marked_head())
     }
 
     /// On a member that continues its stream: notes which of the primary's `ids` are still to come. All shards are held.
@@ -84,7 +84,7 @@ impl ChangeStream {
         state.later_epochs = later.into();
         planted!(EpochAheadOfData, {
             state.enter_epochs_before(u64::MAX);
-            log.note_mark(state.mark());
+            state.note_mark(log);
         });
     }
 }

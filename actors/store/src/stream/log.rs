@@ -10,15 +10,17 @@
 
 mod append;
 mod buffer;
+mod disk_speed;
 mod message;
 mod pacer;
 mod promise;
 mod quorum;
 mod stage;
-#[cfg(test)]
-mod tests;
+mod waiters;
 
+pub(super) use buffer::AofBuffer;
 pub(crate) use buffer::{LogCut, NextIncrement, RecordGroup, StreamBefore};
+pub(crate) use disk_speed::QUICK_NS;
 pub use message::{ClosedAof, LogMessage};
 pub use pacer::Pacer;
 pub use promise::mode_of;
@@ -27,59 +29,26 @@ pub(crate) use stage::AofEvent;
 pub use stage::AofStage;
 
 use crate::news::{News, Topic};
-use crate::stream::backoff::Backoff;
-use buffer::AofBuffer;
+use crate::stream::change_stream::{ChangeStream, StreamState};
 use crossbeam_utils::CachePadded;
+use disk_speed::DiskSpeed;
 use simurgh_kernel::actor::Mailbox;
+use simurgh_kernel::append_lock::{AppendGuard, AppendLock};
 use simurgh_kernel::lock::Lock;
-use simurgh_kernel::sync::{Notify, oneshot};
+use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::planted;
-use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::future::poll_fn;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::task::{Poll, Waker};
+use std::sync::{Arc, OnceLock};
+use std::task::Poll;
+use waiters::CoreWaiters;
 
 /// Connections stop reading while the buffer is larger than this, so a slow disk cannot exhaust memory.
 pub const CONGESTED_BYTES: usize = 256 << 20;
-/// A disk that takes no longer than this for a group is quick.
-pub(crate) const QUICK_NS: u64 = 1_000_000;
-/// The most groups that are left to the writer's thread before a core tries the disk again.
-const LEFT_MAX: u32 = 1024;
 
-/// The waiting connections of one core.
-#[derive(Default)]
-#[repr(align(64))]
-struct CoreWaiters {
-    wakers: Lock<Vec<(u64, Promise, Waker)>>,
-    relay: Notify,
-    /// Something was appended that replies wait for.
-    appended: Notify,
-    /// The core's task was told so, and has not begun to act on it.
-    is_told: AtomicBool,
-}
-
-impl CoreWaiters {
-    #[inline]
-    fn tell(&self) {
-        if !self.is_told.swap(true, Ordering::AcqRel) {
-            self.appended.notify_one();
-        }
-    }
-}
-
-/// Figures of the buffer that can be read without its lock. Each append writes them, so they have a cache line of their own.
-#[derive(Default)]
-#[repr(align(64))]
-struct BufferFill {
-    appends: AtomicU64,
-    queued_bytes: AtomicU64,
-    capacity: AtomicU64,
-}
-
-/// The state that connections and the log writer share.
+/// The state that connections and the log writer share. What each group writes is padded, because each request reads the rest.
 #[derive(Default)]
 pub struct AofLog {
     mode: AtomicU8,
@@ -90,32 +59,31 @@ pub struct AofLog {
     /// In a group: everything before this position is committed, and every round up to this one is confirmed.
     committed: AtomicU64,
     confirmed: AtomicU64,
-    stage: Lock<AofStage>,
-    buffer: CachePadded<Lock<AofBuffer>>,
+    stage: CachePadded<Lock<AofStage>>,
+    /// The stream, which has the buffer of records. One lock gives both the same order.
+    stream: OnceLock<Arc<AppendLock<StreamState>>>,
     /// Everything before this position is written, or was refused by the disk.
-    attempted: AtomicU64,
-    safe: AtomicU64,
+    attempted: CachePadded<AtomicU64>,
+    safe: CachePadded<AtomicU64>,
     /// Everything before this position is on the disk.
-    synced: AtomicU64,
+    synced: CachePadded<AtomicU64>,
     /// The highest position for which a sync was requested.
     wanted: AtomicU64,
     /// The syncs with which the writer has begun new increments. They move no position.
     switch_syncs: AtomicU64,
     /// `aof-timestamp-enabled`.
     has_timestamps: AtomicBool,
-    fill: BufferFill,
+    /// Memory of the buffer that is being filled.
+    capacity: CachePadded<AtomicU64>,
     /// The buffer is larger than `CONGESTED_BYTES`. Every read from a socket asks, so this changes seldom.
     is_congested: AtomicBool,
     pub(crate) writer: Mailbox<LogMessage>,
     news: Arc<News>,
-    /// The groups that are left to the writer's thread before a core writes one itself.
-    left_to_writer: Lock<Backoff<LEFT_MAX>>,
-    /// Whether that number is zero.
-    is_disk_quick: AtomicBool,
+    pub(crate) disk_speed: DiskSpeed,
     /// The cores wait for processors.
     is_crowded: AtomicBool,
     /// Memory of the buffer that is being written.
-    capacity_taken: AtomicU64,
+    capacity_taken: CachePadded<AtomicU64>,
     waiting: Vec<CoreWaiters>,
     refusal: Lock<Option<String>>,
     refuses: AtomicBool,
@@ -123,11 +91,17 @@ pub struct AofLog {
 }
 
 impl AofLog {
-    /// For a node with `cores` connection cores.
+    /// For the records of `stream`, on a node with `cores` connection cores.
     #[must_use]
-    pub fn new(cores: usize, news: Arc<News>) -> Self {
+    pub fn new(stream: &ChangeStream, cores: usize, news: Arc<News>) -> Self {
+        let stream = stream.state.clone().into();
         let waiting = (0..cores).map(|_| CoreWaiters::default()).collect();
-        Self { news, waiting, is_disk_quick: AtomicBool::new(true), ..Self::default() }
+        Self { stream, news, waiting, ..Self::default() }
+    }
+
+    /// The caller must not have the stream's state already.
+    fn stream(&self) -> AppendGuard<'_, StreamState> {
+        self.stream.get().expect("a log is made with its stream").lock()
     }
 
     /// The state of the append-only file.
@@ -167,17 +141,17 @@ impl AofLog {
 
     /// The file that is appended to has timestamps: the next record gets a new one, or the mark that they end.
     pub fn continue_timestamps(&self) {
-        self.buffer.lock().second = TIME_UNKNOWN + 1;
+        self.stream().file.second = TIME_UNKNOWN + 1;
     }
 
     /// Whether the last records stand under a timestamp.
     pub(crate) fn ends_with_timestamps(&self) -> bool {
-        self.buffer.lock().second != TIME_UNKNOWN
+        self.stream().file.second != TIME_UNKNOWN
     }
 
     /// Sets the position that recovery has reached.
     pub fn begin_at(&self, position: u64) {
-        self.buffer.lock().end = position;
+        self.stream().file.end = position;
         self.attempted.store(position, Ordering::Release);
         self.safe.store(position, Ordering::Release);
         self.synced.store(position, Ordering::Release);
@@ -189,40 +163,32 @@ impl AofLog {
         starts: bool,
         plan: Arc<SnapshotPlan>,
     ) -> oneshot::Receiver<Result<NextIncrement, String>> {
-        let switched = self.buffer.lock().begin_cut(starts, plan);
+        let switched = self.stream().file.begin_cut(starts, plan);
         self.writer.send_once(LogMessage::Cut);
         switched
     }
 
     /// Drops the cut of a cancelled rewrite, which then stops waiting for the writer.
     pub(crate) fn drop_needless_cut(&self) {
-        self.buffer.lock().cut.take_if(|cut| cut.is_needless());
+        self.stream().file.cut.take_if(|cut| cut.is_needless());
     }
 
     /// Takes the records for the current file, and leaves `spare` in their place.
     pub(crate) fn take(&self, spare: Vec<u8>) -> RecordGroup {
-        let mut buffer = self.buffer.lock();
+        let buffer = &mut self.stream().file;
         let taken = buffer.take(spare);
         if self.is_congested() && buffer.bytes.len() <= CONGESTED_BYTES {
             self.is_congested.store(false, Ordering::Relaxed);
             self.news.announce(Topic::Log);
         }
-        self.fill.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
-        self.fill.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
+        self.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
         self.capacity_taken.store(taken.group.capacity() as u64, Ordering::Relaxed);
         taken
     }
 
-    /// The change stream has moved without a change of data. The writer's next round stores its offset.
-    pub(super) fn note_mark(&self, mark: StreamMark) {
-        if self.mode() != FsyncMode::Off {
-            self.buffer.lock().skip_to(mark);
-        }
-    }
-
     /// Waits until the records so far and the stream's offset are written, or the disk refuses them.
     pub async fn flush(&self) {
-        let position = self.position_after_mark();
+        let position = self.stream().file.position_after_mark();
         self.writer.send_once(LogMessage::Appended);
         self.news.until(Topic::Log, || self.safe() >= position || self.refuses()).await;
     }
@@ -251,40 +217,23 @@ impl AofLog {
     /// The position after the last record.
     #[must_use]
     pub fn end(&self) -> u64 {
-        self.buffer.lock().end
+        self.stream().file.end
     }
 
     /// The number of appends so far.
     pub(crate) fn appends(&self) -> u64 {
-        self.fill.appends.load(Ordering::Relaxed)
-    }
-
-    /// Whether the disk is taken to be quick enough for a core to wait for it.
-    pub(crate) fn is_disk_quick(&self) -> bool {
-        self.is_disk_quick.load(Ordering::Relaxed)
-    }
-
-    /// Notes how long a group took, on a core (`is_here`) or on the writer's thread. The writer's time includes waiting for a
-    /// processor, so only a slow write on a core counts against the disk.
-    pub(crate) fn note_disk(&self, nanos: u64, is_here: bool) {
-        let mut backoff = self.left_to_writer.lock();
-        match (nanos <= QUICK_NS, is_here) {
-            (true, _) => backoff.succeed(),
-            (false, true) => backoff.fail(),
-            (false, false) => backoff.pass(),
-        }
-        self.is_disk_quick.store(backoff.is_over(), Ordering::Relaxed);
+        self.stream().file.appends
     }
 
     /// Whether a cut is waiting for the writer.
     pub(crate) fn is_cut(&self) -> bool {
-        self.buffer.lock().cut.is_some()
+        self.stream().file.cut.is_some()
     }
 
     /// Bytes that wait to be written.
     #[must_use]
     pub fn queued_bytes(&self) -> usize {
-        self.fill.queued_bytes.load(Ordering::Relaxed) as usize
+        self.stream().file.bytes.len()
     }
 
     /// Whether so much waits that connections should stop reading.
@@ -297,8 +246,7 @@ impl AofLog {
     /// Memory of its buffers, in bytes.
     #[must_use]
     pub fn memory(&self) -> usize {
-        let capacities =
-            [&self.fill.capacity, &self.capacity_taken].map(|bytes| bytes.load(Ordering::Relaxed) as usize);
+        let capacities = [&self.capacity, &self.capacity_taken].map(|bytes| bytes.load(Ordering::Relaxed) as usize);
         capacities.into_iter().filter(|bytes| *bytes > 0).map(simurgh_storage::size_class).sum()
     }
 
@@ -367,54 +315,10 @@ impl AofLog {
         self.wake_waiting(core);
     }
 
-    /// Wakes the connections whose positions have been reached. `core` is the caller's, if it runs on one.
-    pub fn wake_waiting(&self, core: Option<usize>) {
-        if let Some(core) = core {
-            self.wake_kept(core);
-        }
-        self.wake_relays();
-    }
-
     /// Announces that everything before `position` is written or was refused by the disk.
     pub(crate) fn announce_attempt(&self, position: u64) {
         self.attempted.fetch_max(position, Ordering::AcqRel);
-        self.wake_relays();
-    }
-
-    fn wake_relays(&self) {
-        self.news.announce(Topic::Log);
-        // Waking a thread is expensive. A connection that starts to wait after this check reads the position itself.
-        let is_kept = |(position, promise, _): &(u64, Promise, Waker)| *position <= self.kept(*promise);
-        for core in self.waiting.iter().filter(|core| core.wakers.lock().iter().any(is_kept)) {
-            core.relay.notify_one();
-        }
-    }
-
-    /// Wakes a connection of `core` once a promise is kept up to `position`. Ask once for a position, and look at [`AofLog::kept`] again
-    /// afterwards: it may have been kept meanwhile.
-    pub fn wake_when_kept(&self, core: usize, promise: Promise, position: u64, waker: &Waker) {
-        self.waiting[core].wakers.lock().push((position, promise, waker.clone()));
-    }
-
-    /// Ready after this core's clients have appended and its other ready tasks have run, so one write serves them all.
-    pub(crate) async fn appended(&self, core: usize) {
-        self.waiting[core].appended.notified().await;
-        // Acquires the records and `wanted` from callers that found the flag set.
-        self.waiting[core].is_told.swap(false, Ordering::AcqRel);
-    }
-
-    /// Runs on each core: wakes its connections whose position has become safe. One wake-up crosses threads for all of them.
-    pub(crate) async fn relay(&self, core: usize) {
-        loop {
-            self.waiting[core].relay.notified().await;
-            self.wake_kept(core);
-        }
-    }
-
-    fn wake_kept(&self, core: usize) {
-        let mut wakers = self.waiting[core].wakers.lock();
-        let kept = wakers.extract_if(.., |(position, promise, _)| *position <= self.kept(*promise));
-        kept.for_each(|(.., waker)| waker.wake());
+        self.wake_waiting(None);
     }
 
     /// Whether writes are refused because the append-only file fails.

@@ -30,11 +30,7 @@ impl ChangeStream {
         // Effects have no SELECT, so they are somewhat shorter than the stream even without any message.
         let surplus = bytes.len().saturating_sub(2 * changes);
         if let Some(before) = before.filter(|_| !bytes.is_empty() && state.has_room_for(log, surplus)) {
-            let change = (changes > 0).then_some((core, now_ms));
-            let position = log.append_verbatim(change, bytes, &before, state.mark());
-            if change.is_some() {
-                state.head.file_position = position;
-            }
+            state.write_verbatim(log, (changes > 0).then_some((core, now_ms)), bytes, &before);
             return state.head.file_position;
         }
         if !bytes.is_empty() {

@@ -1,7 +1,6 @@
 //! The readers of the change stream. The backlog keeps what the slowest one lacks, up to a limit; writers never wait.
 
 use super::change_stream::{ChangeStream, StreamHead};
-use super::log::AofLog;
 use super::throttle::Pacer;
 use simurgh_cluster::replication::Backlog;
 use simurgh_protocol::config::Config;
@@ -211,14 +210,9 @@ impl StreamSubscription<'_> {
     }
 
     /// The same for a member of a group. Returns the stream's head, with the position that makes its offset durable.
-    pub fn poll_read_marked(
-        &self,
-        waker: &Waker,
-        out: &mut Vec<u8>,
-        log: &AofLog,
-    ) -> Poll<Result<StreamHead, SubscriptionEnd>> {
+    pub fn poll_read_marked(&self, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<StreamHead, SubscriptionEnd>> {
         let mut state = self.stream.state();
-        state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.marked_head(log))
+        state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.marked_head())
     }
 
     /// The offset up to which it has read.

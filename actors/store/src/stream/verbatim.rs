@@ -39,6 +39,24 @@ impl StreamState {
             .then(|| StreamBefore { mark: self.mark(), must_select: self.must_select })
     }
 
+    /// Gives the file the stream's last bytes. If they `change` data, that has the core which waits for them, and the time.
+    pub(super) fn write_verbatim(
+        &mut self,
+        log: &AofLog,
+        change: Option<(usize, i64)>,
+        bytes: &[u8],
+        before: &StreamBefore,
+    ) {
+        let mark = self.mark();
+        if let Some((core, now_ms)) = change {
+            self.head.file_position =
+                log.append(&mut self.file, core, now_ms, |file| file.add_verbatim(bytes, before, mark));
+        } else {
+            self.file.add_verbatim(bytes, before, mark);
+            log.note_fill(&self.file);
+        }
+    }
+
     /// The file has not got the stream's last bytes.
     pub(super) fn note_gap(&mut self) {
         self.gap_end = self.head.offset;

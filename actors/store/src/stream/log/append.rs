@@ -1,70 +1,110 @@
 //! How records enter the buffer of the append-only file.
+//!
+//! Most commits take no lock: their records are the next bytes of both the stream and the file, and are copied into the buffer's
+//! window (`AppendLock`). The stream learns of them when its lock is next taken, at the latest by their write. Replicas lose no
+//! time by that, because they wait for the same write. A commit takes the lock if it needs a SELECT, a timestamp or a larger
+//! buffer, and always on a replica, in a group and during an upgrade.
 
-use super::buffer::{AofBuffer, StreamBefore};
-use super::{AofLog, CONGESTED_BYTES};
+use super::buffer::AofBuffer;
+use super::{AofLog, CONGESTED_BYTES, FsyncMode};
+use crate::stream::change_stream::{ChangeStream, StreamState};
+use simurgh_kernel::append_lock::{Appendable, Offer};
+use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Effects;
-use simurgh_storage::aof::mark::StreamMark;
+use simurgh_storage::aof::seal::TIME_UNKNOWN;
 use std::sync::atomic::Ordering;
 
+/// What records must share with those before them in order to need no further line.
+#[inline]
+fn tag_of(database: usize, second: u64) -> u64 {
+    planted!(UnselectedWindow, let database = 0);
+    (database as u64) << u32::BITS | u64::from(second as u32)
+}
+
+impl Appendable for StreamState {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        &mut self.file.bytes
+    }
+
+    fn offer(&self) -> Option<Offer> {
+        let is_plain = !self.is_relay && self.verbatim.is_none() && self.naming.is_none() && self.mirror.is_none();
+        // Only an append with the lock notices congestion.
+        if self.file.bytes.len() > CONGESTED_BYTES {
+            return None;
+        }
+        let database = self.file.database.filter(|database| is_plain && self.has_selected(*database))?;
+        Some(Offer { tag: tag_of(database, self.file.second), position: self.file.end })
+    }
+
+    fn note_appended(&mut self, bytes: usize, appends: u64) {
+        self.head.offset += bytes as u64;
+        self.head.last_write = self.head.offset;
+        self.subscribers.push(&self.file.bytes[self.file.bytes.len() - bytes..], self.head.offset);
+        self.file.note_added(bytes as u64, self.mark(), true);
+        self.file.appends += appends;
+        self.head.file_position = self.file.end;
+    }
+}
+
 impl AofLog {
-    /// Adds records while their shards are held, and returns the position after them. `core` will wait for that position.
-    pub(in crate::stream) fn append(
+    /// Adds records to the stream and the file without a lock, if that is possible. Returns the position after them.
+    #[inline]
+    pub(in crate::stream) fn try_append(
         &self,
+        stream: &ChangeStream,
         core: usize,
         effects: &Effects,
         now_ms: i64,
-        mark: StreamMark,
-        is_own: bool,
-        before: Option<&StreamBefore>,
-    ) -> u64 {
-        self.add_change(core, now_ms, |buffer| {
-            if let Some(before) = before {
-                buffer.align(before);
-            }
-            buffer.add(effects, mark, is_own);
-        })
+    ) -> Option<u64> {
+        planted!(SplitTransaction | SwappedRecords, return None);
+        let (database, records) = effects.only_run()?;
+        if self.mode() == FsyncMode::Off || self.refuses() {
+            return None;
+        }
+        AofBuffer::assert_whole(effects, records);
+        let tag = tag_of(database, self.timestamp(now_ms).unwrap_or(TIME_UNKNOWN));
+        let end = stream.state.try_append(tag, records)?;
+        sometimes!(UnlockedCommit);
+        self.pass_if_refused(end);
+        self.waiting[core].tell_unless_told();
+        Some(end)
     }
 
-    /// Adds bytes of the stream as they are. If they `change` data, it has the core that waits for them, and the time.
-    pub(in crate::stream) fn append_verbatim(
+    /// Lets `add` add records while their shards are held, and returns the position after them. `core` will wait for that position.
+    #[inline]
+    pub(in crate::stream) fn append(
         &self,
-        change: Option<(usize, i64)>,
-        bytes: &[u8],
-        before: &StreamBefore,
-        mark: StreamMark,
+        buffer: &mut AofBuffer,
+        core: usize,
+        now_ms: i64,
+        add: impl FnOnce(&mut AofBuffer),
     ) -> u64 {
-        if let Some((core, now_ms)) = change {
-            return self.add_change(core, now_ms, |buffer| buffer.add_verbatim(bytes, before, mark));
-        }
-        let mut buffer = self.buffer.lock();
-        buffer.add_verbatim(bytes, before, mark);
-        self.note_fill(&buffer);
+        buffer.stamp(self.timestamp(now_ms));
+        add(buffer);
+        buffer.appends += 1;
+        self.note_fill(buffer);
+        self.pass_if_refused(buffer.end);
+        self.waiting[core].tell();
         buffer.end
     }
 
     #[inline]
-    fn add_change(&self, core: usize, now_ms: i64, add: impl FnOnce(&mut AofBuffer)) -> u64 {
-        let end = {
-            let mut buffer = self.buffer.lock();
-            buffer
-                .stamp(self.has_timestamps.load(Ordering::Relaxed).then(|| u64::try_from(now_ms).unwrap_or(0) / 1000));
-            add(&mut buffer);
-            self.fill.appends.store(self.fill.appends.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
-            self.note_fill(&buffer);
-            buffer.end
-        };
-        if self.refuses() {
-            // An expiry must not hold up reads until the writer's next attempt.
-            self.attempted.fetch_max(end, Ordering::AcqRel);
-        }
-        self.waiting[core].tell();
-        end
+    fn timestamp(&self, now_ms: i64) -> Option<u64> {
+        self.has_timestamps.load(Ordering::Relaxed).then(|| u64::try_from(now_ms).unwrap_or(0) / 1000)
     }
 
+    /// An expiry must not hold up reads until the writer's next attempt.
     #[inline]
-    fn note_fill(&self, buffer: &AofBuffer) {
-        self.fill.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
-        self.fill.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
+    fn pass_if_refused(&self, end: u64) {
+        if self.refuses() {
+            self.attempted.fetch_max(end, Ordering::AcqRel);
+        }
+    }
+
+    /// Follows each growth of the buffer.
+    #[inline]
+    pub(in crate::stream) fn note_fill(&self, buffer: &AofBuffer) {
+        self.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
         if buffer.bytes.len() > CONGESTED_BYTES {
             self.is_congested.store(true, Ordering::Relaxed);
         }

@@ -50,12 +50,14 @@ pub struct RecordGroup {
     pub group: Vec<u8>,
     /// The position at its end.
     pub position: u64,
+    /// The number of commits so far.
+    pub appends: u64,
     /// Later records belong to a new file.
     pub cut: Option<LogCut>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct AofBuffer {
+pub(in crate::stream) struct AofBuffer {
     pub bytes: Vec<u8>,
     /// The position at the end of `bytes`.
     pub end: u64,
@@ -63,7 +65,9 @@ pub(super) struct AofBuffer {
     /// The last timestamp.
     pub second: u64,
     /// The database that the last record left selected.
-    database: Option<usize>,
+    pub database: Option<usize>,
+    /// The number of commits so far.
+    pub appends: u64,
     /// Where the change stream stands after the last record.
     mark: StreamMark,
     /// Set while the mark is unwritten: whether the records since the previous one are exactly the stream's bytes.
@@ -86,11 +90,9 @@ impl AofBuffer {
     /// Adds records that bring the change stream to `mark`. `is_own` says that the stream got these same records.
     #[inline]
     pub fn add(&mut self, effects: &Effects, mark: StreamMark, is_own: bool) {
-        // Replay checks the same from the other side: it refuses a seal inside a record or a transaction.
-        assert!(!effects.is_halfway(), "only whole transactions are appended");
         let before = self.bytes.len();
         for (database, mut records) in effects.runs() {
-            assert!(records.starts_with(b"*") && records.ends_with(b"\r\n"), "only whole records are appended");
+            Self::assert_whole(effects, records);
             if self.database.replace(database) != Some(database) {
                 let (multi, rest) = Effects::split_for_select(records);
                 self.bytes.extend_from_slice(multi);
@@ -109,7 +111,19 @@ impl AofBuffer {
                 }
             });
         }
-        let added = (self.bytes.len() - before) as u64;
+        self.note_added((self.bytes.len() - before) as u64, mark, is_own);
+    }
+
+    /// Replay checks the same from the other side: it refuses a seal inside a record or a transaction.
+    #[inline]
+    pub fn assert_whole(effects: &Effects, records: &[u8]) {
+        assert!(!effects.is_halfway(), "only whole transactions are appended");
+        assert!(records.starts_with(b"*") && records.ends_with(b"\r\n"), "only whole records are appended");
+    }
+
+    /// Counts the records in the last `added` bytes. The other arguments are those of [`AofBuffer::add`].
+    #[inline]
+    pub fn note_added(&mut self, added: u64, mark: StreamMark, is_own: bool) {
         self.end += added;
         // File and stream can differ only by the first SELECT, so equal lengths mean equal bytes.
         self.set_mark(mark, is_own && self.mark.offset + added == mark.offset);
@@ -190,6 +204,6 @@ impl AofBuffer {
             self.bytes.extend_from_slice(&group[cut.at..]);
             group.truncate(cut.at);
         }
-        RecordGroup { group, position: self.end - self.bytes.len() as u64, cut }
+        RecordGroup { group, position: self.end - self.bytes.len() as u64, appends: self.appends, cut }
     }
 }

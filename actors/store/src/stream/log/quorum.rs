@@ -46,11 +46,6 @@ impl AofLog {
         (self.committed.fetch_max(position, AcqRel) < position) | (self.confirmed.fetch_max(round, AcqRel) < round)
     }
 
-    /// A position from which a restart finds the stream's present id and offset.
-    pub(in crate::stream) fn position_after_mark(&self) -> u64 {
-        self.buffer.lock().position_after_mark()
-    }
-
     /// As [`AofLog::want_synced`], also for a mark that follows no record.
     pub fn sync_soon(&self, core: usize, position: u64) {
         if self.wanted.fetch_max(position, AcqRel) < position {
