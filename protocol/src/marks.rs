@@ -92,6 +92,8 @@ marks! {
     ReservedTaken = "a reserved shard was taken from its waiter",
     LongCommand = "a long command ran on a worker thread",
     WidenedHold = "a hold took the shards of later requests too",
+    SharedRead = "a read shared its shards",
+    SharedReadRepeated = "a shared read met an expiry, and ran again",
     SlidHold = "a hold moved on to another shard",
     MovedConnection = "a connection moved to another core",
     Preempted = "a core was preempted at a shard",

@@ -77,6 +77,13 @@ impl ShardSet {
         !(self & other).is_empty()
     }
 
+    /// The members as bits, 64 shards to a word.
+    #[must_use]
+    #[inline]
+    pub fn words(&self) -> &[u64] {
+        &self.0
+    }
+
     /// The number of members.
     #[must_use]
     #[inline]

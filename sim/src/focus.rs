@@ -92,6 +92,7 @@ fn shows_in_node(mistake: Node) -> &'static str {
         Node::ForgottenLastGroup => "ledger stops stalls",
         Node::SplitTransaction => "bank mirror kills power kills stalls",
         Node::RelativeTimeToLive | Node::ForgottenTimeToLive => "expiry always kills",
+        Node::SharedReadOfExpired => "expiry shards",
         Node::MissedWatch => "swap",
         Node::LostWakeUp => "register busy-shards",
         Node::Overtaking => "producer consumer",

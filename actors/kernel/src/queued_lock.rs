@@ -8,6 +8,8 @@
 //! exception is the holder of the *gate*, a stateless lock: it may wait for more locks, and overtakes the whole queue
 //! ([`Held::try_overtake`]).
 //!
+//! Readers can share locks for a moment, without the queue (`readers.rs`).
+//!
 //! The queue is bounded by its senders, each of which has a fixed number of jobs under way.
 //!
 //! `tests/queued_lock_model.rs` explores the interleavings of this module with shuttle.
@@ -18,19 +20,18 @@ mod held;
 mod lane;
 mod occupancy;
 mod queue;
+mod readers;
 
 pub use claim::Claim;
 pub use held::{Detached, Held};
-
-#[cfg(feature = "model-check")]
-use shuttle::sync::{Mutex, MutexGuard};
-#[cfg(not(feature = "model-check"))]
-use std::sync::{Mutex, MutexGuard};
+pub use readers::Share;
 
 use crate::rehearsal::may_be_preempted;
+use crate::spin::{Mutex, MutexGuard};
 use lane::{Lane, Lanes};
 use occupancy::Occupancy;
 use queue::{Queue, Ready, Ticket};
+use readers::Readers;
 use simurgh_protocol::{SHARDS_MAX, ShardSet, sometimes};
 use std::cell::UnsafeCell;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
@@ -57,6 +58,8 @@ pub struct Tuning {
     pub spins: u32,
     /// A hold of this many locks or more is *wide*. It gets them from the queue, and returns them, as one set.
     pub wide: usize,
+    /// How many threads can read at the same time.
+    pub readers: usize,
 }
 
 /// One lock's lane and state, on cache lines of its own. The first 56 bytes of the state share the lane's line, so they come
@@ -85,11 +88,12 @@ pub struct QueuedLocks<S, J: ?Sized> {
     gate: Box<QueuedLock<()>>,
     shared: Box<SharedQueue<J>>,
     locks: Box<[QueuedLock<S>]>,
+    readers: Readers,
     tuning: Tuning,
 }
 
-// SAFETY: `content` is reached only through `Held`, which exists once for each lock at a time (see `Held::get`);
-// jobs move between threads, hence `J: Send`.
+// SAFETY: `content` is reached only through `Held`, which exists once for each lock at a time (see `Held::get`), and through
+// `Share`, which needs `S: Sync`. Jobs move between threads, hence `J: Send`.
 unsafe impl<S: Send, J: Send + ?Sized> Sync for QueuedLocks<S, J> {}
 
 /// The result of [`QueuedLocks::enter`].
@@ -104,6 +108,10 @@ impl<S, J: ?Sized> Lanes for QueuedLocks<S, J> {
     #[inline]
     fn lane(&self, index: usize) -> &Lane {
         if index == ShardSet::GATE_INDEX { &self.gate.lane } else { &self.locks[index].lane }
+    }
+
+    fn outwait_readers(&self, index: usize) {
+        self.readers.outwait(index);
     }
 }
 
@@ -127,6 +135,7 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
                 first: AtomicU64::new(0),
             }),
             locks: locks.collect(),
+            readers: Readers::new(tuning.readers),
             tuning,
         }
     }
@@ -240,11 +249,11 @@ impl<S: Send, J: Job<S> + ?Sized> QueuedLocks<S, J> {
         result
     }
 
-    /// Takes a lock whose lane was not idle, if it is spare or becomes idle within `spins`.
+    /// Takes a lock whose lane was not idle, if it is shared or spare, or becomes idle within `spins`.
     #[cold]
     fn take_contended(&self, index: usize, spins: u32) -> bool {
         let lane = self.lane(index);
-        lane.hold_within(spins)
+        lane.hold_within(spins, || self.outwait_readers(index))
             || (lane.is_watched()
                 && self.shared.has_spare.load(Relaxed)
                 && self.with_queue(|queue| queue.take_spare(index, self)))

@@ -52,6 +52,8 @@ enum ThreadRole {
     Impatient,
     /// Turns jobs away and calls holds long without holding anything, which the safe interface permits.
     Outsider,
+    /// Shares some shards, and changes nothing.
+    Reader,
 }
 
 struct Work {
@@ -195,6 +197,22 @@ fn prefetch(locks: &Locks) {
     assert!((0..SHARDS).filter_map(state).all(|state| state.inside.is_none()), "a prefetch beside a change");
 }
 
+/// No shared shard may change or be in the middle of a change, even if two threads ask for one slot.
+fn read(locks: &Locks, wanted: ShardSet) {
+    locks.await_sharing(some_shards());
+    let Some(share) = locks.share(thread_rng().gen_range(0..2), wanted) else { return };
+    let look = || {
+        let states = (0..SHARDS).filter_map(|index| share.get(index));
+        Vec::from_iter(states.map(|state| (state.inside, state.seen.len())))
+    };
+    let before = look();
+    assert!(before.iter().all(|(inside, _)| inside.is_none()), "a read beside a change");
+    for _ in 0..8 {
+        thread::yield_now();
+        assert_eq!(look(), before, "a change beside a read");
+    }
+}
+
 /// Runs one job to its end, as a connection does. Returns the shards that it changed.
 fn perform(locks: &Locks, id: JobId, role: ThreadRole) -> ShardSet {
     let (back, outcomes) = mpsc::channel();
@@ -215,6 +233,10 @@ fn perform(locks: &Locks, id: JobId, role: ThreadRole) -> ShardSet {
             thread::yield_now();
             return ShardSet::EMPTY;
         }
+        ThreadRole::Reader => {
+            read(locks, named);
+            return ShardSet::EMPTY;
+        }
         ThreadRole::Outsider => {
             locks.note_long(named);
             turn_away(locks, ShardSet::GATE | ALL);
@@ -232,7 +254,7 @@ fn perform(locks: &Locks, id: JobId, role: ThreadRole) -> ShardSet {
 
 /// One thread for each role. In the end each shard has seen exactly the jobs that report a change, in their order.
 fn scenario(roles: &[ThreadRole], spins: u32) {
-    let tuning = Tuning { spins, wide: thread_rng().gen_range(2..=SHARDS + 2) };
+    let tuning = Tuning { spins, readers: 2, wide: thread_rng().gen_range(2..=SHARDS + 2) };
     let locks = Arc::new(Locks::new((0..SHARDS).map(|_| ModelShard::default()).collect(), tuning));
     let start = |(sender, &role): (usize, &ThreadRole)| {
         let locks = locks.clone();
@@ -294,4 +316,10 @@ fn snapshots_and_scripts_never_wait_for_each_other() {
 fn turning_away_is_safe_from_any_thread() {
     explore(&[ThreadRole::Outsider, ThreadRole::Command, ThreadRole::Command], 0);
     explore(&[ThreadRole::Outsider, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 0);
+}
+
+#[test]
+fn readers_share_shards_with_each_other_alone() {
+    explore(&[ThreadRole::Reader, ThreadRole::Reader, ThreadRole::Command, ThreadRole::Pipeline], 1);
+    explore(&[ThreadRole::Reader, ThreadRole::Scripts, ThreadRole::Snapshot, ThreadRole::Long], 0);
 }

@@ -88,6 +88,8 @@ bitflags! {
         const REVEALS_FUNCTIONS = 1 << 15;
         /// May use keys that it does not name: those that the rules of a time series link with its own.
         const REACHES_PARTNERS = 1 << 16;
+        /// A read that may run beside other reads of its shards. It reaches keys only by `lookup`, `look` and `inspect` of its context.
+        const SHARES_SHARDS = 1 << 17;
         /// A command with any of these traits runs in a fiber.
         const SUSPENDING = Self::RUNS_SCRIPT.bits() | Self::AWAITS_PEER.bits();
     }

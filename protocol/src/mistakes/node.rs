@@ -7,6 +7,8 @@ plantable_mistakes! {
         EarlyReply => "early-reply",
         /// A commit without a lock ignores which database the log has selected.
         UnselectedWindow => "unselected-window",
+        /// A read that shares its shard returns an expired key.
+        SharedReadOfExpired => "shared-read-of-expired",
         /// A read does not wait for the write that it saw.
         UnheldRead => "unheld-read",
         /// Records that queued during a sync are announced as synced.

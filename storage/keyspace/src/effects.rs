@@ -9,6 +9,7 @@ use crate::blocking::{BlockRequest, ReadyKey};
 use crate::cold::LoadError;
 use crate::feed::Upheaval;
 use crate::notify::{Class, KeyspaceEvent};
+use crate::shard::SharedLookups;
 use crate::view_read::ViewRead;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::config::LazyFree;
@@ -113,6 +114,8 @@ pub struct Effects {
     pub failed_load: Option<Box<LoadError>>,
     /// The command has failed before its first change, because it needs these shards too. The caller takes this, and runs it again.
     pub lacking: Option<Box<ShardSet>>,
+    /// Set while other threads may read the shards too.
+    pub sharing: Option<SharedLookups>,
     /// While a command changes a large value of a storage engine: the words of its records.
     pub captured: Option<Vec<Vec<Vec<u8>>>>,
     /// What has happened to database 0 as a whole. The node's indexes take it.

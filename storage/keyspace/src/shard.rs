@@ -85,6 +85,15 @@ pub struct ShardStats {
     pub engine_lookups: u64,
 }
 
+/// The hits and misses of reads that share their shards, and so cannot count in [`ShardStats`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SharedLookups {
+    /// Reads that found their key.
+    pub hits: u32,
+    /// Reads that did not.
+    pub misses: u32,
+}
+
 /// One shard. The fields that every hold writes come first, where they share a cache line with the shard's lock. Those that every
 /// request reads come after some that are seldom used, because processors fetch neighbouring lines together.
 #[derive(Debug)]
@@ -307,6 +316,12 @@ pub trait Shards: Send {
     /// Shard `index`, which must be among those held.
     fn shard(&mut self, index: usize) -> &mut Shard;
 
+    /// The same to be read. A command that shares its shards has only this.
+    #[inline]
+    fn view(&mut self, index: usize) -> &Shard {
+        self.shard(index)
+    }
+
     /// The held shards.
     fn held(&self) -> ShardSet {
         ShardSet::below(SHARDS_MAX)
@@ -315,7 +330,7 @@ pub trait Shards: Send {
     /// The log position of the latest change that a read of the held shards may have seen.
     #[inline]
     fn last_position(&mut self) -> u64 {
-        (self.held() - ShardSet::GATE).iter().map(|index| self.shard(index).log_position).max().unwrap_or(0)
+        (self.held() - ShardSet::GATE).iter().map(|index| self.view(index).log_position).max().unwrap_or(0)
     }
 
     /// Takes shard `next` if that needs no queueing, and then gives up shard `done`, if any.

@@ -304,7 +304,7 @@ impl Entry {
     pub fn set_access(&mut self, access: u32) {
         // SAFETY: the encoding and the lengths stay as they are.
         let header = unsafe { self.header_mut() };
-        header.meta = header.meta & 0xff | access << 8;
+        header.set_meta(!0xff, access << 8);
     }
 
     /// Marks the entry.
@@ -312,7 +312,7 @@ impl Entry {
     pub fn set_snapshot_mark(&mut self, snapshot_mark: bool) {
         // SAFETY: the encoding and the lengths stay as they are.
         let header = unsafe { self.header_mut() };
-        header.meta = header.meta & !SNAPSHOT_MARK | if snapshot_mark { SNAPSHOT_MARK } else { 0 };
+        header.set_meta(SNAPSHOT_MARK, if snapshot_mark { SNAPSHOT_MARK } else { 0 });
     }
 
     #[inline]

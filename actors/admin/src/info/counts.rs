@@ -32,8 +32,8 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("evicted_clients", stats.evicted_clients.get());
     lines.field("evicted_scripts", node.scripting.cache().evicted());
     lines.zeros(&["total_eviction_exceeded_time", "current_eviction_exceeded_time"]);
-    lines.field("keyspace_hits", source.sum(|shard| shard.stats.hits));
-    lines.field("keyspace_misses", source.sum(|shard| shard.stats.misses));
+    lines.field("keyspace_hits", source.sum(|shard| shard.stats.hits) + stats.shared_hits.get());
+    lines.field("keyspace_misses", source.sum(|shard| shard.stats.misses) + stats.shared_misses.get());
     lines.field("pubsub_channels", node.observers.pubsub.count(SubscriptionKind::Channel));
     lines.field("pubsub_patterns", node.observers.pubsub.count(SubscriptionKind::Pattern));
     lines.field("pubsubshard_channels", node.observers.pubsub.count(SubscriptionKind::ShardChannel));

@@ -207,7 +207,8 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         assert!(self.set.has(index), "a lock is used that is not held");
         self.owner.occupancy.enter(index, &mut self.visits);
         // SAFETY: one hold at a time has a lock, and `&mut self` keeps that hold to one reference. A bit enters `set` by
-        // winning IDLE -> HELD, or it moves there out of one of the queue's sets, under the queue's mutex.
+        // winning IDLE -> HELD, or it moves there out of one of the queue's sets, under the queue's mutex. Whoever ends
+        // SHARED outwaits the readers first.
         unsafe { &mut *self.owner.locks[index].content.get() }
     }
 }

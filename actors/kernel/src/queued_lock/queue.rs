@@ -248,6 +248,14 @@ impl<J: ?Sized> Queue<J> {
         is_spare
     }
 
+    /// Makes the spare locks of `set` idle.
+    pub fn free_spare(&mut self, set: ShardSet, lanes: &impl Lanes) {
+        let freed = set & self.spare;
+        self.spare -= freed;
+        self.watched -= freed;
+        freed.iter().for_each(|index| lanes.lane(index).set_idle());
+    }
+
     /// Gives the caller the locks of `set` that are reserved for the waiters from `place` on.
     pub fn take_reserved(&mut self, place: usize, set: ShardSet) -> ShardSet {
         let mut left = set;
@@ -328,7 +336,8 @@ impl<J: ?Sized> Queue<J> {
 
     /// Watches `set`, and takes those of its locks that are idle or spare.
     fn take_idle(&mut self, set: ShardSet, lanes: &impl Lanes) -> ShardSet {
-        let idle: ShardSet = (set - self.watched).iter().filter(|index| lanes.lane(*index).watch()).collect();
+        let is_taken = |index: &usize| lanes.lane(*index).watch(|| lanes.outwait_readers(*index));
+        let idle: ShardSet = (set - self.watched).iter().filter(is_taken).collect();
         let spare = set & self.spare;
         self.watched |= set;
         self.spare -= set;

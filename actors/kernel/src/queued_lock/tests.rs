@@ -16,7 +16,7 @@ impl Job<String> for Named {
 type Locks = QueuedLocks<String, Named>;
 
 fn three_locks() -> Locks {
-    QueuedLocks::new(vec![String::new(); 3], Tuning { spins: 0, wide: 3 })
+    QueuedLocks::new(vec![String::new(); 3], Tuning { readers: 1, spins: 0, wide: 3 })
 }
 
 fn hold(locks: &Locks, bits: u64) -> Held<'_, String, Named> {
@@ -154,7 +154,7 @@ fn every_claim_is_served_in_long_random_histories() {
             state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
             (state >> 33) as usize % below
         };
-        let locks = Locks::new(vec![String::new(); 6], Tuning { spins: 0, wide: 2 + draw(6) });
+        let locks = Locks::new(vec![String::new(); 6], Tuning { readers: 1, spins: 0, wide: 2 + draw(6) });
         let mut claims = Vec::new();
         let mut holds: Vec<Held<'_, String, Named>> = Vec::new();
         for step in 0..700 {

@@ -32,8 +32,15 @@ pub(super) fn admit_run<'a>(client: &mut Client, incoming: &'a Incoming, held: &
     if cases.contains(SpecialCases::ENGINE) {
         admit_resident(client, incoming, held, cases - SpecialCases::ENGINE)
     } else {
-        RunAdmission { client, incoming, cases }.admit(held)
+        RunAdmission { client, incoming, cases }.admit(held.set())
     }
+}
+
+/// How many of the next requests are admitted, with these shards `shared`.
+#[inline]
+pub(super) fn admit_shared(client: &Client, shared: ShardSet) -> usize {
+    let cases = Admission::of(client).special_cases();
+    RunAdmission { client, incoming: &client.incoming, cases }.admit(shared).len()
 }
 
 /// With a storage engine, a run also ends at a request with a cold key.
@@ -48,7 +55,7 @@ fn admit_resident<'a>(
     if client.pending.fetched.is_some() && incoming.peek().is_some_and(|next| may_be_long(incoming, next)) {
         return &[];
     }
-    let admitted = RunAdmission { client, incoming, cases }.admit(held);
+    let admitted = RunAdmission { client, incoming, cases }.admit(held.set());
     let ready = match ResidentReads(client).begin(admitted, incoming, held) {
         [] => {
             let ready = Residence(&client.session).ready(admitted, incoming, held);
@@ -73,17 +80,16 @@ struct RunAdmission<'c, 'a> {
 
 impl<'a> RunAdmission<'_, 'a> {
     #[inline(always)]
-    fn admit(&self, held: &ShardHold<'_>) -> &'a [Prepared] {
+    fn admit(&self, held: ShardSet) -> &'a [Prepared] {
         if self.cases.is_empty() {
             self.compared(|| self.incoming.waiting())
         } else if self.cases == SpecialCases::RESTRICTED
-            && let permitted @ [_, ..] =
-                self.compared(|| plainly_permitted(&self.client.session, self.incoming, held.set()))
+            && let permitted @ [_, ..] = self.compared(|| plainly_permitted(&self.client.session, self.incoming, held))
         {
             permitted
         } else if ADMISSION_ONLY.contains(self.cases) {
             planted!(ReadExpires, return &[]);
-            self.admit_by_rules(held.set())
+            self.admit_by_rules(held)
         } else {
             &[]
         }

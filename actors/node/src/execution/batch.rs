@@ -11,6 +11,7 @@ use crate::execution::owed_turns;
 use crate::execution::plain::run_plain;
 use crate::execution::prefetch::prefetch;
 use crate::execution::script::turns::run_in_turns;
+use crate::execution::shared_reads::run_shared;
 use crate::execution::walk::walk_through_hold;
 use crate::execution::wide_hold::{is_in_the_way, shards_to_ask_for};
 use crate::long_jobs::{JobKind, Standing};
@@ -50,6 +51,7 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
         };
     }
     if client.pending.walking.is_none() {
+        run_shared(&mut client, node);
         client.run_ahead(node);
         if client.pending.is_walk_paused() {
             return Ran::Busy(client);

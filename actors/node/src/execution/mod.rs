@@ -50,6 +50,7 @@ mod role_rules;
 mod route_wait;
 pub mod routing;
 mod run;
+mod shared_reads;
 mod slide;
 pub(crate) mod slot_import;
 pub mod slot_load;

@@ -9,7 +9,7 @@ use crate::client::incoming::AHEAD_MAX;
 use crate::client::session::Session;
 use crate::node::Node;
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
-use simurgh_storage::{BucketHint, Layout};
+use simurgh_storage::{BucketHint, Layout, Shard};
 use simurgh_store::shard::hold::ShardHold;
 
 /// Keys whose loads overlap; more than a processor has under way at once.
@@ -98,7 +98,13 @@ fn visit_shards(session: &Session, lists: &KeysByShard<'_>, mut shards: ShardSet
 /// Prefetches the buckets of those keys whose shards are held, and then their entries.
 #[inline(never)]
 pub(super) fn prefetch(session: &Session, hashes: &[u64], held: &mut ShardHold<'_>) {
-    let (shard, layout, database) = (held.states(), &session.node.store.layout, session.database);
+    prefetch_in(session, hashes, held.states());
+}
+
+/// The same for the shards that `shard` gives.
+#[inline]
+pub(super) fn prefetch_in<'a>(session: &Session, hashes: &[u64], shard: impl Fn(usize) -> Option<&'a Shard>) {
+    let (layout, database) = (&session.node.store.layout, session.database);
     for hashes in hashes.chunks(PREFETCHED_TOGETHER) {
         let mut hints = [BucketHint::default(); PREFETCHED_TOGETHER];
         for (hint, &hash) in hints.iter_mut().zip(hashes) {

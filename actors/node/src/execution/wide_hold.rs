@@ -5,13 +5,14 @@
 //!
 //! | form | when | holds |
 //! | --- | --- | --- |
+//! | shared (`shared_reads.rs`) | the batch has only common reads | nothing: it shares the shards of its next requests |
 //! | whole | the client has not met another core lately | all shards of the batch |
 //! | sliding (`slide.rs`) | otherwise, for plain commands | one shard at a time; a few while there are records to commit |
 //! | widened | otherwise | the idle shards of the next few requests |
 //! | crowded | the batch has waited in the queue twice, among wide requests | all shards of the rest of the batch, after one more wait |
 
 use crate::client::Client;
-use crate::client::incoming::Incoming;
+use crate::client::incoming::Prepared;
 use crate::client::session::Session;
 use crate::client::state::{BatchState, Venue};
 use crate::execution::admit::Admission;
@@ -55,13 +56,13 @@ pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardS
         return needed;
     }
     client.batch.limited_since = Some(client.batch.ticks);
-    let later = if client.pending.walking.is_some() { node.locks.all() } else { shards_of_batch(&client.incoming) };
+    let later = if client.pending.walking.is_some() { node.locks.all() } else { shards_of(client.incoming.waiting()) };
     needed | (later - node.locks.held_for_long())
 }
 
-fn shards_of_batch(incoming: &Incoming) -> ShardSet {
+pub(super) fn shards_of(requests: &[Prepared]) -> ShardSet {
     let mut wanted = ShardSet::EMPTY;
-    for next in incoming.waiting() {
+    for next in requests {
         match &next.placement {
             Placement::Key(key) => wanted.insert(key.shard()),
             Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
@@ -71,7 +72,7 @@ fn shards_of_batch(incoming: &Incoming) -> ShardSet {
 }
 
 /// Where replies wait long for the disk, a read must not wait for the changes of other shards than its own.
-fn may_hold_widely(session: &Session) -> bool {
+pub(super) fn may_hold_widely(session: &Session) -> bool {
     session.promise().is_none_or(|promise| promise == Promise::Attempted) && !session.node.scripting.running.is_busy()
 }
 
@@ -107,7 +108,7 @@ impl Client {
         let waiting_count = self.incoming.waiting().len();
         let is_calm = self.batch.contention.begin_batch() && waiting_count <= Knob::WholeBatch.or(usize::MAX);
         if is_calm && may_hold_widely(&self.session) {
-            if let Some(held) = &mut node.locks.try_hold(shards_of_batch(&self.incoming)) {
+            if let Some(held) = &mut node.locks.try_hold(shards_of(self.incoming.waiting())) {
                 self.batch.limited_since = Some(self.batch.ticks);
                 return self.run_held(held);
             }

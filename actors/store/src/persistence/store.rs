@@ -131,7 +131,10 @@ impl Store {
             indexes: parts.indexes.clone(),
             configuration: parts.configuration.clone(),
             stats: parts.stats.clone(),
-            shards: Arc::new(ShardMailbox::new(parts, Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) })),
+            shards: Arc::new(ShardMailbox::new(
+                parts,
+                Tuning { spins, readers: cores, wide: Knob::WideHold.or(WIDE_SHARDS) },
+            )),
         })
     }
 

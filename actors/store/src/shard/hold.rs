@@ -3,7 +3,7 @@
 //! A panic during a hold stops the node, because the shard may contain half a change.
 
 use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_kernel::queued_lock::{Held, Job, QueuedLocks};
+use simurgh_kernel::queued_lock::{Held, Job, QueuedLocks, Share};
 use simurgh_protocol::{ShardSet, planted, rarely};
 use simurgh_storage::{Shard, ShardStep, Shards};
 use std::any::Any;
@@ -73,6 +73,24 @@ impl Shards for HeldShards<'_, '_> {
     }
 }
 
+/// Shards that other threads may read too.
+pub struct SharedShards<'a>(pub Share<'a, Shard, dyn ShardJob>);
+
+impl Shards for SharedShards<'_> {
+    fn shard(&mut self, index: usize) -> &mut Shard {
+        panic!("shard {index} is changed by a command whose row says that it shares shards")
+    }
+
+    #[inline]
+    fn view(&mut self, index: usize) -> &Shard {
+        self.0.get(index).expect("a read has the shards of its keys")
+    }
+
+    fn held(&self) -> ShardSet {
+        self.0.set()
+    }
+}
+
 /// For commands that run without any shard.
 pub struct NoShards;
 
@@ -98,7 +116,7 @@ mod tests {
     fn a_panic_with_a_shard_held_ends_the_process() {
         if std::env::var_os("PANICS_IN_HOLD").is_some() {
             let layout = Layout::new(1, 1, KeyHasher::new(1));
-            let shards = ShardLocks::new(Shard::all(&layout), Tuning { spins: 0, wide: 2 });
+            let shards = ShardLocks::new(Shard::all(&layout), Tuning { readers: 1, spins: 0, wide: 2 });
             let _held = shards.try_hold_one(0);
             panic!("half a change");
         }

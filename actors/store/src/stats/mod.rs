@@ -124,6 +124,9 @@ pub struct Stats {
     pub total_net_output_bytes: BusyCounter,
     pub total_reads_processed: BusyCounter,
     pub total_writes_processed: BusyCounter,
+    /// The part of `keyspace_hits` and `keyspace_misses` that the shards do not count.
+    pub shared_hits: BusyCounter,
+    pub shared_misses: BusyCounter,
     pub total_error_replies: Counter,
     pub evicted_clients: Counter,
     /// Writes for which CLIENT DURABILITY has waived the group's quorum.
@@ -183,6 +186,8 @@ impl Stats {
             total_net_output_bytes: BusyCounter::new(cores),
             total_reads_processed: BusyCounter::new(cores),
             total_writes_processed: BusyCounter::new(cores),
+            shared_hits: BusyCounter::new(cores),
+            shared_misses: BusyCounter::new(cores),
             changes: BusyCounter::new(cores),
             ..Self::default()
         }
@@ -251,6 +256,8 @@ impl Stats {
             &self.total_net_output_bytes,
             &self.total_reads_processed,
             &self.total_writes_processed,
+            &self.shared_hits,
+            &self.shared_misses,
         ] {
             counter.reset();
         }

@@ -19,6 +19,7 @@ mod changes;
 mod find;
 mod large_reply;
 mod notify;
+pub(crate) mod sharing;
 
 use changes::invalidate_watches_in;
 use find::Traces;
@@ -172,13 +173,12 @@ impl<'a> Context<'a> {
     /// [`Context::lookup`] without a call. For GET alone: a copy in every handler would crowd the instruction cache.
     #[inline(always)]
     pub(crate) fn lookup_inline(&mut self, key: &Key<'_>) -> (Option<EntryRef<'_>>, &mut Reply) {
-        let (entry, reply) = self.find(key, Traces::READ);
-        (entry.map(Occupied::into_view), reply)
+        self.find_to_read(key, Traces::READ)
     }
 
     /// Looks a key up to tell something about it: counts the hit or miss, but leaves the access field alone (TYPE, TTL, EXISTS).
     pub fn inspect(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        self.find(key, Traces { access: false, ..Traces::READ }).0.map(Occupied::into_view)
+        self.find_to_read(key, Traces { access: false, ..Traces::READ }).0
     }
 
     /// [`Context::inspect`] without the event of a miss (OBJECT, MEMORY).

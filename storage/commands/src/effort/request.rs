@@ -26,7 +26,7 @@ impl EstimatedRequest<'_, '_> {
             return None;
         }
         let now_ms = self.cx.now_ms;
-        let entry = self.cx.shards.shard(shard).database(self.cx.database).get(&key)?;
+        let entry = self.cx.shards.view(shard).database(self.cx.database).get(&key)?;
         entry.expires_at().is_none_or(|expiry| expiry >= now_ms).then_some(entry)
     }
 

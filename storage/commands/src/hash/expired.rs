@@ -1,6 +1,7 @@
 //! Removes expired hash fields: when a command names them, and on a timer in bounded steps.
 
 use crate::context::Context;
+use crate::context::sharing::repeat_unshared;
 use simurgh_keyspace::edit::Edit;
 use simurgh_keyspace::effects::Effects;
 use simurgh_keyspace::notify::{Class, KeyspaceEvent};
@@ -64,7 +65,13 @@ pub(super) fn forget_some_expired(cx: &mut Context<'_>, key: &Key<'_>) {
 /// The hash to be changed, if some field's time may have come.
 fn with_due<'c>(cx: &'c mut Context<'_>, key: &Key<'_>) -> Option<Edit<'c, Hash>> {
     let now_ms = cx.now_ms;
-    if cx.shows_expired() || !cx.database_of(key).inner_expiries.has_field_due(now_ms) {
+    if cx.shows_expired()
+        || !cx.shards.view(cx.layout.shard_of(key)).database(cx.database).inner_expiries.has_field_due(now_ms)
+    {
+        return None;
+    }
+    if cx.effects.sharing.is_some() {
+        repeat_unshared(cx.effects);
         return None;
     }
     cx.peek(key)?;

@@ -11,6 +11,7 @@
 //! Encodings 0 to 5 are strings, and 6 to 11 the types of collections. A longer string than the length can say lies outside the entry.
 
 use simurgh_protocol::shared_bytes::SHARED_VALUE_MIN;
+use std::sync::atomic::{AtomicU32, Ordering::Relaxed};
 
 /// Bytes of an expiry.
 pub(crate) const EXPIRY: usize = 8;
@@ -22,10 +23,11 @@ pub(super) const LONG_KEY: usize = u16::MAX as usize;
 const EXPIRY_FLAG: u16 = 1 << 15;
 const _: () = assert!(SHARED_VALUE_MIN <= EXPIRY_FLAG as usize, "every string in an entry fits the length");
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 #[repr(C)]
 pub(super) struct Header {
-    pub meta: u32,
+    /// Atomic, because readers that share a shard renew the access field.
+    meta: AtomicU32,
     key: u16,
     value: u16,
 }
@@ -34,7 +36,7 @@ impl Header {
     #[inline]
     pub fn new(meta: u32, key_length: usize, value_length: usize, has_expiry: bool) -> Self {
         Self::check_value(value_length);
-        let mut header = Self { meta, key: key_length.min(LONG_KEY) as u16, value: 0 };
+        let mut header = Self { meta: meta.into(), key: key_length.min(LONG_KEY) as u16, value: 0 };
         header.set_value(value_length, has_expiry);
         header
     }
@@ -53,22 +55,40 @@ impl Header {
 
     #[inline]
     pub fn set_encoding(&mut self, bits: u32) {
-        self.meta = self.meta & !ENCODING | bits;
+        self.set_meta(ENCODING, bits);
+    }
+
+    /// Replaces the bits of `mask`.
+    #[inline]
+    pub fn set_meta(&mut self, mask: u32, bits: u32) {
+        let meta = self.meta.get_mut();
+        *meta = *meta & !mask | bits;
+    }
+
+    #[inline]
+    pub fn meta(&self) -> u32 {
+        self.meta.load(Relaxed)
+    }
+
+    /// Of two readers that do this at once, one is forgotten. The other bits change only through `&mut self`.
+    #[inline]
+    pub fn note_access(&self, access: u32) {
+        self.meta.store(self.meta() & 0xff | access << 8, Relaxed);
     }
 
     /// The key's length, unless it stands behind the header.
     #[inline]
-    pub fn short_key_length(self) -> Option<usize> {
+    pub fn short_key_length(&self) -> Option<usize> {
         (self.key != u16::MAX).then_some(self.key.into())
     }
 
     #[inline]
-    pub fn value_length(self) -> usize {
+    pub fn value_length(&self) -> usize {
         usize::from(self.value & !EXPIRY_FLAG)
     }
 
     #[inline]
-    pub fn has_expiry(self) -> bool {
+    pub fn has_expiry(&self) -> bool {
         self.value & EXPIRY_FLAG != 0
     }
 }

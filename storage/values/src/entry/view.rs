@@ -17,15 +17,15 @@ pub struct EntryRef<'a> {
 
 impl<'a> EntryRef<'a> {
     /// # Safety
-    /// `base` must come from `Entry::into_raw` of an entry that outlives `'a` and is not changed during it.
+    /// `base` must come from `Entry::into_raw` of an entry that outlives `'a` and is not changed during it, but for its access field.
     pub(crate) unsafe fn from_raw(base: NonNull<u8>) -> Self {
         Self { base, owner: std::marker::PhantomData }
     }
 
     #[inline]
-    fn header(&self) -> Header {
+    fn header(&self) -> &Header {
         // SAFETY: by the layout rule an entry begins with a header and is aligned for it.
-        unsafe { self.base.cast::<Header>().read() }
+        unsafe { self.base.cast::<Header>().as_ref() }
     }
 
     /// # Safety
@@ -103,7 +103,7 @@ impl<'a> EntryRef<'a> {
     /// Whether the value is a pointer: to a collection or to a string outside the entry.
     #[inline]
     pub fn is_indirect(&self) -> bool {
-        self.header().meta & ENCODING >= Encoding::Shared as u32
+        self.header().meta() & ENCODING >= Encoding::Shared as u32
     }
 
     /// The value, if it is no string.
@@ -122,13 +122,13 @@ impl<'a> EntryRef<'a> {
     }
 
     fn collection_type(&self) -> Option<Type> {
-        Type::ALL.get((self.header().meta & ENCODING).checked_sub(FIRST_TYPE)? as usize).copied()
+        Type::ALL.get((self.header().meta() & ENCODING).checked_sub(FIRST_TYPE)? as usize).copied()
     }
 
     /// How the value is represented.
     #[must_use]
     pub fn encoding(&self) -> Encoding {
-        Encoding::from_bits(self.header().meta & ENCODING)
+        Encoding::from_bits(self.header().meta() & ENCODING)
     }
 
     /// The representation as clients know it.
@@ -162,14 +162,20 @@ impl<'a> EntryRef<'a> {
     /// The access field: LRU clock or LFU counter, 24 bits.
     #[must_use]
     pub fn access(&self) -> u32 {
-        self.header().meta >> 8
+        self.header().meta() >> 8
+    }
+
+    /// Replaces the access field, while other threads may read the entry.
+    #[inline]
+    pub fn note_access(&self, access: u32) {
+        self.header().note_access(access);
     }
 
     /// One of two marks, by which a snapshot knows what it has seen (`snapshot/`).
     #[must_use]
     #[inline]
     pub fn snapshot_mark(&self) -> bool {
-        self.header().meta & SNAPSHOT_MARK != 0
+        self.header().meta() & SNAPSHOT_MARK != 0
     }
 
     /// When the key expires, in milliseconds of Unix time.

@@ -12,9 +12,7 @@ const DATABASES_MAX: usize = 64;
 /// Type, name and description of a metric, and one shard's part of it.
 type ShardSum = (&'static str, &'static str, &'static str, fn(&ShardFigures) -> u64);
 
-const SUMS: [ShardSum; 8] = [
-    ("counter", "redis_keyspace_hits_total", "Reads that found their key.", |shard| shard.stats.hits),
-    ("counter", "redis_keyspace_misses_total", "Reads that found no key.", |shard| shard.stats.misses),
+const SUMS: [ShardSum; 6] = [
     ("counter", "redis_expired_keys_total", "Expired keys.", |shard| shard.stats.expired),
     ("counter", "redis_expired_subkeys_total", "Expired hash fields.", |shard| shard.stats.expired_fields),
     ("counter", "redis_evicted_keys_total", "Evicted keys.", |shard| shard.stats.evicted),
@@ -50,6 +48,8 @@ impl DatabaseTotals {
 
 #[derive(Default)]
 pub(super) struct KeyspaceTotals {
+    hits: u64,
+    misses: u64,
     sums: [u64; SUMS.len()],
     bytes: usize,
     pub engine_lookups: u64,
@@ -67,8 +67,12 @@ impl KeyspaceTotals {
         for shard in &census.shards {
             totals.sums.iter_mut().zip(SUMS).for_each(|(sum, (.., part))| *sum += part(shard));
             totals.bytes += shard.bytes;
+            totals.hits += shard.stats.hits;
+            totals.misses += shard.stats.misses;
             totals.engine_lookups += shard.stats.engine_lookups;
         }
+        totals.hits += node.stats.shared_hits.get();
+        totals.misses += node.stats.shared_misses.get();
         for (&number, database) in &census.databases {
             totals.databases[number.min(DATABASES_MAX)].add(database, now_ms);
         }
@@ -76,6 +80,8 @@ impl KeyspaceTotals {
     }
 
     pub fn write(&self, info: &InfoFields<'_>, page: &mut Exposition) {
+        page.counter("redis_keyspace_hits_total", "Reads that found their key.").value(self.hits);
+        page.counter("redis_keyspace_misses_total", "Reads that found no key.").value(self.misses);
         self.sums.iter().zip(SUMS).for_each(|(sum, (kind, name, help, _))| page.begin(kind, name, help).value(sum));
         let used = info.get("used_memory").parse().unwrap_or(self.bytes);
         page.gauge("redis_memory_used_dataset_bytes", "Memory of keys, values and search indexes.")

@@ -1,0 +1,52 @@
+//! Looking a key up while other threads read its shard too. Only commands with the trait `shares_shards` do that.
+
+use super::Context;
+use super::find::Traces;
+use simurgh_keyspace::effects::Effects;
+use simurgh_keyspace::occupied::Occupied;
+use simurgh_protocol::{Reply, planted, sometimes};
+use simurgh_values::entry::EntryRef;
+use simurgh_values::primitives::key_hash::Key;
+
+impl Context<'_> {
+    /// Finds a key that has not expired, to read it.
+    #[inline(always)]
+    pub(super) fn find_to_read(&mut self, key: &Key<'_>, traces: Traces) -> (Option<EntryRef<'_>>, &mut Reply) {
+        if self.effects.sharing.is_some() {
+            return self.find_shared(key, traces);
+        }
+        let (entry, reply) = self.find(key, traces);
+        (entry.map(Occupied::into_view), reply)
+    }
+
+    /// Shards are not shared while misses are keyspace events, or while keys can be cold.
+    #[inline(never)]
+    fn find_shared(&mut self, key: &Key<'_>, traces: Traces) -> (Option<EntryRef<'_>>, &mut Reply) {
+        let entry = self.shards.view(self.layout.shard_of(key)).database(self.database).get(key);
+        let is_due = entry.and_then(|entry| entry.expires_at()).is_some_and(|at| at <= self.now_ms);
+        planted!(SharedReadOfExpired, let is_due = false);
+        if is_due {
+            repeat_unshared(self.effects);
+            return (None, self.reply);
+        }
+        if let Some(entry) = entry.filter(|_| traces.access && !self.no_touch) {
+            let before = entry.access();
+            let access = self.settings.access.used_at(before, self.now_ms, &self.layout.turnover, self.random);
+            if access != before {
+                entry.note_access(access);
+            }
+        }
+        if let Some(lookups) = self.effects.sharing.as_mut().filter(|_| traces.count) {
+            *(if entry.is_some() { &mut lookups.hits } else { &mut lookups.misses }) += 1;
+        }
+        (entry, self.reply)
+    }
+}
+
+/// The read has met something that has expired. Its reply is dropped, and it runs again with its shards to itself.
+#[cold]
+pub(crate) fn repeat_unshared(effects: &mut Effects) {
+    sometimes!(SharedReadRepeated);
+    effects.lacking.get_or_insert_default();
+    effects.has_unusual_reply = true;
+}
