@@ -3,7 +3,7 @@
 use std::ops::{BitAnd, BitOr, BitOrAssign, Sub, SubAssign};
 
 /// The most shards of one node. Any multiple of 64 works; each further 64 add a word to every set.
-pub const SHARDS_MAX: usize = 256;
+pub const SHARDS_MAX: usize = 512;
 /// The last word holds the gate.
 const WORDS: usize = SHARDS_MAX / 64 + 1;
 

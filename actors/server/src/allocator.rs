@@ -1,6 +1,6 @@
 //! The allocator: jemalloc on huge pages. A node never forks, so huge pages cause no copying, and a random load over a
-//! large keyspace costs less than half on two-megabyte pages. Each arena in use keeps a huge page, so there are two
-//! arenas however many threads there are; most allocations come from a thread's own cache.
+//! large keyspace costs less than half on two-megabyte pages. Each arena in use keeps a huge page, so only the
+//! cores have one each. All other threads share the first two.
 #![allow(unsafe_code)]
 
 use simurgh_jemalloc as jemalloc;
@@ -127,7 +127,23 @@ fn allocated() -> usize {
 }
 
 /// The allocator as the node uses it.
-pub const HOOKS: Allocator = Allocator { allocated, page_bytes, figures, report, purge, is_sparse, use_thread_cache };
+pub const HOOKS: Allocator =
+    Allocator { allocated, page_bytes, figures, report, purge, is_sparse, use_thread_cache, use_arena };
+
+/// The first two cores use the arenas of [`CONF`]. If jemalloc refuses a further one, the thread keeps the arena that it has.
+fn use_arena(core: usize) {
+    let mut arena = core as u32;
+    let mut length = size_of_val(&arena);
+    // SAFETY: both controls have the type `unsigned`.
+    unsafe {
+        if core < 2
+            || jemalloc::mallctl(c"arenas.create".as_ptr(), (&raw mut arena).cast(), &raw mut length, null_mut(), 0)
+                == 0
+        {
+            let _ = write(c"thread.arena", arena);
+        }
+    }
+}
 
 /// Reads a control of the type `size_t`. Returns 0 if there is none of this name.
 fn read_size(name: &CStr) -> usize {

@@ -1,6 +1,7 @@
 //! The parts of a client's state, besides its session, by how long they live: a batch, a hold, a script.
 
 use crate::long_jobs::Standing;
+use crate::node::Node;
 use crate::observers::tracking::Changed;
 use crate::registry::inbox::ServedCommand;
 use simurgh_kernel::time;
@@ -11,6 +12,8 @@ use simurgh_store::indexes::IndexWait;
 use simurgh_store::shard::contention::Contention;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::log::Promise;
+use std::ops::Deref;
+use std::sync::Arc;
 
 /// A request sees a reading of the wall clock that is at most about this old.
 const CLOCK_AGE_NS_MAX: u64 = 1_000_000;
@@ -165,7 +168,28 @@ pub struct ScriptState {
     /// The client runs in a fiber, so a script may begin.
     pub in_turns: bool,
     /// Hears of large replies to the commands that the script calls.
-    pub call_watch: Option<std::sync::Arc<dyn simurgh_protocol::resp::GrowthWatch>>,
+    pub call_watch: Option<Arc<dyn simurgh_protocol::resp::GrowthWatch>>,
+    node: Option<NodeHandle>,
+}
+
+/// The node behind a count of one client's own. All cores would write to the node's count for each script.
+#[derive(Clone, Debug)]
+#[expect(clippy::redundant_allocation, reason = "the outer count is the point")]
+pub(crate) struct NodeHandle(Arc<Arc<Node>>);
+
+impl Deref for NodeHandle {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.0
+    }
+}
+
+impl ScriptState {
+    /// The node, for code that also changes the client.
+    pub(crate) fn handle_of(&mut self, node: &Arc<Node>) -> NodeHandle {
+        self.node.get_or_insert_with(|| NodeHandle(node.clone().into())).clone()
+    }
 }
 
 /// A script that lacks shards ends without any effect, and runs again with them.

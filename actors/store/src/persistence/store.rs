@@ -19,7 +19,7 @@ use crate::shard::{ShardMailbox, ShardMessage};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
 use crate::stream::commitment::Commitment;
-use crate::stream::log::{AofLog, CONGESTED_BYTES, FsyncMode};
+use crate::stream::log::{AofLog, FsyncMode};
 use crate::stream::peers::Replication;
 use crate::stream::{BacklogLimits, ChangeStream};
 use simurgh_kernel::actor::{ServiceFigures, Supervisor};
@@ -253,7 +253,7 @@ impl Store {
     /// Whether the append-only file or a snapshot is so far behind that connections should stop reading.
     #[must_use]
     pub fn is_congested(&self) -> bool {
-        self.log.is_congested() || self.snapshots.handed_bytes() > CONGESTED_BYTES as u64
+        self.log.is_congested() || self.snapshots.is_congested()
     }
 
     /// Whether changes that no client has asked for must wait: during a pause, and while the disk takes no more.

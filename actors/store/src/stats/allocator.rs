@@ -38,4 +38,6 @@ pub struct Allocator {
     pub is_sparse: fn(*const u8) -> bool,
     /// Switches the calling thread's cache of free memory on or off.
     pub use_thread_cache: fn(bool),
+    /// Gives the calling thread the arena of the core with this number.
+    pub use_arena: fn(usize),
 }

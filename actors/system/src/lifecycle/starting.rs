@@ -63,7 +63,9 @@ impl StartingNode {
         let start = |name, index| Core::start(name, index).map_err(StartError::Thread);
         let cores = Arc::new((0..core_count).map(|index| start("core", index)).collect::<Result<Vec<_>, _>>()?);
         for core in cores.iter() {
-            core.spawn(async {
+            let index = core.index();
+            core.spawn(async move {
+                allocator.inspect(|allocator| (allocator.use_arena)(index));
                 blocking::mark_serving_thread();
                 // The first threads to ask get counters of their own, so the cores ask before any worker can.
                 simurgh_store::stats::commands::thread_number();

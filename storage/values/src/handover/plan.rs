@@ -27,6 +27,8 @@ pub struct SnapshotPlan {
     pub slots: Option<SlotSet>,
     /// How keys are hashed.
     pub hasher: KeyHasher,
+    /// A number of bytes, and a flag to set once more than those have been handed over.
+    pub alarm: Option<(u64, Arc<AtomicBool>)>,
     /// A collection of at least this many bytes is written in steps.
     large_bytes: usize,
     is_cancelled: AtomicBool,
@@ -87,6 +89,7 @@ impl SnapshotPlan {
             compresses,
             dialect: RdbDialect::Default,
             slots: None,
+            alarm: None,
             hasher: hasher.clone(),
             large_bytes: LARGE_BYTES,
             is_cancelled: AtomicBool::new(false),
@@ -214,6 +217,9 @@ impl SnapshotPlan {
 
     fn note_peak(&self) {
         self.peak.fetch_max(self.held_bytes(), Ordering::Relaxed);
+        if let Some((_, flag)) = self.alarm.as_ref().filter(|(bytes, _)| self.handed_bytes() > *bytes) {
+            flag.store(true, Ordering::Release);
+        }
     }
 
     pub fn count(&self, keys: u64) {

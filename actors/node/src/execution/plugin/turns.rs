@@ -29,7 +29,7 @@ pub(super) struct PluginTurns {
 }
 
 impl PluginTurns {
-    pub fn new(client: &Client, name: &'static str, held: ShardSet) -> Self {
+    pub fn new(client: &mut Client, name: &'static str, held: ShardSet) -> Self {
         Self {
             watchdog: ScriptWatchdog::new(client, None, held),
             name,

@@ -7,6 +7,7 @@
 //! MIGRATE runs in a fiber too, so that it keeps its shards while it waits for its target.
 
 use crate::client::Client;
+use crate::client::state::NodeHandle;
 use crate::long_jobs::{JobKind, JobPlace, Standing};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
@@ -36,12 +37,11 @@ pub fn note_wait(held: ShardSet) {
 }
 
 /// Runs a client with the `needed` shards of a hold, and with its gate. Returns `None` if the client is suspended and keeps those.
-pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>, needed: ShardSet) -> Option<Box<Client>> {
-    let (node, shared) = (client.node.clone(), client.shared.clone());
+pub(crate) fn run_in_turns(mut client: Box<Client>, held: &mut ShardHold<'_>, needed: ShardSet) -> Option<Box<Client>> {
+    let (node, shared) = (client.script.handle_of(&client.node), client.shared.clone());
     let detached = held.detach_part(needed | ShardSet::GATE);
     let turn = fiber::start(move || {
-        let mut client = client;
-        let node = client.node.clone();
+        let node = client.script.handle_of(&client.node);
         let mut held = node.locks.attach(detached);
         client.script.in_turns = true;
         client.run_held(&mut held);
@@ -71,7 +71,7 @@ fn place_of(node: &Node, client: &ClientShared) -> Option<JobPlace> {
 
 /// Resumes a script until it ends, then returns the client to its connection.
 async fn go_on(
-    node: Arc<Node>,
+    node: NodeHandle,
     shared: Arc<ClientShared>,
     mut fiber: Fiber<Ended>,
     mut held: ShardSet,

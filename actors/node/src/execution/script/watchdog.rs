@@ -1,8 +1,8 @@
 //! Watches a running script: ends its slices, and ends the script on SCRIPT KILL or a shutdown.
 
 use crate::client::Client;
+use crate::client::state::NodeHandle;
 use crate::execution::script::turns::note_wait;
-use crate::node::Node;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{fiber, time};
 use simurgh_protocol::{ShardSet, planted, sometimes};
@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Lets an engine yield the core and learn that its script is killed.
 pub(crate) struct ScriptWatchdog {
-    pub(super) node: Arc<Node>,
+    pub(super) node: NodeHandle,
     client: u64,
     call: Cell<Option<FunctionCall>>,
     held: Cell<ShardSet>,
@@ -31,10 +31,10 @@ pub(crate) struct ScriptWatchdog {
 
 impl ScriptWatchdog {
     /// Starts timing a script of `client` that holds these shards.
-    pub fn new(client: &Client, call: Option<FunctionCall>, held: ShardSet) -> Self {
+    pub fn new(client: &mut Client, call: Option<FunctionCall>, held: ShardSet) -> Self {
         let slow_after_ms = client.live().config.busy_reply_threshold_ms;
         Self {
-            node: client.node.clone(),
+            node: client.script.handle_of(&client.node),
             client: client.shared.id,
             call: Cell::new(call),
             held: Cell::new(held),

@@ -5,7 +5,7 @@ use crate::persistence::Store;
 use crate::shard::snapshot::SnapshotCut;
 use crate::shard::{AllShards, ShardMessage};
 use crate::stream::StreamHead;
-use crate::stream::log::{AofEvent, FsyncMode, NextIncrement, mode_of};
+use crate::stream::log::{AofEvent, CONGESTED_BYTES, FsyncMode, NextIncrement, mode_of};
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{rehearsal, time};
@@ -68,6 +68,7 @@ impl PendingSnapshot {
         let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &store.layout.hasher);
         plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);
         plan.slots = slots;
+        plan.alarm = Some((CONGESTED_BYTES as u64, store.snapshots.was_congested.clone()));
         if rehearsal::is_on() {
             // Simulated collections are small.
             plan = plan.with_large_bytes(0);

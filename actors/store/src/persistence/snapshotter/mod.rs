@@ -33,6 +33,7 @@ use super::last_snapshot::LastSnapshots;
 use crate::news::{News, Topic};
 use crate::services;
 use crate::shard::{AllShards, ShardMailbox};
+use crate::stream::log::CONGESTED_BYTES;
 use cut::{PendingSnapshot, SnapshotEnd};
 use queue::Circumstances;
 use simurgh_kernel::actor::{Actor, ChildTask, Mailbox};
@@ -111,9 +112,10 @@ pub struct Snapshots {
     mailbox: Mailbox<SnapshotMessage>,
     queue: Lock<SnapshotQueue>,
     news: Arc<News>,
-    /// Two facts of the queue, for the request path.
+    /// A fact of the queue, for the request path.
     save_failed: AtomicBool,
-    is_active: AtomicBool,
+    /// The running snapshot has been congested at some time.
+    was_congested: Arc<AtomicBool>,
     /// The snapshot of the empty keyspace after FLUSHALL, until it or a later snapshot is written.
     unsaved_flush: Lock<Option<Vec<u8>>>,
     quiet: Mutex<()>,
@@ -145,7 +147,7 @@ impl Snapshots {
         let mut queue = self.queue.lock();
         change(&mut queue);
         self.save_failed.store(!queue.saves.is_ok(), Ordering::Release);
-        self.is_active.store(queue.active.is_some(), Ordering::Release);
+        self.was_congested.fetch_and(queue.active.is_some(), Ordering::Release);
         drop(queue);
         self.news.announce(Topic::State);
     }
@@ -188,14 +190,14 @@ impl Snapshots {
         self.save_failed.load(Ordering::Acquire)
     }
 
-    /// Bytes that were handed over to the snapshot under way and wait to be written.
+    /// Whether too much that was handed over to the running snapshot waits to be written. Every read from a socket asks.
     #[inline]
-    pub fn handed_bytes(&self) -> u64 {
-        if self.is_active.load(Ordering::Acquire) { self.handed_bytes_now() } else { 0 }
+    pub fn is_congested(&self) -> bool {
+        self.was_congested.load(Ordering::Acquire) && self.handed_bytes() > CONGESTED_BYTES as u64
     }
 
     #[cold]
-    fn handed_bytes_now(&self) -> u64 {
+    fn handed_bytes(&self) -> u64 {
         self.status().active.as_ref().map_or(0, |active| active.plan.handed_bytes())
     }
 }
