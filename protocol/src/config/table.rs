@@ -376,7 +376,8 @@ rows! {
     AofRewriteIncrementalFsync => switch("aof-rewrite-incremental-fsync", "yes");
     /// By how many percent the append-only file grows before it is rewritten.
     AutoAofRewritePercentage => integer("auto-aof-rewrite-percentage", "100", COUNT);
-    /// The least size at which the append-only file is rewritten.
+    /// The least size at which the append-only file is rewritten. While this and the percentage have their defaults, a rewrite that
+    /// would save little waits for up to a minute.
     AutoAofRewriteMinSize => memory("auto-aof-rewrite-min-size", "64mb", LONG);
     /// Do not sync while a child writes.
     NoAppendfsyncOnRewrite => switch("no-appendfsync-on-rewrite", "no").no_meaning(NO_FORK);

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `queue` | running, scheduled and past snapshots, and which is due |
 //! | `cut`, `writing`, `output` | the moment that a snapshot shows, its steps, and where its bytes go |
-//! | `rewrite` | a new base for the append-only file |
+//! | `rewrite`, `rewrite_delay` | a new base for the append-only file, and whether it is worth its cost |
 //! | `transfer`, `sync_queue` | full syncs, and the replicas that share one |
 //! | `flush` | the empty snapshot after FLUSHALL |
 
@@ -16,6 +16,7 @@ mod flush;
 pub(crate) mod output;
 mod queue;
 pub(crate) mod rewrite;
+mod rewrite_delay;
 mod sync_queue;
 mod transfer;
 pub(crate) mod writing;
@@ -27,15 +28,16 @@ pub(crate) use rewrite::discard_leftovers;
 pub use sync_queue::{SnapshotShare, SyncSnapshot};
 pub use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file_name};
 
-use super::Store;
 use super::kept::KeptLog;
 use super::last_snapshot::LastSnapshots;
+use super::{AofLocation, Store};
 use crate::news::{News, Topic};
 use crate::services;
 use crate::shard::{AllShards, ShardMailbox};
 use crate::stream::log::CONGESTED_BYTES;
 use cut::{PendingSnapshot, SnapshotEnd};
-use queue::Circumstances;
+use queue::{Circumstances, has_grown};
+use rewrite_delay::GrownLog;
 use simurgh_kernel::actor::{Actor, ChildTask, Mailbox};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::Lock;
@@ -60,11 +62,13 @@ enum SnapshotMessage {
 struct Snapshotter {
     store: Arc<Store>,
     timer: ChildTask,
+    /// Since when the append-only file is large enough for a rewrite.
+    grown_ns: Option<u64>,
 }
 
 /// Starts the actor on `thread`.
 pub fn start(store: &Arc<Store>, thread: &Core) {
-    let snapshotter = Snapshotter { store: store.clone(), timer: ChildTask::default() };
+    let snapshotter = Snapshotter { store: store.clone(), timer: ChildTask::default(), grown_ns: None };
     store.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
     thread.spawn(store.supervisor.actor(services::SNAPSHOTTER, &store.snapshots.mailbox, async { snapshotter }));
     thread.spawn(store.supervisor.restarting(services::LOG_PRUNER, store.clone(), KeptLog::prune));
@@ -74,21 +78,47 @@ impl Actor for Snapshotter {
     type Message = SnapshotMessage;
 
     async fn handle(&mut self, message: SnapshotMessage) {
-        let store = &self.store;
-        match message {
+        if let SnapshotMessage::Write(begun) = message {
+            self.grown_ns.take_if(|_| begun.active.job == SnapshotJob::Rewrite);
             // The outcome is logged and reported there.
-            SnapshotMessage::Write(begun) => _ = writing::perform(store, *begun, None).await,
-            SnapshotMessage::BeginDue => {}
+            _ = writing::perform(&self.store, *begun, None).await;
         }
-        if due(store).is_some() {
+        let delays_rewrite = self.delays_rewrite().await;
+        let store = &self.store;
+        if due(store, delays_rewrite).is_some() {
             let mut all = store.shards.suspend().await;
-            due(store).and_then(|job| store.begin_snapshot(&mut all, job));
+            due(store, delays_rewrite).and_then(|job| store.begin_snapshot(&mut all, job));
         }
         self.timer = store.snapshots.mailbox.send_after(TICK, SnapshotMessage::BeginDue);
     }
 }
 
-fn due(store: &Store) -> Option<SnapshotJob> {
+impl Snapshotter {
+    async fn delays_rewrite(&mut self) -> bool {
+        let store = &self.store;
+        let live = store.configuration.current();
+        let bytes = store.files.bytes();
+        if store.engine.is_some()
+            || !live.config.append_only
+            || !has_grown(&live.config, bytes, store.files.bytes_at_base())
+        {
+            self.grown_ns = None;
+            return true;
+        }
+        let free_bytes = store.disk.free_bytes(&AofLocation::of(store).folder).await.unwrap_or(0);
+        let now_ns = time::monotonic_ns();
+        let log = GrownLog {
+            bytes,
+            changes: store.stats.changes.get().saturating_sub(store.snapshots.status().changes_rewritten),
+            data_bytes: store.memory.allocated_bytes().unwrap_or(0) as u64,
+            free_bytes,
+            delayed_ms: (now_ns - *self.grown_ns.get_or_insert(now_ns)) / 1_000_000,
+        };
+        log.may_wait(&live.config)
+    }
+}
+
+fn due(store: &Store, delays_rewrite: bool) -> Option<SnapshotJob> {
     let is_stopping = store.shutdown.is_asked() || store.replication.drain.running().is_some();
     if is_stopping || store.loading.is_loading() || store.has_data_only_in_files() {
         return None;
@@ -102,6 +132,7 @@ fn due(store: &Store) -> Option<SnapshotJob> {
         has_engine: store.engine.is_some(),
         is_in_group: store.commitment.is_in_group(),
         may_be_cut: store.commitment.may_be_cut(),
+        delays_rewrite,
     };
     store.snapshots.status().due(&now)
 }

@@ -100,6 +100,8 @@ pub struct SnapshotQueue {
     /// The same two for the last checkpoint.
     pub last_checkpoint_s: i64,
     pub changes_checkpointed: u64,
+    /// Changes of the keyspace that the last rewrite holds.
+    pub changes_rewritten: u64,
 }
 
 /// What the schedule needs to know of the node.
@@ -116,6 +118,8 @@ pub struct Circumstances<'a> {
     pub is_in_group: bool,
     /// No primary has confirmed the end of this member's log.
     pub may_be_cut: bool,
+    /// A rewrite for growth is put off (`rewrite_delay.rs`).
+    pub delays_rewrite: bool,
 }
 
 impl SnapshotQueue {
@@ -145,8 +149,9 @@ impl SnapshotQueue {
             return Some(SnapshotJob::Save);
         }
         let (size, base) = now.log_bytes;
-        let has_grown = has_grown(now.config.auto_rewrite_percentage, now.config.auto_rewrite_bytes_least, size, base);
-        (now.config.append_only && has_grown && may_rewrite && !now.may_be_cut).then_some(SnapshotJob::Rewrite)
+        let has_grown = has_grown(now.config, size, base);
+        (now.config.append_only && has_grown && may_rewrite && !now.may_be_cut && !now.delays_rewrite)
+            .then_some(SnapshotJob::Rewrite)
     }
 
     fn wants_save(&self, now: &Circumstances<'_>) -> bool {
@@ -209,6 +214,8 @@ impl SnapshotQueue {
                 } else if active.is_checkpoint {
                     self.last_checkpoint_s = now_ms / 1000;
                     self.changes_checkpointed = changes;
+                } else if active.job == SnapshotJob::Rewrite {
+                    self.changes_rewritten = changes;
                 }
             }
             // A cancellation is not a failure.
@@ -251,10 +258,11 @@ fn is_save_due(points: &[SavePoint], changes: u64, since_save_s: i64) -> bool {
     points.iter().any(is_met)
 }
 
-fn has_grown(percentage: u64, bytes_least: u64, size: u64, base: u64) -> bool {
+pub(super) fn has_grown(config: &Config, size: u64, base: u64) -> bool {
+    let percentage = config.auto_rewrite_percentage;
     let base = base.max(1);
     let growth = (u128::from(size) * 100 / u128::from(base)).saturating_sub(100);
-    percentage > 0 && size > bytes_least && growth >= u128::from(percentage)
+    percentage > 0 && size > config.auto_rewrite_bytes_least && growth >= u128::from(percentage)
 }
 
 fn is_rewrite_limited(rewrites: &SnapshotHistory, now_ms: i64) -> bool {
@@ -283,6 +291,7 @@ mod tests {
             has_engine: false,
             is_in_group: false,
             may_be_cut: false,
+            delays_rewrite: false,
         }
     }
 
