@@ -33,6 +33,8 @@ crate::named_enum! {
         EverySecond = "everysec",
         /// A node has `appendfsync no`.
         NoSync = "no",
+        /// A node has `appendfsync deferred`.
+        Deferred = "deferred",
         /// A node has a storage engine.
         Engine = "engine",
         /// Batches of that engine fail.

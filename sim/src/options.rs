@@ -35,11 +35,23 @@ pub enum DurabilityMode {
     EverySecond,
     /// Never synced.
     No,
+    /// Written a moment after the reply, and synced every second.
+    Deferred,
 }
 
 impl DurabilityMode {
     /// What a mode is drawn from; `always` promises most and comes twice.
-    pub const DRAWN: [Self; 5] = [Self::Always, Self::Always, Self::Write, Self::EverySecond, Self::No];
+    const DRAWN: [Self; 5] = [Self::Always, Self::Always, Self::Write, Self::EverySecond, Self::No];
+
+    /// `deferred` takes half of the draws of `no`. It is drawn from a copy, so that the other choices of a seed do not depend on it.
+    pub fn draw(random: &mut SeededRandom) -> Self {
+        let mode = *random.pick(&Self::DRAWN);
+        if mode == Self::No && SeededRandom::of(random.clone().below(u64::MAX), "deferred").chance(2) {
+            Self::Deferred
+        } else {
+            mode
+        }
+    }
 
     /// The word of `appendfsync`.
     pub fn word(self) -> &'static str {
@@ -48,6 +60,7 @@ impl DurabilityMode {
             DurabilityMode::Write => "write",
             DurabilityMode::EverySecond => "everysec",
             DurabilityMode::No => "no",
+            DurabilityMode::Deferred => "deferred",
         }
     }
 }
@@ -165,7 +178,7 @@ impl TimelineOptions {
 
     fn draw_ordinary(seed: u64, scenario: Scenario) -> Self {
         let mut random = SeededRandom::of(seed, "options");
-        let mode = *random.pick(&DurabilityMode::DRAWN);
+        let mode = DurabilityMode::draw(&mut random);
         let is_node = scenario.is_node();
         let life_ms_max = *random.pick(&[200, 1000, 3000, 10_000]);
         let faults = draw_faults(&mut random, seed, is_node, mode);
@@ -207,7 +220,7 @@ impl TimelineOptions {
     /// Damage can be distinguished from a torn write only if the disk let the node write its seals.
     pub fn may_rot(&self) -> bool {
         let DiskFaults { stall_ms_max, short_one_in, .. } = self.faults;
-        self.mode != DurabilityMode::No
+        !matches!(self.mode, DurabilityMode::No | DurabilityMode::Deferred)
             && self.faults == DiskFaults { stall_ms_max, short_one_in, ..DiskFaults::default() }
     }
 
@@ -239,8 +252,8 @@ impl TimelineOptions {
                 DurabilityMode::EverySecond | DurabilityMode::No if self.scenario.is_node() => {
                     !has(Crash::Power) && !self.faults.may_hold_up()
                 }
-                // In these modes the toy answers before it writes.
-                DurabilityMode::EverySecond | DurabilityMode::No => {
+                // In these modes the toy answers before it writes, as a node does in `deferred`.
+                DurabilityMode::EverySecond | DurabilityMode::No | DurabilityMode::Deferred => {
                     self.crashes.is_empty() && !self.faults.may_end_the_server()
                 }
             }
@@ -435,6 +448,8 @@ mod tests {
         }
         let expected = [
             ("always", true),
+            ("deferred", false),
+            ("deferred", true),
             ("everysec", false),
             ("everysec", true),
             ("no", false),

@@ -31,7 +31,7 @@ impl PersistenceSettings {
     pub fn draw(random: &mut SeededRandom) -> Self {
         Self {
             append_only: !random.chance(4),
-            mode: *random.pick(&DurabilityMode::DRAWN),
+            mode: DurabilityMode::draw(random),
             saves: random.chance(2),
             preamble: random.chance(2),
             timestamps: !random.chance(4),

@@ -177,6 +177,7 @@ fn banner(config: &Config, folder: &Path) {
         (true, AppendFsync::Always) => "appendfsync always: acknowledged writes survive power loss",
         (true, AppendFsync::Write) => "appendfsync write: acknowledged writes survive kill -9",
         (true, AppendFsync::EverySecond) => "appendfsync everysec: a power loss costs at most about a second of writes",
+        (true, AppendFsync::Deferred) => "appendfsync deferred: kill -9 costs about 10 ms of acknowledged writes",
         (true, AppendFsync::No) => "appendfsync no: a power loss costs all writes that the kernel has not synced",
     };
     tracing::info!("Simurgh {}, port {}, process {}", env!("CARGO_PKG_VERSION"), config.port, std::process::id());

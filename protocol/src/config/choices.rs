@@ -26,7 +26,7 @@ macro_rules! chosen {
 
 chosen! {
     /// What a reply to a write promises.
-    AppendFsync by FSYNC_MODES: [EverySecond, Always, No, Write] {
+    AppendFsync by FSYNC_MODES: [EverySecond, Always, No, Write, Deferred] {
         /// In memory; the log is synced every second.
         EverySecond,
         /// On the disk.
@@ -35,6 +35,8 @@ chosen! {
         No,
         /// Handed to the kernel; the log is synced every second.
         Write,
+        /// In memory; the log is written a moment later, and synced every second.
+        Deferred,
     }
 }
 

@@ -51,8 +51,8 @@ pub(super) const POLICIES: &[&str] = &[
     "volatile-density",
     "allkeys-density",
 ];
-/// Names of the values of `appendfsync`; `write` is ours.
-pub(super) const FSYNC_MODES: &[&str] = &["everysec", "always", "no", "write"];
+/// Names of the values of `appendfsync`; the last two are ours.
+pub(super) const FSYNC_MODES: &[&str] = &["everysec", "always", "no", "write", "deferred"];
 /// Names of the values of `loglevel`.
 pub(super) const LOG_LEVELS: &[&str] = &["debug", "verbose", "notice", "warning", "nothing"];
 /// Names of the values of `log-format`; `legacy` is Valkey's word for `text`.
@@ -360,7 +360,8 @@ rows! {
 
     /// Keep an append-only file of all writes, from which a restart recovers.
     AppendOnly => switch("appendonly", "yes").effect(ConfigEffect::SwitchAof);
-    /// When a reply may promise that a write is safe: `always` (on the disk), `write` (handed to the kernel: survives `kill -9`), `everysec` or `no`.
+    /// When a reply may promise that a write is safe: `always` (on the disk), `write` (handed to the kernel: survives `kill -9`), `everysec`, `no`,
+    /// or `deferred` (in memory: written about 10 ms later).
     AppendFsync => choice("appendfsync", "everysec", FSYNC_MODES).effect(ConfigEffect::SetFsync);
     /// The base of the names of the append-only files.
     AppendFileName => special("appendfilename", "appendonly.aof", ConfigKind::Text(TextRule::FileName)).start_only();

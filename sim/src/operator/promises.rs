@@ -104,6 +104,7 @@ impl Promises {
             return;
         }
         match self.settings.mode {
+            DurabilityMode::Deferred => {}
             DurabilityMode::Always => self.synced = self.last,
             DurabilityMode::EverySecond | DurabilityMode::No if may_refuse => {}
             DurabilityMode::Write | DurabilityMode::EverySecond | DurabilityMode::No => self.written = self.last,

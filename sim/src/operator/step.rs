@@ -40,7 +40,7 @@ impl OperatorStep {
             0..2 => vec![Self::AppendOnly(!is_append_only), write()],
             2 => vec![Self::AppendOnly(false), write(), Self::AppendOnly(true)],
             3 => vec![Self::AppendOnly(true), write(), wait],
-            4 => vec![Self::AppendFsync(*random.pick(&DurabilityMode::DRAWN))],
+            4 => vec![Self::AppendFsync(DurabilityMode::draw(random))],
             5 => vec![Self::SavePoints(random.chance(2))],
             6 => vec![Self::Preamble(random.chance(2))],
             7 => vec![Self::Timestamps(!random.chance(3))],

@@ -53,6 +53,7 @@ pub fn erases(request: &Request) -> bool {
 pub fn survives(persistence: PersistenceSettings) -> Survives {
     match persistence.mode {
         _ if !persistence.append_only => Survives::Nothing,
+        DurabilityMode::Deferred => Survives::Nothing,
         DurabilityMode::Always => Survives::PowerLoss,
         DurabilityMode::Write | DurabilityMode::EverySecond | DurabilityMode::No => Survives::Kill,
     }

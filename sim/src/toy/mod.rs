@@ -170,7 +170,7 @@ impl Toy {
         let safe = positions.wait_for(|positions| match self.mode {
             DurabilityMode::Always => positions.synced >= position,
             DurabilityMode::Write => positions.written >= position,
-            DurabilityMode::EverySecond | DurabilityMode::No => true,
+            DurabilityMode::EverySecond | DurabilityMode::No | DurabilityMode::Deferred => true,
         });
         let _ = safe.await;
     }

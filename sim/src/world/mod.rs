@@ -297,16 +297,23 @@ impl SimWorld {
         if crashes.clone().any(is_gone) {
             return false;
         }
-        // In every mode a node writes before it answers, as long as the disk takes writes.
+        // In every mode but `deferred`, a node writes before it answers, as long as the disk takes writes.
         let is_written = self.options.scenario.is_node() && !self.options.faults.may_hold_up();
         // An orderly stop syncs everything, so later crashes cannot lose the write.
         crashes.take_while(|crash| crash.crash != Crash::Shutdown).all(|crash| match (self.options.mode, crash.crash) {
             (_, Crash::Wipe) => false,
             (DurabilityMode::Always, _) | (DurabilityMode::Write, Crash::Kill | Crash::Rot) => true,
+            (DurabilityMode::Deferred, Crash::Kill) if is_written => {
+                crash.served_ns.saturating_sub(acknowledged_ns) > 50_000_000 + stalls_ns + self.options.slack_ns()
+            }
             (_, Crash::Kill | Crash::Rot) if is_written => true,
             // While the disk is full or failing, writes stay in memory and can be lost.
-            (DurabilityMode::Write | DurabilityMode::EverySecond, _) if self.options.faults.may_hold_up() => false,
-            (DurabilityMode::Write | DurabilityMode::EverySecond, _) => {
+            (DurabilityMode::Write | DurabilityMode::EverySecond | DurabilityMode::Deferred, _)
+                if self.options.faults.may_hold_up() =>
+            {
+                false
+            }
+            (DurabilityMode::Write | DurabilityMode::EverySecond | DurabilityMode::Deferred, _) => {
                 crash.served_ns.saturating_sub(acknowledged_ns) > at_risk_ns
             }
             (DurabilityMode::No, _) => false,

@@ -27,6 +27,8 @@ use writer::AofWriter;
 const TICK: Duration = Duration::from_millis(50);
 /// The same with `appendonly no`.
 const TICK_OFF: Duration = Duration::from_secs(1);
+/// How long records gather with `appendfsync deferred`.
+const DEFERRAL: Duration = Duration::from_millis(10);
 
 struct LogWriter {
     store: Arc<Store>,
@@ -97,6 +99,9 @@ async fn write_for(writing: Arc<Mutex<AofWriter>>, store: Arc<Store>, core: usiz
     let (mut pacer, mut last_batch_end) = (Pacer::default(), 0);
     loop {
         store.log.appended(core).await;
+        if store.log.mode() == FsyncMode::Deferred {
+            time::sleep(DEFERRAL).await;
+        }
         // If the disk hung, this core could not send its clients to the next primary.
         let leads_quorum = store.log.waits_for_quorum() && !store.replication.is_replica();
         if store.log.mode() != FsyncMode::Off

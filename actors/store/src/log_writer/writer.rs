@@ -292,7 +292,9 @@ impl AofWriter {
     fn is_sync_due(&self, mode: FsyncMode, is_end: bool, position: u64) -> bool {
         let is_due = match mode {
             FsyncMode::Always => true,
-            FsyncMode::EverySecond | FsyncMode::Write => time::monotonic_ns() - self.last_sync_ns >= SYNC_NS,
+            FsyncMode::EverySecond | FsyncMode::Write | FsyncMode::Deferred => {
+                time::monotonic_ns() - self.last_sync_ns >= SYNC_NS
+            }
             FsyncMode::No | FsyncMode::Off => false,
         };
         let is_wanted = self.store.log.wanted() > self.synced;

@@ -290,6 +290,7 @@ impl AofLog {
     /// Asks for a sync of everything before `position`, without waiting for the mode's own time.
     pub fn want_synced(&self, core: usize, position: u64) {
         self.wanted.fetch_max(position, Ordering::AcqRel);
+        self.end_deferral();
         // In `always` the sync is on its way.
         if self.mode() != FsyncMode::Always {
             self.waiting[core].tell();

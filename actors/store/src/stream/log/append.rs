@@ -58,7 +58,8 @@ impl AofLog {
     ) -> Option<u64> {
         planted!(SplitTransaction | SwappedRecords, return None);
         let (database, records) = effects.only_run()?;
-        if self.mode() == FsyncMode::Off || self.refuses() {
+        let delays_replicas = self.refuses() || (self.mode() == FsyncMode::Deferred && stream.has_backlog());
+        if self.mode() == FsyncMode::Off || delays_replicas {
             return None;
         }
         AofBuffer::assert_whole(effects, records);

@@ -19,6 +19,8 @@ pub enum FsyncMode {
     Write = 3,
     /// On the disk before the reply: survives power loss.
     Always = 4,
+    /// Written within about 10 ms after the reply, synced within about a second.
+    Deferred = 5,
 }
 
 impl FsyncMode {
@@ -29,6 +31,7 @@ impl FsyncMode {
             Self::EverySecond => "everysec",
             Self::Write => "write",
             Self::Always => "always",
+            Self::Deferred => "deferred",
         }
     }
 
@@ -38,6 +41,7 @@ impl FsyncMode {
             2 => Self::EverySecond,
             3 => Self::Write,
             4 => Self::Always,
+            5 => Self::Deferred,
             _ => Self::Off,
         }
     }
@@ -90,10 +94,10 @@ impl Promise {
     #[must_use]
     pub fn of(in_force: FsyncMode, chosen: Option<FsyncMode>) -> Option<Self> {
         match (in_force, chosen) {
-            (FsyncMode::Off, _) => None,
+            (FsyncMode::Off, _) | (FsyncMode::Deferred, None) => None,
             (FsyncMode::Always, _) | (_, Some(FsyncMode::Always)) => Some(Self::Synced),
             (FsyncMode::Write, _) | (_, Some(FsyncMode::Write)) => Some(Self::InForce),
-            (FsyncMode::No | FsyncMode::EverySecond, _) => Some(Self::Attempted),
+            (FsyncMode::No | FsyncMode::EverySecond | FsyncMode::Deferred, _) => Some(Self::Attempted),
         }
     }
 
@@ -103,6 +107,7 @@ impl Promise {
         const BY_MODE: [Option<Promise>; 16] = {
             let mut promises = [Some(Promise::Quorum); 16];
             promises[FsyncMode::Off as usize] = None;
+            promises[FsyncMode::Deferred as usize] = None;
             promises[FsyncMode::No as usize] = Some(Promise::Attempted);
             promises[FsyncMode::EverySecond as usize] = Some(Promise::Attempted);
             promises[FsyncMode::Write as usize] = Some(Promise::InForce);
@@ -123,5 +128,6 @@ pub fn mode_of(config: &Config) -> FsyncMode {
         AppendFsync::Write => FsyncMode::Write,
         AppendFsync::EverySecond => FsyncMode::EverySecond,
         AppendFsync::No => FsyncMode::No,
+        AppendFsync::Deferred => FsyncMode::Deferred,
     }
 }

@@ -1,6 +1,6 @@
 //! Wakes the connections that wait for a position of the log, and the task that writes their records.
 
-use super::{AofLog, Promise};
+use super::{AofLog, FsyncMode, LogMessage, Promise};
 use crate::news::Topic;
 use simurgh_kernel::lock::Lock;
 use simurgh_kernel::sync::Notify;
@@ -86,6 +86,7 @@ impl AofLog {
     /// Wakes a connection of `core` once a promise is kept up to `position`. Ask once for a position, and look at [`AofLog::kept`] again
     /// afterwards: it may have been kept meanwhile.
     pub fn wake_when_kept(&self, core: usize, promise: Promise, position: u64, waker: &Waker) {
+        self.end_deferral();
         let waiter = PositionWaiter { position, promise, waker: waker.clone() };
         let core = &self.waiting[core];
         let mut waiters = core.waiters.lock();
@@ -94,6 +95,14 @@ impl AofLog {
             fence(SeqCst);
         }
         waiters.push(waiter);
+    }
+
+    /// Somebody waits for records that the cores would write only later.
+    #[inline]
+    pub(super) fn end_deferral(&self) {
+        if self.mode() == FsyncMode::Deferred {
+            self.writer.send_once(LogMessage::Appended);
+        }
     }
 
     /// Ready after this core's clients have appended and its other ready tasks have run, so one write serves them all.
