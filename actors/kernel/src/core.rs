@@ -83,9 +83,10 @@ pub fn spins_in(time: std::time::Duration) -> u32 {
     u32::try_from(time.as_nanos() / u128::from(round_ns.max(1))).unwrap_or(u32::MAX)
 }
 
-/// How many processors this process may use.
+/// How many processors this process may use. The first answer stays, because a pinned thread would count one.
 pub fn available_cores() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
+    static COUNT: std::sync::OnceLock<usize> = std::sync::OnceLock::new();
+    *COUNT.get_or_init(|| std::thread::available_parallelism().map_or(1, usize::from))
 }
 
 /// Runs an essential task: if it panics, the process aborts at once (in the simulator, the run fails).
@@ -200,6 +201,7 @@ mod real {
     use super::Turns;
     use super::busy_poll::BusyPoll;
     use crate::lock::Lock;
+    use crate::os::affinity::unpin_thread;
     use crate::processors::{ThreadClock, ThreadTimes};
     use std::io;
     use std::pin::Pin;
@@ -238,6 +240,7 @@ mod real {
             let own_clock = clock.clone();
             let thread = std::thread::Builder::new().name(format!("{name}-{index}")).stack_size(STACK_BYTES).spawn(
                 move || {
+                    unpin_thread();
                     own_clock.get_or_init(ThreadClock::of_this_thread);
                     runtime.block_on(async move {
                         let _ = stopped.wait_for(|stop| *stop).await;
@@ -324,6 +327,7 @@ mod real {
             }
         };
         let mut builder = Builder::new_current_thread();
+        builder.on_thread_start(unpin_thread);
         builder.enable_all().on_thread_unpark(move || begins.begin()).on_thread_park(before_sleep).build()
     }
 }

@@ -12,9 +12,17 @@ pub struct ThreadTimes {
 }
 
 #[cfg(not(madsim))]
+pub use crate::os::affinity::pin_thread;
+#[cfg(not(madsim))]
 pub(crate) use crate::os::figures::ThreadClock;
 #[cfg(not(madsim))]
 pub use crate::os::figures::idle_ns;
+
+/// Fails, because simulated machines have no processors.
+#[cfg(madsim)]
+pub fn pin_thread(_processor: usize) -> std::io::Result<()> {
+    Err(std::io::ErrorKind::Unsupported.into())
+}
 
 /// Simulated machines have no processors.
 #[cfg(madsim)]

@@ -51,6 +51,7 @@ fn give_to_new_worker(job: Job) -> Result<(), Job> {
 }
 
 fn work(own_sender: &Sender<Job>, jobs: Receiver<Job>) {
+    crate::os::affinity::unpin_thread();
     let Ok(mut job) = jobs.recv() else { return };
     loop {
         let deliver = job();

@@ -13,6 +13,7 @@
 
 mod choices;
 mod cluster;
+mod cpu_list;
 #[cfg(test)]
 mod document;
 mod encoding;

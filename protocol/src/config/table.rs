@@ -33,7 +33,7 @@ const NO_RDMA: &str = "RDMA is not supported";
 const NO_MPTCP: &str = "connections use ordinary TCP";
 const NO_FORK: &str = "there is no child process";
 const ALWAYS_LAZY: &str = "large values are always freed in the background";
-const USE_TASKSET: &str = "threads are not bound to cores; start the server under taskset or a cpuset";
+const USE_TASKSET: &str = "background threads are not pinned; start the server under taskset or a cpuset";
 const COPIES: &str = "a string value of 16 KiB or more is sent without a copy; the size is fixed";
 
 /// Names of the values of `maxmemory-policy`, in the order of Redis's error text. The last two are ours.
@@ -164,7 +164,7 @@ rows! {
     /// Into how many shards the keys are divided; 0 means the default for the number of threads.
     Shards => integer("shards", "0", Bounds::new(0, crate::SHARDS_MAX as i64)).own_start_only();
     /// How the threads wait for their sockets. `uring` needs Linux 6.1, and falls back to `epoll` with a warning where the system
-    /// refuses it. `auto` takes `epoll`, which is cheaper with many connections.
+    /// refuses it. `auto` chooses: see threads.md.
     IoBackend => choice("io-backend", "auto", IO_BACKENDS).own_start_only();
     /// For how many microseconds after a command a thread looks for the next one before it sleeps; 0 sleeps at once. This lowers
     /// latency where the threads have processors to themselves, and costs CPU time.
@@ -230,8 +230,8 @@ rows! {
     OomScoreAdjValues => special("oom-score-adj-values", "0 200 800", ConfigKind::OomScores).no_meaning("the score is left to the service manager");
     /// Switch transparent huge pages off.
     DisableThp => switch("disable-thp", "yes").start_only().no_meaning("nothing forks, so huge pages cause no copying");
-    /// The cores of the server's threads.
-    ServerCpulist => text("server-cpulist", "").aliases(&["server_cpulist"]).start_only().no_meaning(USE_TASKSET);
+    /// Pins each thread that serves clients to one of these processors, such as `0-7:2,9`. `threads 0` then means one for each.
+    ServerCpulist => text("server-cpulist", "").aliases(&["server_cpulist"]).start_only();
     /// The cores of background threads.
     BioCpulist => text("bio-cpulist", "").aliases(&["bio_cpulist"]).start_only().no_meaning(USE_TASKSET);
     /// The cores of the process that rewrites the append-only file.

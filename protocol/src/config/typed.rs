@@ -1,6 +1,7 @@
 //! The typed configuration: plain fields made from [`ConfigValues`] at the start and after each `CONFIG SET`. A key
 //! without a field is read from the values by its [`ConfigKey`].
 
+use super::cpu_list::parse_cpu_list;
 use std::sync::Arc;
 
 use super::choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
@@ -52,6 +53,8 @@ pub struct Config {
     pub shards: u32,
     /// How the cores wait for their sockets.
     pub io_backend: IoBackend,
+    /// `server-cpulist`; `None` if it cannot be read.
+    pub pinned_processors: Option<Vec<usize>>,
     /// `busy-poll-us`.
     pub busy_poll_microseconds: u64,
     /// Whether the log is written through io_uring.
@@ -218,6 +221,7 @@ impl ConfigValues {
             client_output_buffer_limits: self.output_limits(ConfigKey::ClientOutputBufferLimit),
             threads: self.number(ConfigKey::Threads),
             shards: self.number(ConfigKey::Shards),
+            pinned_processors: parse_cpu_list(&self.text(ConfigKey::ServerCpulist)),
             io_backend: self.chosen(ConfigKey::IoBackend, &IoBackend::BY_NAME),
             busy_poll_microseconds: self.number(ConfigKey::BusyPollUs),
             log_io_uring: self.on(ConfigKey::LogIoUring),

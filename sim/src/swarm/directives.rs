@@ -77,6 +77,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("shutdown-on-sigterm", &["default", "save", "nosave", "now", "now force", "safe", "now failover"]),
     ("shutdown-timeout", &["0", "1"]),
     ("hz", &["1", "2", "100", "500"]),
+    ("server-cpulist", &["0", "0-7:2", "none"]),
     ("save", &["", "1 1"]),
     ("appendfilename", &["log.aof"]),
     ("appenddirname", &["logs"]),

@@ -5,6 +5,7 @@
 //!
 //! | file | subject | on macOS |
 //! | --- | --- | --- |
+//! | `affinity` | pinning threads to processors | refuses |
 //! | `figures` | memory, processor time, the system's limits | from `sysctl` and libproc; no times of single threads |
 //! | `files` | network file systems, long paths of sockets | a socket's path has at most 103 bytes |
 //! | `neighbours` | the other processes that work in a folder | from libproc |
@@ -25,8 +26,8 @@ compile_error!("Simurgh runs on Linux, and on macOS for development. On Windows,
 #[cfg_attr(target_os = "macos", path = "macos/mod.rs")]
 mod system;
 
+pub(crate) use system::{affinity, log_ring, pages, ring};
 pub use system::{figures, files, neighbours, programs, secrecy, sockets};
-pub(crate) use system::{log_ring, pages, ring};
 
 use std::io;
 use std::os::unix::fs::MetadataExt;

@@ -112,10 +112,15 @@ pub fn start_node_with<'a>(
     })
 }
 
-/// The number of threads that serve clients: `threads`, or one for each processor.
+/// The number of threads that serve clients: `threads`, or one for each processor that they may use.
 #[must_use]
 pub fn core_count(config: &Config) -> usize {
-    if config.threads == 0 { core::available_cores() } else { config.threads as usize }
+    let listed = config.pinned_processors.as_ref().map(Vec::len).filter(|count| *count > 0);
+    if config.threads == 0 {
+        core::available_cores().min(listed.unwrap_or(usize::MAX))
+    } else {
+        config.threads as usize
+    }
 }
 
 async fn open_configured_engine(options: &NodeOptions) -> Result<Option<OpenedEngine>, RecoveryError> {

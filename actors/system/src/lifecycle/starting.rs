@@ -6,7 +6,7 @@ use crate::listener::serve_sockets;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{Address, Listener};
-use simurgh_kernel::{blocking, time};
+use simurgh_kernel::{blocking, processors, time};
 use simurgh_node::access::audit::AuditTrail;
 use simurgh_node::access::tls::LoadedTls;
 use simurgh_node::listening::{bind_http, close_unused};
@@ -74,6 +74,7 @@ impl StartingNode {
                 core.spawn(start_ring(node.clone(), core.index()));
             }
         }
+        pin_cores(&cores, &config);
         let listeners = start("listen", 0)?;
         // These are the only calls of `set`, so they cannot fail.
         let _ = node.cores.set(cores.clone());
@@ -130,6 +131,22 @@ impl StartingNode {
         node.listening.gate.open_after_loading();
         let background = [log_core, snapshot_core, index_core].into_iter().chain(engine_cores).collect();
         Running { node, cores, listeners, http_core, background, lock }
+    }
+}
+
+/// Follows `server-cpulist`. As in Redis, a list that does not fit the machine does not stop the start.
+fn pin_cores(cores: &[Core], config: &Config) {
+    let Some(listed) = &config.pinned_processors else {
+        return tracing::warn!("server-cpulist is no list of processors such as 0-7:2,9, so no thread is pinned");
+    };
+    for (core, &processor) in cores.iter().zip(listed.iter().cycle()) {
+        core.spawn(async move {
+            if let Err(error) = processors::pin_thread(processor) {
+                tracing::warn!(
+                    "server-cpulist: a thread cannot be pinned to processor {processor}, so it runs on any: {error}"
+                );
+            }
+        });
     }
 }
 

@@ -1,5 +1,6 @@
 //! The calls of Linux.
 
+pub mod affinity;
 pub mod figures;
 pub mod files;
 pub mod log_ring;

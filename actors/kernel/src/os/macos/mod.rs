@@ -1,5 +1,6 @@
 //! The calls of macOS.
 
+pub mod affinity;
 pub mod figures;
 pub mod files;
 pub mod log_ring;
