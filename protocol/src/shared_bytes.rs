@@ -5,7 +5,7 @@ use std::ops::{Deref, Range};
 use std::sync::{Arc, Weak};
 
 /// Arguments and replies of at least this many bytes keep their buffers. Shorter ones are cheaper to copy.
-pub const SHARED_BYTES_MIN: usize = 128 * 1024;
+pub const SHARED_BYTES_MIN: usize = 64 * 1024;
 /// Stored strings of at least this many bytes are sent from their own buffers.
 pub const SHARED_VALUE_MIN: usize = 16 * 1024;
 

@@ -442,11 +442,14 @@ impl Effects {
         }))
     }
 
-    /// The records with their database, if they are one run in the buffer.
+    /// The records with their database, if they are one run.
     #[inline]
     pub fn only_run(&self) -> Option<(usize, &[u8])> {
-        let ([run], None) = (&self.runs[..], &self.large_record) else { return None };
-        Some((run.database, &self.bytes))
+        match (&self.runs[..], &self.large_record) {
+            ([run], None) => Some((run.database, &self.bytes)),
+            ([], Some((database, record))) => Some((*database, record)),
+            _ => None,
+        }
     }
 
     /// Forgets the records, keeping the memory for the next batch.
