@@ -6,10 +6,10 @@ use super::super::{EngineShared, bit, structure};
 use super::{function, push_bytes, shared_of, spend};
 use mlua::ffi::{
     lua_State, lua_concat, lua_error, lua_gettop, lua_isnoneornil, lua_isnumber, lua_pop, lua_pushnil, lua_pushnumber,
-    lua_tonumber, lua_touserdata, lua_upvalueindex, luaL_Buffer, luaL_addlstring, luaL_addvalue, luaL_argerror,
-    luaL_buffinit, luaL_checklstring, luaL_checknumber, luaL_checkstack_, luaL_pushresult, luaL_where,
+    lua_tonumber, luaL_Buffer, luaL_addlstring, luaL_addvalue, luaL_argerror, luaL_buffinit, luaL_checklstring,
+    luaL_checknumber, luaL_checkstack_, luaL_pushresult, luaL_where,
 };
-use mlua::{LightUserData, Lua, Table};
+use mlua::{Lua, Nil, Table, lua_CFunction};
 use std::ffi::{CStr, c_int};
 use std::io::Write;
 use std::marker::PhantomData;
@@ -22,14 +22,33 @@ pub(in super::super) type Direct = fn(&mut DirectCall<'_>);
 /// Lua's errors jump over these functions. So they must own nothing that needs dropping while they call their [`DirectCall`].
 const LIBRARIES: [(&str, &[(&str, Direct)]); 2] = [("bit", bit::FUNCTIONS), ("struct", structure::FUNCTIONS)];
 
+/// The C function for each function of the libraries, in their order. One for all would first have to look up which is meant.
+const ENTRIES: [lua_CFunction; bit::FUNCTIONS.len() + structure::FUNCTIONS.len()] = [
+    run::<0, 0>,
+    run::<0, 1>,
+    run::<0, 2>,
+    run::<0, 3>,
+    run::<0, 4>,
+    run::<0, 5>,
+    run::<0, 6>,
+    run::<0, 7>,
+    run::<0, 8>,
+    run::<0, 9>,
+    run::<0, 10>,
+    run::<0, 11>,
+    run::<1, 0>,
+    run::<1, 1>,
+    run::<1, 2>,
+];
+
 /// Puts the libraries into `known`.
 pub(in super::super) fn add_libraries(lua: &Lua, shared: &Rc<EngineShared>, known: &Table) -> mlua::Result<()> {
+    let mut entries = ENTRIES.into_iter();
     for (library, functions) in LIBRARIES {
         let table = lua.create_table()?;
-        for (name, code) in functions {
-            let code = LightUserData(std::ptr::from_ref(code).cast_mut().cast());
-            // SAFETY: `run` expects this upvalue, which is static.
-            table.raw_set(*name, unsafe { function(lua, shared, code, run)? })?;
+        for ((name, _), entry) in functions.iter().zip(&mut entries) {
+            // SAFETY: `run` expects no upvalue of its own.
+            table.raw_set(*name, unsafe { function(lua, shared, Nil, entry)? })?;
         }
         known.raw_set(library, table)?;
     }
@@ -37,11 +56,11 @@ pub(in super::super) fn add_libraries(lua: &Lua, shared: &Rc<EngineShared>, know
 }
 
 /// Raises.
-unsafe extern "C-unwind" fn run(state: *mut lua_State) -> c_int {
-    // SAFETY: `add_libraries` has made the second upvalue point to a function.
-    let (code, arguments) =
-        unsafe { (*lua_touserdata(state, lua_upvalueindex(2)).cast::<Direct>(), lua_gettop(state)) };
+unsafe extern "C-unwind" fn run<const LIBRARY: usize, const FUNCTION: usize>(state: *mut lua_State) -> c_int {
+    // SAFETY: the function is running.
+    let arguments = unsafe { lua_gettop(state) };
     let mut call = DirectCall { state, arguments, results: 0, stack: PhantomData };
+    let code = const { LIBRARIES[LIBRARY].1[FUNCTION].1 };
     code(&mut call);
     call.results
 }
@@ -57,7 +76,11 @@ pub(in super::super) struct DirectCall<'a> {
 impl<'a> DirectCall<'a> {
     pub fn number(&self, index: c_int) -> f64 {
         // SAFETY: the function is running, and an index beyond its stack has no value.
-        unsafe { luaL_checknumber(self.state, index) }
+        unsafe {
+            // Whatever is no number reads as 0, so only that needs the check.
+            let number = lua_tonumber(self.state, index);
+            if number == 0.0 { luaL_checknumber(self.state, index) } else { number }
+        }
     }
 
     pub fn text(&self, index: c_int) -> &'a [u8] {

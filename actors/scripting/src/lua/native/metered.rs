@@ -4,6 +4,7 @@
 
 use super::super::EngineShared;
 use super::super::meter::BYTES_PER_STEP;
+use super::sort::{SHORT_STRING_BYTES_MAX, sort_plain};
 use super::write::text;
 use super::{function, shared_of, spend};
 use mlua::ffi::{
@@ -17,7 +18,6 @@ use std::rc::Rc;
 
 /// A longer table, or one with a longer string, is sorted with a comparison that counts.
 const SORTED_AT_ONCE_MAX: usize = 1000;
-const SHORT_STRING_BYTES_MAX: usize = 256;
 const RANGE_BEYOND_TABLE_MAX: usize = 1 << 16;
 const STEPS_PER_PAIR: usize = 4;
 /// `table.insert` moves every place between its position and the end, also those before the first element.
@@ -163,8 +163,13 @@ unsafe extern "C-unwind" fn sort(state: *mut lua_State) -> c_int {
     // SAFETY: by the contract; three places. The comparison gets the upvalues of this function.
     unsafe {
         let length = length_if(state, 1, LUA_TTABLE);
+        let steps = length * (length.max(1).ilog2() as usize + 1);
+        if lua_type(state, 2) <= LUA_TNIL && length > 1 && sort_plain(state, length) {
+            spend(state, shared_of(state), steps);
+            return 0;
+        }
         if lua_type(state, 2) > LUA_TNIL || (length <= SORTED_AT_ONCE_MAX && !has_long_string(state, length)) {
-            return run_for(state, length * (length.max(1).ilog2() as usize + 1));
+            return run_for(state, steps);
         }
         lua_settop(state, 1);
         (1..=3).for_each(|upvalue| lua_pushvalue(state, lua_upvalueindex(upvalue)));

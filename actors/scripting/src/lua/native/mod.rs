@@ -24,6 +24,7 @@ pub(super) mod guard;
 pub(super) mod metered;
 mod read;
 pub(super) mod slice;
+mod sort;
 pub(super) mod strings;
 pub(super) mod values;
 mod write;
