@@ -25,7 +25,7 @@ use simurgh_store::shard::owed_turns::OwedTurns;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Once, OnceLock, Weak};
 
 /// A node.
 pub struct Node {
@@ -43,6 +43,8 @@ pub struct Node {
     pub process: NodeProcess,
     /// The threads that serve connections, once they are started.
     pub cores: OnceLock<Arc<Vec<Core>>>,
+    /// `io-backend auto` has asked the cores to start their rings.
+    pub rings_wanted: Once,
     pub(crate) shards_per_core: usize,
     pub(crate) crowd: Crowd,
     pub(crate) owed_turns: OwedTurns,
@@ -95,6 +97,7 @@ impl Node {
             shards_per_core: store.layout.shards / process.cores,
             process,
             cores: OnceLock::new(),
+            rings_wanted: Once::new(),
             crowd: Crowd::default(),
             owed_turns: OwedTurns::default(),
             debug: store.shards.context.debug.clone(),

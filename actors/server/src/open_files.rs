@@ -28,7 +28,7 @@ fn for_http(settings: &ConfigValues) -> u64 {
 pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = simurgh_system::core_count(&config) as u64;
-    let per_thread = PER_THREAD + u64::from(config.io_backend == IoBackend::Uring);
+    let per_thread = PER_THREAD + u64::from(config.io_backend != IoBackend::Epoll);
     let for_engine = config.storage_engine.map_or(0, |_| config.engine_open_files as u64 + PER_ENGINE);
     let reserved = RESERVED
         + threads * per_thread

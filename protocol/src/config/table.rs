@@ -164,7 +164,7 @@ rows! {
     /// Into how many shards the keys are divided; 0 means the default for the number of threads.
     Shards => integer("shards", "0", Bounds::new(0, crate::SHARDS_MAX as i64)).own_start_only();
     /// How the threads wait for their sockets. `uring` needs Linux 6.1, and falls back to `epoll` with a warning where the system
-    /// refuses it. `auto` chooses: see threads.md.
+    /// refuses it. `auto` moves busy connections with small requests to io_uring, on Linux 6.12 and later.
     IoBackend => choice("io-backend", "auto", IO_BACKENDS).own_start_only();
     /// For how many microseconds after a command a thread looks for the next one before it sleeps; 0 sleeps at once. This lowers
     /// latency where the threads have processors to themselves, and costs CPU time.

@@ -171,6 +171,6 @@ impl AcceptedSocket {
 
     /// Gives the connection to the core of the caller.
     pub fn open(self) -> io::Result<NetStream> {
-        NetStream::open(self.socket, self.path, Leftovers::default())
+        NetStream::open(self.socket, self.path, Leftovers::default(), false)
     }
 }

@@ -180,7 +180,7 @@ pub async fn connect_unix(_path: &str) -> io::Result<NetStream> {
 }
 
 /// A simulated machine refuses io_uring, as a sandbox would.
-pub fn start_ring() -> io::Result<()> {
+pub fn start_ring(_is_default: bool) -> io::Result<()> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
@@ -195,8 +195,13 @@ impl NetStream {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// A simulated machine has no ring.
+    pub fn is_on_ring(&self) -> bool {
+        false
+    }
+
     /// A simulated connection belongs to no core.
-    pub async fn move_here(self) -> io::Result<Self> {
+    pub async fn move_here(self, _wants_ring: bool) -> io::Result<Self> {
         crate::core::yield_now().await;
         Ok(self)
     }

@@ -44,8 +44,13 @@ pub async fn connect_unix(path: &str) -> io::Result<NetStream> {
 
 impl NetStream {
     /// Gives a socket to the core of the caller. `path` is that of a Unix socket.
-    pub(super) fn open(socket: Socket, path: Option<String>, leftovers: Leftovers) -> io::Result<Self> {
-        match (ring::current(), path) {
+    pub(super) fn open(
+        socket: Socket,
+        path: Option<String>,
+        leftovers: Leftovers,
+        wants_ring: bool,
+    ) -> io::Result<Self> {
+        match (ring::current(wants_ring || leftovers != Leftovers::default()), path) {
             (Some(ring), path) => Ok(Self::Ring(RingSocket::new(ring, socket, leftovers), path)),
             (None, _) if leftovers != Leftovers::default() => Err(io::Error::other("the core has no ring")),
             (None, None) => Ok(Self::Tcp(TcpStream::from_std(socket.into())?)),
@@ -53,22 +58,28 @@ impl NetStream {
         }
     }
 
-    /// Puts a new outgoing connection on the ring, if the core has one.
+    /// Puts a new outgoing connection on the ring, if that is the core's default.
     pub(super) fn connected(stream: TcpStream) -> io::Result<Self> {
-        match ring::current() {
-            Some(_) => Self::open(stream.into_std()?.into(), None, Leftovers::default()),
+        match ring::current(false) {
+            Some(_) => Self::open(stream.into_std()?.into(), None, Leftovers::default(), false),
             None => Ok(Self::Tcp(stream)),
         }
     }
 
-    /// Gives a connection of another core to the core of the caller. The other core must still run.
-    pub async fn move_here(self) -> io::Result<Self> {
+    /// Gives a connection of another core to the core of the caller. The other core must still run. A connection whose ring
+    /// holds some of its bytes stays on a ring, whatever it wants.
+    pub async fn move_here(self, wants_ring: bool) -> io::Result<Self> {
         if let Self::Tls(stream) = self {
-            return Box::pin(stream.move_here()).await.map(Self::Tls);
+            return Box::pin(stream.move_here(wants_ring)).await.map(Self::Tls);
         }
         let path = self.unix_path().map(str::to_owned);
         let (socket, leftovers) = self.detach().await?;
-        Self::open(socket.into(), path, leftovers)
+        Self::open(socket.into(), path, leftovers, wants_ring)
+    }
+
+    /// Whether its bytes go through io_uring.
+    pub fn is_on_ring(&self) -> bool {
+        matches!(if let Self::Tls(stream) = self { stream.transport() } else { self }, Self::Ring(..))
     }
 
     /// Whether another process could serve the socket. A TLS session and a socket pair end with this one.
@@ -114,19 +125,7 @@ impl NetStream {
 
     /// Probes a silent peer after `seconds`, then three times at a third of that; 0 switches probing off.
     pub fn set_keepalive(&self, seconds: u32) -> io::Result<()> {
-        if self.unix_path().is_some() {
-            return Ok(());
-        }
-        let socket = self.socket();
-        socket.set_keepalive(seconds > 0)?;
-        if seconds == 0 {
-            return Ok(());
-        }
-        let probes = TcpKeepalive::new()
-            .with_time(Duration::from_secs(seconds.into()))
-            .with_interval(Duration::from_secs((seconds / 3).max(1).into()))
-            .with_retries(3);
-        socket.set_tcp_keepalive(&probes)
+        if self.unix_path().is_some() { Ok(()) } else { set_keepalive(&self.socket(), seconds) }
     }
 
     /// The peer's end.
@@ -158,6 +157,19 @@ impl NetStream {
         }
         Pin::new(self).poll_write(cx, bytes)
     }
+}
+
+/// See [`NetStream::set_keepalive`].
+pub(super) fn set_keepalive(socket: &Socket, seconds: u32) -> io::Result<()> {
+    socket.set_keepalive(seconds > 0)?;
+    if seconds == 0 {
+        return Ok(());
+    }
+    let probes = TcpKeepalive::new()
+        .with_time(Duration::from_secs(seconds.into()))
+        .with_interval(Duration::from_secs((seconds / 3).max(1).into()))
+        .with_retries(3);
+    socket.set_tcp_keepalive(&probes)
 }
 
 /// Receives into the spare capacity of `buffer`; `None` if nothing has arrived. The direct system call saves the layers of

@@ -4,6 +4,7 @@
 //! between it waits for whichever comes first: bytes, room to write, a message, or the log reaching the position that its
 //! oldest reply waits for. A panic here closes this connection and no other.
 
+mod backend;
 mod buffers;
 mod departure;
 mod limits;
@@ -72,6 +73,7 @@ pub(crate) fn serve_client(mut client: Box<Client>, stream: NetStream) {
         has_filled_buffer: false,
         turn_bytes: 0,
         turn: ConnectionTurn::default(),
+        backend: backend::BackendChoice::default(),
         out_total: 0,
         is_killed: false,
         has_more,
@@ -114,6 +116,7 @@ struct Connection {
     /// The bytes read since the connection last yielded because of its input.
     turn_bytes: usize,
     turn: ConnectionTurn,
+    backend: backend::BackendChoice,
     out_total: u64,
     /// To be closed as soon as the client is here.
     is_killed: bool,

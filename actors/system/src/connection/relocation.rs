@@ -1,4 +1,4 @@
-//! Moves a connection to another core, between two batches. The client notices nothing.
+//! Moves a connection to another core or backend, between two batches. The client notices nothing.
 
 use super::Connection;
 use simurgh_kernel::core;
@@ -21,8 +21,9 @@ impl Connection {
     pub(super) fn move_to(mut self, core: usize, registered: Registered) {
         sometimes!(MovedConnection);
         let node = self.node.clone();
+        node.stats.moved_connections.add((core != self.shared.core()).into());
         node.clients.move_to(&self.shared, core);
-        node.stats.moved_connections.add(1);
+        self.backend.restart();
         (self.rest, self.timeout) = (None, None);
         // Requests may have arrived, and the new task must leave its own waker wherever this one has.
         self.has_more = true;
@@ -33,7 +34,7 @@ impl Connection {
     /// Boxed, because the future may contain the next move.
     fn arrive(mut self, registered: Registered) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         Box::pin(async move {
-            match self.stream.move_here().await {
+            match self.stream.move_here(self.backend.wants_ring).await {
                 Ok(stream) => {
                     self.stream = stream;
                     core::spawn(Box::new(self).serve_here(registered));

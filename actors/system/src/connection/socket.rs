@@ -237,6 +237,7 @@ impl Connection {
                 // Only this connection writes the counter.
                 let total = self.shared.net_input.load(Relaxed) + count as u64;
                 self.shared.net_input.store(total, Relaxed);
+                self.count_read();
                 Poll::Ready(ConnectionEvent::Read)
             }
         }

@@ -74,8 +74,8 @@ pub(super) struct Balancer {
 impl Balancer {
     /// Called at each tick of the timer.
     pub fn tick(&mut self, node: &Node, cores: &[Core]) {
-        // A socket's bytes in one ring can only move to another ring.
-        let are_alike = [0, cores.len() as u64].contains(&node.stats.rings.get());
+        // A socket's bytes in one ring can only move to another ring. `io-backend auto` uses none unless all cores have one.
+        let are_alike = node.rings_wanted.is_completed() || [0, cores.len() as u64].contains(&node.stats.rings.get());
         if cores.len() < 2 || !are_alike || time::monotonic_ns() - self.at_ns < ROUND_NS {
             return;
         }

@@ -152,7 +152,7 @@ fn pin_cores(cores: &[Core], config: &Config) {
 
 /// Runs on a core before its first connection.
 async fn start_ring(node: Arc<Node>, core: usize) {
-    match simurgh_kernel::net::start_ring() {
+    match simurgh_kernel::net::start_ring(true) {
         Ok(()) => node.stats.rings.add(1),
         Err(error) => tracing::warn!(
             "io-backend uring: the system refuses io_uring, so thread {core} uses epoll: {error}. It needs Linux 6.1, and a \

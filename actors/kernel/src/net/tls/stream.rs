@@ -74,8 +74,8 @@ impl TlsStream {
         Pin::new(self.socket.as_mut().expect(MOVED))
     }
 
-    pub(crate) async fn move_here(mut self: Box<Self>) -> io::Result<Box<Self>> {
-        self.socket = Some(self.socket.take().expect(MOVED).move_here().await?);
+    pub(crate) async fn move_here(mut self: Box<Self>, wants_ring: bool) -> io::Result<Box<Self>> {
+        self.socket = Some(self.socket.take().expect(MOVED).move_here(wants_ring).await?);
         Ok(self)
     }
 

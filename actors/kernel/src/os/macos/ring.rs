@@ -6,11 +6,11 @@ use std::io::{self, IoSlice};
 use std::task::{Context, Poll};
 
 /// Refuses.
-pub fn start() -> io::Result<()> {
+pub fn start(_is_default: bool) -> io::Result<()> {
     Err(crate::os::needs_linux("io_uring"))
 }
 
-pub(crate) fn current() -> Option<SharedRing> {
+pub(crate) fn current(_is_wanted: bool) -> Option<SharedRing> {
     None
 }
 

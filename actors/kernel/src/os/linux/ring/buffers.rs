@@ -1,5 +1,8 @@
 //! The buffers that a ring provides to the kernel, which picks one for each piece that it receives.
 //!
+//! A receive that finds no buffer ends, and must be submitted again. So from Linux 6.12 on, pieces are packed into the buffers one
+//! after another, and a small request from each of a thousand connections takes only a few of them.
+//!
 //! Their memory is never freed, because the kernel may use it for a while after the ring is closed. A core has one ring for life.
 
 use io_uring::IoUring;
@@ -14,12 +17,17 @@ pub(super) const GROUP: u16 = 0;
 /// A power of two.
 pub(super) const COUNT: u16 = 64;
 const BUFFER_BYTES: usize = 16 * 1024;
+/// `IOU_PBUF_RING_INC`.
+const PACKED: u16 = 2;
 
 pub(super) struct ProvidedBuffers {
     /// The circular list from which the kernel takes buffers.
     list: NonNull<BufRingEntry>,
     memory: NonNull<u8>,
     tail: u16,
+    /// The bytes of each buffer that earlier pieces have taken.
+    used: [usize; COUNT as usize],
+    pub is_packed: bool,
 }
 
 // SAFETY: both mappings belong to this value alone, and are not tied to a thread.
@@ -38,8 +46,14 @@ impl ProvidedBuffers {
         let list = map(usize::from(COUNT) * size_of::<BufRingEntry>())?;
         let memory = map(usize::from(COUNT) * BUFFER_BYTES)?;
         // SAFETY: the list has `COUNT` entries, and is never freed.
-        unsafe { queues.submitter().register_buf_ring_with_flags(list.as_ptr() as u64, COUNT, GROUP, 0) }?;
-        let mut buffers = Self { list: list.cast(), memory, tail: 0 };
+        let register = |flags| unsafe {
+            queues.submitter().register_buf_ring_with_flags(list.as_ptr() as u64, COUNT, GROUP, flags)
+        };
+        let is_packed = register(PACKED).is_ok();
+        if !is_packed {
+            register(0)?;
+        }
+        let mut buffers = Self { list: list.cast(), memory, tail: 0, used: [0; _], is_packed };
         (0..COUNT).for_each(|id| buffers.provide(id));
         Ok(buffers)
     }
@@ -49,15 +63,23 @@ impl ProvidedBuffers {
         self.memory.as_ptr().wrapping_add(usize::from(id) * BUFFER_BYTES)
     }
 
-    /// Calls `with` for the received bytes, and gives the buffer back to the kernel.
+    /// Calls `with` for the received bytes. Gives the buffer back to the kernel, unless that `is_kept` there for further pieces.
     ///
     /// # Safety
-    /// A completion has just handed this buffer over, with `length` bytes in it.
+    /// A completion has just handed over the next `length` bytes of this buffer.
     #[inline]
-    pub unsafe fn consume(&mut self, id: u16, length: usize, with: impl FnOnce(&[u8])) {
-        // SAFETY: the kernel has written these bytes, and does not use the buffer until it is provided again.
-        with(unsafe { std::slice::from_raw_parts(self.start_of(id), length.min(BUFFER_BYTES)) });
-        self.provide(id);
+    pub unsafe fn consume(&mut self, id: u16, length: usize, is_kept: bool, with: impl FnOnce(&[u8])) {
+        let used = self.used[usize::from(id)];
+        assert!(used + length <= BUFFER_BYTES, "the kernel writes within a buffer");
+        // SAFETY: the kernel has written these bytes, and does not use them until the buffer is provided again.
+        with(unsafe { std::slice::from_raw_parts(self.start_of(id).add(used), length) });
+        // Without a byte, the kernel keeps a packed buffer, but not every version says so.
+        if is_kept || (self.is_packed && length == 0) {
+            self.used[usize::from(id)] += length;
+        } else {
+            self.used[usize::from(id)] = 0;
+            self.provide(id);
+        }
     }
 
     fn provide(&mut self, id: u16) {

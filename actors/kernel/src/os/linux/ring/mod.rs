@@ -23,7 +23,7 @@ use channel::{Channel, Operation, Stage};
 use io_uring::{IoUring, cqueue, squeue};
 use rustix::io::Errno;
 use slab::Slab;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io;
@@ -40,26 +40,35 @@ const RETRIED_PER_TURN: usize = buffers::COUNT as usize / 2;
 
 thread_local! {
     static CURRENT: RefCell<Option<SharedRing>> = const { RefCell::new(None) };
+    static IS_DEFAULT: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Gives the calling core a ring, which the sockets that it opens from now on use.
+/// Gives the calling core a ring. With `is_default`, the sockets that it opens from now on use that; otherwise only those that move there.
 ///
 /// # Errors
-/// The kernel is older than 6.1, or it or a sandbox refuses io_uring.
-pub fn start() -> io::Result<()> {
+/// The kernel is older than 6.1, or it or a sandbox refuses io_uring. A ring that is not the default also needs packed buffers, and
+/// is not tried under a filter of system calls, which may kill the process for that.
+pub fn start(is_default: bool) -> io::Result<()> {
+    if !is_default && !std::fs::read_to_string("/proc/self/status")?.contains("Seccomp:\t0") {
+        return Err(io::Error::other("system calls are filtered"));
+    }
     let ring = Ring::new()?;
+    if !is_default && !ring.buffers.is_packed {
+        return Err(io::Error::other("Linux is older than 6.12"));
+    }
     // SAFETY: the driver keeps the ring, and so its descriptor, for longer than this registration.
     let descriptor = unsafe { AsyncFd::register_with_interest(ring.queues.as_raw_fd(), Interest::READABLE) }?;
     let ring = Arc::new(Lock::new(ring));
     CURRENT.set(Some(ring.clone()));
+    IS_DEFAULT.set(is_default);
     let driver = RingDriver { descriptor, ring };
     crate::core::spawn(crate::core::abort_on_panic(poll_fn(move |cx| driver.poll(cx))));
     Ok(())
 }
 
-/// The ring of the calling core, if it has one.
-pub(crate) fn current() -> Option<SharedRing> {
-    CURRENT.with_borrow(Clone::clone)
+/// The ring of the calling core, if it has one that `is_wanted` or is its default.
+pub(crate) fn current(is_wanted: bool) -> Option<SharedRing> {
+    (is_wanted || IS_DEFAULT.get()).then(|| CURRENT.with_borrow(Clone::clone))?
 }
 
 /// Sockets share their ring with its driver. The lock is contended only while a socket moves to another core.
@@ -172,7 +181,10 @@ impl Ring {
                 if let Some(id) = cqueue::buffer_select(flags) {
                     let length = usize::try_from(completion.result()).unwrap_or(0);
                     // SAFETY: the completion hands this buffer over, with that many bytes in it.
-                    unsafe { self.buffers.consume(id, length, |bytes| channel.add_received(bytes)) };
+                    unsafe {
+                        self.buffers
+                            .consume(id, length, cqueue::buffer_more(flags), |bytes| channel.add_received(bytes))
+                    };
                 }
                 channel.receive_completed(completion.result(), cqueue::more(flags));
                 self.starved.extend((channel.receive == Stage::Starved).then_some(index));
