@@ -24,6 +24,7 @@ use simurgh_store::shard::hold::ShardLocks;
 use simurgh_store::shard::owed_turns::OwedTurns;
 use simurgh_store::stats::Stats;
 use simurgh_store::stream::peers::UpstreamStage;
+use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Once, OnceLock, Weak};
 
@@ -43,6 +44,8 @@ pub struct Node {
     pub process: NodeProcess,
     /// The threads that serve connections, once they are started.
     pub cores: OnceLock<Arc<Vec<Core>>>,
+    /// New connections go to the first so many cores.
+    pub cores_in_use: AtomicUsize,
     /// `io-backend auto` has asked the cores to start their rings.
     pub rings_wanted: Once,
     pub(crate) shards_per_core: usize,
@@ -95,6 +98,7 @@ impl Node {
             readers: Readers::new(process.cores),
             long_jobs: LongJobs::new(process.cores),
             shards_per_core: store.layout.shards / process.cores,
+            cores_in_use: process.cores.into(),
             process,
             cores: OnceLock::new(),
             rings_wanted: Once::new(),

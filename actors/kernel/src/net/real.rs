@@ -9,11 +9,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
 use std::task::Poll;
 
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::inherited::{self, BoundSocket};
-use super::stream::NetStream;
+use super::stream::{NetStream, set_keepalive};
 use super::{Address, Leftovers, PeerAddress, UnixAccess};
+use crate::os::IS_LINUX;
 use crate::os::sockets::{self, Acceptor};
 use crate::service;
 
@@ -62,6 +64,23 @@ impl Listener {
 
     fn of(bound: Arc<BoundSocket>) -> Self {
         Self { bound, acceptor: Acceptor::default() }
+    }
+
+    /// The same socket for any core's event loop, which watches it only while the twin lives. On macOS there is none, because
+    /// [`Listener::stop`] would not reach it.
+    pub fn twin(&self) -> Option<Self> {
+        IS_LINUX.then(|| Self::of(self.bound.clone()))
+    }
+
+    /// Gives the connections that arrive from now on `TCP_NODELAY` and this keepalive. Returns false if each must be told by itself.
+    pub fn preset(&self, keepalive_seconds: u32) -> bool {
+        let socket = &self.bound.socket;
+        IS_LINUX && socket.set_tcp_nodelay(true).and_then(|()| set_keepalive(socket, keepalive_seconds)).is_ok()
+    }
+
+    /// Whether no connection waits. An accept can also be pending because its task has used up its turn.
+    pub fn is_drained(&self) -> bool {
+        poll(&mut [PollFd::new(&self.bound.socket, PollFlags::IN)], Some(&Timespec::default())) == Ok(0)
     }
 
     /// Takes the inherited sockets whose address `is_wanted`.

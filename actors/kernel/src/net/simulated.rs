@@ -46,6 +46,21 @@ impl Listener {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// A simulated socket has one listener.
+    pub fn twin(&self) -> Option<Self> {
+        None
+    }
+
+    /// A simulated connection inherits no options.
+    pub fn preset(&self, _keepalive_seconds: u32) -> bool {
+        false
+    }
+
+    /// Never claimed, because no option depends on it here.
+    pub fn is_drained(&self) -> bool {
+        false
+    }
+
     /// A simulated node inherits no sockets.
     pub fn inherit(_is_wanted: impl Fn(&Address) -> bool) -> Vec<Self> {
         Vec::new()

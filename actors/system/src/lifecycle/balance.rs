@@ -90,6 +90,7 @@ impl Balancer {
         node.store.log.set_crowded(self.gathering.is_crowded);
         // An operator who has chosen a number of threads gets all of them.
         if node.configuration.current().config.threads == 0 {
+            node.cores_in_use.store(in_use, Relaxed);
             if loads.iter().skip(in_use).any(|load| *load >= STRAY_LOAD) {
                 gather(node, in_use, cores.len());
             }

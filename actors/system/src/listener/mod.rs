@@ -3,13 +3,14 @@
 //! An `accept` error never stops the listener (CVE-2025-48367). An aborted connection is skipped, and without
 //! descriptors the listener retries after a pause.
 
+mod accepting;
 mod handshake;
 mod spare_seats;
 
 use crate::connection::serve;
 use handshake::{handshake, needs_tls};
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt, is_exhausted};
+use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
@@ -19,15 +20,10 @@ use simurgh_node::registry::shared::ClientShared;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::news::Topic;
 use simurgh_store::services;
-use std::future::poll_fn;
-use std::io;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// How long to wait when no descriptor or memory is left.
-const EXHAUSTED_PAUSE: Duration = Duration::from_millis(50);
 /// Requests wait for data files of up to this size to load, instead of getting `-LOADING`.
 const SMALL_DATA_BYTES: u64 = 32 << 20;
 /// How long they wait at most.
@@ -36,45 +32,25 @@ const LOADING_WAIT: Duration = Duration::from_secs(5);
 /// Starts a listener for each socket that the node gets.
 pub(crate) async fn serve_sockets(node: Arc<Node>, mut sockets: mpsc::UnboundedReceiver<Arc<Listener>>) {
     while let Some(listener) = sockets.recv().await {
-        core::spawn(node.store.supervisor.restarting(services::LISTENER, (node.clone(), listener), listen));
+        core::spawn(node.store.supervisor.restarting(services::LISTENER, (node.clone(), listener), accepting::listen));
     }
-}
-
-/// Accepts connections until the socket is stopped.
-async fn listen((node, listener): (Arc<Node>, Arc<Listener>)) {
-    let mut next_core = 0;
-    loop {
-        match next_connection(&node, &listener).await {
-            Ok((incoming, address)) => admit(&node, &mut next_core, incoming, address).await,
-            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return,
-            Err(error) if is_exhausted(&error) => {
-                tracing::warn!(%error, "cannot accept connections for now; raise the limit of open files or lower maxclients");
-                time::sleep(EXHAUSTED_PAUSE).await;
-            }
-            Err(error) => tracing::debug!(%error, "a connection was gone before it was accepted"),
-        }
-    }
-}
-
-/// Leaves connections in the queue of a service manager's socket while this node would refuse or close them.
-async fn next_connection(node: &Node, listener: &Listener) -> io::Result<(AcceptedSocket, PeerAddress)> {
-    let mut accepted = pin!(listener.accept());
-    poll_fn(|cx| {
-        let is_closed = || node.store.shutdown.is_asked() || node.listening.gate.poll_open(cx).is_pending();
-        if listener.is_activated() && is_closed() { Poll::Pending } else { accepted.as_mut().poll(cx) }
-    })
-    .await
 }
 
 /// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
 /// takes one descriptor, and leaves those that are reserved for snapshots.
-async fn admit(node: &Arc<Node>, next_core: &mut usize, incoming: AcceptedSocket, address: PeerAddress) {
+async fn admit(
+    node: &Arc<Node>,
+    next_core: &mut usize,
+    incoming: AcceptedSocket,
+    address: PeerAddress,
+    has_options: bool,
+) {
     let live = node.configuration.current();
     let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
     if !is_tls && is_protected_from(&node.configuration, &remote) {
         return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
     }
-    let core = *next_core;
+    let core = *next_core % node.cores_in_use.load(Relaxed);
     let limit = live.config.max_clients as usize;
     let is_spare = node.clients.len() >= limit;
     let spare_seats = if is_spare { spare_seats::count(node) } else { 0 };
@@ -82,8 +58,8 @@ async fn admit(node: &Arc<Node>, next_core: &mut usize, incoming: AcceptedSocket
         // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
         Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
         Some(shared) => {
-            *next_core = (core + 1) % node.process.cores;
-            node.core(core).spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0));
+            *next_core = core + 1;
+            node.core(core).spawn(welcome(node.clone(), shared, incoming, is_tls, spare_seats > 0, has_options));
         }
         // A TLS client cannot be told without a handshake.
         None => turn_away(node, &remote, incoming.open().ok().filter(|_| !is_tls), FULL).await,
@@ -116,10 +92,19 @@ pub(crate) async fn admit_relayed(
 }
 
 /// Serves a connection on its core.
-async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedSocket, is_tls: bool, is_spare: bool) {
+async fn welcome(
+    node: Arc<Node>,
+    shared: Arc<ClientShared>,
+    incoming: AcceptedSocket,
+    is_tls: bool,
+    is_spare: bool,
+    has_options: bool,
+) {
     let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
-    let _ = stream.set_nodelay(true);
-    let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+    if !has_options {
+        let _ = stream.set_nodelay(true);
+        let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+    }
     let opened = if is_tls { Box::pin(secure(&node, &shared, stream)).await } else { Some((stream, None)) };
     let Some((mut stream, certificate)) = opened else { return node.clients.remove(shared.id) };
     if is_spare && Box::pin(spare_seats::admit(&node, &shared, &mut stream)).await.is_none() {
