@@ -94,6 +94,7 @@ marks! {
     WidenedHold = "a hold took the shards of later requests too",
     SharedRead = "a read shared its shards",
     SharedReadRepeated = "a shared read met an expiry, and ran again",
+    TimersSlept = "the timers of an idle node slept",
     SlidHold = "a hold moved on to another shard",
     MovedConnection = "a connection moved to another core",
     Preempted = "a core was preempted at a shard",

@@ -194,6 +194,7 @@ impl Client {
         if still_until_ns > 0 {
             stand_still(&self.node, still_until_ns);
         }
+        self.node.store.idleness().note_work();
         self.session.refresh();
         self.batch.now_us = time::wall_us();
         self.batch.now_ms = self.batch.now_us.div_euclid(1000);

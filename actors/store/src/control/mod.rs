@@ -3,6 +3,7 @@
 pub mod debug;
 pub mod departure;
 pub mod group;
+pub mod idleness;
 pub mod pause;
 pub mod relay;
 pub mod shutdown;

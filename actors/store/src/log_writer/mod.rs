@@ -23,10 +23,10 @@ use std::sync::Arc;
 use std::time::Duration;
 use writer::AofWriter;
 
-/// How often the writer wakes up by itself.
+/// How soon the writer wakes up by itself, while a seal or a mark may become due.
 const TICK: Duration = Duration::from_millis(50);
-/// The same with `appendonly no`.
-const TICK_OFF: Duration = Duration::from_secs(1);
+/// The timer is set anew only if it would be this much too late.
+const SLACK_NS: u64 = 10_000_000;
 /// How long records gather with `appendfsync deferred`.
 const DEFERRAL: Duration = Duration::from_millis(10);
 
@@ -34,6 +34,8 @@ struct LogWriter {
     store: Arc<Store>,
     writing: Arc<Mutex<AofWriter>>,
     timer: ChildTask,
+    /// When the timer ends.
+    tick_ns: u64,
 }
 
 /// Starts the writer on `thread`, for the records of `cores`. It goes on in `file`, at the position of `sealer`.
@@ -44,7 +46,7 @@ pub fn start(store: &Arc<Store>, (file, sealer): (Option<LogFile>, Sealer), thre
         core.spawn(store.supervisor.task(services::LOG_ON_CORE, write_for(writing.clone(), store.clone(), index)));
         core.spawn(store.supervisor.task(services::LOG_RELAY, async move { own.log.relay(index).await }));
     }
-    let writer = LogWriter { store: store.clone(), writing, timer: ChildTask::default() };
+    let writer = LogWriter { store: store.clone(), writing, timer: ChildTask::default(), tick_ns: u64::MAX };
     thread.spawn(store.supervisor.actor(services::LOG_WRITER, &store.log.writer, async { writer }));
 }
 
@@ -73,8 +75,6 @@ impl Actor for LogWriter {
             _ if self.store.shutdown.connections_gone() => return,
             LogMessage::Appended | LogMessage::Cut | LogMessage::Synced => {}
             LogMessage::ModeChanged | LogMessage::Tick => {
-                self.timer =
-                    log.writer.send_after(if log.mode() == FsyncMode::Off { TICK_OFF } else { TICK }, LogMessage::Tick);
                 if writing.is_idle() {
                     writing.write_idle_seal(Sync::No).await;
                     writing.free_spare();
@@ -85,6 +85,12 @@ impl Actor for LogWriter {
             time::moment().await;
         }
         let has_written = writing.write_group(false).await;
+        let pause = writing.next_tick();
+        let tick_ns = time::monotonic_ns() + pause.as_nanos() as u64;
+        if matches!(message, LogMessage::Tick) || tick_ns + SLACK_NS < self.tick_ns {
+            self.tick_ns = tick_ns;
+            self.timer = log.writer.send_after(pause, LogMessage::Tick);
+        }
         // Going on at once would take the cores' groups from them in small pieces.
         let is_paced = log.is_paced() && !self.store.replication.is_replica();
         let leaves_to_cores = (log.mode() != FsyncMode::Always || is_paced) && log.disk_speed.is_quick();

@@ -32,6 +32,7 @@ use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 use syncer::Syncer;
 
 /// How long between two syncs of `everysec`.
@@ -250,6 +251,23 @@ impl AofWriter {
             Sync::Data | Sync::No => "aof-write-pending-fsync",
         };
         store.stats.note_latency(&store.configuration, event, nanos);
+    }
+
+    /// How long the writer may sleep if no message comes. Whatever a core writes meanwhile is synced within a second, and the end
+    /// of that sync is a message.
+    pub fn next_tick(&self) -> Duration {
+        let log = &self.store.log;
+        let is_synced = self.synced == self.sealer.position();
+        let has_chores = (is_synced && self.vouched != self.synced)
+            || log.memory() > 2 * KEPT_WHILE_IDLE
+            || self.store.stream.has_backlog();
+        let mode = log.mode();
+        if mode == FsyncMode::Always || (has_chores && mode != FsyncMode::Off) {
+            return TICK;
+        }
+        let awaits_sync = !is_synced && !matches!(mode, FsyncMode::No | FsyncMode::Off);
+        let waited_ns = if awaits_sync { time::monotonic_ns() - self.last_sync_ns } else { 0 };
+        Duration::from_nanos(SYNC_NS.saturating_sub(waited_ns)).max(TICK)
     }
 
     /// Whether nothing is queued and nothing was written for a `TICK`.

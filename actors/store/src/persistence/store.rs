@@ -3,6 +3,7 @@
 use super::manifest_file::AofFiles;
 use super::snapshotter::Snapshots;
 use crate::configuration::Configuration;
+use crate::control::idleness::Idleness;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::indexes::Indexes;
@@ -106,6 +107,7 @@ impl Store {
             pause: Arc::new(Pause::new(news.clone())),
             shutdown: Arc::new(Shutdown::new(news.clone())),
             debug: Arc::default(),
+            idleness: Idleness::new(news.clone()),
             last_visits: LastVisits::new(shards),
             committer: None,
             seed,
@@ -146,6 +148,12 @@ impl Store {
     /// The secret of the hash that places keys. An upgrade passes it on, so that SCAN cursors stay valid.
     pub fn hash_seed(&self) -> u64 {
         self.hash_seed
+    }
+
+    /// Whether the timers may sleep.
+    #[inline]
+    pub fn idleness(&self) -> &Idleness {
+        &self.shards.context.idleness
     }
 
     /// Frees large values on a thread of its own.

@@ -3,6 +3,7 @@
 use super::census::LastVisits;
 use crate::configuration::{Configuration, Live};
 use crate::control::debug::DebugSwitches;
+use crate::control::idleness::Idleness;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::indexes::Indexes;
@@ -36,6 +37,7 @@ pub struct ShardContext {
     pub(crate) pause: Arc<Pause>,
     pub(crate) shutdown: Arc<Shutdown>,
     pub debug: Arc<DebugSwitches>,
+    pub idleness: Idleness,
     pub last_visits: LastVisits,
     /// `None` in an offline tool.
     pub(crate) committer: Option<Weak<dyn Committer>>,

@@ -2,6 +2,7 @@
 
 use super::context::ShardContext;
 use super::{Effort, ShardMailbox, ShardMessage};
+use crate::control::idleness::HORIZON_MS;
 use crate::stream::peers::LocalKey;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::knobs::Knob;
@@ -80,6 +81,14 @@ async fn round_of_local_keys(shards: &Arc<ShardMailbox>, cursor: &mut Option<Loc
 pub(super) fn remove_due(cx: &ShardContext, shards: &mut dyn Shards, index: usize) -> bool {
     // A pause or a new role may have begun since the last step.
     if cx.replication.is_replica() || cx.pause.is_active() {
+        return false;
+    }
+    let shard = shards.shard(index);
+    let expiries = [shard.databases.next_key_expiry(), shard.databases.next_field_expiry()];
+    if expiries.iter().flatten().any(|(at, _)| *at <= time::wall_ms() + HORIZON_MS) {
+        cx.idleness.note_work();
+    } else if !cx.indexes.is_fed() {
+        cx.memory.publish(shard);
         return false;
     }
     let live = cx.configuration.current();

@@ -18,6 +18,8 @@ use std::time::Duration;
 #[derive(Default)]
 struct CronState {
     rounds: u64,
+    /// The monotonic second of the last round.
+    second: u64,
     /// The estimate of memory when the allocator was last asked.
     sampled_memory: usize,
     prefix_count: Arc<PrefixCount>,
@@ -26,7 +28,7 @@ struct CronState {
     page_size: PageSize,
 }
 
-/// Makes `hz` rounds a second, for as long as the node runs.
+/// Makes `hz` rounds a second, and one while the node is idle.
 pub(super) async fn run(node: Arc<Node>) {
     let mut state = CronState::default();
     state.page_size.choose(&node);
@@ -37,8 +39,14 @@ pub(super) async fn run(node: Arc<Node>) {
 
 async fn round(node: &Arc<Node>, state: &mut CronState) {
     let hz = u64::from(node.configuration.current().config.hz.max(1));
-    time::sleep(Duration::from_micros(1_000_000 / hz)).await;
+    let idleness = node.store.idleness();
+    idleness.pause(Duration::from_micros(1_000_000 / hz)).await;
+    idleness.note_round();
+    if has_work_without_requests(node) {
+        idleness.note_work();
+    }
     let began_ns = time::monotonic_ns();
+    let is_new_second = std::mem::replace(&mut state.second, began_ns / 1_000_000_000) != state.second;
     state.rounds += 1;
     node.stats.cron_rounds.fetch_add(1, Relaxed);
     if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
@@ -49,7 +57,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
             cores.iter().for_each(|core| core.set_busy_poll(busy_poll));
             state.balancer.tick(node, cores);
         }
-        sample_memory(node, state.rounds.is_multiple_of(hz), &mut state.sampled_memory);
+        sample_memory(node, is_new_second, &mut state.sampled_memory);
         let shards = &node.store.shards;
         expiry::round(shards, &mut state.local_expiry_cursor).await;
         keep_room(node).await;
@@ -62,7 +70,7 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
         if node.observers.tracking.is_active() {
             node.observers.shrink_table(&node.configuration.current().config, b"", NO_CLIENT);
         }
-        if state.rounds.is_multiple_of(hz) {
+        if is_new_second {
             expiry::round_of_producers(shards).await;
             close_idle(node);
             tidy_scripting(node);
@@ -71,6 +79,18 @@ async fn round(node: &Arc<Node>, state: &mut CronState) {
         }
     }
     node.stats.cron_ns.add(time::monotonic_ns() - began_ns);
+}
+
+/// Expiry speaks for itself, because only the shards know when it is due.
+fn has_work_without_requests(node: &Node) -> bool {
+    let (store, live) = (&node.store, node.configuration.current());
+    store.loading.is_loading()
+        || store.pause.is_active()
+        || store.stream.has_backlog()
+        || store.replication.is_replica()
+        || store.engine.is_some()
+        || (!live.prefixes.is_empty() && !live.are_prefixes_counted.load(Relaxed))
+        || (1..store.memory.used() as u64).contains(&live.config.max_memory_bytes)
 }
 
 /// Samples the rates and peaks for INFO.

@@ -89,7 +89,11 @@ impl Actor for Snapshotter {
             let mut all = store.shards.suspend().await;
             due(store, delays_rewrite).and_then(|job| store.begin_snapshot(&mut all, job));
         }
-        self.timer = store.snapshots.mailbox.send_after(TICK, SnapshotMessage::BeginDue);
+        let store = store.clone();
+        self.timer = ChildTask::spawn(async move {
+            store.idleness().pause(TICK).await;
+            store.snapshots.mailbox.send_once(SnapshotMessage::BeginDue);
+        });
     }
 }
 
