@@ -257,6 +257,9 @@ impl Shard {
 
     /// Adds a content to a database's, in the place of keys that are in both.
     pub fn merge_database(&mut self, database: usize, mut content: Database, hasher: &KeyHasher) {
+        if self.database(database).is_empty() && self.database(database).cold.is_none() && !content.is_empty() {
+            return drop(self.replace_database(database, content));
+        }
         let mut keys = Vec::with_capacity(content.len());
         content.for_each(|entry| keys.push(entry.key().to_vec()));
         for bytes in &keys {

@@ -21,7 +21,7 @@ const SAVED_BYTES_LEAST: usize = 4;
 /// Entries of the table of places at which three bytes were seen last.
 const TABLE_MAX: usize = 1 << 12;
 /// After so many bytes without a repeat, the search takes growing strides. Images and encrypted values then cost little.
-const PATIENCE_BYTES: usize = 256;
+const PATIENCE_BYTES: usize = 96;
 const STRIDE_MAX: usize = 31;
 
 /// Packs `bytes`, if that makes them shorter.
@@ -42,8 +42,7 @@ pub fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
             continue;
         }
         write_plain(&mut out, &bytes[plain_from..at]);
-        let same = bytes[at..].iter().zip(&bytes[from..]).take(COPY_BYTES_MAX).take_while(|(one, other)| one == other);
-        let length = same.count();
+        let length = common_length(&bytes[at..bytes.len().min(at + COPY_BYTES_MAX)], &bytes[from..]);
         write_copy(&mut out, at - from - 1, length - 2);
         at += length;
         plain_from = at;
@@ -56,6 +55,14 @@ pub fn compress(bytes: &[u8]) -> Option<Vec<u8>> {
     }
     write_plain(&mut out, &bytes[plain_from..]);
     (out.len() <= length_max).then_some(out)
+}
+
+/// The number of bytes that both begin with.
+#[inline]
+fn common_length(one: &[u8], other: &[u8]) -> usize {
+    let words = one.as_chunks::<8>().0.iter().zip(other.as_chunks::<8>().0);
+    let length = 8 * words.take_while(|(one, other)| one == other).count();
+    length + one[length..].iter().zip(&other[length..]).take_while(|(one, other)| one == other).count()
 }
 
 fn write_plain(out: &mut Vec<u8>, bytes: &[u8]) {

@@ -84,9 +84,13 @@ pub(super) fn find(list: &Listpack, member: &[u8]) -> Option<(usize, f64)> {
 
 /// A member's rank and score.
 pub(super) fn rank_of(list: &Listpack, member: &[u8]) -> Option<(usize, f64)> {
-    let (wanted, mut items) = (Item::from(member), list.iter());
-    let pairs = std::iter::from_fn(|| items.next().zip(items.next()));
-    pairs.enumerate().find(|(_, (member, _))| member.same(&wanted)).map(|(rank, (_, item))| (rank, score(item)))
+    let (at, score) = find(list, member)?;
+    let mut items = list.iter();
+    let mut rank = 0;
+    while items.position() < at && items.skip_elements(2) > 0 {
+        rank += 1;
+    }
+    Some((rank, score))
 }
 
 /// How many members come before the first whose score is not as asked for.

@@ -27,6 +27,7 @@ struct Head {
 }
 
 impl Head {
+    #[inline(always)]
     fn new(parts: [&[u8]; 2]) -> Self {
         let mut head = Self { bytes: [0; HEAD_MAX], length: 0 };
         for part in parts {
