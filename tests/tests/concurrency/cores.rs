@@ -140,3 +140,44 @@ fn a_core_polls_after_a_command_and_sleeps_when_none_comes() {
     wait_until("the core stays runnable", || ask(&mut client, "PING") == "PONG" && is_in("R"));
     wait_until("the core stays asleep", || is_in("S"));
 }
+
+/// A field of the status of each thread whose name begins with `name`.
+#[cfg(target_os = "linux")]
+fn thread_status(process: u32, name: &str, field: &str) -> Vec<String> {
+    let tasks = std::fs::read_dir(format!("/proc/{process}/task")).unwrap();
+    let texts = tasks.filter_map(|task| std::fs::read_to_string(task.ok()?.path().join("status")).ok());
+    let value = |text: String| Some(text.lines().find_map(|line| line.strip_prefix(field))?.trim().to_owned());
+    texts.filter(|text| text.starts_with(&format!("Name:\t{name}"))).filter_map(value).collect()
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_list_of_processors_pins_the_cores_and_a_wrong_one_only_warns() {
+    const ALLOWED: &str = "Cpus_allowed_list:";
+    let all = thread_status(std::process::id(), "", ALLOWED).remove(0);
+    let last = all.rsplit([',', '-']).next().unwrap();
+    let server = start(&["--server-cpulist", last, "--threads", "0"]);
+    let process = server.process_id().unwrap();
+    assert_eq!(thread_status(process, "core-", ALLOWED), [last]);
+    assert_eq!(thread_status(process, "log-", ALLOWED), [all.as_str()]);
+    for (list, warning) in [("1023", "cannot be pinned to processor 1023"), ("all", "is no list of processors")] {
+        let server = start(&["--server-cpulist", list]);
+        wait_until(warning, || server.has_logged(warning));
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_timer_of_an_idle_server_sleeps_and_still_expires_keys() {
+    let server = start(&["--hz", "100", "--notify-keyspace-events", "Ex"]);
+    let mut client = connect_resp3(&server);
+    let wake_ups = || thread_status(server.process_id().unwrap(), "listen-", "voluntary_ctxt_switches:");
+    ask_ok(&mut client, "SET k v PX 5000");
+    ask_ok(&mut client, "SUBSCRIBE __keyevent@0__:expired");
+    wait_until("the timer sleeps", || {
+        let before = wake_ups();
+        std::thread::sleep(Duration::from_millis(200));
+        wake_ups() == before
+    });
+    assert_has(&read(&mut client), "expired");
+}

@@ -10,6 +10,7 @@ mod long_scripts;
 mod messages;
 mod pipelines;
 mod scripts;
+mod shared_reads;
 mod tracking;
 mod turns;
 mod vectors;

@@ -1,6 +1,7 @@
 //! The append-only file and snapshots on the real binary: durability modes, crashes, stops and failing disks.
 
 mod crashes;
+mod deferred;
 mod disk_trouble;
 mod durability;
 mod fixture;

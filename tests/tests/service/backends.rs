@@ -1,6 +1,8 @@
 //! Sockets on io_uring, and what happens where the system refuses it. The round `uring` runs other tests on this back end too.
 
-use simurgh_tests::kit::{ask, ask_ok, connect, connect_raw, info, info_number, start, wait_for_info, wait_until};
+use simurgh_tests::kit::{
+    ask, ask_ok, connect, connect_raw, info, info_number, read, send, start, wait_for_info, wait_until,
+};
 use simurgh_tests::server::{Program, Server};
 use std::io::{Read, Write};
 use std::net::Shutdown;
@@ -128,4 +130,27 @@ fn a_blocked_client_cannot_fill_the_server_through_the_ring() {
     blocked.set_write_timeout(Some(Duration::from_secs(10))).unwrap();
     assert!((0..20).any(|_| blocked.write_all(flood.as_bytes()).is_err()), "the server has read 120 MB");
     wait_for_info(&mut client, "client_query_buffer_limit_disconnections", "1");
+}
+
+#[test]
+#[ignore = "needs io_uring"]
+fn many_connections_get_their_own_bytes_from_shared_buffers() {
+    echo_in_turns(&start_on_ring());
+}
+
+/// Whether the connections move to a ring and back depends on the kernel and on the machine's speed. Their replies must not.
+#[test]
+#[ignore = "needs the release build"]
+fn connections_that_change_their_backend_miss_no_byte() {
+    echo_in_turns(&start(&["--io-backend", "auto", "--threads", "1"]));
+}
+
+/// Sends small requests, then large ones, then small ones again, always on all connections at once.
+fn echo_in_turns(server: &Server) {
+    let mut clients = Vec::from_iter((0..100).map(|_| connect(server)));
+    for round in 0..200 {
+        let text = |number| format!("{round}:{number},").repeat(if (100..140).contains(&round) { 2000 } else { 3 });
+        clients.iter_mut().enumerate().for_each(|(number, client)| send(client, ["ECHO", &text(number)]));
+        clients.iter_mut().enumerate().for_each(|(number, client)| assert_eq!(read(client), text(number)));
+    }
 }

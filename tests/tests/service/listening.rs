@@ -1,7 +1,7 @@
-//! Changing `port` and `bind` at run time.
+//! Changing `port`, `bind` and `tcp-keepalive` at run time.
 
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{connect, start};
+use simurgh_tests::kit::{ask, ask_ok, connect, start, wait_until};
 use simurgh_tests::resp::RespValue;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
@@ -64,4 +64,27 @@ fn port_and_bind_change_while_clients_stay() {
     assert!(TcpStream::connect(at(&taken)).is_err(), "nothing is listened on");
     assert_eq!(config(&mut second, &["bind", "127.0.0.1"]), OK());
     assert!(TestClient::connect(at(&taken)).is_ok());
+}
+
+/// The kernel lists a connection's keepalive as its timer number 2.
+#[test]
+#[cfg(target_os = "linux")]
+fn each_connection_of_a_storm_is_served_with_the_keepalive_in_force() {
+    let server = start(&[]);
+    let mut operator = connect(&server);
+    for (seconds, timer) in [("300", "02:"), ("0", "00:"), ("60", "02:")] {
+        ask_ok(&mut operator, &["CONFIG", "SET", "tcp-keepalive", seconds]);
+        let mut clients = Vec::from_iter((0..100).map(|_| connect(&server)));
+        let ends = clients.iter_mut().map(|client| {
+            let line = ask(client, "CLIENT INFO");
+            let address = line.split(' ').find_map(|field| field.strip_prefix("addr=127.0.0.1:")).unwrap();
+            format!(":{:04X} 0100007F:{:04X} 01 ", server.address.port(), address.parse::<u16>().unwrap())
+        });
+        let mut ends: Vec<String> = ends.collect();
+        wait_until("each has that timer", || {
+            let table = std::fs::read_to_string("/proc/net/tcp").unwrap();
+            ends.retain(|ends| !table.contains(&format!("{ends}00000000:00000000 {timer}")));
+            ends.is_empty()
+        });
+    }
 }

@@ -265,6 +265,25 @@ fn the_globals_are_those_of_redis() {
     check(&[(source, &format!("${} {names}", names.len()))]);
 }
 
+/// A comparison function makes Lua's own sort run.
+#[test]
+fn plain_tables_sort_as_by_a_comparison() {
+    let elements = [
+        "i * 7919 % 101 - 50",
+        "'k' .. i * 7919 % 503",
+        "string.char(i % 3, i * 37 % 256):rep(i % 4)",
+        "(i % 5 - 2) * 0",
+    ];
+    for element in elements {
+        let source = format!(
+            "local a, b = {{}}, {{}} for i = 1, 300 do a[i] = {element} b[i] = a[i] end \
+             table.sort(a) table.sort(b, function(x, y) return x < y end) return table.concat(a, ' ') == table.concat(b, ' ')"
+        );
+        check(&[(&source, ":1")]);
+    }
+    check(&[("return not pcall(table.sort, {1, 'a', 2})", ":1")]);
+}
+
 /// On a stack as the server's threads and fibers have it, since that of a test is small for code that is not optimized.
 #[test]
 fn scripts_beyond_a_limit_are_stopped() {

@@ -11,7 +11,7 @@ pub const ALL: [(&str, TroubleStep); 2] = [("persistence", persistence), ("opera
 
 const SETTINGS: [(&str, &[&str]); 6] = [
     ("busy-reply-threshold", &["1", "5", "10", "20", "5000"]),
-    ("appendfsync", &["always", "write", "everysec", "no"]),
+    ("appendfsync", &["always", "write", "everysec", "no", "deferred"]),
     ("notify-keyspace-events", &["KEA", "g"]),
     ("list-max-listpack-size", &["2", "-2"]),
     ("aof-use-rdb-preamble", &["yes", "no"]),
