@@ -85,13 +85,15 @@ pub struct ShardStats {
     pub engine_lookups: u64,
 }
 
-/// The hits and misses of reads that share their shards, and so cannot count in [`ShardStats`].
+/// What reads have found in the shards that they share. They cannot count in [`ShardStats`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SharedLookups {
     /// Reads that found their key.
     pub hits: u32,
     /// Reads that did not.
     pub misses: u32,
+    /// The highest [`Shard::log_position`].
+    pub position: u64,
 }
 
 /// One shard. The fields that every hold writes come first, where they share a cache line with the shard's lock. Those that every
@@ -333,7 +335,7 @@ pub trait Shards: Send {
     /// The log position of the latest change that a read of the held shards may have seen.
     #[inline]
     fn last_position(&mut self) -> u64 {
-        (self.held() - ShardSet::GATE).iter().map(|index| self.view(index).log_position).max().unwrap_or(0)
+        (self.held() - ShardSet::GATE).iter().map(|index| self.shard(index).log_position).max().unwrap_or(0)
     }
 
     /// Takes shard `next` if that needs no queueing, and then gives up shard `done`, if any.

@@ -104,9 +104,8 @@ fn run_once(client: &mut Client, node: &Node, mut shards: SharedShards<'_>, coun
     let done = done.len();
     incoming.advance_by(done);
     client.incoming = incoming;
-    let seen = shards.last_position();
+    let seen = lookups.position;
     planted!(UnheldRead, let seen = 0);
-    planted!(FirstShardOnly, let seen = shards.held().iter().next().map_or(0, |first| shards.view(first).log_position));
     client.hold.wait_for_position(seen);
     // The share lasts until here, so that the node's role cannot change before the replies know what they wait for.
     client.end_hold(&mut node.locks.hold_nothing());

@@ -22,7 +22,8 @@ impl Context<'_> {
     /// Shards are not shared while misses are keyspace events, or while keys can be cold.
     #[inline(never)]
     fn find_shared(&mut self, key: &Key<'_>, traces: Traces) -> (Option<EntryRef<'_>>, &mut Reply) {
-        let entry = self.shards.view(self.layout.shard_of(key)).database(self.database).get(key);
+        let shard = self.shards.view(self.layout.shard_of(key));
+        let entry = shard.database(self.database).get(key);
         let is_due = entry.and_then(|entry| entry.expires_at()).is_some_and(|at| at <= self.now_ms);
         planted!(SharedReadOfExpired, let is_due = false);
         if is_due {
@@ -36,8 +37,11 @@ impl Context<'_> {
                 entry.note_access(access);
             }
         }
-        if let Some(lookups) = self.effects.sharing.as_mut().filter(|_| traces.count) {
-            *(if entry.is_some() { &mut lookups.hits } else { &mut lookups.misses }) += 1;
+        if let Some(lookups) = &mut self.effects.sharing {
+            let position = shard.log_position;
+            planted!(FirstShardOnly if lookups.hits + lookups.misses > 0, let position = 0);
+            lookups.position = lookups.position.max(position);
+            *(if entry.is_some() { &mut lookups.hits } else { &mut lookups.misses }) += u32::from(traces.count);
         }
         (entry, self.reply)
     }
