@@ -1,6 +1,6 @@
 //! `appendfsync deferred`: a reply comes before its write, unless the client asks for more.
 
-use simurgh_tests::kit::{ask, ask_ok, connect, info_number, start, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, connect, info_number, send, start, wait_until};
 
 const OPTIONS: &[&str] = &["--appendonly", "yes", "--appendfsync", "deferred"];
 
@@ -30,4 +30,14 @@ fn a_client_that_chooses_another_mode_gets_its_promise() {
         server.launch().unwrap();
         assert_eq!(ask(&mut connect(&server), "GET last"), mode);
     }
+}
+
+#[test]
+fn a_write_reaches_the_file_while_its_core_is_blocked() {
+    let server = start(&[OPTIONS, &["--threads", "1", "--enable-debug-command", "yes"]].concat());
+    let mut client = connect(&server);
+    ask_ok(&mut client, "SET k deferred-value");
+    send(&mut client, "DEBUG SLEEP 1000");
+    let increment = server.aof_folder().join("appendonly.aof.1.incr.aof");
+    wait_until("the file has it", || std::fs::read_to_string(&increment).unwrap().contains("deferred-value"));
 }

@@ -11,7 +11,7 @@ mod writer;
 
 use crate::persistence::Store;
 use crate::services;
-use crate::stream::log::{ClosedAof, FsyncMode, LogMessage, Pacer};
+use crate::stream::log::{AofLog, ClosedAof, FsyncMode, LogMessage, Pacer};
 use group_commit::while_more_comes;
 use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::core::{AbortOnUnwind, Core};
@@ -26,16 +26,27 @@ use writer::AofWriter;
 /// How soon the writer wakes up by itself, while a seal or a mark may become due.
 const TICK: Duration = Duration::from_millis(50);
 /// The timer is set anew only if it would be this much too late.
-const SLACK_NS: u64 = 10_000_000;
+const SLACK_NS: u64 = 1_000_000;
 /// How long records gather with `appendfsync deferred`.
 const DEFERRAL: Duration = Duration::from_millis(10);
 
 struct LogWriter {
     store: Arc<Store>,
     writing: Arc<Mutex<AofWriter>>,
-    timer: ChildTask,
-    /// When the timer ends.
-    tick_ns: u64,
+    timer: TickTimer,
+}
+
+/// The task that sends the next `Tick`, and when it does.
+#[derive(Default)]
+struct TickTimer(Option<(ChildTask, u64)>);
+
+impl TickTimer {
+    fn end_within(&mut self, pause: Duration, log: &AofLog) {
+        let due_ns = time::monotonic_ns() + pause.as_nanos() as u64;
+        if self.0.as_ref().is_none_or(|(_, set_ns)| due_ns + SLACK_NS < *set_ns) {
+            self.0 = Some((log.writer.send_after(pause, LogMessage::Tick), due_ns));
+        }
+    }
 }
 
 /// Starts the writer on `thread`, for the records of `cores`. It goes on in `file`, at the position of `sealer`.
@@ -46,7 +57,7 @@ pub fn start(store: &Arc<Store>, (file, sealer): (Option<LogFile>, Sealer), thre
         core.spawn(store.supervisor.task(services::LOG_ON_CORE, write_for(writing.clone(), store.clone(), index)));
         core.spawn(store.supervisor.task(services::LOG_RELAY, async move { own.log.relay(index).await }));
     }
-    let writer = LogWriter { store: store.clone(), writing, timer: ChildTask::default(), tick_ns: u64::MAX };
+    let writer = LogWriter { store: store.clone(), writing, timer: TickTimer::default() };
     thread.spawn(store.supervisor.actor(services::LOG_WRITER, &store.log.writer, async { writer }));
 }
 
@@ -74,7 +85,9 @@ impl Actor for LogWriter {
             // `Close` follows, or has been handled.
             _ if self.store.shutdown.connections_gone() => return,
             LogMessage::Appended | LogMessage::Cut | LogMessage::Synced => {}
+            LogMessage::Deferred => return self.timer.end_within(DEFERRAL, log),
             LogMessage::ModeChanged | LogMessage::Tick => {
+                self.timer = TickTimer::default();
                 if writing.is_idle() {
                     writing.write_idle_seal(Sync::No).await;
                     writing.free_spare();
@@ -85,12 +98,7 @@ impl Actor for LogWriter {
             time::moment().await;
         }
         let has_written = writing.write_group(false).await;
-        let pause = writing.next_tick();
-        let tick_ns = time::monotonic_ns() + pause.as_nanos() as u64;
-        if matches!(message, LogMessage::Tick) || tick_ns + SLACK_NS < self.tick_ns {
-            self.tick_ns = tick_ns;
-            self.timer = log.writer.send_after(pause, LogMessage::Tick);
-        }
+        self.timer.end_within(writing.next_tick(), log);
         // Going on at once would take the cores' groups from them in small pieces.
         let is_paced = log.is_paced() && !self.store.replication.is_replica();
         let leaves_to_cores = (log.mode() != FsyncMode::Always || is_paced) && log.disk_speed.is_quick();
@@ -105,9 +113,6 @@ async fn write_for(writing: Arc<Mutex<AofWriter>>, store: Arc<Store>, core: usiz
     let (mut pacer, mut last_batch_end) = (Pacer::default(), 0);
     loop {
         store.log.appended(core).await;
-        if store.log.mode() == FsyncMode::Deferred {
-            time::sleep(DEFERRAL).await;
-        }
         // If the disk hung, this core could not send its clients to the next primary.
         let leads_quorum = store.log.waits_for_quorum() && !store.replication.is_replica();
         if store.log.mode() != FsyncMode::Off

@@ -88,6 +88,8 @@ pub struct AofLog {
     refusal: Lock<Option<String>>,
     refuses: AtomicBool,
     is_stalled: AtomicBool,
+    /// The writer has been sent [`LogMessage::Deferred`], and has taken no records since.
+    is_deferring: AtomicBool,
 }
 
 impl AofLog {
@@ -175,6 +177,9 @@ impl AofLog {
 
     /// Takes the records for the current file, and leaves `spare` in their place.
     pub(crate) fn take(&self, spare: Vec<u8>) -> RecordGroup {
+        if self.is_deferring.load(Ordering::SeqCst) {
+            self.is_deferring.store(false, Ordering::SeqCst);
+        }
         let buffer = &mut self.stream().file;
         let taken = buffer.take(spare);
         if self.is_congested() && buffer.bytes.len() <= CONGESTED_BYTES {
@@ -290,7 +295,6 @@ impl AofLog {
     /// Asks for a sync of everything before `position`, without waiting for the mode's own time.
     pub fn want_synced(&self, core: usize, position: u64) {
         self.wanted.fetch_max(position, Ordering::AcqRel);
-        self.end_deferral();
         // In `always` the sync is on its way.
         if self.mode() != FsyncMode::Always {
             self.waiting[core].tell();

@@ -67,7 +67,7 @@ impl AofLog {
         let end = stream.state.try_append(tag, records)?;
         sometimes!(UnlockedCommit);
         self.pass_if_refused(end);
-        self.waiting[core].tell_unless_told();
+        self.ask_for_write(core);
         Some(end)
     }
 
@@ -85,7 +85,7 @@ impl AofLog {
         buffer.appends += 1;
         self.note_fill(buffer);
         self.pass_if_refused(buffer.end);
-        self.waiting[core].tell();
+        self.ask_for_write(core);
         buffer.end
     }
 

@@ -6,6 +6,8 @@ use simurgh_storage::aof::seal::Sealer;
 pub enum LogMessage {
     /// Records wait in the buffer, or somebody waits for a sync.
     Appended,
+    /// Records wait that need not be written at once. This message only sets the timer.
+    Deferred,
     /// A rewrite has begun, so later records go to a new increment.
     Cut,
     /// `appendfsync` or the stage of the file has changed.

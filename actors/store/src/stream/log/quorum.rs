@@ -49,7 +49,6 @@ impl AofLog {
     /// As [`AofLog::want_synced`], also for a mark that follows no record.
     pub fn sync_soon(&self, core: usize, position: u64) {
         if self.wanted.fetch_max(position, AcqRel) < position {
-            self.end_deferral();
             self.waiting[core].tell();
         }
     }

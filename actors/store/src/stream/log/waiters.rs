@@ -55,14 +55,6 @@ impl CoreWaiters {
             self.appended.notify_one();
         }
     }
-
-    /// The same after a sequentially consistent change, which a task that is told already will see.
-    #[inline]
-    pub fn tell_unless_told(&self) {
-        if !self.is_told.load(SeqCst) {
-            self.tell();
-        }
-    }
 }
 
 impl AofLog {
@@ -86,9 +78,11 @@ impl AofLog {
     /// Wakes a connection of `core` once a promise is kept up to `position`. Ask once for a position, and look at [`AofLog::kept`] again
     /// afterwards: it may have been kept meanwhile.
     pub fn wake_when_kept(&self, core: usize, promise: Promise, position: u64, waker: &Waker) {
-        self.end_deferral();
         let waiter = PositionWaiter { position, promise, waker: waker.clone() };
         let core = &self.waiting[core];
+        if self.mode() == FsyncMode::Deferred {
+            core.tell();
+        }
         let mut waiters = core.waiters.lock();
         if waiter.written_least() < core.lowest.load(Relaxed) {
             core.lowest.store(waiter.written_least(), Relaxed);
@@ -97,11 +91,16 @@ impl AofLog {
         waiters.push(waiter);
     }
 
-    /// Somebody waits for records that the cores would write only later.
+    /// Follows each append. Both flags are cleared before the records are taken, so a set flag covers this append too.
     #[inline]
-    pub(super) fn end_deferral(&self) {
+    pub(super) fn ask_for_write(&self, core: usize) {
         if self.mode() == FsyncMode::Deferred {
-            self.writer.send_once(LogMessage::Appended);
+            // The writer's thread keeps the time, because this core may run a long command next.
+            if !self.is_deferring.load(SeqCst) && !self.is_deferring.swap(true, SeqCst) {
+                self.writer.send_once(LogMessage::Deferred);
+            }
+        } else if !self.waiting[core].is_told.load(SeqCst) {
+            self.waiting[core].tell();
         }
     }
 
