@@ -2,10 +2,11 @@
 //!
 //! Usually the listeners' thread accepts, so that no slow core keeps clients from the others. That wakes two threads for a
 //! connection. So in a storm of connections the first core accepts, each time for a short lease. If that core stalls, the
-//! listeners' thread goes on when the lease ends.
+//! listeners' thread goes on when the lease ends, and grants no other until that core runs again.
 
 use super::admit;
 use simurgh_kernel::net::{AcceptedSocket, Listener, PeerAddress, is_exhausted};
+use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use std::future::poll_fn;
@@ -26,13 +27,15 @@ const LEASE: Duration = Duration::from_millis(250);
 /// Accepts connections until the socket is stopped.
 pub(super) async fn listen((node, listener): (Arc<Node>, Arc<Listener>)) {
     let mut accepting = Accepting { node, next_core: 0, preset_keepalive: None, is_inherited: false };
+    let lease = Arc::new(Mutex::new(()));
     while accepting.until_storm(listener.twin().as_ref().unwrap_or(&listener)).await.is_continue() {
-        let Some(twin) = listener.twin() else { continue };
+        let (Some(twin), Ok(lease)) = (listener.twin(), lease.clone().try_lock_owned()) else { continue };
         let mut lessee = accepting.clone();
         let end_ns = time::monotonic_ns() + LEASE.as_nanos() as u64;
         accepting.node.core(0).spawn(async move {
             let accept = pin!(async { while lessee.accept_one(&twin).await.is_continue() {} });
             time::until_deadline(Some(end_ns), accept).await;
+            drop(lease);
         });
         time::sleep(LEASE).await;
         accepting.preset_keepalive = None;
