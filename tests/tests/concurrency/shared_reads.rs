@@ -68,3 +68,14 @@ fn wide_readers_see_all_keys_of_a_write_or_none() {
         writes.iter().cycle().take(1000).for_each(|write| _ = ask(&mut writer, write));
     });
 }
+
+#[test]
+fn a_reply_that_is_too_long_for_a_share_comes_whole() {
+    let server = start(OPTIONS);
+    let mut client = connect(&server);
+    let value = "v".repeat(2 << 20);
+    ask(&mut client, &format!("HSET h f {value}"));
+    kit::send_pipeline(&mut client, &[&["HLEN", "h"], &["HGET", "h", "f"], &["HLEN", "h"]]);
+    assert!([(); 3].map(|()| kit::read(&mut client)) == ["1", &value, "1"]);
+    assert_eq!(info_number(&mut client, "keyspace_hits"), 3);
+}

@@ -19,6 +19,9 @@ const UNNOTICED_NS: u64 = 100_000;
 pub(super) trait Source<'a> {
     type Request;
 
+    /// Whether a request whose reply passes the buffer's end is left to the general path. Only reads can run twice.
+    const REPEATS_LONG_REPLIES: bool = false;
+
     /// The command of a request that may be part of a run.
     fn command(request: &Self::Request) -> Option<DataCommand>;
 
@@ -96,10 +99,11 @@ impl<'a, S: Source<'a>> Run<S> {
                 let ticks = time::ticks();
                 let nanos = time::ticks_to_ns(self.ticks, ticks);
                 let is_small = (raw.len() as u64) < self.large_request && cx.reply.len() < self.reply_end;
-                if !succeeded || !is_small || nanos >= self.slow_ns || cx.effects.concern_others() {
+                let is_cut = S::REPEATS_LONG_REPLIES && cx.reply.is_stopped();
+                if !succeeded || is_cut || !is_small || nanos >= self.slow_ns || cx.effects.concern_others() {
                     std::hint::cold_path();
                     // The general path gets the command its other shards.
-                    if cx.effects.lacking.take().is_some() {
+                    if cx.effects.lacking.take().is_some() || is_cut {
                         cx.reply.truncate(reply_start);
                         return None;
                     }

@@ -1,7 +1,7 @@
 //! Runs a batch of reads on shards that other cores may read at the same time.
 //!
 //! A writer blocks until such a run ends. So once a client has met a writer, its runs are short for a while. Whatever a run cannot
-//! do is left to an ordinary hold: a busy shard, a long command, a key that has expired.
+//! do is left to an ordinary hold: a busy shard, a long command or reply, a key that has expired.
 
 use super::admit_run::admit_shared;
 use super::prefetch::{PREFETCHED_TOGETHER, prefetch_in};
@@ -20,6 +20,8 @@ use simurgh_store::shard::hold::SharedShards;
 
 /// The requests in a run of a client that has met a writer.
 const CAUTIOUS_REQUESTS: usize = 8;
+/// A run copies no more than this, which takes about as long as a wide hold may.
+const REPLY_BYTES_MAX: usize = 512 << 10;
 
 /// Runs the client's batch as far as it can share its shards. A batch with any other request is left alone.
 #[inline]
@@ -33,6 +35,7 @@ pub(super) fn run_shared(client: &mut Client, node: &Node) {
 fn may_share(client: &Client, node: &Node) -> bool {
     client.batch.venue == Venue::Here
         && client.batch.room == Room::Unknown
+        && !client.reply.is_stopped()
         && client.session.transaction.is_none()
         && node.store.layout.tier.is_none()
         && !node.scripting.running.is_busy()
@@ -90,8 +93,12 @@ fn run_once(client: &mut Client, node: &Node, mut shards: SharedShards<'_>, coun
         Reads { incoming: &incoming, shared: shards.held(), left_ns: WIDE_NS_MAX, lookups: SharedLookups::default() };
     let mut run = Run::begin(client, reads);
     client.effects.sharing = Some(SharedLookups::default());
+    let outer_end = client.reply.end();
+    let end = outer_end.min(client.reply.len() + Knob::OutputStep.or(REPLY_BYTES_MAX));
+    client.reply.give_up_at(end);
     let unusual =
         client.with_context_and_node(&mut shards, None, |cx, node| run.execute_making_way(cx, node, requests));
+    client.reply.give_up_at(outer_end);
     // A read that runs again leaves no trace.
     let lookups = client.effects.sharing.take().filter(|_| unusual.is_some()).unwrap_or(run.source.lookups);
     client.effects.has_unusual_reply &= unusual.is_some();
@@ -144,6 +151,8 @@ struct Reads<'a> {
 
 impl<'a> Source<'a> for Reads<'a> {
     type Request = Prepared;
+
+    const REPEATS_LONG_REPLIES: bool = true;
 
     #[inline(always)]
     fn command(request: &Prepared) -> Option<DataCommand> {
