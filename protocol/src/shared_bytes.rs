@@ -4,8 +4,9 @@ use crate::knobs::Knob;
 use std::ops::{Deref, Range};
 use std::sync::{Arc, Weak};
 
-/// Arguments and replies of at least this many bytes keep their buffers. Shorter ones are cheaper to copy.
-pub const SHARED_BYTES_MIN: usize = 64 * 1024;
+/// Arguments and replies of at least this many bytes keep their buffers. Shorter ones are cheaper to copy. A value of exactly
+/// 64 KiB is common, and its request would push it into the next size class.
+pub const SHARED_BYTES_MIN: usize = 65 * 1024;
 /// Stored strings of at least this many bytes are sent from their own buffers.
 pub const SHARED_VALUE_MIN: usize = 16 * 1024;
 

@@ -21,7 +21,7 @@ const STEP_KEYS: u64 = 4096;
 const CROWDED_NS_MAX: u64 = 1_000_000;
 const CROWDED_STEPS_MAX: usize = SHARDS_MAX;
 
-/// In a crowd, takes further steps in the same hold. A wait for each of 256 shards would take seconds.
+/// In a crowd, takes further steps in the same hold. A wait for each of hundreds of shards would take seconds.
 #[cold]
 pub(super) fn walk_through_hold(client: &mut Client, held: &mut ShardHold<'_>) {
     let began = time::ticks();

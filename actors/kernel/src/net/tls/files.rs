@@ -101,6 +101,7 @@ pub(super) async fn off_core<T: Send + 'static>(
 fn start_reader(work: impl FnOnce() + Send + 'static) -> Result<(), TlsError> {
     let place = READERS.try_acquire().map_err(|_| hanging())?;
     let started = std::thread::Builder::new().name("tls-files".to_owned()).spawn(move || {
+        crate::os::affinity::unpin_thread();
         work();
         drop(place);
     });
