@@ -15,6 +15,7 @@ use simurgh_protocol::resp::decode::Value;
 use super::think;
 use super::worker::Worker;
 use crate::client::SimClient;
+use crate::options::DurabilityMode;
 use crate::options::Scenario;
 use crate::random::SeededRandom;
 use crate::tally;
@@ -107,7 +108,9 @@ impl Witness {
             return;
         }
         self.world.trace.note(&self.name, format_args!("learns of {}", key.escape_ascii()));
-        let is_due = self.world.may_still_come(asked_ns) && !self.world.options.faults.may_hold_up();
+        let options = &self.world.options;
+        let writes_first = options.mode != DurabilityMode::Deferred && !options.faults.may_hold_up();
+        let is_due = writes_first && self.world.may_still_come(asked_ns);
         if is_due && !self.world.primary().platter.contains(key) {
             let what = format!("{} learns of {}, which is in no file yet", self.name, key.escape_ascii());
             self.world.find(Finding::Broken, what);
