@@ -352,6 +352,18 @@ fn build_without_end() {
     assert_eq!(run_on(&mut engine, &mut server, caught, Protocol::Resp2), "$17 not enough memory");
 }
 
+#[test]
+fn a_long_repetition_is_right_and_leaves_little_garbage() {
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
+    let right = "for _, count in ipairs({2730, 2731, 4096, 4097, 9999}) do
+        local pieces = {} for i = 1, count do pieces[i] = 'a\\0c' end
+        if string.rep('a\\0c', count) ~= table.concat(pieces) then return count end end return 0";
+    assert_eq!(run_on(&mut engine, &mut server, right, Protocol::Resp2), ":0");
+    let megabytes = "collectgarbage('stop') local before = collectgarbage('count')
+        string.rep('ab', 2^19) return (collectgarbage('count') - before) / 1024";
+    assert_eq!(run_on(&mut engine, &mut server, megabytes, Protocol::Resp2), ":2");
+}
+
 /// Lua 5.1 does not collect when memory runs out.
 #[test]
 fn garbage_does_not_count_towards_the_memory_limit() {

@@ -18,6 +18,9 @@ use mlua::{Function, LightUserData, Lua, Table, Value};
 use std::ffi::c_int;
 use std::rc::Rc;
 
+/// Lua builds a string of up to this size in one piece.
+const LUA_BUFFER_BYTES: usize = 8192;
+
 /// Makes `table.insert` from Lua's own and a table whose keys are the guarded tables.
 pub(in super::super) fn maker(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Function> {
     let shared = shared.clone();
@@ -118,8 +121,30 @@ unsafe extern "C-unwind" fn repeat(state: *mut lua_State) -> c_int {
                 // The allocator refuses this at once, with the error that the result would meet in the end.
                 lua_newuserdata(state, needed);
                 lua_pop(state, 1);
+            } else if count > 1 && needed / 2 > LUA_BUFFER_BYTES {
+                push_repeated(state, count);
+                return super::metered::pay_for_results(state, 1);
             }
         }
         super::metered::by_results(state)
+    }
+}
+
+/// Pushes `count` copies of the string in argument 1. Lua's own joins piece after piece, which leaves several times the result as
+/// garbage. Raises.
+unsafe fn push_repeated(state: *mut lua_State, count: usize) {
+    // SAFETY: by the contract; two places. The stack keeps the argument and the room alive, and the room is filled before it is read.
+    unsafe {
+        let piece = super::write::text(state, 1);
+        let bytes = piece.len().saturating_mul(count);
+        let room = lua_newuserdata(state, bytes).cast::<u8>();
+        room.copy_from_nonoverlapping(piece.as_ptr(), piece.len());
+        let mut filled = piece.len();
+        while filled < bytes {
+            let more = filled.min(bytes - filled);
+            room.add(filled).copy_from_nonoverlapping(room, more);
+            filled += more;
+        }
+        push_bytes(state, std::slice::from_raw_parts(room, bytes));
     }
 }

@@ -75,8 +75,13 @@ unsafe fn length_if(state: *mut lua_State, index: c_int, kind: c_int) -> usize {
 /// Runs Lua's own function, and pays for the number of its results and the bytes of the last. Raises.
 pub(super) unsafe extern "C-unwind" fn by_results(state: *mut lua_State) -> c_int {
     // SAFETY: by the contract; a C function leaves its results on top, and a place for an error.
+    unsafe { pay_for_results(state, lua_tocfunction(state, lua_upvalueindex(2)).map_or(0, |original| original(state))) }
+}
+
+/// Pays for the `count` results on top of the stack, and returns `count`. Raises.
+pub(super) unsafe fn pay_for_results(state: *mut lua_State, count: c_int) -> c_int {
+    // SAFETY: by the contract.
     unsafe {
-        let count = lua_tocfunction(state, lua_upvalueindex(2)).map_or(0, |original| original(state));
         let bytes = if count > 0 { length_if(state, -1, LUA_TSTRING) } else { 0 };
         shared_of(state).slices.fit(state);
         if shared_of(state).spend(count as usize + bytes / BYTES_PER_STEP) {
