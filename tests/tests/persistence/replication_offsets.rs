@@ -3,7 +3,7 @@
 
 use simurgh_tests::everything::ask;
 use simurgh_tests::failing_disk::shim;
-use simurgh_tests::kit::{ask_ok, connect, info_field, start};
+use simurgh_tests::kit::{ask_ok, connect, info_field, run_background_job, start};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, Server, our_tool};
 use std::path::Path;
@@ -79,6 +79,19 @@ fn id_and_offset_survive_an_orderly_restart() {
         server.launch().expect("it starts again");
         assert_eq!(StreamPosition::of(&server), before, "{mode}");
     }
+}
+
+#[test]
+fn a_base_of_commands_keeps_the_offset() {
+    let options = ["--aof-use-rdb-preamble", "no", "--no-appendfsync-on-rewrite", "yes", "--appendfsync", "no"];
+    let mut server = start(&[&LOG[..], &options].concat());
+    (0..10).for_each(|number| set(&server, &number.to_string()));
+    run_background_job(&mut connect(&server), "BGREWRITEAOF");
+    let before = StreamPosition::of(&server);
+    server.kill();
+    server.launch().expect("it starts again");
+    let after = StreamPosition::of(&server);
+    assert!(after.goes_on_from(&before), "{before:?}, {after:?}");
 }
 
 #[test]

@@ -448,6 +448,13 @@ impl ChangeStream {
         }
     }
 
+    /// Has the current offset written to the append-only file. Returns a position whose group holds it.
+    pub(crate) fn repeat_mark(&self, log: &AofLog) -> u64 {
+        let mut state = self.state();
+        state.note_mark(log);
+        state.file.position_after_mark()
+    }
+
     /// Frees the backlog of a primary that has no subscribers. Returns whether it did.
     pub fn free_backlog(&self) -> bool {
         let mut state = self.state();

@@ -32,6 +32,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+/// The log's news do not tell that a rewrite is cancelled.
+const CANCEL_POLL: Duration = Duration::from_millis(100);
+
 /// Writes the base and installs it. A failure goes to the append-only file's state machine at once, so that the log writer closes
 /// the temporary increment. The caller reports a success, together with the end of the job.
 pub(in crate::persistence) async fn rewrite(
@@ -88,6 +91,17 @@ async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome
     if !is_committed() && is_given_up() { Err(SnapshotError::Cancelled) } else { Ok(()) }
 }
 
+/// A base of commands does not hold the stream's offset, so the new increment must before the old files go.
+async fn store_offset(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome {
+    let (log, plan) = (&store.log, &begun.active.plan);
+    let position = store.stream.repeat_mark(log);
+    log.sync_soon(0, position);
+    // On a full disk the rewrite may be what makes room.
+    let is_over = || log.synced() >= position || log.refuses() || plan.is_cancelled();
+    while time::timeout(CANCEL_POLL, store.news.until(Topic::Log, is_over)).await.is_err() {}
+    if plan.is_cancelled() { Err(SnapshotError::Cancelled) } else { Ok(()) }
+}
+
 /// The steps from the switch to the new manifest. `created` collects the paths to delete after a failure.
 async fn rebase(
     store: &Arc<Store>,
@@ -114,6 +128,9 @@ async fn rebase(
         None => super::writing::write(store, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?,
     };
     base.whole = Some(whole);
+    if format == BaseFormat::Aof && switched.is_some() {
+        store_offset(store, begun).await?;
+    }
     if is_by_primary {
         await_commit(store, begun).await?;
     }
