@@ -10,6 +10,7 @@ use std::{fmt, io};
 
 use tokio::io::AsyncReadExt;
 
+mod address_book;
 pub mod faults;
 #[cfg(not(madsim))]
 pub mod inherited;
@@ -26,9 +27,10 @@ pub mod wires;
 
 #[cfg(not(madsim))]
 pub use crate::os::ring::start as start_ring;
+pub use address_book::AddressBook;
 #[cfg(not(madsim))]
 pub use real::{AcceptedSocket, Listener};
-pub use resolve::connect_host;
+pub use resolve::{connect_by, connect_host};
 #[cfg(madsim)]
 pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix, start_ring};
 #[cfg(not(madsim))]

@@ -1,13 +1,28 @@
 //! Outgoing connections to a host that is given by name or address.
 
-use super::{NetStream, connect_tcp};
+use super::{AddressBook, NetStream, connect_tcp};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 /// Connects to the first address of `host` that accepts, from the local address `source` if there is one.
 pub async fn connect_host(host: &str, port: u16, source: Option<&str>) -> io::Result<NetStream> {
+    connect_by(None, host, port, source).await
+}
+
+/// The same, with the addresses of a `book` if there is one.
+pub async fn connect_by(
+    book: Option<&AddressBook>,
+    host: &str,
+    port: u16,
+    source: Option<&str>,
+) -> io::Result<NetStream> {
     let mut failure = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
-    for address in resolve(host, port).await? {
+    let addresses = match book.filter(|_| host.parse::<IpAddr>().is_err()) {
+        Some(book) => book.look_up(host).await?,
+        None => resolve(host, port).await?,
+    };
+    for mut address in addresses {
+        address.set_port(port);
         let connected = match source {
             Some(source) => connect_from(source, address).await,
             None => connect_tcp(address).await,
@@ -40,12 +55,12 @@ async fn connect_from(_source: &str, address: SocketAddr) -> io::Result<NetStrea
 
 /// A name is looked up on another thread.
 #[cfg(not(madsim))]
-async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+pub(super) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     Ok(tokio::net::lookup_host((host, port)).await?.collect())
 }
 
 /// Simulated machines have no names.
 #[cfg(madsim)]
-async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
+pub(super) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     Ok(host.parse().map(|address| SocketAddr::new(address, port)).into_iter().collect())
 }

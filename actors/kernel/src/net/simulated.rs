@@ -235,6 +235,11 @@ impl NetStream {
         Ok(())
     }
 
+    /// The simulator has no TLS.
+    pub fn is_tls(&self) -> bool {
+        false
+    }
+
     /// The peer's end.
     pub fn remote_address(&self) -> io::Result<Address> {
         Ok(Address::Tcp(self.wire.lock().ends[1 - self.side]))

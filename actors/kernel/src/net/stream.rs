@@ -128,6 +128,11 @@ impl NetStream {
         if self.unix_path().is_some() { Ok(()) } else { set_keepalive(&self.socket(), seconds) }
     }
 
+    /// Whether the connection is encrypted.
+    pub fn is_tls(&self) -> bool {
+        matches!(self, Self::Tls(_))
+    }
+
     /// The peer's end.
     pub fn remote_address(&self) -> io::Result<Address> {
         self.address(Socket::peer_addr)
