@@ -3,6 +3,7 @@
 use crate::access::audit::AuditTrail;
 use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
+use crate::execution::convoy::ConvoyGuard;
 use crate::listening::Listening;
 use crate::long_jobs::LongJobs;
 use crate::observers::Observers;
@@ -12,6 +13,7 @@ use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::lock::{Lock, LockGuard};
+use simurgh_kernel::net::AddressBook;
 use simurgh_protocol::config::LogLevel;
 use simurgh_store::configuration::Configuration;
 use simurgh_store::control::debug::DebugSwitches;
@@ -55,8 +57,10 @@ pub struct Node {
     pub group: GroupHandle,
     pub slots: SlotTable,
     pub peers: PeerPool,
+    pub addresses: AddressBook,
     pub readers: Readers,
     pub long_jobs: LongJobs,
+    pub(crate) convoys: ConvoyGuard,
     pub tls: NodeTls,
     pub audit: Option<Arc<AuditTrail>>,
     acl_log: Lock<AclLog>,
@@ -95,8 +99,10 @@ impl Node {
             scripting: store.scripting.clone(),
             stats: store.stats.clone(),
             peers: PeerPool::new(process.cores),
+            addresses: AddressBook::default(),
             readers: Readers::new(process.cores),
             long_jobs: LongJobs::new(process.cores),
+            convoys: ConvoyGuard::default(),
             shards_per_core: store.layout.shards / process.cores,
             cores_in_use: process.cores.into(),
             process,

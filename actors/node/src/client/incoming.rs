@@ -18,6 +18,8 @@ const BATCH_MAX: usize = 128;
 const BATCH_UNAUTHENTICATED: usize = 1;
 /// The most keys to prefetch. More would leave the cache before they are used.
 pub(crate) const AHEAD_MAX: usize = 256;
+/// A batch ends with the request that brings it to so many keys, because those of the next might not be prefetched.
+const BATCH_KEYS_MAX: usize = 160;
 
 /// The buffer of [`Incoming`] that holds a request's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +60,8 @@ pub struct Incoming {
     ahead: Vec<u64>,
     /// The next request to be executed.
     next: usize,
+    /// Until when this batch tries to share its shards, or 0 before the first failure.
+    pub stands_aside_until_ns: u64,
     /// How often this batch has waited in the queue for shards.
     pub waits: u8,
     /// The heads of the two latest plain commands with one key. A request with such a head needs no lookup.
@@ -96,6 +100,7 @@ impl Deref for LentIncoming {
             ahead: Vec::new(),
             next: 0,
             waits: 0,
+            stands_aside_until_ns: 0,
             recent: [None; 2],
             plugins_version: 0,
             error: None,
@@ -250,13 +255,14 @@ impl Incoming {
     #[inline(always)]
     pub fn release(&mut self) {
         debug_assert!(self.next >= self.requests.len());
-        let was_full = self.requests.len() >= Knob::Batch.or(BATCH_MAX);
+        let was_full = self.requests.len() >= Knob::Batch.or(BATCH_MAX) || self.ahead.len() >= BATCH_KEYS_MAX;
         self.requests.clear();
         self.ahead.clear();
         self.ranges.clear();
         self.inline.clear();
         self.large = None;
         self.waits = 0;
+        self.stands_aside_until_ns = 0;
         self.next = 0;
         if self.start == self.buffer.len() {
             self.buffer.clear();
@@ -297,7 +303,7 @@ impl Incoming {
             if self.start == self.buffer.len() || self.requests.len() >= most {
                 return;
             }
-            if !self.parse_next(layout, limits) {
+            if !self.parse_next(layout, limits) || self.ahead.len() >= BATCH_KEYS_MAX {
                 return;
             }
         }

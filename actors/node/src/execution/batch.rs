@@ -51,7 +51,9 @@ pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
         };
     }
     if client.pending.walking.is_none() {
-        run_shared(&mut client, node);
+        if run_shared(&mut client, node) {
+            return Ran::Busy(client);
+        }
         client.run_ahead(node);
         if client.pending.is_walk_paused() {
             return Ran::Busy(client);

@@ -23,13 +23,15 @@ const CAUTIOUS_REQUESTS: usize = 8;
 /// A run copies no more than this, which takes about as long as a wide hold may.
 const REPLY_BYTES_MAX: usize = 512 << 10;
 
-/// Runs the client's batch as far as it can share its shards. A batch with any other request is left alone.
+/// Runs the client's batch as far as it can share its shards. A batch with any other request is left alone. Returns whether
+/// the rest should try again after the core's other clients.
 #[inline]
-pub(super) fn run_shared(client: &mut Client, node: &Node) {
+pub(super) fn run_shared(client: &mut Client, node: &Node) -> bool {
     let shares = |next: &Prepared| next.plain.is_some_and(|it| Command::Data(it).has(CommandTraits::SHARES_SHARDS));
-    if node.locks.count() > 1 && client.incoming.waiting().iter().all(shares) && may_share(client, node) {
-        run_reads(client, node);
-    }
+    node.locks.count() > 1
+        && client.incoming.waiting().iter().all(shares)
+        && may_share(client, node)
+        && run_reads(client, node)
 }
 
 fn may_share(client: &Client, node: &Node) -> bool {
@@ -43,7 +45,7 @@ fn may_share(client: &Client, node: &Node) -> bool {
 }
 
 #[inline(never)]
-fn run_reads(client: &mut Client, node: &Node) {
+fn run_reads(client: &mut Client, node: &Node) -> bool {
     let requests_max = match client.batch.contention.begin_batch() {
         _ if !may_hold_widely(&client.session) => 1,
         true => Knob::WholeBatch.or(PREFETCHED_TOGETHER),
@@ -60,19 +62,20 @@ fn run_reads(client: &mut Client, node: &Node) {
         let count = waiting.len().min(requests_max);
         let wanted = shards_of(&waiting[..count]);
         rehearsal::may_be_preempted();
-        let Some(share) = node.locks.share(client.shared.core(), wanted) else { return };
+        let Some(share) = node.locks.share(client.shared.core(), wanted) else { break };
         if waiting[0].placement.is_within(&share.set()) {
             has_waited = false;
             if !rehearsal::without_stops(|| run_once(client, node, SharedShards(share), count)) {
-                return;
+                break;
             }
         } else if std::mem::replace(&mut has_waited, true) {
-            return;
+            return node.convoys.stands_aside(&mut client.incoming);
         } else {
             drop(share);
             node.locks.await_sharing(wanted);
         }
     }
+    false
 }
 
 /// Runs up to `count` requests. Returns whether any has run.
