@@ -12,6 +12,10 @@ const PER_THREAD: u64 = 8;
 const PER_ENGINE: u64 = 64;
 /// Descriptors of a listening socket.
 const PER_ADDRESS: u64 = 2;
+/// Descriptors for another node: messages and Pub/Sub in both directions, and a link or a migration.
+const PER_NODE: u64 = 5;
+/// A cluster grows by CLUSTER MEET, so room for so many nodes is kept in any case.
+const CLUSTER_NODES_MIN: u64 = 32;
 
 /// Descriptors for the HTTP port's thread, sockets and connections.
 fn for_http(settings: &ConfigValues) -> u64 {
@@ -24,6 +28,13 @@ fn for_http(settings: &ConfigValues) -> u64 {
     PER_THREAD + addresses * PER_ADDRESS + connections + connections / 2
 }
 
+/// Descriptors for the threads of a group, and for the connections to its other nodes.
+fn for_group(settings: &ConfigValues) -> u64 {
+    let listed = settings.words(ConfigKey::GroupPeers).len() as u64;
+    let nodes = if settings.on(ConfigKey::ClusterEnabled) { listed.max(CLUSTER_NODES_MIN) } else { listed };
+    if nodes == 0 { 0 } else { 2 * PER_THREAD + nodes * PER_NODE }
+}
+
 /// Raises the limit as far as it goes, and lowers `maxclients` to what is left.
 pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
@@ -34,6 +45,7 @@ pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
         + threads * per_thread
         + config.names.bind.len() as u64 * PER_ADDRESS
         + for_http(settings)
+        + for_group(settings)
         + for_engine;
     let wanted = reserved + u64::from(config.max_clients);
     let limit = service::raise_open_files(wanted).context("cannot read the limit of open files")?;

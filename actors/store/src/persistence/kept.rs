@@ -192,10 +192,12 @@ fn is_lacked(store: &Store, file: KeptFile) -> bool {
     can_serve && now_s().saturating_sub(file.replaced_s) < seconds_max && slowest.is_some_and(|at| at < file.end_offset)
 }
 
-/// The next rewrite and the next snapshot must still fit. A quota does not show in the free space, so any failed write counts too.
+/// The next rewrite and the next snapshot must still fit. A quota does not show in the free space, so a write that has met one counts too.
 async fn has_room(store: &Store, kept_bytes: u64) -> bool {
-    let has_failed =
-        store.log.refuses() || store.snapshots.save_failed() || store.snapshots.status().rewrites.failures > 0;
+    let has_failed = store.log.refuses() || {
+        let queue = store.snapshots.status();
+        queue.saves.lacks_room || queue.rewrites.lacks_room
+    };
     let bytes_max: u64 = store.configuration.current().settings.number(ConfigKey::ReplLogSize);
     let reserve = kept_bytes + 2 * store.files.bytes();
     let free = store.disk.free_bytes(&AofLocation::of(store).folder).await;

@@ -60,13 +60,15 @@ pub struct SnapshotHistory {
     pub count: u64,
     /// Failures since the last success.
     pub failures: u64,
+    /// The last one has failed on a full disk or quota.
+    pub lacks_room: bool,
     /// The most memory that the last one held.
     pub held_bytes: u64,
 }
 
 impl Default for SnapshotHistory {
     fn default() -> Self {
-        Self { seconds: -1, tried_ms: 0, count: 0, failures: 0, held_bytes: 0 }
+        Self { seconds: -1, tried_ms: 0, count: 0, failures: 0, lacks_room: false, held_bytes: 0 }
     }
 }
 
@@ -207,6 +209,7 @@ impl SnapshotQueue {
         match outcome {
             Ok(()) => {
                 record.failures = 0;
+                record.lacks_room = false;
                 record.count += 1;
                 if active.job == SnapshotJob::Save {
                     self.last_save_s = now_ms / 1000;
@@ -220,7 +223,11 @@ impl SnapshotQueue {
             }
             // A cancellation is not a failure.
             Err(SnapshotError::Cancelled) => {}
-            Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => record.failures += 1,
+            Err(SnapshotError::Disk { error, .. } | SnapshotError::Switch(error)) => {
+                record.failures += 1;
+                // The libraries of storage engines pass only the system's text on.
+                record.lacks_room = ["space", "quota"].iter().any(|word| error.to_ascii_lowercase().contains(word));
+            }
         }
     }
 
