@@ -123,8 +123,6 @@ def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
     for node, choice in (first, "yes"), (second, "yes"), (plain, "no"):
         node.start(f"{configuration}tls-replication no\nport {node.plain_port}\ntls-cluster {choice}\n")
     primary_of(nodes)
-    unencrypted = re.findall(r":(\d+) is not encrypted", Path(first.name, "log").read_text())
-    assert set(unencrypted) == {str(plain.group_port)}
     context = ssl.create_default_context(cafile="ca.crt")
     address = "localhost", first.group_port
 
@@ -135,9 +133,17 @@ def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
     # A dialer that is slow to begin is greeted in the clear, and tries again.
     assert wait_for(greeting, "a greeting", passing=(ssl.SSLError,)) == b"SIMURGH"
 
-    # A configuration of 0.3.0 may have the setting although TLS fails between its nodes.
+    # The node without the setting has joined by TLS, because a plain greeting gets no further.
+    with socket.create_connection(address) as link:
+        link.sendall(link.recv(100))
+        assert link.recv(1) == b""
+
+    # TLS that fails is not dropped.
     for node in first, second:
         connect(node.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.3")
     connect(plain.plain_port, **ADMIN).config_set("tls-protocols", "TLSv1.2", "tls-cluster", "yes")
-    eventually(lambda: "because TLS has failed" in Path(plain.name, "log").read_text(), "the warning")
+    eventually(lambda: "TLS has failed" in Path(plain.name, "log").read_text(), "the warning")
+    admin = connect(plain.plain_port, **ADMIN)
+    eventually(lambda: admin.info("group")["group_state"] == "no-majority", "its isolation")
+    admin.config_set("tls-protocols", "TLSv1.3")
     primary_of(nodes)

@@ -5,11 +5,12 @@
 
 use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
+use super::lease::Lease;
 use super::state_file::StateFile;
 use super::{former_primary, relay, settings, users};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
-    GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
+    Duty, GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
 };
 use simurgh_kernel::actor::{Actor, ChildTask};
 use simurgh_kernel::net::Listener;
@@ -19,6 +20,7 @@ use simurgh_node::Node;
 use simurgh_node::observers::NO_CLIENT;
 use simurgh_node::observers::pubsub::Publisher;
 use simurgh_store::control::group::{GroupMessage, LoadedData, OrderOutcome};
+use simurgh_store::control::pause::WriteFence;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::news::Topic;
 use simurgh_store::services;
@@ -52,6 +54,7 @@ pub(super) struct GroupActor {
     node: Arc<Node>,
     controller: GroupController,
     data: DataWatch,
+    lease: Lease,
     dialers: Dialers,
     /// For the subscribers of the Sentinel port.
     events: broadcast::Sender<SentinelEvent>,
@@ -77,7 +80,7 @@ impl GroupActor {
         let mut loaded = Box::pin(until_loaded(node.clone(), loaded));
         let may_vote = saved.as_ref().is_some_and(SavedState::may_vote_while_loading);
         // Most starts are so quick that a run of its own for the load would gain nothing.
-        match time::timeout(Duration::from_millis(settings.timeout_ms / 4), &mut loaded).await {
+        match time::timeout(Duration::from_millis(settings.rules.timeout_ms / 4), &mut loaded).await {
             Ok(found) => data.begin(found),
             Err(_) if !may_vote => data.begin(loaded.await),
             Err(_) => {
@@ -100,6 +103,7 @@ impl GroupActor {
         Self {
             timer: ChildTask::default(),
             election: None,
+            lease: Lease::default(),
             node,
             controller,
             data,
@@ -178,6 +182,7 @@ impl GroupActor {
 
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
+        self.lease.renew(&self.node.store, self.controller.rules());
         self.outwait_failing_disk().await;
         let saves = self.file.progress();
         self.release(saves.written);
@@ -193,6 +198,7 @@ impl GroupActor {
                 }
                 self.perform(Step { actions: vec![action], ..Step::default() });
             } else {
+                self.fence_if_deposed(&action);
                 step.actions.push(action);
             }
         }
@@ -202,6 +208,15 @@ impl GroupActor {
         self.held.push_back((self.file.progress().asked, step));
         self.release(saves.written);
         verdict
+    }
+
+    /// The new duty waits for a save, and lifts the fence. Until then nothing else would keep asynchronous writes from their replies.
+    fn fence_if_deposed(&self, action: &GroupAction) {
+        let store = &self.node.store;
+        let ends_reign = matches!(action, GroupAction::Assign(assigned) if !matches!(assigned.duty, Duty::Lead { .. }));
+        if ends_reign && store.commitment.led().is_some() && !store.log.waits_for_quorum() {
+            store.pause.raise_fence(WriteFence::Switchover);
+        }
     }
 
     fn release(&mut self, written: u64) {
@@ -259,7 +274,8 @@ impl GroupActor {
     /// Waits for a save that has failed or does not end. The node cannot learn of an election meanwhile, so it gives up its duty.
     async fn outwait_failing_disk(&mut self) {
         let saves = self.file.progress();
-        let left = Duration::from_millis(self.controller.patience_ms().saturating_sub(saves.waited_ms()));
+        let left =
+            Duration::from_millis(self.controller.rules().save_ms(saves.is_failing).saturating_sub(saves.waited_ms()));
         let is_in_trouble = saves.is_saving() && (saves.is_failing || left.is_zero());
         if !is_in_trouble || time::timeout(left, self.file.until_saved()).await.is_ok() {
             return;

@@ -47,6 +47,8 @@ pub(super) enum BusError {
     Refused(&'static str),
     #[error("it closed the connection. Its log says why; group-secret may be missing or differ")]
     Closed,
+    #[error("TLS has failed: {0}")]
+    Tls(String),
     #[error("it does not answer")]
     Silent,
 }
@@ -169,7 +171,7 @@ impl Bus {
 
     /// Whether CONFIG SET has switched `tls-cluster` on since a connection began with `encryption`. It is then made again.
     pub fn is_outdated(&self, encryption: Encryption) -> bool {
-        encryption == Encryption::Never && Encryption::of(&self.node) == Encryption::IfOffered
+        matches!(encryption, Encryption::Never | Encryption::IfAsked) && Encryption::of(&self.node) == Encryption::Asked
     }
 
     /// Sends frames to one address until their channel is closed.
@@ -199,11 +201,13 @@ impl Bus {
         while frames.try_recv().is_ok() {}
         let local_host = stream.local_address()?.host();
         self.node.group.tell(GroupEvent::Connected { address: address.clone(), run, local_host });
+        let remote = stream.remote_address()?.host();
+        let is_current = || !self.is_outdated(encryption) && !self.node.addresses.has_left(&address.host, &remote);
         let (mut reader, mut writer) = split(stream);
         // TCP alone would take minutes to notice that nothing arrives.
         let unanswered = async { while matches!(self.within(reader.read(&mut [0; 64])).await, Ok(1..)) {} };
         let sending = async {
-            while let Some(frame) = frames.recv().await.filter(|_| !self.is_outdated(encryption)) {
+            while let Some(frame) = frames.recv().await.filter(|_| is_current()) {
                 match agreement.adapt(frame) {
                     Ok(frame) => send(&mut writer, &frame).await?,
                     Err(error) => self.complain(format!("Cannot talk to the node {address}: {error}")),

@@ -2,7 +2,9 @@
 
 use super::core_watch::CoreWatch;
 use super::state_file::SaveProgress;
-use simurgh_cluster::group::{DataStatus, Hindrance, LinkReport, LogPlace, NodeLoad, SafetySettings, stall_ms};
+use simurgh_cluster::group::{
+    DataStatus, FailoverRules, Hindrance, LinkReport, LogPlace, NodeLoad, SafetySettings, stall_ms,
+};
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_node::Node;
@@ -75,6 +77,8 @@ impl DataWatch {
             has_keys: self.had_keys,
             is_cache: !config.append_only,
             is_idle: self.last_write.is_some_and(|offset| store.commitment.is_idle(&store.log, offset)),
+            is_commit_awaited: store.commitment.is_awaited(&store.log),
+            unanimous_epoch: store.commitment.unanimous_epoch(),
             link: link_of(&node.store.replication),
             committed: store.commitment.committed(),
             hindrance: self.hindrance(store, config),
@@ -100,7 +104,7 @@ impl DataWatch {
         let hindrances = [
             (!self.is_loaded || store.is_unloaded(), Hindrance::Loading),
             (store.log.refuses() || store.fails_to_write_base(), Hindrance::LogFails),
-            (self.syncs.waited_ms(&store.log, stall_ms / 4) > stall_ms, Hindrance::LogHangs),
+            (self.syncs.waited_ms(&store.log, stall_ms / 4) > FailoverRules::of(config).sync_ms(), Hindrance::LogHangs),
             (scripts.is_busy() && scripts.longest_ms() > stall_ms, Hindrance::Script),
             (store.shutdown.departure.is_announced(), Hindrance::Stopping),
             (store.is_stopped_by_failed_save(config) || lacks_checkpoint, Hindrance::SnapshotFails),

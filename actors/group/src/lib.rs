@@ -6,6 +6,8 @@
 //! | `start` | reads the state, binds the ports and starts the thread, before the actor runs |
 //! | `state_file` | writes the state |
 //! | `epoch_file` | where earlier epochs have ended |
+//! | `contact_file` | tells a backup whether the node is in step |
+//! | `lease` | holds writes back after a pause of the process |
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `readiness` | whether this node is fit for clients |
@@ -23,10 +25,12 @@
 
 mod actor;
 mod bus;
+mod contact_file;
 mod core_watch;
 mod data_status;
 mod epoch_file;
 mod former_primary;
+mod lease;
 pub mod readiness;
 mod relay;
 mod sentinel_port;

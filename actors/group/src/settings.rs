@@ -1,14 +1,14 @@
 //! The directives of a group, and those that it forbids.
 
 use super::GroupError;
-use simurgh_cluster::group::{Announced, GroupSettings, NodeAddress, VersionRange, is_valid_name};
+use simurgh_cluster::group::{Announced, FailoverRules, GroupSettings, NodeAddress, VersionRange, is_valid_name};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, DisklessLoad};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The first setting with which a node could lose or change data behind its group's back, and the reason.
 pub fn conflict_with_group(config: &Config) -> Option<(ConfigKey, &'static str)> {
     let replication = &config.replication;
-    let may_be_cache = config.cluster.as_ref().is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum;
+    let may_be_cache = FailoverRules::of(config).is_asynchronous;
     let conflicts = [
         (
             !config.append_only && !may_be_cache,
@@ -99,16 +99,15 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         group_port,
         sentinel_port: values.number(ConfigKey::GroupSentinelPort),
         is_arbiter: values.on(ConfigKey::GroupArbiter),
-        timeout_ms: config.group_timeout_ms,
+        rules: FailoverRules::of(&config),
         is_cluster: cluster.is_some(),
         is_sharded: cluster.is_some_and(|cluster| cluster.is_sharded),
         groups_wanted,
-        failover_ms: cluster.map_or(config.group_timeout_ms, |cluster| cluster.failover_ms),
         bound_host: bound_host.unwrap_or("127.0.0.1").to_owned(),
         announced: announced(values)?,
         requires_coverage: values.on(ConfigKey::ClusterRequireFullCoverage),
         refuses_failover: cluster.is_some() && values.on(ConfigKey::ClusterReplicaNoFailover),
-        may_lead_alone: cluster.is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum,
+        wants_tls: values.on(ConfigKey::TlsCluster) && !values.on(ConfigKey::TlsReplication),
         versions: VersionRange::OFFERED,
         nodes_file: None,
     })

@@ -2,7 +2,7 @@
 
 use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
-use super::{epoch_file, sentinel_port, settings, users};
+use super::{contact_file, epoch_file, sentinel_port, settings, users};
 use simurgh_cluster::group::{
     GroupEvent, GroupSettings, GroupView, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
 };
@@ -126,6 +126,7 @@ impl PreparedGroup {
         let entered = Arc::new(Notify::new());
         let watched = (node.clone(), entered.clone());
         file_core.spawn(supervisor.restarting(services::EPOCH_FILE, watched, epoch_file::keep_writing));
+        file_core.spawn(supervisor.restarting(services::CONTACT_FILE, node.clone(), contact_file::keep_writing));
         node.group.keep_core(file_core);
         let (loading, loaded) = oneshot::channel();
         sentinel_port::sockets::serve(node, sentinel);

@@ -15,6 +15,7 @@ use simurgh_node::execution::prefetch::PREFETCHED_TOGETHER;
 use simurgh_node::execution::primary::PrimarySession;
 use simurgh_node::execution::primary_run::PrimaryCommand;
 use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{planted, rarely, sometimes};
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_store::facts::DiskFact;
@@ -72,6 +73,11 @@ fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut AllShards
     store.replication.tell(RoleMessage::BatchAbandoned);
 }
 
+/// The time at which the primary of a group has made the writes that follow.
+fn second_in(command: &PrimaryCommand<'_>) -> Option<i64> {
+    command.args.get(1).filter(|_| command.args.is(0, "PING")).and_then(parse_i64)
+}
+
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
         let database = node.store.stream.head().database as usize;
@@ -94,7 +100,7 @@ impl StreamApplier {
     }
 
     /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
-    /// takes no more. With a storage engine, it may apply only the first commands.
+    /// takes no more. With a storage engine or in a group, it may apply only the first commands.
     pub async fn apply(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
         session.begin_batch();
@@ -130,6 +136,15 @@ impl StreamApplier {
             session.prefetch(&hashes[..group.len()], &mut held);
             let mut rest = &group[..];
             while let Some(first) = rest.first() {
+                if let Some(second) = second_in(first).filter(|_| node.store.commitment.is_in_group()) {
+                    // A batch has one timestamp.
+                    let before = first.raw.as_ptr().addr() - applied.as_ptr().addr();
+                    if before > 0 {
+                        applied = &applied[..before];
+                        break 'batch;
+                    }
+                    node.store.stream.note_time(second);
+                }
                 let is_question = first.args.is(0, "REPLCONF");
                 self.is_asked |= is_question;
                 let run = if engine_batch.is_some() { &rest[..1] } else { rest };
@@ -163,6 +178,11 @@ impl StreamApplier {
         session.end_batch(&mut held, passed_on);
         node.store.news.announce(Topic::Applied);
         Ok(applied.len())
+    }
+
+    /// Whether the primary has asked for an acknowledgement since the last call, as it does for WAIT.
+    pub fn take_question(&mut self) -> bool {
+        std::mem::take(&mut self.is_asked)
     }
 
     /// The position in the file up to which a sync is on its way, if the primary may be waiting for it.

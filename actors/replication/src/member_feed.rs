@@ -2,10 +2,12 @@
 //!
 //! Bytes leave before the primary's own sync, so the disks of all members work side by side. The frames' headers carry the
 //! committed offset and the rounds that confirm reads.
+//!
+//! Where replies wait for no quorum, a frame asks for a sync only if somebody waits for one, and otherwise once a second.
 
 use super::LinkError;
 use super::replica_link::ReplicaLink;
-use simurgh_cluster::group::{LinkFrame, MemberTicket};
+use simurgh_cluster::group::{LinkFrame, LinkTerms, MemberTicket};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
 use simurgh_store::stream::StreamHead;
@@ -17,6 +19,8 @@ use std::time::Duration;
 const NOTICE_DELAY: Duration = Duration::from_millis(2);
 /// An idle link carries this many frames in `group-timeout-ms`.
 const HEARTBEATS: u32 = 10;
+/// Writes that nobody waits for are committed after about this time.
+const COMMIT_DELAY_NS: u64 = 1_000_000_000;
 /// The frame after one of this size does not wait to gather more.
 const FULL_FRAME_BYTES: usize = 32 << 10;
 
@@ -27,6 +31,13 @@ pub(super) struct MemberFeed {
     /// The last round that the member has answered.
     pub answered_round: u64,
     frame: Vec<u8>,
+    /// The next frame asks for no sync.
+    is_unhurried: bool,
+    /// The member has been asked to sync up to this position of the file.
+    hurried_position: u64,
+    sent_position: u64,
+    /// When the oldest frame left whose sync has not been asked for.
+    unhurried_since_ns: Option<u64>,
 }
 
 impl ReplicaLink<'_> {
@@ -45,8 +56,14 @@ impl ReplicaLink<'_> {
         let Some(claim) = self.profile.member else { return self.write(bytes).await };
         let commitment = &self.node.store.commitment;
         let committed = commitment.committed().filter(|end| end.epoch == claim.epoch);
-        self.feed.sent =
-            LinkFrame { committed_offset: committed.map_or(0, |end| end.offset), round: commitment.begin_round() };
+        let is_unanimous = commitment.unanimous_epoch() == Some(claim.epoch);
+        let tells_time = self.node.store.stream.verbatim_from().is_some();
+        let terms = LinkTerms { is_unhurried: self.feed.is_unhurried, is_unanimous, tells_time };
+        self.feed.sent = LinkFrame {
+            committed_offset: committed.map_or(0, |end| end.offset),
+            round: commitment.begin_round(),
+            terms: if self.profile.reads_terms { terms } else { LinkTerms::default() },
+        };
         let mut frame = std::mem::take(&mut self.feed.frame);
         frame.clear();
         self.feed.sent.encode(bytes, &mut frame);
@@ -59,14 +76,17 @@ impl ReplicaLink<'_> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
         let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
         let mut head = node.store.stream.marked_head();
-        let (mut sent_offset, mut patience, mut pacer) = (0, heartbeat, Pacer::default());
+        let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
+        // The member serves reads once what it has at first is committed.
+        node.store.commitment.want_committed(&node.store.log, core, head.map_or(0, |head| head.file_position));
         loop {
             if let Some(head) = head {
                 node.store.commitment.note_sent(claim.epoch, head.offset, head.file_position);
-                (sent_offset, patience) = (head.offset, NOTICE_DELAY);
+                sent = Some(head);
             }
             self.write_stream(&bytes).await?;
-            if let Some(head) = head {
+            if let Some(head) = sent.filter(|sent| !self.feed.is_unhurried && sent.offset > hurried_offset) {
+                (hurried_offset, patience) = (head.offset, NOTICE_DELAY);
                 node.store.log.sync_soon(core, head.file_position);
                 if bytes.len() < FULL_FRAME_BYTES && node.store.log.is_paced() {
                     self.wait(pacer.after(&node.store.log, core, head.file_position)).await?;
@@ -75,25 +95,49 @@ impl ReplicaLink<'_> {
             // Lets this core's clients run, so that one frame carries all their changes.
             core::yield_now().await;
             bytes.clear();
-            patience =
-                if self.feed.sent.committed_offset < sent_offset { (patience * 2).min(heartbeat) } else { heartbeat };
+            patience = if self.feed.sent.committed_offset < hurried_offset {
+                (patience * 2).min(heartbeat)
+            } else {
+                heartbeat
+            };
             let due = time::timeout(patience, self.poll_with(|link, cx| link.poll_due(cx, &mut bytes))).await;
             head = due.unwrap_or(Ok(Ok(None)))??;
         }
     }
 
-    /// Ready with the stream's head if there are new bytes, and without if only a round is asked for. One round is under way at a
+    /// Ready with the stream's head if there are new bytes, and without if only a round or a sync is asked for. One round is under way at a
     /// time, and the next serves all reads that came meanwhile.
-    fn poll_due(&self, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<Result<Option<StreamHead>, LinkError>> {
+    fn poll_due(&mut self, cx: &mut Context<'_>, bytes: &mut Vec<u8>) -> Poll<Result<Option<StreamHead>, LinkError>> {
         let store = &self.node.store;
         let subscription = self.subscription.as_ref().expect("a sync has subscribed");
-        if let Poll::Ready(head) = subscription.poll_read_marked(cx.waker(), bytes)? {
-            return Poll::Ready(Ok(Some(head)));
+        let (round, is_asynchronous) = (self.feed.sent.round, !store.log.waits_for_quorum());
+        let is_round_due = store.commitment.is_asked_beyond(round, cx.waker()) && self.feed.answered_round >= round;
+        // This is read before the stream, so the frame has all that is wanted.
+        let wanted = store.log.wanted();
+        let head = match subscription.poll_read_marked(cx.waker(), bytes)? {
+            Poll::Ready(head) => Some(head),
+            Poll::Pending => None,
+        };
+        let is_sync_due = is_asynchronous && self.feed.take_due_sync(wanted, head.map(|head| head.file_position));
+        self.feed.is_unhurried = is_asynchronous && !is_sync_due;
+        if head.is_some() || is_round_due || is_sync_due { Poll::Ready(Ok(head)) } else { Poll::Pending }
+    }
+}
+
+impl MemberFeed {
+    /// Whether the next frame must ask for a sync. It has new bytes up to `position`, if there is one.
+    fn take_due_sync(&mut self, wanted: u64, position: Option<u64>) -> bool {
+        let now_ns = time::monotonic_ns();
+        if let Some(position) = position {
+            self.sent_position = position;
+            self.unhurried_since_ns.get_or_insert(now_ns);
         }
-        let round = self.feed.sent.round;
-        if self.feed.answered_round >= round && store.commitment.is_asked_beyond(round, cx.waker()) {
-            return Poll::Ready(Ok(None));
+        let is_wanted = wanted > self.hurried_position;
+        let is_due =
+            self.unhurried_since_ns.take_if(|since_ns| is_wanted || now_ns - *since_ns >= COMMIT_DELAY_NS).is_some();
+        if is_due {
+            self.hurried_position = self.sent_position;
         }
-        Poll::Pending
+        is_due
     }
 }

@@ -86,11 +86,22 @@ impl PrimaryLink<'_> {
         let (mut splitter, mut reader, mut progress) =
             (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
         reader.strip(&mut self.input, 0);
+        let mut knows_terms = false;
         loop {
+            if reader.has_begun && !std::mem::replace(&mut knows_terms, true) {
+                let terms = reader.newest.terms;
+                store
+                    .commitment
+                    .note_unanimous_epoch(self.member.map(|claim| claim.epoch).filter(|_| terms.is_unanimous));
+                store.stream.expect_times(terms.tells_time);
+            }
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
             let head = store.stream.marked_head().ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
             check_epoch(self.node, self.epoch)?;
+            if reader.take_wish_for_sync(applied == Applied::All) | applier.take_question() {
+                store.log.sync_soon(CORE, head.file_position);
+            }
             let has_file = self.note_head(&mut progress, &head);
             self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
             progress.has_caught_up |=
@@ -145,7 +156,7 @@ impl PrimaryLink<'_> {
         LinkError::Refused("this node could not load all of the primary's data, so its copy does not count".to_owned())
     }
 
-    /// Asks for a sync of what was applied, and notes the syncs that have ended. Returns whether a restart would find them.
+    /// Notes what was applied, and the syncs that have ended. Returns whether a restart would find them.
     fn note_head(&self, progress: &mut MemberProgress, head: &StreamHead) -> bool {
         let log = &self.node.store.log;
         if head.offset - progress.indexed_offset >= INDEX_BYTES {
@@ -169,8 +180,9 @@ impl PrimaryLink<'_> {
         }
         let earlier = progress.awaited.filter(|(position, _)| *position > synced);
         progress.awaited = earlier.or(progress.unsynced.position_after(synced).map(|it| (it, time::monotonic_ns())));
-        if log.wanted() < head.file_position {
-            log.sync_soon(CORE, head.file_position);
+        // The time until a sync is asked for is no stall.
+        if let Some((_, since_ns)) = progress.awaited.as_mut().filter(|(position, _)| *position > log.wanted()) {
+            *since_ns = time::monotonic_ns();
         }
         has_file
     }

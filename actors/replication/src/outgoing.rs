@@ -3,7 +3,7 @@
 use super::LinkError;
 use simurgh_cluster::group::{GroupId, MemberTicket, PeerTicket};
 use simurgh_cluster::replication::{PeerError, take_line};
-use simurgh_kernel::net::{AsyncWrite, NetStream, connect_host};
+use simurgh_kernel::net::{AsyncWrite, NetStream, connect_by};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::acl::{AclUsers, DEFAULT_USER, PEER_LOGIN};
@@ -31,7 +31,8 @@ pub(super) fn new_name_of<'a>(node: &'a Node, original: &str) -> Option<&'a [u8]
 pub async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
     let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
     let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
-    let socket = connect_host(&peer.host, peer.port, source.as_deref()).await?;
+    let book = Some(&node.addresses).filter(|_| node.store.commitment.is_in_group());
+    let socket = connect_by(book, &peer.host, peer.port, source.as_deref()).await?;
     let _ = socket.set_nodelay(true);
     if node.configuration.current().settings.on(tls) {
         node.tls.secure_link(socket, &peer.host).await
@@ -113,9 +114,29 @@ pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream
     present_password(node, &mut socket).await.map(|()| socket)
 }
 
+/// The same to the target of a migration.
+pub(super) async fn sign_in_at_target(node: &Node, target: &HostPort) -> Result<NetStream, LinkError> {
+    let mut socket = connect_to_group(node, target).await?;
+    present_password(node, &mut socket).await.map(|()| socket)
+}
+
+/// Connects to the node of another group that has this address in the map. `tls-cluster yes` chooses its TLS port.
+async fn connect_to_group(node: &Node, address: &HostPort) -> Result<NetStream, LinkError> {
+    let settings = &node.configuration.current().settings;
+    let (mut peer, mut tls) = (address.clone(), ConfigKey::TlsReplication);
+    if settings.on(ConfigKey::TlsCluster) && !settings.on(tls) {
+        let map = node.group.view().and_then(|view| view.map.clone());
+        let entry = map.iter().flat_map(|map| map.nodes.values()).find(|entry| entry.address.for_clients() == *address);
+        let refusal = || LinkError::Refused("it has no tls-port, and this node has tls-cluster yes".to_owned());
+        peer.port = entry.and_then(|entry| entry.client_port(true)).ok_or_else(refusal)?;
+        tls = ConfigKey::TlsCluster;
+    }
+    Ok(time::timeout(timeout_of(node), connect_to(node, &peer, tls)).await.map_err(|_| LinkError::Timeout)??)
+}
+
 /// A connection to the primary of `group`. The password counts only if there is no `group-secret`, or that primary has another one.
 async fn sign_in_as_peer(node: &Node, (group, primary): (GroupId, &HostPort)) -> Result<NetStream, LinkError> {
-    let mut socket = connect_within(timeout_of(node), node, primary).await?;
+    let mut socket = connect_to_group(node, primary).await?;
     let secret = node.configuration.current().settings.text(ConfigKey::GroupSecret);
     if let Some(ticket) = node.group.view().and_then(|view| PeerTicket::issue(&view, group, &secret))
         && authenticate(node, &mut socket, Some(PEER_LOGIN), ticket.as_bytes()).await? == b"+OK"
@@ -162,7 +183,8 @@ pub async fn ask_peer(
     let words = [&[new_name_of(node, name).unwrap_or(name.as_bytes())], arguments].concat();
     encode_command(&mut request, words.into_iter());
     let pool = core.map(|core| node.peers.of_core(core));
-    let mut pooled = pool.and_then(|pool| pool.take(peer));
+    let needs_tls = node.configuration.current().settings.on(ConfigKey::TlsCluster);
+    let mut pooled = pool.and_then(|pool| pool.take(peer)).filter(|socket| socket.is_tls() || !needs_tls);
     loop {
         let is_pooled = pooled.is_some();
         let mut socket = match pooled.take() {

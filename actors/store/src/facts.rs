@@ -48,7 +48,7 @@ pub enum GroupFact {
     /// A node has reported the end of its log for the election of `epoch`.
     Promised { node: NodeId, epoch: u64 },
     /// A node writes a new epoch, which goes on from the log that ends at `after`.
-    EpochBegun { node: NodeId, members: Members, start: EpochStart, after: Option<LogPlace> },
+    EpochBegun { node: NodeId, members: Members, is_unanimous: bool, start: EpochStart, after: Option<LogPlace> },
     /// A member sends an acknowledgement to the primary of `epoch`.
     Acknowledged { node: NodeId, epoch: u64 },
     /// A primary has committed its epoch up to this place.

@@ -45,6 +45,7 @@ services! {
     SLOT_PURGE = "slot_purge", "role", Restart;
     GROUP = "group", "supervisor", StopNode;
     STATE_FILE = "state_file", "group", StopNode;
+    CONTACT_FILE = "contact_file", "group", Restart;
     EPOCH_FILE = "epoch_file", "group", Restart;
     BUS = "bus", "group", Restart;
     BUS_LINK = "bus_link", "group", Close;

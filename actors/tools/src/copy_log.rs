@@ -11,16 +11,18 @@ use crate::folder::{AofFolder, DEFAULT_FOLDER, FOLDER_HELP, cannot, inner, names
 use crate::moment;
 use crate::other_server::entries;
 use crate::permissions::{PrivateFolder, narrow_like};
-use crate::usage::{AofUsage, is_out_of_step, is_served};
+use crate::usage::{AofUsage, is_out_of_step, is_served, warn_if_cut_off};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Arg, ArgMatches};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
+use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::ManifestFile;
 use simurgh_storage::aof::until::Until;
 use simurgh_store::persistence::offline::{self, CopyError, FinishedCopy, date_of};
 use std::io::Write;
 use std::path::Path;
+use std::time::Duration;
 
 /// How often a copy is tried while the files change under it.
 const TRIES: usize = 10;
@@ -76,6 +78,11 @@ pub fn copy_log(
             "the node is an arbiter or is not in step with its group, so its files may not hold the group's data";
         ensure!(allows_outdated || !is_served(&from), "{doubt}. Back up another node, or add --allow-outdated");
         writeln!(out, "warning: {doubt}")?;
+    }
+    match until {
+        None => warn_if_cut_off(&from, Duration::from_millis(time::wall_ms().unsigned_abs()), out)?,
+        Some(Until::Second(second)) => warn_if_cut_off(&from, Duration::from_secs(second), out)?,
+        Some(Until::Position(_)) => {}
     }
     let path = if inner(source) == source { target.to_owned() } else { target.join(DEFAULT_FOLDER) };
     let to = AofFolder { path, prefix: from.prefix.clone() };

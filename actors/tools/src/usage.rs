@@ -2,7 +2,7 @@
 
 use super::folder::{AofFolder, name_of, names_in, read_front};
 use crate::other_server::{entries, is_server_name};
-use simurgh_cluster::group::{STATE_FILE, SavedState};
+use simurgh_cluster::group::{CONTACT_FILE, STATE_FILE, SavedState};
 use simurgh_kernel::os::neighbours::{Neighbour, working_in};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
@@ -12,6 +12,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 /// A node notes a new epoch in `cluster/state` about a second late.
 const STATE_LOOKS: usize = 30;
+/// A node that is in step says so each second.
+const CONTACT_AGE_MAX: Duration = Duration::from_secs(3);
 
 /// What is known about newer data than the append-only file holds.
 #[derive(Debug, PartialEq, Eq)]
@@ -66,6 +68,20 @@ pub fn is_out_of_step(folder: &AofFolder) -> bool {
         }
         std::fs::read(&path).is_ok_and(|bytes| SavedState::decode(&bytes).is_ok_and(|state| state.lacks_epoch()))
     })
+}
+
+/// Warns if the files belong to a node of a group that had lost contact with it by `moment`, which counts from 1970.
+pub fn warn_if_cut_off(folder: &AofFolder, moment: Duration, out: &mut dyn Write) -> io::Result<()> {
+    let data = folder.data_folder();
+    let contact = modified(&data.join(CONTACT_FILE)).filter(|_| data.join(STATE_FILE).exists());
+    let Some(gap) = contact.map(|contact| moment.saturating_sub(contact)).filter(|gap| *gap > CONTACT_AGE_MAX) else {
+        return Ok(());
+    };
+    let seconds = gap.as_secs();
+    writeln!(
+        out,
+        "warning: the node was not in step with its group, so the copy may lack the last {seconds} seconds of writes"
+    )
 }
 
 /// Whether a server works in the data folder.

@@ -137,8 +137,3 @@ pub fn stall_ms(timeout_ms: u64) -> u64 {
     // While a primary prepares a snapshot it sends a byte only each second.
     2 * timeout_ms.max(1000)
 }
-
-/// After this time without progress, the group goes on without the node.
-pub(super) fn give_up_ms(timeout_ms: u64, failover_ms: u64) -> u64 {
-    (stall_ms(timeout_ms) * 3 / 2).max(failover_ms)
-}

@@ -5,11 +5,34 @@
 //! ```
 //!
 //! The header is no part of the stream, so confirming a read moves no offset and touches no disk. An empty frame also shows
-//! that the primary is alive.
+//! that the primary is alive. For a member that has announced `capa simurgh-terms`, the highest byte of the round has [`LinkTerms`].
 
 use bytes::{Buf, BufMut};
 
 const HEADER_BYTES: usize = 20;
+
+const TERMS_SHIFT: u32 = 56;
+
+/// What a member may rely on. A primary of 0.4.0 grants none of it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LinkTerms {
+    /// Nobody waits for the sync of this frame.
+    pub is_unhurried: bool,
+    /// A commit of this epoch needs every member.
+    pub is_unanimous: bool,
+    /// The stream has `PING <second>` before the first write of each second.
+    pub tells_time: bool,
+}
+
+impl LinkTerms {
+    fn bits(self) -> u64 {
+        u64::from(self.is_unhurried) | u64::from(self.is_unanimous) << 1 | u64::from(self.tells_time) << 2
+    }
+
+    fn from_bits(bits: u64) -> Self {
+        Self { is_unhurried: bits & 1 != 0, is_unanimous: bits & 2 != 0, tells_time: bits & 4 != 0 }
+    }
+}
 
 /// What a header says besides the length.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -18,6 +41,8 @@ pub struct LinkFrame {
     pub committed_offset: u64,
     /// The member answers it while it still follows this epoch.
     pub round: u64,
+    /// What else the primary says.
+    pub terms: LinkTerms,
 }
 
 impl LinkFrame {
@@ -27,7 +52,7 @@ impl LinkFrame {
         for piece in [pieces.next().unwrap_or_default()].into_iter().chain(pieces) {
             out.put_u32_le(piece.len() as u32);
             out.put_u64_le(self.committed_offset);
-            out.put_u64_le(self.round);
+            out.put_u64_le(self.round | self.terms.bits() << TERMS_SHIFT);
             out.put_slice(piece);
         }
     }
@@ -40,6 +65,7 @@ pub struct LinkReader {
     pub newest: LinkFrame,
     /// Whether a header has arrived.
     pub has_begun: bool,
+    is_sync_wanted: bool,
     header: Vec<u8>,
     /// Bytes of the current frame that have not arrived.
     missing: usize,
@@ -67,11 +93,21 @@ impl LinkReader {
         input.truncate(written);
     }
 
+    /// Whether the primary waits for a sync of what the member has applied. The wish ends once that `is_all` that it has sent.
+    pub fn take_wish_for_sync(&mut self, is_all: bool) -> bool {
+        let is_wanted = self.is_sync_wanted || !self.newest.terms.is_unhurried;
+        self.is_sync_wanted &= !is_all || (self.missing > 0 && !self.newest.terms.is_unhurried);
+        is_wanted
+    }
+
     fn take_header(&mut self) {
         let Some(mut header) = self.header.get(..HEADER_BYTES) else { return };
         self.missing = header.get_u32_le() as usize;
         self.newest.committed_offset = self.newest.committed_offset.max(header.get_u64_le());
-        self.newest.round = self.newest.round.max(header.get_u64_le());
+        let word = header.get_u64_le();
+        self.newest.round = self.newest.round.max(word & ((1 << TERMS_SHIFT) - 1));
+        self.newest.terms = LinkTerms::from_bits(word >> TERMS_SHIFT);
+        self.is_sync_wanted |= !self.newest.terms.is_unhurried;
         self.has_begun = true;
         self.header.clear();
     }
@@ -88,9 +124,9 @@ mod tests {
             pieces in prop::collection::vec(prop::collection::vec(any::<u8>(), 0..40), 1..6),
             step in 1..50usize,
         ) {
-            let mut sent = Vec::new();
+            let (mut sent, terms) = (Vec::new(), LinkTerms::from_bits(step as u64));
             for (round, piece) in (1..).zip(&pieces) {
-                LinkFrame { committed_offset: 7, round }.encode(piece, &mut sent);
+                LinkFrame { committed_offset: 7, round, terms }.encode(piece, &mut sent);
             }
             let (mut reader, mut input) = (LinkReader::default(), Vec::new());
             for arrived in sent.chunks(step) {
@@ -99,7 +135,7 @@ mod tests {
                 reader.strip(&mut input, from);
             }
             prop_assert_eq!(input, pieces.concat());
-            prop_assert_eq!(reader.newest, LinkFrame { committed_offset: 7, round: pieces.len() as u64 });
+            prop_assert_eq!(reader.newest, LinkFrame { committed_offset: 7, round: pieces.len() as u64, terms });
         }
     }
 }

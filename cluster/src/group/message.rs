@@ -65,7 +65,8 @@ pub(super) struct Beacon {
     /// The election that it has promised to, with its log's end. The log stands still until that election is over.
     pub promise: Option<(u64, LogEnd)>,
     pub link: Option<LinkReport>,
-    /// On a primary: its epoch, and the committed offset.
+    /// On a primary: its epoch, and the committed offset. Beside a promise: the same end, if no commit can lie beyond it because
+    /// its epoch has needed every member.
     pub committed: Option<LogEnd>,
     /// It asks for an election after this epoch of its own, perhaps in favour of a node.
     pub resignation: Option<(u64, Option<NodeId>)>,
@@ -73,7 +74,7 @@ pub(super) struct Beacon {
     pub needs_replica: bool,
     /// As a primary it goes on without a majority of its group, because it is part of an asynchronous cluster.
     pub may_lead_alone: bool,
-    /// `cluster-replica-no-failover`.
+    /// It does not replace a primary by itself, for example because of `cluster-replica-no-failover`.
     pub refuses_failover: bool,
     /// Its append-only file refuses writes.
     pub is_disk_failing: bool,

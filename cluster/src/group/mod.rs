@@ -14,6 +14,7 @@
 //! | `versions`, `formats` | the versions of the protocol, and the frozen types of each |
 //! | `relay` | the frames of Pub/Sub between groups |
 //! | `condition` | whether a write would commit on a node, and if not, why |
+//! | `rules` | how long a group bears with a node, with a quorum and in an asynchronous cluster |
 //! | `peers` | what a node has heard of the others |
 //! | `planner` | the leader's decisions: elections, members, joining nodes |
 //! | `controller` | one node's machine: events in, actions out |
@@ -40,6 +41,7 @@ mod peers;
 mod planner;
 mod quorum;
 pub mod relay;
+mod rules;
 mod saved;
 pub mod sentinel;
 mod slot_map;
@@ -56,7 +58,7 @@ pub use controller::{
     Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order, SlotAssignment,
     order_patience_ms,
 };
-pub use link::{LinkFrame, LinkReader};
+pub use link::{LinkFrame, LinkReader, LinkTerms};
 pub use map::{
     CATALOG_BYTES_MAX, CATALOG_CONFLICT, ClusterMap, GroupRecord, MapChange, Migration, MigrationState, NODES_MAX,
     SharedCatalog, SharedTexts, UserChanges, majority_of, users_fit,
@@ -67,7 +69,8 @@ pub use node_entry::{Announced, NodeEntry};
 pub use nodes_file::{NODES_FILE_BYTES_MAX, NodesFile};
 pub use peer_ticket::PeerTicket;
 pub use quorum::{Checkpoints, Quorum};
-pub use saved::{STATE_FILE, SavedState};
+pub use rules::FailoverRules;
+pub use saved::{CONTACT_FILE, STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};
 pub use ticket::MemberTicket;
 pub use versions::{ProtocolVersion, VersionRange};

@@ -65,7 +65,7 @@ pub fn is_valid_name(name: &str) -> bool {
 /// Where a node is reached.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeAddress {
-    /// A host name, which is looked up at each connection, or an IP address.
+    /// A host name or an IP address.
     pub host: String,
     /// The port for clients and for the change stream.
     pub port: u16,

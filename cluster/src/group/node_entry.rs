@@ -2,6 +2,8 @@
 
 use super::names::{NodeAddress, is_valid_name};
 
+/// A name that RFC 2606 reserves.
+pub(super) const UNKNOWN_HOST: &str = "unknown.invalid";
 /// The longest text among a node's announcements.
 const TEXT_BYTES_MAX: usize = 256;
 
@@ -59,6 +61,21 @@ impl NodeEntry {
         is_valid_name(&self.name)
             && is_valid_name(&self.address.host)
             && [zone, hostname, human_name, client_ipv4, client_ipv6].iter().all(|text| Announced::is_valid_text(text))
+    }
+
+    /// The nodes that may fail together have this in common.
+    pub(super) fn zone_or_host(&self) -> &str {
+        if self.announced.zone.is_empty() { &self.address.host } else { &self.announced.zone }
+    }
+
+    /// This entry with nothing that a node or a client could connect to.
+    pub(super) fn without_address(&self) -> Self {
+        let mut entry = self.clone();
+        entry.address.host = UNKNOWN_HOST.to_owned();
+        entry.announced.hostname.clear();
+        entry.announced.client_ipv4.clear();
+        entry.announced.client_ipv6.clear();
+        entry
     }
 
     /// The port for clients with or without TLS, if the node has one.

@@ -64,6 +64,8 @@ struct Progress {
 pub struct Quorum {
     /// The members besides the primary.
     others: BTreeMap<NodeId, Progress>,
+    /// Every member takes the place of a majority.
+    is_unanimous: bool,
     checkpoints: Checkpoints,
     /// The end of the epoch's first record. Nothing is committed before that record is: an election prefers the later epoch,
     /// so a write of an earlier one is not safe merely because a majority has it.
@@ -84,12 +86,25 @@ impl Quorum {
         Self {
             others: members.iter().filter(|node| **node != primary).map(|node| (*node, Progress::default())).collect(),
             checkpoints,
+            is_unanimous: false,
             first_offset: offset,
             first_position: position,
             own_position: 0,
             committed_offset: None,
             committed_position: None,
         }
+    }
+
+    /// The same epoch, in which a commit needs every member if it `is_unanimous`.
+    #[must_use]
+    pub fn unanimous_if(self, is_unanimous: bool) -> Self {
+        Self { is_unanimous, ..self }
+    }
+
+    /// Whether a commit needs every member.
+    #[must_use]
+    pub fn is_unanimous(&self) -> bool {
+        self.is_unanimous
     }
 
     /// Notes a place up to which the stream is being sent.
@@ -115,7 +130,8 @@ impl Quorum {
     /// The highest value that a majority has reached.
     fn of_majority(&self, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let values = || self.others.values().map(&of).chain([own]);
-        let needed = majority_of(self.others.len() + 1);
+        let members = self.others.len() + 1;
+        let needed = if self.is_unanimous { members } else { majority_of(members) };
         planted!(UnsortedPositions, let needed = 1);
         values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }

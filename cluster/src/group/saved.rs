@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 
 /// Its path in the data folder.
 pub const STATE_FILE: &str = "cluster/state";
+/// An empty file, which a node rewrites each second while it is in step with its group.
+pub const CONTACT_FILE: &str = "cluster/contact";
 const MAGIC: &[u8] = b"SIMURGH-GROUP";
 const FIRST_VERSION: u8 = 1;
 

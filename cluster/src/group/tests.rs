@@ -1,7 +1,9 @@
 //! Controllers on a network without delay, with logs that are only their ends. The simulator tests whole nodes.
 
+mod asynchronous;
 mod catalog;
 mod cluster;
+mod copies;
 mod forgetting;
 mod frames;
 mod meetings;
@@ -36,6 +38,10 @@ struct TestNode {
     is_arbiter: bool,
     versions: VersionRange,
     nodes_file: Option<String>,
+    /// `group-peers`, if that is not all nodes or none.
+    peers: Option<std::ops::Range<usize>>,
+    /// The node whose folder and name it has.
+    original: Option<usize>,
 }
 
 #[derive(Default)]
@@ -52,6 +58,8 @@ struct TestGroup {
     node_timeout_ms: u64,
     /// The pairs of nodes between which no frame passes.
     cuts: Vec<[usize; 2]>,
+    /// Who has sent a frame to whom.
+    talks: BTreeSet<(usize, usize)>,
     frames_sent: usize,
     bytes_sent: usize,
     versions_sent: BTreeSet<ProtocolVersion>,
@@ -84,31 +92,35 @@ impl TestGroup {
     }
 
     fn start(&mut self, index: usize) {
-        let peers = (0..self.nodes.len()).filter(|_| !self.is_cluster).map(address_of).collect();
+        let usual_peers = 0..if self.is_cluster { 0 } else { self.nodes.len() };
+        let peers = self.nodes[index].peers.clone().unwrap_or(usual_peers).map(address_of).collect();
         let node = &mut self.nodes[index];
         let settings = GroupSettings {
             service: "mymaster".into(),
-            node_name: Some(format!("n{index}")),
+            node_name: Some(format!("n{}", node.original.unwrap_or(index))),
             peers,
             announced_host: self.is_cluster.then(|| "host".into()),
             port: index as u16,
             group_port: 1,
             sentinel_port: 0,
             is_arbiter: node.is_arbiter,
-            timeout_ms: 1000,
-            failover_ms: self.node_timeout_ms.max(1000),
+            rules: FailoverRules {
+                is_asynchronous: self.is_cluster && !self.waits_for_quorum,
+                timeout_ms: 1000,
+                failover_ms: self.node_timeout_ms.max(1000),
+                validity_factor: 10,
+            },
             groups_wanted: 1,
             is_cluster: self.is_cluster,
             is_sharded: self.is_cluster,
             refuses_failover: self.refuses_failover,
-            may_lead_alone: self.is_cluster && !self.waits_for_quorum,
             nodes_file: node.nodes_file.as_ref().and_then(|text| NodesFile::parse(text.as_bytes()).unwrap()),
             announced: Announced { follows_last_slot: true, ..Announced::default() },
             versions: node.versions,
             ..GroupSettings::default()
         };
         let saved = node.file.as_ref().map(|file| SavedState::decode_up_to(file, node.versions.newest).unwrap());
-        node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
+        node.data = DataStatus { link: None, committed: None, unanimous_epoch: None, priority: 100, ..node.data };
         node.assignment = None;
         node.controller =
             Some(GroupController::new(settings, saved, node.data, self.now_ms * 1024 + index as u64, self.now_ms));
@@ -161,6 +173,10 @@ impl TestGroup {
                 }
                 _ => {}
             }
+            let is_in_step = node.data.committed.is_some() || node.data.link.is_some_and(|link| link.is_up);
+            if is_in_step && self.is_cluster && !self.waits_for_quorum {
+                node.data.unanimous_epoch = node.data.synced.map(|place| place.end.epoch);
+            }
         }
     }
 
@@ -191,6 +207,7 @@ impl TestGroup {
         if self.cuts.contains(&[from, to]) || self.cuts.contains(&[to, from]) {
             return;
         }
+        self.talks.insert((from, to));
         self.frames_sent += 1;
         self.bytes_sent += frame.len();
         self.versions_sent.insert(wire::split_version(&frame[wire::HEADER_BYTES..]).0);

@@ -187,6 +187,8 @@ pub struct GroupView {
     pub obstacle: Option<String>,
     /// The node has no `group-peers`, so only its folder ties it to the group.
     pub lacks_peers: bool,
+    /// The node has `tls-cluster yes`, and talks in the clear with a node of 0.3.0.
+    pub lacks_tls: bool,
     /// `cluster-enabled`.
     pub is_cluster: bool,
     /// `group-timeout-ms`.
@@ -207,6 +209,8 @@ pub struct GroupView {
     pub is_electing: bool,
     /// The number of nodes whose copies count.
     pub members: usize,
+    /// A commit needs all of them.
+    pub is_unanimous: bool,
     /// 0 without a primary.
     pub committed_offset: u64,
     /// By name.
@@ -242,6 +246,7 @@ impl GroupView {
             last_place: None,
             obstacle: None,
             lacks_peers: false,
+            lacks_tls: false,
             is_cluster: false,
             timeout_ms: 0,
             version: VersionRange::OFFERED.oldest,
@@ -252,6 +257,7 @@ impl GroupView {
             last_primary: None,
             is_electing: false,
             members: 0,
+            is_unanimous: false,
             committed_offset: 0,
             nodes: Vec::new(),
             own_entry: None,
@@ -314,6 +320,6 @@ impl GroupView {
     /// The copies that a write needs.
     #[must_use]
     pub fn acks(&self) -> usize {
-        if self.members == 0 { 0 } else { majority_of(self.members) }
+        if self.members == 0 || self.is_unanimous { self.members } else { majority_of(self.members) }
     }
 }

@@ -199,6 +199,12 @@ impl Greeting {
         self.versions().newest >= ProtocolVersion::V4
     }
 
+    /// Whether its sender's release has TLS on the group's port without `tls-replication`.
+    #[must_use]
+    pub fn knows_tls(&self) -> bool {
+        self.versions().newest >= ProtocolVersion::V4
+    }
+
     /// This greeting with the word that its sender has `tls-cluster yes`. The proofs cover that word.
     #[must_use]
     pub fn offering_tls(mut self) -> Self {

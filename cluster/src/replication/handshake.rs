@@ -88,7 +88,7 @@ impl ReplicaHandshake {
         handshake
             .add("REPLCONF", &[b"capa", b"eof", b"capa", b"psync2", b"capa", b"simurgh", b"capa", b"simurgh-ancestry"]);
         if let Some(member) = greeting.member {
-            handshake.add("REPLCONF", &[b"simurgh-member", member.to_string().as_bytes()]);
+            handshake.add("REPLCONF", &[b"simurgh-member", member.to_string().as_bytes(), b"capa", b"simurgh-terms"]);
         }
         // Valkey sends hashes with expiring fields only to replicas of this version or later.
         handshake.add("REPLCONF", &[b"version", b"9.0.0"]);

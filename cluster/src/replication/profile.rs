@@ -67,6 +67,8 @@ pub struct ReplicaProfile {
     pub reads_new_id: bool,
     /// It accepts the stream's earlier ids at the end of the reply to PSYNC.
     pub reads_ancestry: bool,
+    /// It reads the terms in the frames of a member's link.
+    pub reads_terms: bool,
     /// It wants no stream after the snapshot.
     pub snapshot_only: bool,
     /// What it wants in the snapshot.
@@ -92,6 +94,7 @@ impl ReplicaProfile {
                 b"rdb-channel-repl" => self.reads_version_12 = true,
                 b"simurgh" => (self.reads_version_12, self.is_simurgh) = (true, true),
                 b"simurgh-ancestry" => self.reads_ancestry = true,
+                b"simurgh-terms" => self.reads_terms = true,
                 _ => {}
             },
             b"rdb-only" => match number()? {

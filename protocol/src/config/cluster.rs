@@ -12,24 +12,33 @@ pub struct ClusterConfig {
     pub databases: u32,
     /// The node is meant for a cluster of several groups.
     pub is_sharded: bool,
-    /// `cluster-node-timeout` if it is set, and never less than `group-timeout-ms`.
+    /// `cluster-node-timeout` where it applies, and never less than `group-timeout-ms`.
     pub failover_ms: u64,
+    /// `cluster-replica-validity-factor`.
+    pub validity_factor: u64,
     /// `cluster-slot-stats-enabled`.
     pub keeps_slot_stats: bool,
 }
 
 impl ConfigValues {
     pub(super) fn cluster(&self) -> Option<ClusterConfig> {
-        let is_timeout_set = *self.origin(ConfigKey::ClusterNodeTimeout) != ConfigSource::Default;
-        let node_timeout_ms: u64 = if is_timeout_set { self.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
+        let is_set = |key| *self.origin(key) != ConfigSource::Default;
+        let waits_as_redis = self.is_sharded() && !self.waits_for_quorum() && !is_set(ConfigKey::GroupTimeoutMs);
+        let has_node_timeout = is_set(ConfigKey::ClusterNodeTimeout) || waits_as_redis;
+        let node_timeout_ms: u64 = if has_node_timeout { self.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
         self.on(ConfigKey::ClusterEnabled).then(|| ClusterConfig {
             allows_cross_slot: self.on(ConfigKey::ClusterAllowCrossSlot),
             databases: self.number(ConfigKey::ClusterDatabases),
-            is_sharded: self.words(ConfigKey::GroupPeers).is_empty()
-                || self.number::<u32>(ConfigKey::ClusterGroups) > 1,
+            is_sharded: self.is_sharded(),
+            validity_factor: self.number(ConfigKey::ClusterReplicaValidityFactor),
             failover_ms: node_timeout_ms.min(u32::MAX.into()).max(self.number(ConfigKey::GroupTimeoutMs)),
             keeps_slot_stats: self.on(ConfigKey::ClusterSlotStatsEnabled),
         })
+    }
+
+    fn is_sharded(&self) -> bool {
+        self.on(ConfigKey::ClusterEnabled)
+            && (self.words(ConfigKey::GroupPeers).is_empty() || self.number::<u32>(ConfigKey::ClusterGroups) > 1)
     }
 
     /// The value of `key` that is in force, as `CONFIG GET` answers it.
@@ -51,7 +60,7 @@ impl ConfigValues {
     /// Whether replies in a group wait for a quorum.
     pub(super) fn waits_for_quorum(&self) -> bool {
         match self.choice(ConfigKey::GroupDurability) {
-            "auto" => self.cluster().is_none_or(|cluster| !cluster.is_sharded),
+            "auto" => !self.is_sharded(),
             chosen => chosen == "quorum",
         }
     }

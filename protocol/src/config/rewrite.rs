@@ -99,8 +99,9 @@ impl WantedLines {
         let (value, default) = (settings.value(key), default_value(key));
         // An included file may set another value, so an explicit value is written even if it is the default.
         let set = *settings.origin(key) != ConfigSource::Default;
-        // `cluster-node-timeout` is in force only once it is set.
-        let always = set && (*value != default || includes || key == ConfigKey::ClusterNodeTimeout);
+        // Which of these is set decides when a cluster fails over.
+        let is_timeout = matches!(key, ConfigKey::ClusterNodeTimeout | ConfigKey::GroupTimeoutMs);
+        let always = set && (*value != default || includes || is_timeout);
         let mut values = value.line_values(row.kind);
         if row.kind == ConfigKind::OutputLimits && !includes {
             let defaults = default.line_values(row.kind);

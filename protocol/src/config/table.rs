@@ -604,10 +604,10 @@ rows! {
     ClusterConfigSaveBehavior => choice("cluster-config-save-behavior", "sync", &["sync", "best-effort"]).no_meaning(NO_GOSSIP);
     /// The port for messages between nodes, unless `group-port` is set.
     ClusterPort => integer("cluster-port", "0", PORT).start_only();
-    /// For how many milliseconds a silent primary keeps its role. Unless this is set and longer, `group-timeout-ms` applies, and CONFIG GET shows that.
+    /// For how many milliseconds a silent primary keeps its role. The default applies only in an asynchronous cluster that does not set `group-timeout-ms`. Otherwise the longer of the two applies, and CONFIG GET shows that.
     ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG);
-    /// How old a replica's data may be for a failover.
-    ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]).no_meaning(NO_GOSSIP);
+    /// For how many node timeouts, plus ten seconds, a silent replica of an asynchronous cluster keeps its right to take over. With 0 there is no limit, and a replica that has restarted may take over too.
+    ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]);
     /// How many replicas a master keeps.
     ClusterMigrationBarrier => integer("cluster-migration-barrier", "1", COUNT).no_meaning("replicas change their group only by CLUSTER REPLICATE");
     /// A group that gives away its last slot joins the new owner as replicas.
@@ -770,7 +770,7 @@ rows! {
     TlsAutoReloadInterval => integer("tls-auto-reload-interval", "5", COUNT);
     /// Use TLS to the master, and on the group port and the Sentinel port.
     TlsReplication => switch("tls-replication", "no");
-    /// Use TLS for MIGRATE, for migrations of slots, and on the group port between nodes that both set it. This also needs `tls-port` or `tls-replication`.
+    /// Use TLS for MIGRATE, for migrations of slots, for queries between groups, and on the group port. This also needs `tls-port` or `tls-replication`.
     TlsCluster => switch("tls-cluster", "no");
     /// `TLSv1.2`, `TLSv1.3`, or both if empty.
     TlsProtocols => text("tls-protocols", "");

@@ -29,6 +29,8 @@ struct EpochFacts {
     /// The end of the log that it goes on from.
     after: LogEnd,
     members: Members,
+    /// How many of them a commit needs.
+    needed: usize,
     committed: Option<u64>,
 }
 
@@ -80,8 +82,9 @@ impl Invariants {
                 self.promises.entry(*epoch).or_default().insert(*node);
                 Ok(())
             }
-            GroupFact::EpochBegun { node, members, start, after } => {
-                self.judge_promises(*start).and_then(|()| self.judge_epoch(*node, members, *start, *after))
+            GroupFact::EpochBegun { node, members, is_unanimous, start, after } => {
+                let needed = if *is_unanimous { members.len() } else { majority_of(members.len()) };
+                self.judge_promises(*start).and_then(|()| self.judge_epoch(*node, (members, needed), *start, *after))
             }
             GroupFact::Acknowledged { node, epoch } => {
                 let has_promised = self.promises.range(epoch + 1..).any(|(_, nodes)| nodes.contains(node));
@@ -130,11 +133,12 @@ impl Invariants {
     fn judge_promises(&self, EpochStart { group, epoch, .. }: EpochStart) -> Verdict {
         let Some(promises) = self.promises.get(&epoch) else { return Ok(()) };
         for (earlier, facts) in self.epochs.range(..epoch).rev().filter(|(_, facts)| facts.group == group) {
-            let is_fenced = facts.members.difference(promises).count() < majority_of(facts.members.len());
+            let is_fenced = facts.members.difference(promises).count() < facts.needed;
             require(is_fenced, || {
                 format!("I9: epoch {epoch} begins while a majority of epoch {earlier} has not promised")
             })?;
-            if facts.committed.is_some() {
+            // The start of a unanimous epoch has fenced the earlier ones, and its members know that.
+            if facts.committed.is_some() || facts.needed > majority_of(facts.members.len()) {
                 break;
             }
         }
@@ -209,13 +213,19 @@ impl Invariants {
         require(is_unbroken, || format!("the change of a user from index {first} is applied again at {index}"))
     }
 
-    fn judge_epoch(&mut self, node: NodeId, members: &Members, start: EpochStart, after: Option<LogPlace>) -> Verdict {
+    fn judge_epoch(
+        &mut self,
+        node: NodeId,
+        (members, needed): (&Members, usize),
+        start: EpochStart,
+        after: Option<LogPlace>,
+    ) -> Verdict {
         let epoch = start.epoch;
         let after_epoch = after.filter(|place| place.group == start.group).map_or(0, |place| place.end.epoch);
         let after = LogEnd { epoch: after_epoch, offset: start.offset };
         let earlier = self
             .epochs
-            .insert(epoch, EpochFacts { group: start.group, after, members: members.clone(), committed: None });
+            .insert(epoch, EpochFacts { group: start.group, after, members: members.clone(), needed, committed: None });
         require(earlier.is_none(), || format!("I5: epoch {epoch} is begun twice"))?;
         if let Some((index, _)) = self.ids.iter().find(|(_, id)| **id == node)
             && self.epochs.last_key_value().is_some_and(|(newest, _)| *newest == epoch)
@@ -248,7 +258,7 @@ impl Invariants {
     fn judge_commit(&mut self, place: LogPlace) -> Verdict {
         let LogEnd { epoch, offset } = place.end;
         let facts = self.epochs.get_mut(&epoch).ok_or("an epoch commits before it has begun")?;
-        let (before, needed) = (facts.committed.replace(offset), majority_of(facts.members.len()));
+        let (before, needed) = (facts.committed.replace(offset), facts.needed);
         require(before < Some(offset), || format!("I7: the committed offset of epoch {epoch} goes down"))?;
         require(offset > facts.after.offset, || format!("I7: epoch {epoch} commits without its first record"))?;
         let mut later = self.epochs.range(epoch + 1..).filter(|(_, facts)| facts.group == place.group);

@@ -77,6 +77,8 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     for (key, value) in [
         (ConfigKey::GroupPeers, peers.join(" ").as_str()),
         (ConfigKey::GroupDurability, if world.options.has_async_group() { "async" } else { "quorum" }),
+        // An asynchronous cluster would wait for 15 seconds unless this is set.
+        (ConfigKey::GroupTimeoutMs, "1000"),
         (ConfigKey::GroupSecret, secret::FIRST),
         (ConfigKey::GroupNodeName, &name_of(node)),
         (ConfigKey::GroupArbiter, yes_or_no(is_arbiter)),
@@ -110,6 +112,8 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
         ] {
             settings::set(&mut values, key, random.pick::<&str>(choices));
         }
+        let validity_factor = *SeededRandom::of(world.options.seed, "validity factor").pick(&["10", "10", "1", "0"]);
+        settings::set(&mut values, ConfigKey::ClusterReplicaValidityFactor, validity_factor);
         // All nodes of a cluster must agree on this one.
         let shares_functions = SeededRandom::of(world.options.seed, "shared functions").chance(3);
         settings::set(&mut values, ConfigKey::ClusterSharedFunctions, yes_or_no(shares_functions));

@@ -1,5 +1,6 @@
 //! Groups of running servers. `tests/group` has the checks under network faults, and the simulator has the rare orders of events.
 
+mod backups;
 mod cli;
 mod cluster_mode;
 mod disks;

@@ -1,7 +1,7 @@
 //! TLS on the group's port.
 //!
-//! With `tls-cluster yes` alone, a node still talks in the clear with a peer that lacks the setting or runs 0.3.0, so that a group can
-//! change node by node. It also does if TLS keeps failing, because 0.3.0 took that setting with any certificates.
+//! With `tls-cluster yes`, a node talks in the clear only with a peer that runs 0.3.0. A peer that has certificates and lacks the
+//! setting uses TLS when it is asked to, so that a group can change node by node.
 
 use super::handshake::read_array;
 use super::{Bus, BusError};
@@ -17,14 +17,18 @@ use std::time::Duration;
 
 /// With TLS the dialer speaks first. One that is silent for this long waits for a plain greeting.
 const HELLO_PATIENCE: Duration = Duration::from_millis(100);
-/// A dialer that was only slow must not stay in the clear with a peer that offers TLS.
-const TLS_ATTEMPTS: u32 = 3;
+const NEEDS_TLS: &str = "tls-cluster yes allows no plain connection. Both nodes need tls-port, tls-ca-cert-file and certificates \
+                         that they trust, and a node of 0.4.0 needs tls-cluster yes";
 
 /// When a node uses TLS.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Encryption {
     Never,
-    IfOffered,
+    /// The node has certificates, and no directive asks for their use.
+    IfAsked,
+    /// `tls-cluster yes`.
+    Asked,
+    /// `tls-replication yes`.
     Always,
 }
 
@@ -34,11 +38,18 @@ impl Encryption {
         let authority = || settings.filled(ConfigKey::TlsCaCertFile).or(settings.filled(ConfigKey::TlsCaCertDir));
         if settings.on(ConfigKey::TlsReplication) {
             Self::Always
-        } else if settings.on(ConfigKey::TlsCluster) && node.tls.current().is_ok() && authority().is_some() {
-            Self::IfOffered
+        } else if settings.on(ConfigKey::TlsCluster) {
+            Self::Asked
+        } else if authority().is_some() && node.tls.current().is_ok() {
+            Self::IfAsked
         } else {
             Self::Never
         }
+    }
+
+    /// Refuses a plain connection to the sender of this greeting, if TLS was asked for. The proofs cover the greeting.
+    pub(super) fn check_plain(self, peer: &Greeting) -> Result<(), BusError> {
+        if self == Self::Asked && peer.knows_tls() { Err(BusError::Refused(NEEDS_TLS)) } else { Ok(()) }
     }
 }
 
@@ -52,7 +63,7 @@ impl Bus {
     ) -> io::Result<(NetStream, bool)> {
         let is_tls = match encryption {
             Encryption::Never => false,
-            Encryption::IfOffered => {
+            Encryption::IfAsked | Encryption::Asked => {
                 time::timeout(HELLO_PATIENCE, poll_fn(|cx| stream.poll_readable(cx))).await.is_ok()
             }
             Encryption::Always => true,
@@ -71,44 +82,30 @@ impl Bus {
         encryption: Encryption,
     ) -> Result<(NetStream, Greeting), BusError> {
         let connect = || connect_to(&self.node, peer, ConfigKey::TlsReplication);
-        match encryption {
-            Encryption::Always => return read_greeting(connect().await?).await,
-            Encryption::Never => {
-                return read_greeting(connect().await?).await.inspect(|_| self.note_plain_connection(peer));
-            }
-            Encryption::IfOffered => {}
-        }
-        let mut failures = 0;
+        // With TLS 1.3, only the first read shows that the peer has refused this node's certificate.
+        let secure = |stream| async move { read_greeting(self.node.tls.secure_link(stream, &peer.host).await?).await };
+        let mut failure = None;
+        let mut tries_tls = encryption == Encryption::Asked;
         loop {
             let stream = connect().await?;
-            // With TLS 1.3, only the first read shows that the peer has refused this node's certificate.
-            let secured = async { read_greeting(self.node.tls.secure_link(stream, &peer.host).await?).await };
-            let failure = match secured.await {
-                Ok(greeted) => return Ok(greeted),
-                Err(failure) => failure,
-            };
-            let (stream, acceptor) = read_greeting(connect().await?).await?;
-            failures += 1;
-            if !acceptor.offers_tls() {
-                self.note_plain_connection(peer);
+            if std::mem::take(&mut tries_tls) {
+                match secure(stream).await {
+                    Ok(greeted) => return Ok(greeted),
+                    Err(error) => failure = Some(error),
+                }
+                continue;
+            }
+            let (stream, acceptor) = read_greeting(stream).await?;
+            match failure {
+                Some(failure) if acceptor.knows_tls() => return Err(BusError::Tls(format!("{failure}. {NEEDS_TLS}"))),
+                Some(_) => self.complain(format!(
+                    "The connection to the group port {peer} is not encrypted, because that node runs 0.3.0"
+                )),
+                None => tries_tls = encryption == Encryption::IfAsked && acceptor.offers_tls(),
+            }
+            if !tries_tls {
                 return Ok((stream, acceptor));
             }
-            if failures == TLS_ATTEMPTS {
-                self.complain(format!(
-                    "The connection to the group port {peer} is not encrypted, because TLS has failed: {failure}. \
-                     The nodes must trust each other's certificates"
-                ));
-                return Ok((stream, acceptor));
-            }
-        }
-    }
-
-    fn note_plain_connection(&self, peer: &HostPort) {
-        if self.node.configuration.current().settings.on(ConfigKey::TlsCluster) {
-            self.complain(format!(
-                "The connection to the group port {peer} is not encrypted. Both nodes need 0.4.0 or later, tls-cluster yes, \
-                 tls-port and tls-ca-cert-file"
-            ));
         }
     }
 }

@@ -14,7 +14,7 @@ fn greeting(encryption: Encryption) -> Greeting {
     let mut challenge = [0; CHALLENGE_BYTES];
     random::fill(&mut challenge);
     let greeting = Greeting::new(VersionRange::OFFERED, challenge);
-    if encryption == Encryption::IfOffered { greeting.offering_tls() } else { greeting }
+    if encryption == Encryption::Asked { greeting.offering_tls() } else { greeting }
 }
 
 pub(super) async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
@@ -39,6 +39,9 @@ impl Bus {
         let acceptor = greeting(encryption);
         send(&mut stream, acceptor.bytes()).await?;
         let dialer = Greeting::parse(read_array(&mut stream).await?)?;
+        if !stream.is_tls() {
+            encryption.check_plain(&dialer)?;
+        }
         let agreement = Agreement::new(acceptor.versions(), dialer.versions())?;
         let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
         let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });

@@ -77,8 +77,12 @@ impl ReplyHolds {
     pub fn add(&mut self, session: &Session, start: usize, position: u64, promise: Promise) {
         if !Self::is_kept(session, promise, position) {
             self.insert(ReplyHold { start, position, promise, embargo: None, has_waker: false });
+            let store = &session.node.store;
             if matches!(promise, Promise::Synced | Promise::Quorum) {
-                session.node.store.log.want_synced(session.shared.core(), position);
+                store.log.want_synced(session.shared.core(), position);
+            }
+            if promise == Promise::Quorum {
+                store.commitment.want_committed(&store.log, session.shared.core(), position);
             }
         }
     }

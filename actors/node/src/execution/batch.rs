@@ -197,6 +197,7 @@ impl Client {
             stand_still(&self.node, still_until_ns);
         }
         self.node.store.idleness().note_work();
+        self.node.store.pause.check_lease();
         self.session.refresh();
         self.batch.now_us = time::wall_us();
         self.batch.now_ms = self.batch.now_us.div_euclid(1000);

@@ -73,6 +73,10 @@ pub(crate) fn close_clients(node: &Node) {
     if node.store.layout.hasher.is_for_cluster() {
         return close_clients_in_doubt(node);
     }
+    close_all_clients(node);
+}
+
+pub(super) fn close_all_clients(node: &Node) {
     node.clients.all().iter().filter(|client| !must_stay(client)).for_each(|client| client.kill());
 }
 

@@ -4,7 +4,7 @@ use super::change::{change_role, redirect_waits};
 use super::urgent_hold::hold_for_group;
 use crate::CORE;
 use crate::cut_back::load_member;
-use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
+use simurgh_cluster::group::{Assignment, Duty, FailoverRules, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::ChildTask;
@@ -119,6 +119,9 @@ impl DutyKeeper {
     /// Holds writes back, and reports when the successor and a majority have them all.
     fn hand_over(&mut self, node: &Arc<Node>, epoch: u64, successor: NodeId) {
         node.store.pause.raise_fence(WriteFence::Switchover);
+        if let Some(head) = node.store.stream.marked_head() {
+            node.store.commitment.want_committed(&node.store.log, CORE, head.file_position);
+        }
         let is_level =
             move |node: &Node| node.store.commitment.is_level_with(successor, node.store.stream.head().offset);
         self.report_when(node, is_level, GroupEvent::SuccessorCaughtUp { epoch });
@@ -133,10 +136,14 @@ fn lead(node: &Node, held: &AllShards<'_>, group: GroupId, epoch: u64, id: NodeI
     change_role(node, held, RoleEvent::GroupLeads);
     let after = store.stream.head().place();
     let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
-    rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), start, after });
-    store.commitment.lead(start, Quorum::new(id, members, first.offset, first.file_position));
-    store.log.set_group_durability(&node.configuration.current().config);
-    store.log.sync_soon(CORE, first.file_position);
+    let config = &node.configuration.current().config;
+    let is_unanimous = FailoverRules::of(config).is_unanimous(config.replication.replicas_min);
+    rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), is_unanimous, start, after });
+    store
+        .commitment
+        .lead(start, Quorum::new(id, members, first.offset, first.file_position).unanimous_if(is_unanimous));
+    store.log.set_group_durability(config);
+    store.commitment.want_committed(&store.log, CORE, first.file_position);
     tracing::info!("This node is the primary of its group in epoch {epoch}. Members: {}", members.len());
 }
 
@@ -154,6 +161,8 @@ fn stop_writing(node: &Node, held: &AllShards<'_>, event: RoleEvent, claim: Opti
     change_role(node, held, event);
     store.stream.begin_relay();
     doubt_open_writes(store);
+    store.pause.set_lease(None);
+    store.pause.lift_fence(WriteFence::Unconfirmed);
     store.pause.lift_fence(WriteFence::Switchover);
 }
 

@@ -21,6 +21,7 @@ impl Heartbeat {
             self.pinged_ns = None;
             return None;
         }
+        store.pause.check_lease();
         store.files.index_end(&store.log, &store.stream);
         let (live, peers) = (node.configuration.current(), store.replication.peers());
         let config = &live.config.replication;

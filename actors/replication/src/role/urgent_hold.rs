@@ -1,6 +1,6 @@
 //! Takes all shards for a decision of the group, which must not wait for a script.
 
-use super::change::close_clients;
+use super::change::close_all_clients;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_store::control::pause::WriteFence;
@@ -15,8 +15,12 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
     let store = &node.store;
     let mut hold = pin!(store.shards.suspend());
     let mut has_closed = false;
+    let timeout_ms = node.configuration.current().config.group_timeout_ms;
+    // The script that has cost this node its role must not be answered if it ends now.
+    let is_overdue = node.scripting.running.is_busy() && !store.log.waits_for_quorum();
+    let mut patience_ms = if is_overdue { 0 } else { timeout_ms };
     loop {
-        let patience = Duration::from_millis(node.configuration.current().config.group_timeout_ms);
+        let patience = Duration::from_millis(std::mem::replace(&mut patience_ms, timeout_ms));
         if let Ok(held) = time::timeout(patience, &mut hold).await {
             if !store.replication.is_replica() {
                 store.replication.note_applying(None);
@@ -39,7 +43,7 @@ pub(crate) async fn hold_for_group(node: &Node) -> AllShards<'_> {
             tracing::warn!("This node is no longer the primary, and takes part again once its script or command ends");
             // The duty that follows the election lifts the fence.
             store.pause.raise_fence(WriteFence::Switchover);
-            close_clients(node);
+            close_all_clients(node);
         }
     }
 }

@@ -95,7 +95,7 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     }
     rarely!(PurgeInterrupted, return None);
     let position = store.stream.head().file_position;
-    store.log.sync_soon(CORE, position);
+    store.commitment.want_committed(&store.log, CORE, position);
     // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
     let is_committed = || store.commitment.committed().is_some() && store.log.kept(Promise::Quorum) >= position;
     store.news.until(Topic::Log, || leads().is_none() || is_committed()).await;

@@ -1,7 +1,7 @@
 //! The connection on which a migration's source is a client of the target's primary.
 
 use crate::LinkError;
-use crate::outgoing::{PeerExchange, advance, new_name_of, request_until_ready, sign_in, timeout_of};
+use crate::outgoing::{PeerExchange, advance, new_name_of, request_until_ready, sign_in_at_target, timeout_of};
 use simurgh_cluster::group::GroupId;
 use simurgh_cluster::migration::TargetReplies;
 use simurgh_kernel::net::NetStream;
@@ -26,7 +26,7 @@ impl TargetLink {
     /// Opens the session. The target may learn of the migration later than this node, or still be deleting leftovers.
     pub async fn open(node: &Node, target: &HostPort, cluster: GroupId, number: u64) -> Result<Self, String> {
         let failed = |error| format!("cannot reach the target {target}: {error}");
-        let (mut socket, timeout) = (sign_in(node, target).await.map_err(failed)?, timeout_of(node));
+        let (mut socket, timeout) = (sign_in_at_target(node, target).await.map_err(failed)?, timeout_of(node));
         send_libraries(node, &mut socket).await.map_err(failed)?;
         let words = ["CLUSTER", "SYNCSLOTS", "BEGIN", &cluster.0.to_string(), &number.to_string()];
         expect_ok(&request_until_ready(node, &mut socket, &words).await.map_err(failed)?)?;

@@ -4,7 +4,7 @@
 //! the migration. This file goes when that version does.
 
 use super::target_link::expect_ok;
-use crate::outgoing::{request_until_ready, sign_in};
+use crate::outgoing::{request_until_ready, sign_in_at_target};
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::NodeId;
 use simurgh_node::Node;
@@ -17,7 +17,7 @@ pub async fn check_vacancy(node: &Node, target: NodeId, slots: &SlotSet) -> Resu
     let ends: Vec<String> = slots.ranges().flat_map(|(first, last)| [first, last]).map(|it| it.to_string()).collect();
     let words: Vec<&str> =
         ["CLUSTER", "SYNCSLOTS", "VACANT"].into_iter().chain(ends.iter().map(String::as_str)).collect();
-    let mut socket = sign_in(node, &address).await.map_err(failed)?;
+    let mut socket = sign_in_at_target(node, &address).await.map_err(failed)?;
     let line = request_until_ready(node, &mut socket, &words).await.map_err(failed)?;
     // A node of 0.3.0 does not know the question.
     if line == b"-ERR syntax error" { Ok(()) } else { expect_ok(&line) }

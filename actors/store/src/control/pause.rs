@@ -6,7 +6,7 @@
 use crate::news::{News, Topic};
 use simurgh_kernel::time;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU16, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// The requests that a pause holds back.
@@ -18,10 +18,10 @@ pub enum Paused {
     All,
 }
 
-const NOTHING: u8 = 0;
-const WRITES: u8 = 1;
-const ALL: u8 = 2;
-const BY_CLIENT: u8 = WRITES | ALL;
+const NOTHING: u16 = 0;
+const WRITES: u16 = 1;
+const ALL: u16 = 2;
+const BY_CLIENT: u16 = WRITES | ALL;
 
 /// A pause of writes that the node needs itself, and that CLIENT UNPAUSE does not end. Each is a bit of the mode.
 #[derive(Clone, Copy, Debug)]
@@ -36,13 +36,17 @@ pub enum WriteFence {
     Switchover = 64,
     /// CLUSTER RESET has found the node empty, and waits for its removal.
     Reset = 128,
+    /// The primary of a group may have been replaced.
+    Unconfirmed = 256,
 }
 
 /// The pause of a node.
 #[derive(Debug, Default)]
 pub struct Pause {
-    mode: AtomicU8,
+    mode: AtomicU16,
     ends_ms: AtomicI64,
+    /// On the primary of a group: until when no other node can have replaced it for its silence. Otherwise 0.
+    lease_ends_ns: AtomicU64,
     news: Arc<News>,
 }
 
@@ -62,30 +66,50 @@ impl Pause {
     }
 
     #[cold]
-    fn unless_over(&self, mode: u8, now_ms: i64) -> Option<Paused> {
-        if mode & WriteFence::Upgrade as u8 != 0 {
+    fn unless_over(&self, mode: u16, now_ms: i64) -> Option<Paused> {
+        if mode & WriteFence::Upgrade as u16 != 0 {
             return Some(Paused::All);
         }
         self.by_client(mode, now_ms).or((mode & !BY_CLIENT != 0).then_some(Paused::Writes))
     }
 
-    fn by_client(&self, mode: u8, now_ms: i64) -> Option<Paused> {
+    fn by_client(&self, mode: u16, now_ms: i64) -> Option<Paused> {
         let is_on = mode & BY_CLIENT != 0 && now_ms < self.ends_ms.load(Ordering::Acquire);
         is_on.then_some(if mode & ALL != 0 { Paused::All } else { Paused::Writes })
     }
 
     pub fn raise_fence(&self, fence: WriteFence) {
-        self.mode.fetch_or(fence as u8, Ordering::AcqRel);
+        self.mode.fetch_or(fence as u16, Ordering::AcqRel);
         self.news.announce(Topic::State);
     }
 
     pub fn lift_fence(&self, fence: WriteFence) {
-        self.mode.fetch_and(!(fence as u8), Ordering::AcqRel);
+        self.mode.fetch_and(!(fence as u16), Ordering::AcqRel);
         self.news.announce(Topic::State);
     }
 
+    /// Holds writes back if the lease has run out, as after a pause of the whole process.
+    #[inline]
+    pub fn check_lease(&self) {
+        let ends_ns = self.lease_ends_ns.load(Ordering::Acquire);
+        if ends_ns != 0 {
+            self.fence_after(ends_ns);
+        }
+    }
+
+    #[inline(never)]
+    fn fence_after(&self, ends_ns: u64) {
+        if time::monotonic_ns() > ends_ns && !self.has_fence(WriteFence::Unconfirmed) {
+            self.raise_fence(WriteFence::Unconfirmed);
+        }
+    }
+
+    pub fn set_lease(&self, ends_ns: Option<u64>) {
+        self.lease_ends_ns.store(ends_ns.unwrap_or(0), Ordering::Release);
+    }
+
     pub fn has_fence(&self, fence: WriteFence) -> bool {
-        self.mode.load(Ordering::Acquire) & fence as u8 != 0
+        self.mode.load(Ordering::Acquire) & fence as u16 != 0
     }
 
     pub fn is_fenced(&self) -> bool {

@@ -28,6 +28,7 @@ const LOCAL_STEPS: usize = 64;
 
 /// Whether a timer may remove expired keys now.
 pub fn is_allowed(cx: &ShardContext) -> bool {
+    cx.pause.check_lease();
     !cx.debug.expiry_paused.load(Relaxed) && !cx.pause.is_active() && !cx.configuration.current().config.import_mode
 }
 

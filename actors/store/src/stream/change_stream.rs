@@ -14,6 +14,7 @@ use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
 use super::throttle::WriteThrottle;
 use super::verbatim::MessageAllowance;
+use super::write_times::WriteTimes;
 use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::append_lock::{AppendGuard, AppendLock};
@@ -89,6 +90,7 @@ pub(super) struct StreamState {
     pub verbatim: Option<MessageAllowance>,
     /// Such a file is known to lack bytes just before this offset.
     pub gap_end: u64,
+    pub times: WriteTimes,
     /// The bytes come from a primary, so this node adds none of its own.
     pub is_relay: bool,
     /// The id was drawn at a restart, and no other node has seen it.
@@ -141,7 +143,7 @@ impl StreamState {
         rest
     }
 
-    fn push_command(&mut self, words: &[&[u8]]) {
+    pub fn push_command(&mut self, words: &[&[u8]]) {
         let mut bytes = Vec::new();
         encode_command(&mut bytes, words.iter().copied());
         if self.subscribers.has_backlog() && self.verbatim.is_none() {
@@ -257,6 +259,7 @@ impl ChangeStream {
             must_select: true,
             verbatim: None,
             gap_end: 0,
+            times: WriteTimes::default(),
             is_relay: false,
             is_id_unused: false,
             later_epochs: VecDeque::new(),
@@ -341,6 +344,9 @@ impl ChangeStream {
     #[inline(never)]
     fn append_locked(&self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
         let mut state = self.state();
+        if effects.has_records() {
+            state.tell_time(log, now_ms);
+        }
         let before = state.before();
         let mut is_verbatim = !state.is_relay;
         if is_verbatim && state.naming.is_some() {
@@ -412,6 +418,7 @@ impl ChangeStream {
             state.push_command(&[b"PING"]);
         }
         state.select_again();
+        state.times.tell_again();
         state.is_id_unused = false;
         state.note_mark(log);
         let head = state.head;

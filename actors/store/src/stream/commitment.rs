@@ -45,6 +45,10 @@ pub struct Commitment {
     leadership: Lock<Option<Leadership>>,
     /// The highest round of confirmation that a read waits for.
     asked_round: AtomicU64,
+    /// The highest position whose commit somebody waits for, where that is not the rule.
+    awaited_position: AtomicU64,
+    /// The epoch that this member has followed last if its commits need every member, and else 0.
+    unanimous_epoch: AtomicU64,
     /// No link has sent a higher round.
     sent_round: AtomicU64,
     /// Wakes the group's actor when an epoch has its first commit, or a link comes up.
@@ -85,6 +89,7 @@ impl Commitment {
     pub fn take_new_copy(&self) {
         self.copy.store(CopyState::Doubtful as u8, Release);
         self.needs_full_sync.store(false, Release);
+        self.note_unanimous_epoch(None);
         self.confirm_log_end();
     }
 
@@ -220,14 +225,43 @@ impl Commitment {
         let round = self.sent_round.load(SeqCst) + 1;
         planted!(RoundReused, let round = round - 1);
         if self.asked_round.fetch_max(round, SeqCst) < round {
-            let wakers = self.leadership.lock().as_mut().map(|leadership| std::mem::take(&mut leadership.wakers));
-            wakers.into_iter().flatten().for_each(Waker::wake);
+            self.wake_links();
             self.count(log, None, |_| true, |_| {});
         }
         round
     }
 
-    /// Whether a read waits for a round above `round`. If not, `waker` is woken when one does.
+    fn wake_links(&self) {
+        let wakers = self.leadership.lock().as_mut().map(|leadership| std::mem::take(&mut leadership.wakers));
+        wakers.into_iter().flatten().for_each(Waker::wake);
+    }
+
+    /// Asks all members to sync up to `position` of this node's file, without waiting for their own `appendfsync`.
+    pub fn want_committed(&self, log: &AofLog, core: usize, position: u64) {
+        log.sync_soon(core, position);
+        if !log.waits_for_quorum() && self.awaited_position.fetch_max(position, SeqCst) < position {
+            self.wake_links();
+        }
+    }
+
+    /// Whether anything waits for the members of an asynchronous group.
+    pub fn is_awaited(&self, log: &AofLog) -> bool {
+        self.awaited_position.load(SeqCst) > log.kept(Promise::Quorum) || self.has_open_round(log)
+    }
+
+    /// The epoch that this node leads, or else has followed last, if its commits need every member.
+    pub fn unanimous_epoch(&self) -> Option<u64> {
+        match &*self.leadership.lock() {
+            Some(Leadership { start, quorum, .. }) => quorum.is_unanimous().then_some(start.epoch),
+            None => Some(self.unanimous_epoch.load(Acquire)).filter(|epoch| *epoch != 0),
+        }
+    }
+
+    pub fn note_unanimous_epoch(&self, epoch: Option<u64>) {
+        self.unanimous_epoch.store(epoch.unwrap_or(0), Release);
+    }
+
+    /// Whether a read waits for a round above `round`. If not, `waker` is woken when one does, or when a commit is wanted.
     pub fn is_asked_beyond(&self, round: u64, waker: &Waker) -> bool {
         if let Some(Leadership { wakers, .. }) = &mut *self.leadership.lock()
             && !wakers.iter().any(|known| known.will_wake(waker))

@@ -28,6 +28,7 @@ impl StreamState {
 
     fn enter(&mut self, start: EpochStart) {
         let previous = self.head.lineage.id;
+        self.times.tell_again();
         self.ancestry.add(previous, start.offset);
         self.head.lineage = Lineage::after(id_of(start), previous, start.offset);
         self.subscribers.end_all();

@@ -7,6 +7,7 @@
 //! | `ancestry` | the earlier ids, for tokens |
 //! | `epochs`, `commitment` | in a group: the ids of its epochs, and how far it has committed |
 //! | `verbatim` | in a group: the append-only file holds the stream itself |
+//! | `write_times` | in a group: the primary's time of each write |
 //! | `dropped_writes` | commands of the primary that have failed here |
 //! | `naming` | renamed commands, for replicas that are Redis or Valkey |
 //! | `subscribers` | the backlog and its readers |
@@ -39,6 +40,7 @@ pub mod role_messages;
 mod subscribers;
 pub mod throttle;
 mod verbatim;
+mod write_times;
 
 pub use change_stream::{ChangeStream, StreamHead, StreamStart, fresh_id};
 pub use subscribers::{BacklogLimits, StreamSubscription, SubscriptionEnd};

@@ -19,7 +19,7 @@ impl ChangeStream {
     ) -> u64 {
         let mut state = self.state();
         assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
-        let before = state.before();
+        let (before, now_ms) = (state.before(), state.times.made_ms(now_ms));
         state.push(bytes);
         let end = state.head.offset;
         (state.head.database, state.head.last_write) = (database as u32, end);

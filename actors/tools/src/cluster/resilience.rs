@@ -87,7 +87,7 @@ impl Layout {
             if left.iter().any(|node| node.is_primary) {
                 return commits || (!self.waits_for_quorum && voters - voters_left < majority_of(voters));
             }
-            let has_all_writes = members - left.len() < majority_of(members);
+            let has_all_writes = !self.waits_for_quorum || members - left.len() < majority_of(members);
             has_majority && has_all_writes && commits && left.iter().any(|node| !node.refuses_failover)
         };
         self.groups.iter().all(|(nodes, has_slots)| !has_slots || serves(nodes))

@@ -29,6 +29,7 @@ pub async fn status(access: &GroupAccess, out: &mut dyn Write) -> Result<bool> {
     let moving = survey.running_migrations().map(|(source, migration)| describe(migration, source, &survey));
     let mut notes: Vec<String> = moving.chain(problems.iter().map(|problem| format!("problem: {problem}"))).collect();
     notes.extend(Audit(&survey).notes().iter().map(|note| format!("note: {note}")));
+    notes.extend(mixed_durability(&survey));
     match Layout::fetch(access).await {
         Ok(layout) => notes.extend(layout.verdicts()),
         Err(error) => notes.push(format!("note: it is unknown which failures the cluster would survive: {error:#}")),
@@ -37,6 +38,22 @@ pub async fn status(access: &GroupAccess, out: &mut dyn Write) -> Result<bool> {
         writeln!(out, "\n{}", notes.join("\n"))?;
     }
     Ok(problems.is_empty())
+}
+
+/// The default differs between one group and several, so a cluster that has grown may have both.
+fn mixed_durability(survey: &Survey) -> Option<String> {
+    let with = |mode| {
+        survey
+            .nodes()
+            .filter(move |node| node.answer().is_ok_and(|report| report.info.text("group_durability") == mode))
+    };
+    let weaker: Vec<_> = with("async").map(SurveyedNode::name).collect();
+    (with("quorum").next().is_some() && !weaker.is_empty()).then(|| {
+        format!(
+            "note: group-durability is async on {}, and quorum on the other nodes. Set the same value on all",
+            weaker.join(", ")
+        )
+    })
 }
 
 /// A replica stands indented below its primary.

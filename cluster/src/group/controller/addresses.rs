@@ -32,6 +32,11 @@ impl Addresses {
 
     pub fn rename_run(&mut self, old: u64, new: u64) {
         self.first_run = Some(old);
+        self.replace_run(old, new);
+    }
+
+    /// A process has loaded its data, and goes on under another run.
+    pub fn replace_run(&mut self, old: u64, new: u64) {
         self.listed_runs.values_mut().filter(|run| **run == old).for_each(|run| *run = new);
     }
 

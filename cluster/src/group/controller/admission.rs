@@ -6,6 +6,7 @@ use super::membership::Membership;
 use super::outbox::Outbox;
 use crate::group::message::Applicant;
 use crate::group::names::{GroupId, Members, NodeAddress, NodeId};
+use crate::group::peers::Peer;
 
 #[derive(Default)]
 pub(super) struct Admission {
@@ -26,7 +27,7 @@ impl Admission {
 
     pub fn note_obstacle(&mut self, local: &LocalNode, outbox: &mut Outbox, obstacle: Option<String>) {
         // At first the peers are merely starting too.
-        if obstacle != self.obstacle && local.now_ms - local.started_ms >= local.settings.timeout_ms {
+        if obstacle != self.obstacle && local.now_ms - local.started_ms >= local.settings.rules.timeout_ms {
             self.obstacle.clone_from(&obstacle);
             if let Some(obstacle) = obstacle {
                 outbox.warn(format!("This node is in no group yet: {obstacle}"));
@@ -43,7 +44,17 @@ impl Admission {
 
 /// A single node at a listed address has been reset, and is not the cluster that the list means.
 pub(super) fn offered_cluster(local: &LocalNode) -> Option<GroupId> {
-    let offers = local.alive().filter_map(|(_, peer)| Some((peer.cluster?, peer.beacon.cluster_nodes)));
+    // A stranger calls if one of its nodes once had this address.
+    let is_meant = |peer: &Peer| {
+        local.settings.peers.is_empty()
+            || local.addresses.listed_for(peer.run).is_some()
+            || local.settings.peers.contains(&peer.beacon.node.address)
+            || peer.cluster == local.membership.identity().former_cluster
+    };
+    let offers = local
+        .alive()
+        .filter(|(_, peer)| is_meant(peer))
+        .filter_map(|(_, peer)| Some((peer.cluster?, peer.beacon.cluster_nodes)));
     offers
         .max_by_key(|(cluster, nodes)| (Some(*cluster) == local.membership.identity().former_cluster, *nodes))
         .map(|(cluster, _)| cluster)

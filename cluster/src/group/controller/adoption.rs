@@ -37,7 +37,7 @@ impl GroupController {
         let owners: Vec<_> = file.nodes.iter().filter(|(_, node)| !node.slots.is_empty()).map(|(id, _)| id).collect();
         let has_most = owners.iter().filter(|node| heard.contains_key(node)).count() >= majority_of(owners.len());
         let has_waited =
-            self.local.now_ms - self.local.started_ms >= GATHERING_TIMEOUTS * self.local.settings.timeout_ms;
+            self.local.now_ms - self.local.started_ms >= GATHERING_TIMEOUTS * self.local.settings.rules.timeout_ms;
         if own.is_none() || (heard.len() < file.nodes.len() && !(has_most && has_waited) && !is_forced) {
             let absent = file.nodes.iter().filter(|(id, _)| !heard.contains_key(id) && **id != self.local.id());
             let absent: Vec<String> = absent.map(|(_, node)| node.entry.address.to_string()).collect();

@@ -32,6 +32,8 @@ impl GroupController {
         let data = &self.local.data;
         let duty = self.duties.duty(&self.local);
         let unvetted = self.local.peers.heard.values().filter(|peer| !peer.beacon.is_vetted && peer.cluster.is_some());
+        let promise = self.duties.promise(&self.local, &duty);
+        let bound_of_commits = promise.map(|(_, end)| end).filter(|end| data.unanimous_epoch == Some(end.epoch));
         Some(Beacon {
             node: self.local.own_entry()?,
             service: self.local.settings.service.clone(),
@@ -47,13 +49,13 @@ impl GroupController {
             map_index: self.local.membership.map_rank(),
             leader: self.local.membership.raft().and_then(|raft| self.local.address_of(raft.leader()?)),
             applicant: applicant(&self.local, &self.meetings),
-            promise: self.duties.promise(&self.local, &duty),
+            promise,
             link: data.link,
-            committed: data.committed,
+            committed: data.committed.or(bound_of_commits),
             resignation: self.duties.resignation(&self.local, &duty),
             needs_replica: data.safety.replicas_min > 0,
-            may_lead_alone: self.local.settings.may_lead_alone,
-            refuses_failover: self.local.settings.refuses_failover,
+            may_lead_alone: self.local.settings.rules.is_asynchronous,
+            refuses_failover: self.local.refuses_failover(),
             is_disk_failing: data.hindrance == Some(Hindrance::LogFails),
             is_stopping: self.local.run.is_stopping(),
             load: data.load,
@@ -87,7 +89,8 @@ impl GroupController {
         if is_tick {
             let dialled =
                 self.local.settings.peers.iter().filter(|address| self.local.addresses.run_at(address).is_none());
-            self.outbox.connect(dialled.cloned());
+            let probed = self.local.relocation.address_to_probe().filter(|_| !self.local.has_majority());
+            self.outbox.connect(dialled.chain(probed).cloned());
             introduce_moved_nodes(&self.local, &mut self.outbox);
         }
         let Some(beacon) = self.beacon() else {
@@ -106,7 +109,8 @@ impl GroupController {
 fn audience(local: &LocalNode, includes_far: bool) -> BTreeSet<NodeAddress> {
     let alive = || local.alive().map(|(_, peer)| peer);
     let is_reached = |run: u64| run == local.run.id() || alive().any(|peer| peer.run == run);
-    let listed = local.settings.peers.iter().filter(|_| local.membership.is_small());
+    let needs_list = local.membership.is_small() || (local.relocation.is_suspected() && !local.has_majority());
+    let listed = local.settings.peers.iter().filter(|_| needs_list);
     let listed = listed.filter(|address| !local.addresses.run_at(address).is_some_and(is_reached));
     let is_due = |node: &&NodeId| {
         if includes_far { local.membership.is_contact(**node) } else { local.membership.is_near(**node) }
@@ -134,9 +138,9 @@ fn leads(local: &LocalNode) -> Vec<NodeAddress> {
         local.membership.nodes_file().into_iter().flat_map(|file| &file.nodes).map(|(id, node)| (id, &node.entry));
     let own = local.membership.former_id().unwrap_or(local.id());
     let known = local.membership.last_state().into_iter().flat_map(|applied| &applied.map.nodes).chain(of_file);
-    let is_silent = |node: NodeId| local.peers.silent_ms(node, local.now_ms) > local.settings.timeout_ms;
+    let is_silent = |node: NodeId| local.peers.silent_ms(node, local.now_ms) > local.settings.rules.timeout_ms;
     let mut leads = Vec::new();
-    for (node, entry) in known.filter(|(node, _)| **node != own) {
+    for (node, entry) in known.filter(|(node, entry)| **node != own && !local.relocation.shuns(&entry.address)) {
         if local.membership.raft().is_none() {
             leads.push(entry.address.clone());
         }

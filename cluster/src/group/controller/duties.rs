@@ -29,6 +29,8 @@ pub(super) struct Duties {
     /// The epoch that this node has given up.
     resigned: Option<u64>,
     handover: Option<Handover>,
+    /// The node may not take over, and no operator has chosen it. If it wins by its log, it passes its writes and the role on.
+    is_caretaker: bool,
     /// What the actor was told last.
     assignment: Option<Assignment>,
 }
@@ -59,7 +61,7 @@ impl Duties {
             (None, Some(reign)) => map
                 .nodes
                 .get(&reign.primary)
-                .filter(|_| group.nodes.contains(&reign.primary))
+                .filter(|entry| group.nodes.contains(&reign.primary) && !local.relocation.shuns(&entry.address))
                 .map_or(Duty::Idle, |entry| Duty::Follow { epoch: reign.epoch, primary: entry.address.for_clients() }),
             (None, None) => Duty::Idle,
         }
@@ -67,11 +69,22 @@ impl Duties {
 
     /// Tells the actor its assignment if that has changed.
     pub fn assign(&mut self, local: &LocalNode, outbox: &mut Outbox) {
+        if let Some(group) = local.membership.record() {
+            let is_primary = group.reign.as_ref().is_none_or(|reign| reign.primary == local.id());
+            let is_chosen = group.election.is_some_and(|election| election.preferred == Some(local.id()));
+            let would_take_over = group.election.is_some() && !is_primary;
+            self.is_caretaker =
+                local.is_barred() && !is_chosen && (would_take_over || (is_primary && self.is_caretaker));
+        }
         let assignment = Assignment { group: local.membership.group(), node: local.id(), duty: self.duty(local) };
         if self.assignment.as_ref() != Some(&assignment) {
             self.assignment = Some(assignment.clone());
             outbox.push(GroupAction::Assign(assignment));
         }
+    }
+
+    pub fn is_caretaker(&self) -> bool {
+        self.is_caretaker
     }
 
     pub fn forget_assignment(&mut self) {
@@ -136,10 +149,17 @@ impl Duties {
         };
         self.handover =
             self.handover.filter(|it| it.epoch == epoch).and_then(|it| continue_handover(local, fitness, it));
-        if is_cut_off(local, &members) {
+        if is_cut_off(local, epoch, &members) {
             self.resigned = Some(epoch);
             outbox.warn("This node hears no majority of the members, so it stops being the primary".to_owned());
             return None;
+        }
+        // The members rely on the terms of an epoch, so other directives need another one.
+        let needs_too_many = local.copies_needed(epoch, members.len()) > majority_of(members.len())
+            && !local.settings.rules.is_unanimous(local.data.safety.replicas_min);
+        if needs_too_many && local.has_majority() {
+            let until_ms = local.deadline_ms(HANDOVER_TIMEOUTS);
+            self.handover.get_or_insert(Handover { epoch, successor: local.id(), is_ready: true, until_ms });
         }
         self.handover.is_none().then_some(epoch)
     }
@@ -199,7 +219,7 @@ fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -
 }
 
 /// Nodes that are still copying count too. They become members, and another election would end their copies.
-fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
+fn is_cut_off(local: &LocalNode, epoch: u64, members: &Members) -> bool {
     let is_near =
         |node: &&NodeId| **node == local.id() || local.peers.silent_ms(**node, local.now_ms) <= local.patience_ms();
     let hears_most = |nodes: &Members| nodes.iter().filter(is_near).count() >= majority_of(nodes.len());
@@ -207,7 +227,8 @@ fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
         let data_nodes = local.map().zip(local.membership.record()).map(|(map, group)| map.data_nodes(group));
         local.has_majority() && data_nodes.as_ref().is_some_and(hears_most)
     };
-    !hears_most(members) && !awaits_members() && (!local.settings.may_lead_alone || may_be_replaced_unseen(local))
+    let could_commit = members.iter().filter(is_near).count() >= local.copies_needed(epoch, members.len());
+    !could_commit && !awaits_members() && (!local.settings.rules.is_asynchronous || may_be_replaced_unseen(local))
 }
 
 /// Whether the voters could elect a successor without this node learning of it.

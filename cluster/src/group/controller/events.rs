@@ -6,6 +6,7 @@ use crate::group::message::{Envelope, LinkReport, NodeLoad};
 use crate::group::names::{GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId};
 use crate::group::node_entry::Announced;
 use crate::group::nodes_file::NodesFile;
+use crate::group::rules::FailoverRules;
 use crate::group::versions::VersionRange;
 use bytes::Bytes;
 use simurgh_protocol::config::HostPort;
@@ -30,16 +31,14 @@ pub struct GroupSettings {
     pub sentinel_port: u16,
     /// `group-arbiter`.
     pub is_arbiter: bool,
-    /// `group-timeout-ms`.
-    pub timeout_ms: u64,
+    /// The timeouts.
+    pub rules: FailoverRules,
     /// `cluster-enabled`.
     pub is_cluster: bool,
     /// The node is meant for a cluster of several groups.
     pub is_sharded: bool,
     /// `cluster-groups`.
     pub groups_wanted: usize,
-    /// `cluster-node-timeout` if it is set, and never less than `timeout_ms`.
-    pub failover_ms: u64,
     /// The address of a node that has met no other yet.
     pub bound_host: String,
     /// What the node tells about itself.
@@ -48,8 +47,8 @@ pub struct GroupSettings {
     pub requires_coverage: bool,
     /// `cluster-replica-no-failover`.
     pub refuses_failover: bool,
-    /// It is part of an asynchronous cluster.
-    pub may_lead_alone: bool,
+    /// `tls-cluster yes` without `tls-replication yes`.
+    pub wants_tls: bool,
     /// The versions of the protocol that the node offers.
     pub versions: VersionRange,
     /// What Redis or Valkey has left in the folder, if the node has never been part of a group.
@@ -67,6 +66,10 @@ pub struct DataStatus {
     pub is_cache: bool,
     /// On a primary: no change or read waits for a commit.
     pub is_idle: bool,
+    /// On a primary: a client or a task waits for a commit, or the epoch for its first.
+    pub is_commit_awaited: bool,
+    /// The epoch that this node leads, or else has followed last, if its commits need every member.
+    pub unanimous_epoch: Option<u64>,
     /// On a member.
     pub link: Option<LinkReport>,
     /// On a primary: its epoch, and the committed offset.

@@ -2,7 +2,7 @@
 
 use super::Duty;
 use super::local::LocalNode;
-use crate::group::condition::{Hindrance, give_up_ms, stall_ms};
+use crate::group::condition::{Hindrance, stall_ms};
 use crate::group::map::majority_of;
 use crate::group::message::Beacon;
 use crate::group::names::{Members, NodeId};
@@ -19,6 +19,8 @@ pub(super) struct Fitness {
     since_ms: u64,
     /// The other nodes of the group whose disks have lately refused a write, and when they last said so.
     unsteady: BTreeMap<NodeId, u64>,
+    /// When another primary has last been busy with a script.
+    script_seen_ms: Option<u64>,
 }
 
 impl Fitness {
@@ -58,12 +60,15 @@ impl Fitness {
         let refusals: Vec<_> =
             local.membership.record().iter().flat_map(|group| &group.nodes).filter_map(refusal_of).collect();
         self.unsteady.extend(refusals);
-        let earliest_ms = local.now_ms.saturating_sub(UNSTEADY_TIMEOUTS * local.settings.timeout_ms);
+        let earliest_ms = local.now_ms.saturating_sub(UNSTEADY_TIMEOUTS * local.settings.rules.timeout_ms);
         self.unsteady.retain(|_, heard_ms| *heard_ms >= earliest_ms);
+        let primary = local.membership.reign().ok().and_then(|reign| local.peers.heard.get(&reign.primary));
+        let busy = primary.filter(|peer| peer.beacon.hindrance() == Some(Hindrance::Script));
+        self.script_seen_ms = self.script_seen_ms.max(busy.map(|peer| peer.heard_ms));
     }
 
     fn judge_links(&self, local: &LocalNode, epoch: u64, members: &Members) -> Option<Hindrance> {
-        let stall_ms = stall_ms(local.settings.timeout_ms);
+        let stall_ms = stall_ms(local.settings.rules.timeout_ms);
         let beacon_of = |node: &NodeId| {
             let is_heard = local.peers.silent_ms(*node, local.now_ms) <= stall_ms;
             local.peers.heard.get(node).filter(|_| is_heard).map(|peer| &peer.beacon)
@@ -78,24 +83,36 @@ impl Fitness {
         let acknowledges = |beacon: &Beacon| link_of(beacon).is_none_or(|link| link.stalled_ms <= stall_ms);
 
         let needed = majority_of(members.len()) - 1;
+        // Replacing an asynchronous primary would lose all that its members have missed.
+        let is_asynchronous = local.settings.rules.is_asynchronous;
         if !local.data.is_applying
+            && !is_asynchronous
             && sound.len() >= needed
             && sound.iter().filter(|beacon| hears(beacon)).count() < needed
         {
             return Some(Hindrance::Unreachable);
         }
+        if is_asynchronous && !local.data.is_commit_awaited {
+            return None;
+        }
+        let needed = local.copies_needed(epoch, members.len()) - 1;
         let has_stopped = |node: &&NodeId| local.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
         let excused = if local.is_idle() { members.iter().filter(has_stopped).count() } else { 0 };
-        (sound.iter().filter(|beacon| acknowledges(beacon)).count() + excused < needed).then_some(Hindrance::NoQuorum)
+        let counts =
+            |beacon: &Beacon| acknowledges(beacon) && (!is_asynchronous || local.data.is_applying || hears(beacon));
+        (sound.iter().filter(|beacon| counts(beacon)).count() + excused < needed).then_some(Hindrance::NoQuorum)
     }
 
     pub fn reason_to_hand_over(&self, local: &LocalNode) -> Option<Hindrance> {
-        let timeout_ms = local.settings.timeout_ms;
-        let lasted_ms = stall_ms(timeout_ms) + local.now_ms - self.since_ms;
-        let may_pass = lasted_ms < give_up_ms(timeout_ms, local.settings.failover_ms);
+        let rules = local.settings.rules;
+        let known_ms = local.now_ms - self.since_ms;
+        let is_recent = |seen_ms: u64| seen_ms + UNSTEADY_TIMEOUTS * rules.timeout_ms >= self.since_ms;
         self.hindrance.filter(|hindrance| match hindrance {
             Hindrance::LogFails | Hindrance::Stopping => true,
-            Hindrance::LogHangs | Hindrance::Script => !may_pass,
+            Hindrance::LogHangs => rules.sync_ms() + known_ms >= rules.give_up_ms(),
+            Hindrance::Script => {
+                stall_ms(rules.timeout_ms) + known_ms >= rules.script_ms(self.script_seen_ms.is_some_and(is_recent))
+            }
             // Before version 4, two nodes would not know this of each other, and would hand over for ever.
             Hindrance::SnapshotFails => local.version_in_force() >= ProtocolVersion::V4,
             Hindrance::Loading | Hindrance::Unreachable | Hindrance::NoQuorum => false,

@@ -9,7 +9,7 @@ use crate::group::names::{Members, NodeId};
 
 /// Half the timeout for a witness's silence, and half for the age of its beacon. So hearsay never delays a failover.
 fn witness_ms(local: &LocalNode) -> u64 {
-    local.settings.timeout_ms / 2
+    local.settings.rules.timeout_ms / 2
 }
 
 /// What this node tells the others. `None` unless it is a voter.

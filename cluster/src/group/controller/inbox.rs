@@ -4,6 +4,7 @@ use super::GroupController;
 use super::local::LocalNode;
 use super::meeting::{meeting_end_ms, refusal_of};
 use super::recovery::is_displaced_by;
+use crate::group::condition::Hindrance;
 use crate::group::consensus::RaftMessage;
 use crate::group::message::{Beacon, Envelope, Expulsion, Message};
 use crate::group::names::{GroupId, NodeAddress, NodeId, is_valid_name};
@@ -12,6 +13,7 @@ use crate::group::peers::Peer;
 impl GroupController {
     pub(super) fn note_connection(&mut self, address: NodeAddress, run: u64, local_host: String) {
         let run = if self.local.addresses.is_first_run(run) { self.local.run.id() } else { run };
+        self.local.relocation.note_connection(&address, run == self.local.run.id());
         if self.local.settings.peers.contains(&address) {
             self.local.addresses.note_listed(address.clone(), run);
         }
@@ -148,6 +150,11 @@ impl GroupController {
         if peer.beacon.service != self.local.settings.service {
             return self.outbox.refuse("its group-name differs");
         }
+        // A copy that was told that it is outdated would come back as the running node's successor.
+        if self.local.peers.has_rival(node, &peer, self.local.settings.rules.timeout_ms) {
+            return self.outbox.refuse("a running node has its id. Do not start two nodes from copies of one folder");
+        }
+        self.local.relocation.note_address(node, &peer.beacon.node.address);
         if let Some(cause) = expulsion_of(&self.local, node, run, cluster, &peer.beacon) {
             return self.outbox.send_to(&self.local, peer.beacon.node.address, Message::Expelled { node, run, cause });
         }
@@ -155,9 +162,6 @@ impl GroupController {
             self.local.peers.shortfall(node, run, &peer.beacon).filter(|_| self.local.membership.raft().is_some())
         {
             return self.outbox.send_to(&self.local, peer.beacon.node.address, Message::Shortfall { run, had });
-        }
-        if self.local.peers.has_rival(node, &peer, self.local.settings.timeout_ms) {
-            return self.outbox.refuse("a running node has its id. Do not start two nodes from copies of one folder");
         }
         let is_fellow = cluster == self.local.membership.cluster();
         let applied = self.local.membership.applied();
@@ -168,6 +172,11 @@ impl GroupController {
             self.outbox.send_to(&self.local, peer.beacon.node.address.clone(), Message::Invitation(Box::new(applied)));
         } else if let Some(refusal) = refusal_of(&self.local, node, &peer) {
             self.outbox.send_to(&self.local, peer.beacon.node.address.clone(), Message::Declined(refusal));
+        }
+        if let Some(old) =
+            self.local.peers.heard.get(&node).filter(|old| old.beacon.hindrance() == Some(Hindrance::Loading))
+        {
+            self.local.addresses.replace_run(old.run, run);
         }
         let is_same = |old: &Peer| old.run == run && old.beacon.without_counters() == peer.beacon.without_counters();
         self.has_news = self.local.membership.is_near(node) || !self.local.peers.heard.get(&node).is_some_and(is_same);

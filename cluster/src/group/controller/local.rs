@@ -2,6 +2,7 @@
 
 use super::addresses::Addresses;
 use super::membership::Membership;
+use super::relocation::Relocation;
 use super::run::Run;
 use super::{DataStatus, GroupSettings};
 use crate::group::map::{ClusterMap, majority_of};
@@ -10,9 +11,6 @@ use crate::group::node_entry::NodeEntry;
 use crate::group::peers::{Peer, PeerTable};
 use crate::group::versions::ProtocolVersion;
 use std::collections::BTreeMap;
-
-/// A primary that hears no majority of its members for this many timeouts steps down, so that its clients look elsewhere.
-const ALONE_TIMEOUTS: u64 = 3;
 
 /// What the other parts decide by. Most of them borrow it only to read.
 pub(super) struct LocalNode {
@@ -24,6 +22,7 @@ pub(super) struct LocalNode {
     pub membership: Membership,
     pub run: Run,
     pub addresses: Addresses,
+    pub relocation: Relocation,
     pub peers: PeerTable,
 }
 
@@ -31,15 +30,29 @@ impl LocalNode {
     pub fn new(settings: GroupSettings, data: DataStatus, membership: Membership, run: Run, now_ms: u64) -> Self {
         let addresses = Addresses::default();
         let peers = PeerTable { heard: BTreeMap::new(), memories: BTreeMap::new(), watching_since_ms: now_ms };
-        Self { settings, data, started_ms: now_ms, now_ms, ticks: 0, membership, run, addresses, peers }
+        Self {
+            settings,
+            data,
+            started_ms: now_ms,
+            now_ms,
+            ticks: 0,
+            membership,
+            run,
+            addresses,
+            relocation: Relocation::default(),
+            peers,
+        }
     }
 
     pub fn begin_event(&mut self, data: DataStatus, now_ms: u64) {
-        if now_ms.saturating_sub(self.now_ms) > self.settings.timeout_ms / 2 {
+        if now_ms.saturating_sub(self.now_ms) > self.settings.rules.timeout_ms / 2 {
             self.peers.watching_since_ms = now_ms;
         }
         self.now_ms = now_ms;
         self.data = data;
+        if data.committed.is_some() || data.link.is_some_and(|link| link.is_up) {
+            self.run.note_in_step();
+        }
     }
 
     pub fn configure(&mut self, settings: GroupSettings) {
@@ -56,15 +69,29 @@ impl LocalNode {
 
     /// For how long a node keeps its duty while it can take no part in the group.
     pub fn patience_ms(&self) -> u64 {
-        (ALONE_TIMEOUTS * self.settings.timeout_ms).max(self.settings.failover_ms)
+        self.settings.rules.alone_ms()
+    }
+
+    /// Whether its directives forbid this node to take over without an operator's order.
+    pub fn is_barred(&self) -> bool {
+        self.settings.refuses_failover || (self.settings.rules.is_asynchronous && self.data.priority == 0)
+    }
+
+    pub fn refuses_failover(&self) -> bool {
+        self.is_barred() || (self.settings.rules.doubts_restarted_replica() && !self.run.has_been_in_step())
+    }
+
+    /// How many of the `members` a commit of `epoch` needs.
+    pub fn copies_needed(&self, epoch: u64, members: usize) -> usize {
+        if self.data.unanimous_epoch == Some(epoch) { members } else { majority_of(members) }
     }
 
     pub fn deadline_ms(&self, timeouts: u64) -> u64 {
-        self.now_ms + timeouts * self.settings.timeout_ms
+        self.now_ms + timeouts * self.settings.rules.timeout_ms
     }
 
     pub fn alive(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
-        self.peers.alive(self.now_ms, self.settings.timeout_ms)
+        self.peers.alive(self.now_ms, self.settings.rules.timeout_ms)
     }
 
     /// Whether the node is silent, as this node or else the leader hears it.
@@ -72,7 +99,7 @@ impl LocalNode {
         if node == self.id() || !self.membership.is_contact(node) {
             return node != self.id() && self.map().is_some_and(|map| map.down.contains(&node));
         }
-        let is_alive = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.settings.timeout_ms;
+        let is_alive = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.settings.rules.timeout_ms;
         self.peers.heard.get(&node).filter(is_alive).is_none_or(|peer| peer.beacon.is_stopping)
     }
 
@@ -118,7 +145,7 @@ impl LocalNode {
 
     /// Whether the group may keep a member that has stopped, because that member lacks nothing and nobody waits for it.
     pub fn is_idle(&self) -> bool {
-        self.settings.may_lead_alone && self.keeps_ids() && self.data.is_idle
+        self.settings.rules.is_asynchronous && self.keeps_ids() && self.data.is_idle
     }
 
     /// Data from before the group ranks above no data, and below every epoch.
@@ -156,10 +183,10 @@ impl LocalNode {
         let at =
             |host: &String| NodeAddress { host: host.clone(), port: settings.port, group_port: settings.group_port };
         let is_search_over = settings.peers.iter().all(|address| self.addresses.run_at(address).is_some())
-            || self.now_ms - self.started_ms >= settings.timeout_ms;
+            || self.now_ms - self.started_ms >= settings.rules.timeout_ms;
         let id = self.membership.former_id().unwrap_or(self.id());
         let stored = self.membership.last_state().and_then(|it| it.map.nodes.get(&id));
-        let stored = stored.map(|entry| &entry.address.host);
+        let stored = stored.filter(|entry| !self.relocation.shuns(&entry.address)).map(|entry| &entry.address.host);
         let found = local_host.filter(|_| is_search_over);
         let listed = self.addresses.listed_for(self.run.id()).cloned();
         settings.announced_host.as_ref().map(at).or(listed).or(found.or(stored).map(at))
@@ -190,6 +217,15 @@ impl LocalNode {
         }
     }
 
+    pub fn check_relocation(&mut self) {
+        let Some(applied) = self.membership.last_state().filter(|applied| applied.map.nodes.len() > 1) else { return };
+        let id = self.membership.former_id().unwrap_or(self.id());
+        self.relocation = Relocation::new(&applied.map, id, &self.settings.peers);
+        if let Some(announced) = self.own_address().filter(|_| self.settings.announced_host.is_some()) {
+            self.relocation.note_address(id, &announced);
+        }
+    }
+
     pub fn choose_name(&mut self) {
         if self.membership.identity().name.is_none() {
             // The address of a node that begins alone may be the same on all machines.
@@ -214,7 +250,7 @@ impl LocalNode {
                 || !self.membership.is_contact(*node)
                 || self.peers.heard.get(node).is_some_and(|peer| peer.beacon.trusted_runs.contains(&self.run.id()))
         };
-        if self.now_ms - self.run.began_ms() >= self.settings.timeout_ms || map.nodes.keys().all(has_accepted) {
+        if self.now_ms - self.run.began_ms() >= self.settings.rules.timeout_ms || map.nodes.keys().all(has_accepted) {
             self.run.note_vetted();
         }
     }

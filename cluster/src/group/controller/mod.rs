@@ -7,6 +7,7 @@
 //! | `membership` | [`Membership`] | the node's identity, Raft, and so the map |
 //! | `run` | [`Run`] | whether this run is loaded and vetted, and whether its copy counts |
 //! | `addresses` | [`Addresses`](addresses::Addresses) | what connections have shown |
+//! | `relocation` | [`Relocation`](relocation::Relocation) | the addresses that a copy of an installation must leave alone |
 //! | `admission` | [`Admission`] | why the node is in no group yet |
 //! | `meeting` | [`Meetings`] | CLUSTER MEET and CLUSTER RESET that are under way |
 //! | `duties` | [`Duties`] | the promise, the resignation, the handover, and the last assignment |
@@ -19,7 +20,7 @@
 //! | `outbox` | [`Outbox`] | the actions of the present event, and the last beacon |
 //! | `random` | [`Random`] | the random numbers |
 //!
-//! [`LocalNode`] holds what all others read: the first three parts, the peers' beacons, the settings and the time.
+//! [`LocalNode`] holds what all others read: the first four parts, the peers' beacons, the settings and the time.
 //! It only bundles them, so its fields are open. `hearsay` and `merging` are rules without state.
 //!
 //! [`GroupController`] has the steps that span several parts, and [`GroupController::on`] puts them in order.
@@ -55,6 +56,7 @@ mod outbox;
 mod planning;
 mod random;
 mod recovery;
+mod relocation;
 mod requests;
 mod routes;
 mod run;
@@ -72,6 +74,7 @@ use super::consensus::ELECTION_TICKS;
 use super::map::ClusterMap;
 use super::names::NodeId;
 use super::planner::Decision;
+use super::rules::FailoverRules;
 use super::saved::SavedState;
 use admission::Admission;
 use duties::Duties;
@@ -163,14 +166,14 @@ impl GroupController {
 
     /// The time between two [`GroupEvent::Ticked`]. It varies, so that two nodes seldom ask for votes at once.
     pub fn next_tick_ms(&mut self) -> u64 {
-        let mean_ms = self.local.settings.timeout_ms / ELECTION_TICKS;
+        let mean_ms = self.local.settings.rules.timeout_ms / ELECTION_TICKS;
         mean_ms * 3 / 4 + self.random.draw() % (mean_ms / 2 + 1)
     }
 
-    /// For how long a node keeps its duty while it can take no part in the group.
+    /// The rules in force.
     #[must_use]
-    pub fn patience_ms(&self) -> u64 {
-        self.local.patience_ms()
+    pub fn rules(&self) -> FailoverRules {
+        self.local.settings.rules
     }
 
     /// Whether the last event may have changed the view. In a large cluster most events do not.
@@ -303,6 +306,6 @@ impl GroupController {
         if is_tick {
             self.state_file.refresh(&mut self.local, &mut self.outbox);
         }
-        self.outbox.take()
+        self.outbox.take(&self.local)
     }
 }

@@ -28,7 +28,10 @@ impl Outbox {
         planted!(SentBeforeSaved, self.actions.rotate_left(1));
     }
 
-    pub fn take(&mut self) -> Vec<GroupAction> {
+    pub fn take(&mut self, local: &LocalNode) -> Vec<GroupAction> {
+        self.actions.retain(|action| {
+            !matches!(action, GroupAction::Send(to, _) | GroupAction::SendAtOnce(to, _) if local.relocation.shuns(to))
+        });
         std::mem::take(&mut self.actions)
     }
 

@@ -30,7 +30,7 @@ impl Planning {
         let raft = local.membership.raft()?;
         let applied = &raft.log().applied;
         let nodes = || applied.map.nodes.keys().copied();
-        let timeout_ms = local.settings.timeout_ms;
+        let timeout_ms = local.settings.rules.timeout_ms;
         let has_stopped = |node: &NodeId| local.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
         let silent_for = |ms: u64| -> Members {
             let is_silent = |node: &NodeId| is_silent_alone(local, *node, ms) || has_stopped(node);
@@ -43,14 +43,17 @@ impl Planning {
             applied,
             alive: local.peers.alive(local.now_ms, timeout_ms).chain([(local.id(), own)]).collect(),
             lost: silent_for(timeout_ms),
-            failed: silent_for(local.settings.failover_ms),
+            failed: silent_for(local.settings.rules.failover_ms),
+            expired: silent_for(local.settings.rules.validity_ms()),
+            left_behind: nodes()
+                .filter(|node| local.relocation.is_left_behind(&applied.map.nodes[node].address))
+                .collect(),
             overheard,
             stopped: nodes().filter(has_stopped).collect(),
             in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
             is_leaving,
             now_ms: local.now_ms,
-            timeout_ms,
-            failover_ms: local.settings.failover_ms,
+            rules: local.settings.rules,
             epoch_ages_ms: self.epochs_seen.iter().map(|(id, (_, since_ms))| (*id, age_ms(*since_ms))).collect(),
         };
         planner.spare_overheard(|node| local.peers.heard.get(&node).is_some_and(|peer| peer.beacon.may_lead_alone));

@@ -53,7 +53,11 @@ impl GroupController {
         let is_settled = |(known, (node, peer)): (&NodeId, &(NodeId, &Peer))| known != node || peer.beacon.is_vetted;
         let has_vote = |voter: &&NodeId| attendance.get(voter).is_some_and(|(node, _)| node == *voter);
         let best = attendance.values().max_by_key(|(node, peer)| (peer.beacon.map_index, *node));
-        let is_due = attendance.len() == applied.map.nodes.len()
+        let leads = |peer: &Peer| {
+            peer.cluster == Some(applied.map.id) && peer.beacon.leader.as_ref() == Some(&peer.beacon.node.address)
+        };
+        let is_due = !self.local.alive().any(|(_, peer)| leads(peer))
+            && attendance.len() == applied.map.nodes.len()
             && attendance.iter().all(is_settled)
             && applied.voters.iter().filter(has_vote).count() < majority_of(applied.voters.len())
             && best.is_some_and(|(node, _)| *node == self.local.id());
@@ -138,7 +142,8 @@ fn has_lost_majority(local: &LocalNode) -> bool {
         let peer = local.peers.heard.get(node);
         let has_left = |run| local.alive().any(|(other, it)| other != **node && it.run == run);
         let is_gone = peer.is_some_and(|peer| peer.beacon.is_stopping || has_left(peer.run));
-        **node == local.id() || (!is_gone && local.peers.silent_ms(**node, local.now_ms) <= local.settings.timeout_ms)
+        **node == local.id()
+            || (!is_gone && local.peers.silent_ms(**node, local.now_ms) <= local.settings.rules.timeout_ms)
     };
     voters.iter().filter(may_vote).count() < majority_of(voters.len())
 }

@@ -24,7 +24,7 @@ pub fn order_patience_ms(timeout_ms: u64, is_cluster: bool) -> u64 {
 
 /// How long a client's order waits for the other nodes.
 pub(super) fn order_wait_ms(local: &LocalNode, timeouts: u64) -> u64 {
-    wait_ms(timeouts * local.settings.timeout_ms, local.settings.is_cluster)
+    wait_ms(timeouts * local.settings.rules.timeout_ms, local.settings.is_cluster)
 }
 
 fn wait_ms(usual_ms: u64, is_cluster: bool) -> u64 {

@@ -69,7 +69,7 @@ impl Routes {
 
     pub fn is_cluster_down(&self, local: &LocalNode) -> bool {
         // A failover that works has ended by then.
-        let patience_ms = local.settings.failover_ms + local.settings.timeout_ms;
+        let patience_ms = local.settings.rules.failover_ms + local.settings.rules.timeout_ms;
         let has_failed = self.unserved_since_ms.values().any(|since_ms| local.now_ms - since_ms > patience_ms);
         let is_covered = self.assigned_slots == usize::from(HashSlot::COUNT) && !has_failed;
         self.assigned_slots == 0 || (local.settings.requires_coverage && !is_covered)

@@ -14,6 +14,8 @@ pub(super) struct Run {
     is_vetted: bool,
     is_loading: bool,
     is_stopping: bool,
+    /// The node has led, or has caught up with a primary.
+    has_been_in_step: bool,
     /// The node's copy may lack writes that it has acknowledged under its present id.
     has_lost_writes: bool,
 }
@@ -66,6 +68,14 @@ impl Run {
         self.began_ms = now_ms;
         self.is_loading = false;
         self.is_vetted = false;
+    }
+
+    pub fn has_been_in_step(&self) -> bool {
+        self.has_been_in_step
+    }
+
+    pub fn note_in_step(&mut self) {
+        self.has_been_in_step = true;
     }
 
     pub fn note_vetted(&mut self) {

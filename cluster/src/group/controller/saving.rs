@@ -80,7 +80,7 @@ impl StateFile {
     pub fn refresh(&mut self, local: &mut LocalNode, outbox: &mut Outbox) {
         let age_ms = local.now_ms - self.saved_ends.0;
         let has_new_epoch = local.synced_end().epoch > local.membership.identity().synced.epoch;
-        let is_due = age_ms >= local.settings.timeout_ms || (has_new_epoch && age_ms >= NEW_EPOCH_DELAY_MS);
+        let is_due = age_ms >= local.settings.rules.timeout_ms || (has_new_epoch && age_ms >= NEW_EPOCH_DELAY_MS);
         if is_due && (known_ends(local) != self.saved_ends.1 || local.membership.map_rank() != self.saved_map_index) {
             planted!(EndsNeverRefreshed, return);
             let bytes = self.encode_state(local);
@@ -105,7 +105,7 @@ fn known_ends(local: &LocalNode) -> Vec<LogEnd> {
 }
 
 pub(super) fn has_slow_saves(local: &LocalNode) -> bool {
-    local.data.save_ms > local.settings.timeout_ms / 2
+    local.data.save_ms > local.settings.rules.timeout_ms / 2
 }
 
 /// Whether Raft's clock stands still.

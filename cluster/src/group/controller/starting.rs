@@ -20,6 +20,7 @@ impl GroupController {
         let was_arbiter = saved.map().and_then(|map| map.nodes.get(&saved.identity.id)).map(|entry| entry.is_arbiter);
         self.local.peers.memories = std::mem::take(&mut saved.memories);
         self.local.membership.resume(saved, self.local.settings.is_cluster);
+        self.local.check_relocation();
         if !is_in_group || self.local.membership.is_removed() {
             return;
         }

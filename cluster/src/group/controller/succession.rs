@@ -26,10 +26,12 @@ impl GroupController {
 
     pub(super) fn review_leading(&mut self) {
         let Some(epoch) = self.duties.review_reign(&self.local, &self.fitness, &mut self.outbox) else { return };
-        if let Some(hindrance) = self.fitness.reason_to_hand_over(&self.local)
+        let hindrance = self.fitness.reason_to_hand_over(&self.local);
+        if (hindrance.is_some() || self.duties.is_caretaker())
             && let Some(successor) = choose_heir(&self.local, &self.fitness, &self.view(), hindrance)
         {
-            self.outbox.inform(format!("This node {}, so it hands over", hindrance.describe()));
+            let reason = hindrance.map_or("had the most data and must not take over", Hindrance::describe);
+            self.outbox.inform(format!("This node {reason}, so it hands over"));
             self.duties.begin_handover(&self.local, &self.fitness, &mut self.outbox, epoch, successor);
         }
     }
@@ -91,15 +93,15 @@ pub(super) fn take_leave(local: &mut LocalNode) {
 }
 
 /// The successor of an unfit primary. A primary that is stuck may have lost its links to sound members.
-fn choose_heir(local: &LocalNode, fitness: &Fitness, view: &GroupView, hindrance: Hindrance) -> Option<NodeId> {
+fn choose_heir(local: &LocalNode, fitness: &Fitness, view: &GroupView, hindrance: Option<Hindrance>) -> Option<NodeId> {
     // Where all disks fail now and then, the role would go round at each failure. So this node's own retries come first.
-    let awaits_retry =
-        hindrance.is_refusal_of_disk() && local.now_ms - fitness.since_ms() < stall_ms(local.settings.timeout_ms);
+    let awaits_retry = hindrance.is_some_and(Hindrance::is_refusal_of_disk)
+        && local.now_ms - fitness.since_ms() < stall_ms(local.settings.rules.timeout_ms);
     let is_unsteady = |node: &NodeView| fitness.is_unsteady(node.id);
     let is_fit = |node: &&NodeView| {
         let is_near = match node.health {
             NodeHealth::Online => true,
-            NodeHealth::Syncing => hindrance.is_stuck(),
+            NodeHealth::Syncing => hindrance.is_some_and(Hindrance::is_stuck),
             NodeHealth::Down => false,
         };
         let can_take_over = local.peers.heard.get(&node.id).is_some_and(|peer| peer.beacon.can_take_over());

@@ -7,7 +7,8 @@ use crate::group::consensus::AppliedState;
 use crate::group::map::GroupRecord;
 use crate::group::names::{LogEnd, NodeId};
 use crate::group::peers::Peer;
-use crate::group::planner::VOTERS_MAX;
+use crate::group::planner::VOTERS_USUAL;
+use crate::group::versions::ProtocolVersion;
 use crate::group::view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};
 use std::collections::BTreeMap;
 
@@ -36,9 +37,11 @@ impl GroupController {
                 self.admission.obstacle()
             },
             lacks_peers: self.local.settings.peers.is_empty(),
+            lacks_tls: self.local.settings.wants_tls
+                && self.local.alive().any(|(_, peer)| peer.newest_version == ProtocolVersion::V3),
             is_cluster: self.local.settings.is_cluster,
             own_entry: self.local.own_entry(),
-            timeout_ms: self.local.settings.timeout_ms,
+            timeout_ms: self.local.settings.rules.timeout_ms,
             version: self.local.version_in_force(),
             ..GroupView::empty()
         };
@@ -66,6 +69,7 @@ impl GroupController {
         view.last_primary = group.reign.as_ref().map(|reign| reign.primary);
         view.is_electing = reign.is_none();
         view.members = group.reign.as_ref().map_or(0, |reign| reign.members.len());
+        view.is_unanimous = self.local.data.unanimous_epoch == Some(view.epoch);
         view.committed_offset = committed.map_or(0, |end| end.offset);
         view.map = self.routes.map().cloned();
         view.is_cluster_down = self.routes.is_cluster_down(&self.local);
@@ -78,7 +82,7 @@ impl GroupController {
         // No vote or copy is still counted for a node that has left, or still missing for one that has come.
         let is_settled = view.members == view.nodes.iter().filter(|node| node.role.is_member()).count()
             && applied.voters.iter().all(|node| applied.map.nodes.contains_key(node))
-            && applied.voters.len() >= applied.map.nodes.len().min(VOTERS_MAX);
+            && applied.voters.len() >= applied.map.nodes.len().min(VOTERS_USUAL);
         let is_whole = |node: &NodeView| {
             let is_fit = node.hindrance.is_none() && !node.has_lost_writes;
             node.health == NodeHealth::Online && node.role != NodeRole::Joining && is_fit
@@ -119,7 +123,7 @@ fn survey(
     let synced = last.map(|peer| peer.beacon.synced).unwrap_or_default();
     let is_following = |peer: &Peer| {
         let link = peer.beacon.link.filter(|link| link.epoch == group.epoch() && synced.epoch == link.epoch);
-        link.is_some_and(|link| link.is_up && link.stalled_ms <= local.settings.timeout_ms)
+        link.is_some_and(|link| link.is_up && link.stalled_ms <= local.settings.rules.timeout_ms)
     };
     let health = match alive.get(&id) {
         None => NodeHealth::Down,

@@ -54,14 +54,14 @@ impl Switchovers {
                 continue;
             }
             if let Ok(&Reign { epoch, primary, .. }) = local.membership.reign()
-                && local.peers.silent_ms(primary, local.now_ms) > local.settings.timeout_ms
+                && local.peers.silent_ms(primary, local.now_ms) > local.settings.rules.timeout_ms
                 && let Some(election) = order.election.take()
             {
                 requests.queue(local, outbox, NO_TICKET, vec![MapChange::RequireEpoch(epoch), election]);
                 order.began_ms = local.now_ms;
             }
             // The message may be lost. A repeat after the end of the handover would begin another.
-            if is_tick && local.now_ms - order.began_ms < local.settings.timeout_ms {
+            if is_tick && local.now_ms - order.began_ms < local.settings.rules.timeout_ms {
                 duties.ask_for_handover(local, fitness, outbox, order.successor);
             }
             self.pending.push(order);
@@ -74,7 +74,7 @@ fn outcome_of_switchover(local: &LocalNode, duties: &Duties, order: &OrderedSwit
     let elected = local.membership.reign().ok().map(|reign| reign.primary).filter(|primary| *primary != order.primary);
     let favoured = local.membership.record().and_then(|group| group.election?.preferred);
     let proposed = duties.ready_successor().filter(|_| local.has_majority());
-    let patience_ms = SWITCHOVER_TIMEOUTS * local.settings.timeout_ms;
+    let patience_ms = SWITCHOVER_TIMEOUTS * local.settings.rules.timeout_ms;
     match elected.or(favoured).or(proposed) {
         Some(node) if node == order.successor || !order.is_named => Some(Ok(())),
         Some(_) => Some(Err("another change of the primary came first. Try again".to_owned())),

@@ -46,8 +46,8 @@ impl ClusterMap {
         Self::of_groups(id, [(node, entry)].into(), [(id, group)].into())
     }
 
-    /// Deals the nodes into `count` groups, in turn and zone by zone, so that a group's nodes lie in different zones. The groups
-    /// share the slots, unless a `holder` brings keys. Then its group gets all.
+    /// Deals the nodes into `count` groups, in turn and zone by zone, so that a group's nodes lie in different zones, or else on
+    /// different hosts. The groups share the slots, unless a `holder` brings keys. Then its group gets all.
     pub(in crate::group) fn of_roster(
         id: GroupId,
         roster: &[(NodeId, NodeEntry)],
@@ -61,8 +61,11 @@ impl ClusterMap {
             ));
         }
         let mut order: Vec<&(NodeId, NodeEntry)> = roster.iter().collect();
-        order.sort_by_key(|(_, entry)| (entry.is_arbiter, &entry.announced.zone));
-        let has_zones = roster.iter().any(|(_, entry)| entry.announced.zone != roster[0].1.announced.zone);
+        let first_beside =
+            |entry: &NodeEntry| roster.iter().position(|(_, it)| it.zone_or_host() == entry.zone_or_host());
+        order.sort_by_key(|(_, entry)| (entry.is_arbiter, &entry.announced.zone, first_beside(entry)));
+        let places = roster.iter().enumerate().filter(|(at, (_, entry))| first_beside(entry) == Some(*at)).count();
+        let has_zones = (2..roster.len()).contains(&places);
         let group_at = |index: usize| {
             let dealt = || order.iter().skip(index).step_by(count);
             let with_data: Vec<NodeId> =

@@ -1,13 +1,14 @@
 //! The decisions of Raft's leader. Each is a function of the map and of the nodes' beacons, so a new leader needs no hand-over.
 //!
-//! This file admits nodes and raises the version. `reigns` chooses each group's primary and members, and
-//! `last_resort` a primary where no complete copy is left. `voters` chooses Raft's own nodes.
+//! This file admits nodes and raises the version. `reigns` chooses each group's primary and members. `asynchronous`
+//! has what differs in an asynchronous cluster, and `last_resort` chooses a primary where no complete copy is left. `voters` chooses Raft's own nodes.
 
+mod asynchronous;
 mod last_resort;
 mod reigns;
 mod voters;
 
-pub(super) use voters::{VOTERS_MAX, first_voters};
+pub(super) use voters::{VOTERS_USUAL, first_voters};
 
 use super::consensus::{AppliedState, VoterChange};
 use super::map::{Arrival, ClusterMap, GROUP_NODES_MAX, MapEntry};
@@ -15,6 +16,7 @@ use super::message::{Applicant, Beacon};
 use super::names::{GroupId, Members, NodeId};
 use super::node_entry::NodeEntry;
 use super::peers::Peer;
+use super::rules::FailoverRules;
 use super::versions::ProtocolVersion;
 use reigns::ReignPlanner;
 use std::collections::BTreeMap;
@@ -38,17 +40,20 @@ pub(super) struct Planner<'a> {
     pub lost: Members,
     /// Those of them that have been silent for `failover_ms`.
     pub failed: Members,
+    /// Those of them that have been silent for longer than a replica may be.
+    pub expired: Members,
     /// Those of them that most voters hear.
     pub overheard: Members,
     /// Those of them that have stopped in order.
     pub stopped: Members,
+    /// The nodes whose addresses in the map may lead to the installation of which this one is a copy.
+    pub left_behind: Members,
     /// The nodes that have Raft's whole log.
     pub in_step: Members,
     /// The leader is about to join another cluster, so it admits nobody.
     pub is_leaving: bool,
     pub now_ms: u64,
-    pub timeout_ms: u64,
-    pub failover_ms: u64,
+    pub rules: FailoverRules,
     /// For how long the leader has known of each group's newest epoch.
     pub epoch_ages_ms: BTreeMap<GroupId, u64>,
 }
@@ -61,6 +66,7 @@ impl Planner<'_> {
                 .decide()
         };
         let mut entries: Vec<MapEntry> = self.map().groups.iter().filter_map(about_group).collect();
+        entries.extend(self.left_behind.iter().filter_map(|node| self.forget_address(*node)));
         entries.extend(self.alive.iter().filter_map(|(node, peer)| self.admit(*node, peer)));
         entries.extend(self.note_down());
         let proposal = (!entries.is_empty()).then_some(Decision::Propose(entries));
@@ -105,6 +111,12 @@ impl Planner<'_> {
         };
         map.check_arrival(node, entry, &arrival).ok()?;
         Some(MapEntry::Join { node, entry: Box::new(entry.clone()), arrival })
+    }
+
+    /// Neither a later start nor a client may follow such an address. The node tells its new one when it comes.
+    fn forget_address(&self, node: NodeId) -> Option<MapEntry> {
+        let entry = self.map().nodes.get(&node).filter(|_| !self.alive.contains_key(&node))?;
+        Some(MapEntry::Join { node, entry: Box::new(entry.without_address()), arrival: Arrival::Known })
     }
 
     /// A node that is away holds the version back, because it may return with the previous release.

@@ -3,7 +3,7 @@
 //! Time decides only when something is tried. That no write is lost rests on [`ReignPlanner::appoint`] alone.
 
 use super::Planner;
-use crate::group::condition::{Hindrance, give_up_ms};
+use crate::group::condition::Hindrance;
 use crate::group::map::{Election, GroupRecord, MapEntry, Migration, Reign, majority_of};
 use crate::group::message::{Beacon, LinkReport};
 use crate::group::names::{LogEnd, Members, NodeId};
@@ -38,17 +38,11 @@ impl ReignPlanner<'_> {
         self.planner.map().data_nodes(self.group)
     }
 
-    /// Whether the group is part of an asynchronous cluster, as all its nodes that answer say.
-    pub(super) fn is_asynchronous(&self) -> bool {
-        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
-        beacons.peek().is_some() && beacons.all(|beacon| beacon.may_lead_alone)
-    }
-
     fn refuses_failover(&self, node: NodeId) -> bool {
         self.beacon(node).is_some_and(|beacon| beacon.refuses_failover)
     }
 
-    fn has_lost_writes(&self, node: NodeId) -> bool {
+    pub(super) fn has_lost_writes(&self, node: NodeId) -> bool {
         self.beacon(node).is_some_and(|beacon| beacon.condition.has_lost_writes)
     }
 
@@ -73,17 +67,23 @@ impl ReignPlanner<'_> {
             |node: &NodeId, end| promises.get(node).is_some_and(|own| *own <= end) && !self.has_lost_writes(*node);
         // Whether the promises that end at or before `end` suffice by themselves. No committed write lies beyond it then.
         let has_all_commits = |end: LogEnd| {
-            sets.iter().all(|members| {
-                let missing = members.iter().filter(|node| !covers(node, end)).count();
-                planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
-                missing < majority_of(members.len())
-            })
+            self.is_vouched_for(end, &promises)
+                || sets.iter().all(|members| {
+                    let missing = members.iter().filter(|node| !covers(node, end)).count();
+                    planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
+                    missing < majority_of(members.len())
+                })
         };
         // A node that is ahead of the winner must load its data again, so it is worth a short wait.
         let is_near = |node: &NodeId| self.beacon(*node).is_some() && !self.planner.lost.contains(node);
         let is_one_missing = candidates.iter().any(|node| is_near(node) && !promises.contains_key(node));
         let is_awaited = |wait_ms: u64| is_one_missing && self.epoch_age_ms < wait_ms;
-        if !has_all_commits(*promises.values().max()?) || is_awaited(self.planner.timeout_ms / 5) {
+        let may_have_more =
+            |node: &NodeId| is_near(node) && !promises.contains_key(node) && self.is_worth_waiting_for(*node);
+        if !has_all_commits(*promises.values().max()?)
+            || is_awaited(self.planner.rules.timeout_ms / 5)
+            || candidates.iter().any(may_have_more)
+        {
             return None;
         }
         let rank = |(node, end): &(&NodeId, &LogEnd)| self.rank(**node, **end, election);
@@ -93,7 +93,7 @@ impl ReignPlanner<'_> {
             let successor = best_other.filter(|(_, end)| has_all_commits(**end));
             match successor {
                 Some((successor, _)) => primary = successor,
-                None if is_awaited(self.planner.timeout_ms) => return None,
+                None if is_awaited(self.planner.rules.timeout_ms) => return None,
                 None => {}
             }
         }
@@ -112,7 +112,7 @@ impl ReignPlanner<'_> {
     /// The rules of an election, for a winner whose log ends at `end`.
     fn assert_winner(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) {
         planted!(NewestMembersOnly | OnePromiseTooFew | LongestLogWins, return);
-        for members in &self.group.member_sets {
+        for members in self.group.member_sets.iter().filter(|_| !self.is_vouched_for(end, promises)) {
             let covered = promises.iter().filter(|(node, own)| members.contains(node) && **own <= end).count();
             assert!(covered + majority_of(members.len()) > members.len(), "no majority can have more than the winner");
         }
@@ -148,13 +148,19 @@ impl ReignPlanner<'_> {
         let elect = |preferred| Some(MapEntry::Elect { after: reign.epoch, preferred });
         let is_loading = self.beacon(reign.primary).and_then(Beacon::hindrance) == Some(Hindrance::Loading);
         // Nobody else could win if the primary is the only member.
-        let is_replaceable = reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node));
+        let is_replaceable = if self.has_asynchronous_rules() {
+            self.has_recent_replica(reign)
+        } else {
+            reign.members.iter().any(|node| *node != reign.primary && !self.refuses_failover(*node))
+        };
         let Some(primary) = self.beacon(reign.primary).filter(|_| !is_loading) else {
             let has_left = !self.group.nodes.contains(&reign.primary);
             let is_gone = is_loading || self.planner.failed.contains(&reign.primary) || has_left;
             let is_replaceable = is_replaceable || (has_left && self.is_asynchronous());
             // A primary that has restarted may be back soon, with writes that only it has.
-            let patience_ms = if is_loading { self.planner.failover_ms } else { self.planner.timeout_ms };
+            let has_stopped = self.has_asynchronous_rules() && self.planner.stopped.contains(&reign.primary);
+            let patience_ms =
+                if is_loading || has_stopped { self.planner.rules.failover_ms } else { self.planner.rules.timeout_ms };
             let is_followed = reign.members.len() > 1 && self.is_followed(reign, patience_ms, false);
             return if is_gone && is_replaceable && !is_followed { elect(None) } else { None };
         };
@@ -164,6 +170,8 @@ impl ReignPlanner<'_> {
             return elect(None);
         }
         if let Some((_, successor)) = primary.resignation.filter(|(epoch, _)| *epoch == reign.epoch) {
+            let is_replaceable =
+                if primary.may_lead_alone { self.has_level_replica(reign, primary) } else { is_replaceable };
             let awaits_restart = primary.is_stopping && successor.is_none() && !is_replaceable;
             return if awaits_restart { None } else { elect(successor) };
         }
@@ -177,7 +185,11 @@ impl ReignPlanner<'_> {
         if members != reign.members {
             return Some(MapEntry::Reconfigure { after: reign.epoch, members });
         }
-        if !primary.condition.is_applying && self.is_unreachable(reign) { elect(None) } else { None }
+        if !primary.may_lead_alone && !primary.condition.is_applying && self.is_unreachable(reign) {
+            elect(None)
+        } else {
+            None
+        }
     }
 
     /// Whether enough members could follow the primary and do not, and one of them may take its place.
@@ -196,7 +208,7 @@ impl ReignPlanner<'_> {
     }
 
     fn link_patience_ms(&self) -> u64 {
-        give_up_ms(self.planner.timeout_ms, self.planner.failover_ms)
+        self.planner.rules.give_up_ms()
     }
 
     /// Whether enough members for a commit have heard the primary's stream within `patience_ms`. While the primary `is_heard`
@@ -227,23 +239,22 @@ impl ReignPlanner<'_> {
         let data_nodes = self.data_nodes();
         let has_caught_up = |node: &NodeId| {
             self.beacon(*node).zip(committed).is_some_and(|(beacon, committed)| {
-                beacon.link.is_some_and(|link| link.is_up && link.stalled_ms < self.planner.timeout_ms)
+                beacon.link.is_some_and(|link| link.is_up && link.stalled_ms < self.planner.rules.timeout_ms)
                     && !beacon.condition.has_lost_writes
                     && beacon.synced.epoch == committed.epoch
                     && committed.offset.saturating_sub(beacon.synced.offset) <= CAUGHT_UP_BYTES
             })
         };
-        // In a larger group, silent links replace the primary.
-        let silent_ms = |link: LinkReport| if data_nodes.len() == 2 { link.silent_ms } else { 0 };
-        // Writes of an asynchronous cluster wait for no member, and one that is dropped cannot take over.
-        let is_async = self.beacon(primary).is_some_and(|beacon| beacon.may_lead_alone);
-        let silent = if is_async { &self.planner.failed } else { &self.planner.lost };
+        // In a larger group with a quorum, silent links replace the primary.
+        let blames_member = data_nodes.len() == 2 || self.is_asynchronous();
+        let silent_ms = |link: LinkReport| if blames_member { link.silent_ms } else { 0 };
+        let (silent, patience_ms) = self.patience_with_members(primary);
         let is_useless = |node: &NodeId| {
             let link = self.beacon(*node).and_then(|beacon| beacon.link);
             silent.contains(node)
                 || self.has_lost_writes(*node)
                 || self.beacon(*node).is_some_and(|beacon| !beacon.can_copy())
-                || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > self.link_patience_ms())
+                || link.is_some_and(|link| link.stalled_ms.max(silent_ms(link)) > patience_ms)
         };
         let may_go_alone = self.may_go_alone(primary);
         let is_wanted = |node: &NodeId| {

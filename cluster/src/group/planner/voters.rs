@@ -1,18 +1,28 @@
-//! Which nodes vote: at most five that are alive, spread over zones, and then over groups.
+//! Which nodes vote: five that are alive, spread over zones or else hosts, and then over groups.
 //!
 //! In an asynchronous cluster most voters are primaries where the zones allow it, so that the loss of replicas stops nothing.
+//! With seven groups or more, the voters grow with them, because Redis outlives the loss of any minority of its primaries.
 
 use super::{Decision, Planner};
 use crate::group::consensus::{AppliedState, VoterChange};
 use crate::group::map::{ClusterMap, majority_of};
 use crate::group::names::{Members, NodeId};
+use crate::group::node_entry::NodeEntry;
 use crate::group::peers::Peer;
 
-pub(in crate::group) const VOTERS_MAX: usize = 5;
+pub(in crate::group) const VOTERS_USUAL: usize = 5;
+/// Each voter hears every node.
+const VOTERS_MAX: usize = 9;
+
+/// An odd number, because one more voter would let no more of them fail.
+fn voters_wanted(map: &ClusterMap) -> usize {
+    let groups = map.groups.values().filter(|group| !group.slots.is_empty()).count();
+    (groups.saturating_sub(1) | 1).clamp(VOTERS_USUAL, VOTERS_MAX)
+}
 
 /// How many of the other `voters` share the node's zone, and how many its group.
 fn crowding(map: &ClusterMap, voters: &Members, node: NodeId) -> (usize, usize) {
-    let zone_of = |node: &NodeId| map.nodes.get(node).map(|entry| &entry.announced.zone);
+    let zone_of = |node: &NodeId| map.nodes.get(node).map(NodeEntry::zone_or_host);
     let others = || voters.iter().filter(|voter| **voter != node);
     let in_zone = others().filter(|voter| zone_of(voter) == zone_of(&node)).count();
     (in_zone, others().filter(|voter| map.homes.get(voter) == map.homes.get(&node)).count())
@@ -21,7 +31,7 @@ fn crowding(map: &ClusterMap, voters: &Members, node: NodeId) -> (usize, usize) 
 /// The voters of a new cluster. The founder is one of them, because it invites the others.
 pub(in crate::group) fn first_voters(map: &ClusterMap, founder: NodeId) -> Members {
     let mut voters = Members::from([founder]);
-    while voters.len() < VOTERS_MAX.min(map.nodes.len()) {
+    while voters.len() < voters_wanted(map).min(map.nodes.len()) {
         let others = map.nodes.keys().copied().filter(|node| !voters.contains(node));
         voters.extend(others.min_by_key(|node| crowding(map, &voters, *node)));
     }
@@ -45,7 +55,8 @@ impl Planner<'_> {
             return change(VoterChange::AddLearners(new));
         }
         let worst = self.worst_of(voters);
-        if voters.len() > VOTERS_MAX {
+        let wanted = voters_wanted(map);
+        if voters.len() > wanted {
             return change(VoterChange::Demote(worst?));
         }
         let fit = learners.iter().copied().filter(|node| self.in_step.contains(node) && self.beacon(*node).is_some());
@@ -55,10 +66,10 @@ impl Planner<'_> {
                 (self.rank(voters, worst), self.rank(voters, best));
             is_lost || in_best_zone < in_its_zone
         };
-        if voters.len() < VOTERS_MAX || worst.is_some_and(is_better) {
+        if voters.len() < wanted || worst.is_some_and(is_better) {
             return change(VoterChange::AddVoter(best));
         }
-        let lacks_primaries = voters.iter().filter(|node| self.is_favoured(**node)).count() < majority_of(VOTERS_MAX);
+        let lacks_primaries = voters.iter().filter(|node| self.is_favoured(**node)).count() < majority_of(wanted);
         let replaces_replica = |node: &NodeId| {
             let with_it = voters.iter().copied().chain([*node]).collect();
             self.worst_of(&with_it).is_some_and(|worst| !self.is_favoured(worst))
@@ -107,7 +118,7 @@ impl Planner<'_> {
     /// Whether a voter does not hear a node that this leader hears.
     fn misses_a_node(&self, voter: NodeId) -> bool {
         let unheard = self.beacon(voter).and_then(|beacon| beacon.unheard.as_ref());
-        let is_fresh = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.timeout_ms / 4;
+        let is_fresh = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.rules.timeout_ms / 4;
         unheard
             .into_iter()
             .flatten()
@@ -116,7 +127,7 @@ impl Planner<'_> {
 
     fn other_voters(&self) -> impl Iterator<Item = NodeId> {
         // A node that was heard a moment ago is unlikely to be the one that has just died.
-        let is_fresh = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.timeout_ms / 4;
+        let is_fresh = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.rules.timeout_ms / 4;
         self.applied.voters.iter().copied().filter(move |node| {
             *node != self.leader
                 && self.map().nodes.contains_key(node)

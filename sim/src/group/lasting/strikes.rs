@@ -75,6 +75,10 @@ impl Striker {
         self.victims.clone()
     }
 
+    fn is_asynchronous_cluster(&self) -> bool {
+        self.group.world.options.groups > 1 && self.group.world.options.has_async_group()
+    }
+
     fn node(&self, node: usize) -> &SimNode {
         &self.group.world.nodes[node]
     }
@@ -96,7 +100,16 @@ impl Striker {
     /// Makes the fault, and returns what it may cost.
     pub async fn strike(&mut self) -> Allowance {
         let fault = self.fault;
-        let allowance = self.make_fault().await;
+        let mut allowance = self.make_fault().await;
+        // Redis Cluster replaces no primary for these, and so loses nothing.
+        if self.is_asynchronous_cluster()
+            && matches!(fault, LastingFault::SlowDisk | LastingFault::CutLinks | LastingFault::WritingScript)
+        {
+            allowance = Allowance {
+                outage_ms: allowance.outage_ms.filter(|_| fault != LastingFault::WritingScript),
+                ..NOTHING
+            };
+        }
         for node in &self.victims {
             self.group.world.note_event(
                 self.node(*node),
@@ -156,11 +169,12 @@ impl Striker {
         let candidates = has_primary.then_some(self.primary).into_iter().chain(self.members.iter().copied());
         self.victims = candidates.take(count).collect();
         self.victims.iter().for_each(|node| strike(self, *node));
-        match (has_primary, self.members.len() + 1) {
+        let needs_every_copy = self.members.len() == 1 || self.is_asynchronous_cluster();
+        match (has_primary, needs_every_copy) {
             (true, _) => with_primary,
-            // Writes wait until the group goes on with one copy.
-            (false, 2) => Allowance { outage_ms: with_primary.outage_ms, ..NOTHING },
-            (false, _) => NOTHING,
+            // Commits wait until the group goes on without the victim.
+            (false, true) => Allowance { outage_ms: with_primary.outage_ms, ..NOTHING },
+            (false, false) => NOTHING,
         }
     }
 

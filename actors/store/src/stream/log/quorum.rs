@@ -32,7 +32,7 @@ impl AofLog {
     }
 
     /// Whether a quorum is this node's default.
-    pub(crate) fn waits_for_quorum(&self) -> bool {
+    pub fn waits_for_quorum(&self) -> bool {
         self.promise_bits.load(Acquire) & QUORUM_BIT != 0
     }
 

@@ -1,0 +1,75 @@
+//! What the leader decides differently in an asynchronous cluster, where a primary has writes that no commit covers.
+
+use super::reigns::ReignPlanner;
+use crate::group::condition::{Hindrance, stall_ms};
+use crate::group::map::Reign;
+use crate::group::message::Beacon;
+use crate::group::names::{LogEnd, Members, NodeId};
+use std::collections::BTreeMap;
+
+fn replicas_of(reign: &Reign) -> impl Iterator<Item = NodeId> {
+    reign.members.iter().copied().filter(|node| *node != reign.primary)
+}
+
+impl ReignPlanner<'_> {
+    /// Whether the group is part of an asynchronous cluster, as all its nodes that answer say.
+    pub(super) fn is_asynchronous(&self) -> bool {
+        let mut beacons = self.group.nodes.iter().filter_map(|node| self.beacon(*node)).peekable();
+        beacons.peek().is_some() && beacons.all(|beacon| beacon.may_lead_alone)
+    }
+
+    /// The same, but a group that is silent counts as the leader's own does.
+    pub(super) fn has_asynchronous_rules(&self) -> bool {
+        let is_silent = || self.group.nodes.iter().all(|node| self.beacon(*node).is_none());
+        self.is_asynchronous() || (self.planner.rules.is_asynchronous && is_silent())
+    }
+
+    /// Whether a replica could replace a silent primary now. An election that stayed open would go to the first node that returns.
+    pub(super) fn has_recent_replica(&self, reign: &Reign) -> bool {
+        replicas_of(reign).filter_map(|node| self.beacon(node)).any(|it| it.can_copy() && !it.refuses_failover)
+    }
+
+    /// Whether a replica has every write of a primary that stops. That replica may take over even after a restart.
+    pub(super) fn has_level_replica(&self, reign: &Reign, primary: &Beacon) -> bool {
+        let is_willing = |node: NodeId| match self.beacon(node) {
+            Some(beacon) => !beacon.refuses_failover,
+            None => self.planner.map().nodes.get(&node).is_some_and(|entry| !entry.announced.refuses_failover),
+        };
+        primary.condition.is_idle && replicas_of(reign).any(is_willing)
+    }
+
+    /// Whether one promise at or before `end` stands for all, because the last reign could commit nothing without its node.
+    pub(super) fn is_vouched_for(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) -> bool {
+        let Some(reign) = &self.group.reign else { return false };
+        replicas_of(reign).filter(|node| !self.has_lost_writes(*node)).any(|node| {
+            let bound = self.beacon(node).and_then(|beacon| beacon.committed);
+            promises.get(&node).is_some_and(|own| bound == Some(*own) && own.epoch == reign.epoch && *own <= end)
+        })
+    }
+
+    /// Whether an election waits for the promise of a node that answers. Its last writes may be acknowledged.
+    pub(super) fn is_worth_waiting_for(&self, node: NodeId) -> bool {
+        let rules = self.planner.rules;
+        let was_primary = self.group.reign.as_ref().is_some_and(|reign| reign.primary == node);
+        let is_sound = self.beacon(node).is_some_and(|beacon| beacon.may_lead_alone && beacon.can_copy());
+        is_sound && self.epoch_age_ms < if was_primary { rules.save_ms(false) } else { rules.failover_ms }
+    }
+
+    /// The members that have been silent for too long, and for how long a link may stall. A member that is dropped cannot take
+    /// over, so an asynchronous group keeps it unless somebody waits for a commit.
+    pub(super) fn patience_with_members(&self, primary: NodeId) -> (&Members, u64) {
+        let (planner, rules) = (self.planner, self.planner.rules);
+        match self.beacon(primary).filter(|beacon| beacon.may_lead_alone) {
+            None => (&planner.lost, rules.give_up_ms()),
+            // A primary of 0.4.0 also says that it is unreachable.
+            Some(beacon) if beacon.hindrance().is_some_and(Hindrance::concerns_members) => {
+                let mut links = self.group.nodes.iter().filter_map(|node| self.beacon(*node)?.link);
+                let has_quick_replica =
+                    links.any(|link| link.is_up && link.stalled_ms.max(link.silent_ms) < rules.timeout_ms);
+                (&planner.lost, if has_quick_replica { stall_ms(rules.timeout_ms) } else { rules.give_up_ms() })
+            }
+            Some(_) if self.group.election.is_some() => (&planner.failed, rules.give_up_ms()),
+            Some(_) => (&planner.expired, rules.validity_ms()),
+        }
+    }
+}

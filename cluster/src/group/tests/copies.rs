@@ -1,0 +1,52 @@
+//! A second installation with the same secret: a copy of all folders, or a stranger at a reused address.
+
+use super::*;
+
+/// Adds a node for each folder. The copies list only each other.
+fn copy_all(group: &mut TestGroup) {
+    let count = group.nodes.len();
+    for original in 0..count {
+        let (file, data) = (group.nodes[original].file.clone(), group.nodes[original].data);
+        let peers = Some(count..2 * count);
+        group.nodes.push(TestNode { file, data, peers, original: Some(original), ..TestNode::default() });
+    }
+}
+
+#[test]
+fn a_copy_never_talks_to_the_original_even_if_it_restarts_without_one_node() {
+    for mut group in [TestGroup::formed(3), TestGroup::cluster(2)] {
+        let count = group.nodes.len();
+        copy_all(&mut group);
+        for end in [2 * count - 1, 2 * count - 1, 2 * count] {
+            (count..end).for_each(|copy| group.start(copy));
+            group.run(8000);
+        }
+        assert_eq!(group.talks.iter().find(|(from, to)| (*from < count) != (*to < count)), None);
+        assert!(group.living().all(|node| group.state(node) == GroupState::Ok));
+    }
+}
+
+#[test]
+fn nodes_that_have_not_moved_find_each_other_with_an_outdated_list() {
+    let mut group = TestGroup::formed(3);
+    group.nodes.push(TestNode::default());
+    for node in 0..3 {
+        group.nodes[node].peers = Some(3..4);
+        group.start(node);
+    }
+    group.run(1000);
+    group.until_whole();
+}
+
+#[test]
+fn a_new_group_ignores_the_group_that_had_one_of_its_addresses() {
+    let mut group = TestGroup::formed(3);
+    group.nodes.truncate(2);
+    group.nodes.resize_with(5, || TestNode { peers: Some(2..5), ..TestNode::default() });
+    for node in 2..5 {
+        group.start(node);
+        group.run(4000);
+    }
+    assert_eq!((group.state(0), group.state(2)), (GroupState::Degraded, GroupState::Ok));
+    assert_ne!(group.view(0).id, group.view(2).id);
+}

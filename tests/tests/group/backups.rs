@@ -1,0 +1,54 @@
+//! A copy of a member's folder has the group's writes, or says what it may lack.
+
+use super::nodes::{primary_of, three};
+use simurgh_tests::kit::{ask, assert_has, connect, info, info_number, start, tool, wait_until};
+use std::time::Duration;
+
+#[test]
+fn a_member_that_was_away_restores_writes_by_the_times_of_the_primary() {
+    let [a, mut b, _c] = three("--group-timeout-ms 3000");
+    let second = || a.ask("TIME").split(' ').next().unwrap().to_owned();
+    a.ask("INCR k");
+    wait_until("b has the write", || b.ask("GET k") == "1");
+    b.server.terminate().unwrap();
+    let moments = ["2", "3"].map(|value| {
+        assert_eq!(a.ask("INCR k"), value);
+        let moment = second();
+        wait_until("the next second", || second() != moment);
+        (moment, value)
+    });
+    a.ask("INCR k");
+    b.server.launch().unwrap();
+    wait_until("b has caught up", || b.ask("GET k") == "4");
+    for (moment, value) in moments {
+        let [data, copy] = ["", value].map(|name| b.server.folder().join(name).display().to_string());
+        tool(&["restore", "--to", &moment, &data, &copy]);
+        assert_eq!(ask(&mut connect(&start(&["--dir", &copy, "--appendonly", "yes"])), "GET k"), value);
+    }
+}
+
+#[test]
+fn the_backup_of_a_member_that_is_frozen_has_a_warning() {
+    let [a, b, c] = three("");
+    let [data, early, late] = ["", "early", "late"].map(|name| b.server.folder().join(name).display().to_string());
+    wait_until("b is in step", || b.server.folder().join("cluster/contact").exists());
+    assert!(!tool(&["backup", &data, &early]).contains("warning"));
+    b.signal("-STOP");
+    std::thread::sleep(Duration::from_millis(3500));
+    assert_eq!(primary_of(&[&a, &c]).ask("SET k 1"), "OK");
+    assert_has(&tool(&["backup", &data, &late]), "warning: the node was not in step with its group");
+}
+
+#[test]
+fn a_save_that_fails_on_a_disk_with_room_keeps_the_history() {
+    let server = start(&["--appendonly", "yes", "--repl-log-retention", "3600"]);
+    let client = &mut connect(&server);
+    ask(client, "SET k 1");
+    ask(client, "BGREWRITEAOF");
+    wait_until("the increment is kept", || info_number(client, "aof_kept_size") > 0);
+    std::fs::create_dir(server.folder().join("dump.rdb")).unwrap();
+    ask(client, "BGSAVE SCHEDULE");
+    wait_until("the save fails", || info(client, "rdb_last_bgsave_status") == "err");
+    std::thread::sleep(Duration::from_millis(2500));
+    assert!(info_number(client, "aof_kept_size") > 0);
+}
