@@ -48,8 +48,9 @@ class Node:
 
     def launch(self) -> None:
         words = [*self.host.launcher, program(self.server), *_OPTIONS.split(), *self.options]
+        environment = ENVIRONMENT | self._cluster.variables
         with self.folder.with_suffix(".log").open("ab") as log:
-            self.process = subprocess.Popen(words, cwd=self.folder, env=ENVIRONMENT, stdout=log, stderr=log)
+            self.process = subprocess.Popen(words, cwd=self.folder, env=environment, stdout=log, stderr=log)
 
     def start(self) -> None:
         self.launch()
@@ -121,6 +122,7 @@ class HostedCluster:
     def __init__(self, server: str, folder: Path) -> None:
         self.server, self.folder, self.network = server, folder, Network()
         self.options = ["--appendonly", "yes", "--repl-diskless-sync-delay", "0"]
+        self.variables: dict[str, str] = {}
         self.nodes: list[Node] = []
 
     def add_node(self) -> Node:

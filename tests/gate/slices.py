@@ -188,6 +188,9 @@ def failovers(plan: Plan) -> Iterator[Stage]:
     yield script("group-cluster-clients", "tests/group/clients --system cluster")
     for name in "cli", "procedures", "clients", "redis_py_suite":
         yield script(f"cluster-{name.replace('_', '-')}", f"tests/cluster/{name}", about=SLOTS)
+    # Schedule 4 has found a fault.
+    schedules = f"tests/cluster/schedules {plan.amount(4, plan.seed)} --count {plan.amount(3, 100)}"
+    yield script("cluster-schedules", schedules, width=ALONE)
     for kind in "kill", "coordinated":
         yield serving(f"sentinel-{kind}", f"{PYTHON} tests/sentinel/run {kind} {plan.amount(5, 100)}", about="sentinel")
     for engine in "memory", "fjall":
