@@ -5,7 +5,7 @@ use super::local::LocalNode;
 use super::meeting::{meeting_end_ms, refusal_of};
 use super::recovery::is_displaced_by;
 use crate::group::condition::Hindrance;
-use crate::group::consensus::RaftMessage;
+use crate::group::consensus::{RaftKind, RaftMessage};
 use crate::group::message::{Beacon, Envelope, Expulsion, Message};
 use crate::group::names::{GroupId, NodeAddress, NodeId, is_valid_name};
 use crate::group::peers::Peer;
@@ -125,7 +125,8 @@ impl GroupController {
 
     fn receive_raft(&mut self, from: NodeId, message: RaftMessage) {
         let ours = self.local.membership.cluster();
-        let is_near = self.local.membership.is_near(from);
+        let is_routine = matches!(message.kind, RaftKind::Heartbeat | RaftKind::HeartbeatReply);
+        let is_urgent = !is_routine && (self.local.membership.is_small() || self.local.membership.is_near(from));
         if message
             .snapshot
             .as_ref()
@@ -142,7 +143,7 @@ impl GroupController {
         if is_foreign || raft.step(from, message).is_err() {
             return self.outbox.refuse("its message contradicts this node's log");
         }
-        self.has_news = is_near || before != (raft.log().applied.index, raft.leader());
+        self.has_news = is_urgent || before != (raft.log().applied.index, raft.leader());
     }
 
     fn receive_beacon(&mut self, node: NodeId, peer: Peer) {
@@ -179,7 +180,9 @@ impl GroupController {
             self.local.addresses.replace_run(old.run, run);
         }
         let is_same = |old: &Peer| old.run == run && old.beacon.without_counters() == peer.beacon.without_counters();
-        self.has_news = self.local.membership.is_near(node) || !self.local.peers.heard.get(&node).is_some_and(is_same);
+        self.has_news = self.local.membership.is_urgent(node)
+            || self.local.is_down(node)
+            || !self.local.peers.heard.get(&node).is_some_and(is_same);
         // What a node has synced in a cluster of its own says nothing about this one.
         self.local.peers.note(node, peer, is_in_map && (is_fellow || cluster.is_none()), map_nodes);
     }

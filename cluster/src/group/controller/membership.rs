@@ -121,14 +121,18 @@ impl Membership {
     }
 
     /// Whether a message of this node may call for a quick reaction even if it has no news.
+    pub fn is_urgent(&self, node: NodeId) -> bool {
+        let is_stranger = self.is_small() && self.map().is_none_or(|map| !map.nodes.contains_key(&node));
+        is_stranger || self.record().is_none_or(|group| group.nodes.contains(&node))
+    }
+
+    /// Whether this node gets a beacon at every tick.
     pub fn is_near(&self, node: NodeId) -> bool {
-        self.is_small()
-            || self.record().is_some_and(|group| group.nodes.contains(&node))
-            || (self.is_voter(node) && self.is_voter(self.identity.id))
+        self.is_urgent(node) || (self.is_voter(node) && self.is_voter(self.identity.id))
     }
 
     pub fn is_contact(&self, node: NodeId) -> bool {
-        self.is_near(node) || self.is_voter(node) || self.is_voter(self.identity.id)
+        self.is_small() || self.is_near(node) || self.is_voter(node) || self.is_voter(self.identity.id)
     }
 
     pub fn last_place(&self) -> Option<LastPlace> {
