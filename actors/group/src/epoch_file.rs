@@ -2,10 +2,11 @@
 //! stands in one of them.
 //!
 //! ```text
-//! <checksum> <id of the present epoch> <earlier id>:<its end> ...
+//! <checksum> <id of the present epoch> <earlier id>:<its end> ... [unanimous]
 //! ```
 //!
-//! What precedes an epoch never changes, so the file is true for any log in that epoch. It is not synced: its loss costs a full sync at most.
+//! The last word says that a commit of the present epoch needs every member. None of this ever changes, so the file is true for any
+//! log in that epoch. It is not synced: its loss costs a full sync, or makes an election wait for more nodes.
 
 use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Sync;
@@ -17,6 +18,7 @@ use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 
 const PATH: &str = "cluster/epochs";
+const UNANIMOUS: &str = " unanimous";
 const BYTES_MAX: usize = 4096;
 
 fn checksum(text: &str) -> String {
@@ -42,15 +44,24 @@ pub async fn save_epochs(node: &Node) {
 async fn write(node: &Node) {
     let id = node.store.stream.head().lineage.id;
     let Some(start) = EpochStart::parse(id.as_str()) else { return };
-    let text = format!("{id}{}", node.store.stream.ancestry_of(&id).up_to(start.offset));
+    let terms = if node.store.commitment.unanimous_epoch() == Some(start.epoch) { UNANIMOUS } else { "" };
+    let text = format!("{id}{}{terms}", node.store.stream.ancestry_of(&id).up_to(start.offset));
     if let Ok(mut file) = node.store.disk.create(PATH).await {
         let _ = file.append(format!("{} {text}", checksum(&text)).into_bytes(), Sync::No).await;
     }
 }
 
-/// The epochs before the one in which the loaded log ends.
-pub(super) async fn read(node: &Node) -> Option<Ancestry> {
+/// Tells the stream and the commitment about the epoch in which the loaded log ends.
+pub(super) async fn recall(node: &Node) {
+    let (store, text) = (&node.store, read(node).await.unwrap_or_default());
+    store.stream.recall_ancestry(Ancestry::parse(&text));
+    let place = store.stream.head().place().filter(|_| text.ends_with(UNANIMOUS));
+    store.commitment.note_unanimous_epoch(place.map(|place| place.end.epoch));
+}
+
+/// What follows the id, if that is the log's.
+async fn read(node: &Node) -> Option<String> {
     let bytes = node.store.disk.read_range(PATH, 0, BYTES_MAX).await.ok()?;
     let (_, text) = std::str::from_utf8(&bytes).ok()?.split_once(' ').filter(|(sum, text)| *sum == checksum(text))?;
-    text.strip_prefix(node.store.stream.head().lineage.id.as_str()).map(Ancestry::parse)
+    text.strip_prefix(node.store.stream.head().lineage.id.as_str()).map(str::to_owned)
 }

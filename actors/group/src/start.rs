@@ -164,7 +164,7 @@ impl LoadingGroup {
             node.store.stream.begin_relay();
             held.survey()
         };
-        node.store.stream.recall_ancestry(epoch_file::read(node).await.unwrap_or_default());
+        epoch_file::recall(node).await;
         let has_keys = survey.keys > 0 || node.scripting.libraries().all().next().is_some();
         let end = node.store.stream.marked_head().and_then(|head| head.place());
         node.store.commitment.doubt_log_end(end.is_some());

@@ -120,7 +120,7 @@ impl TestGroup {
             ..GroupSettings::default()
         };
         let saved = node.file.as_ref().map(|file| SavedState::decode_up_to(file, node.versions.newest).unwrap());
-        node.data = DataStatus { link: None, committed: None, unanimous_epoch: None, priority: 100, ..node.data };
+        node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
         node.assignment = None;
         node.controller =
             Some(GroupController::new(settings, saved, node.data, self.now_ms * 1024 + index as u64, self.now_ms));

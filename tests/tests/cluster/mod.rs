@@ -1,5 +1,6 @@
 //! A cluster of real nodes, with `simurgh cluster` and `simurgh local-cluster --groups`.
 
+mod asynchronous;
 mod backup;
 mod import;
 mod index_tools;

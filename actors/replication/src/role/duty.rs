@@ -120,7 +120,7 @@ impl DutyKeeper {
     fn hand_over(&mut self, node: &Arc<Node>, epoch: u64, successor: NodeId) {
         node.store.pause.raise_fence(WriteFence::Switchover);
         if let Some(head) = node.store.stream.marked_head() {
-            node.store.commitment.want_committed(&node.store.log, CORE, head.file_position);
+            node.store.commitment.hurry(&node.store.log, CORE, head.file_position);
         }
         let is_level =
             move |node: &Node| node.store.commitment.is_level_with(successor, node.store.stream.head().offset);

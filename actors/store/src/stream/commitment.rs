@@ -47,7 +47,7 @@ pub struct Commitment {
     asked_round: AtomicU64,
     /// The highest position whose commit somebody waits for, where that is not the rule.
     awaited_position: AtomicU64,
-    /// The epoch that this member has followed last if its commits need every member, and else 0.
+    /// The epoch that this node has led or followed last if its commits need every member, and else 0.
     unanimous_epoch: AtomicU64,
     /// No link has sent a higher round.
     sent_round: AtomicU64,
@@ -131,8 +131,9 @@ impl Commitment {
     pub fn lead(&self, start: EpochStart, quorum: Quorum) {
         // A single member has confirmed rounds without sending them.
         self.sent_round.fetch_max(self.asked_round.load(SeqCst), SeqCst);
-        *self.leadership.lock() = Some(Leadership { start, quorum, wakers: Vec::new() });
         self.take_new_copy();
+        self.note_unanimous_epoch(quorum.is_unanimous().then_some(start.epoch));
+        *self.leadership.lock() = Some(Leadership { start, quorum, wakers: Vec::new() });
     }
 
     /// Stops counting. No reply that still waits is released by this epoch.
@@ -157,10 +158,11 @@ impl Commitment {
         Some(LogEnd { epoch: start.epoch, offset: quorum.committed_offset()? })
     }
 
-    /// Whether a majority and `member` have synced the stream up to `offset`.
+    /// Whether a majority and `member` have synced the stream up to `offset`. In a unanimous epoch that member is enough.
     pub fn is_level_with(&self, member: NodeId, offset: u64) -> bool {
         self.leadership.lock().as_ref().is_some_and(|Leadership { quorum, .. }| {
-            quorum.committed_offset().min(quorum.synced_by(member)) >= Some(offset)
+            quorum.synced_by(member) >= Some(offset)
+                && (quorum.is_unanimous() || quorum.committed_offset() >= Some(offset))
         })
     }
 
@@ -237,6 +239,12 @@ impl Commitment {
     }
 
     /// Asks all members to sync up to `position` of this node's file, without waiting for their own `appendfsync`.
+    pub fn hurry(&self, log: &AofLog, core: usize, position: u64) {
+        log.sync_soon(core, position);
+        self.wake_links();
+    }
+
+    /// The same for somebody who cannot go on without the commit. An asynchronous group then drops the members that are silent.
     pub fn want_committed(&self, log: &AofLog, core: usize, position: u64) {
         log.sync_soon(core, position);
         if !log.waits_for_quorum() && self.awaited_position.fetch_max(position, SeqCst) < position {
@@ -249,12 +257,9 @@ impl Commitment {
         self.awaited_position.load(SeqCst) > log.kept(Promise::Quorum) || self.has_open_round(log)
     }
 
-    /// The epoch that this node leads, or else has followed last, if its commits need every member.
+    /// The epoch that this node has led or followed last, if its commits need every member.
     pub fn unanimous_epoch(&self) -> Option<u64> {
-        match &*self.leadership.lock() {
-            Some(Leadership { start, quorum, .. }) => quorum.is_unanimous().then_some(start.epoch),
-            None => Some(self.unanimous_epoch.load(Acquire)).filter(|epoch| *epoch != 0),
-        }
+        Some(self.unanimous_epoch.load(Acquire)).filter(|epoch| *epoch != 0)
     }
 
     pub fn note_unanimous_epoch(&self, epoch: Option<u64>) {

@@ -49,6 +49,8 @@ pub struct Layout {
     /// The nodes of each group, and whether it has slots.
     groups: Vec<(Vec<PlacedNode>, bool)>,
     waits_for_quorum: bool,
+    /// A commit needs every member, so any one of them can take over.
+    is_unanimous: bool,
 }
 
 impl Layout {
@@ -56,14 +58,20 @@ impl Layout {
     pub async fn fetch(access: &GroupAccess) -> Result<Self> {
         let asked = async {
             let mut server = access.connect(access.entry()).await?;
-            let waits_for_quorum = server.info().await?.text("group_durability") == "quorum";
+            let info = server.info().await?;
+            let waits_for_quorum = info.text("group_durability") == "quorum";
+            let is_unanimous = !waits_for_quorum && info.number("group_acks") == info.number("group_members");
             let listing = NodeListing::read(&mut server).await?;
             let overview = server.ask(&["CLUSTER", "OVERVIEW"]).await?;
             let group = |group: &Value| {
                 let nodes = items_of(field(group, "nodes")).iter().map(|node| PlacedNode::parse(node, &listing));
                 (nodes.collect(), number_of(field(group, "slot_count")) > Some(0))
             };
-            Ok(Self { groups: items_of(field(&overview, "groups")).iter().map(group).collect(), waits_for_quorum })
+            Ok(Self {
+                groups: items_of(field(&overview, "groups")).iter().map(group).collect(),
+                waits_for_quorum,
+                is_unanimous,
+            })
         };
         promptly(access.entry(), asked).await
     }
@@ -87,7 +95,7 @@ impl Layout {
             if left.iter().any(|node| node.is_primary) {
                 return commits || (!self.waits_for_quorum && voters - voters_left < majority_of(voters));
             }
-            let has_all_writes = !self.waits_for_quorum || members - left.len() < majority_of(members);
+            let has_all_writes = self.is_unanimous || members - left.len() < majority_of(members);
             has_majority && has_all_writes && commits && left.iter().any(|node| !node.refuses_failover)
         };
         self.groups.iter().all(|(nodes, has_slots)| !has_slots || serves(nodes))
@@ -143,7 +151,13 @@ mod tests {
             };
             (word.chars().enumerate().map(node).collect(), true)
         };
-        Layout { groups: text.split(' ').enumerate().map(group).collect(), waits_for_quorum }.verdicts().join(" ")
+        Layout {
+            groups: text.split(' ').enumerate().map(group).collect(),
+            waits_for_quorum,
+            is_unanimous: !waits_for_quorum,
+        }
+        .verdicts()
+        .join(" ")
     }
 
     #[test]

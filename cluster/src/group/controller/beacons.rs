@@ -109,7 +109,7 @@ impl GroupController {
 fn audience(local: &LocalNode, includes_far: bool) -> BTreeSet<NodeAddress> {
     let alive = || local.alive().map(|(_, peer)| peer);
     let is_reached = |run: u64| run == local.run.id() || alive().any(|peer| peer.run == run);
-    let needs_list = local.membership.is_small() || (local.relocation.is_suspected() && !local.has_majority());
+    let needs_list = local.membership.is_small() || (local.relocation.count() > 0 && !local.has_majority());
     let listed = local.settings.peers.iter().filter(|_| needs_list);
     let listed = listed.filter(|address| !local.addresses.run_at(address).is_some_and(is_reached));
     let is_due = |node: &&NodeId| {
@@ -117,8 +117,11 @@ fn audience(local: &LocalNode, includes_far: bool) -> BTreeSet<NodeAddress> {
     };
     let others = local.map().into_iter().flat_map(|map| map.nodes.keys()).filter(|node| **node != local.id());
     let own_map = local.membership.raft().map(|raft| (Some(raft.log().applied.map.id), raft.log().applied.index));
-    let strangers =
-        || alive().filter(|peer| local.membership.is_small() || own_map != Some((peer.cluster, peer.beacon.map_index)));
+    let strangers = || {
+        alive().filter(|peer| {
+            (includes_far && local.membership.is_small()) || own_map != Some((peer.cluster, peer.beacon.map_index))
+        })
+    };
     let leaders = strangers().filter_map(|peer| peer.beacon.leader.clone());
     let mut audience: BTreeSet<_> = others.filter(is_due).filter_map(|node| local.address_of(*node)).collect();
     audience.extend(strangers().map(|peer| peer.beacon.node.address.clone()).chain(listed.cloned()).chain(leaders));

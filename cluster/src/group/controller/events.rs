@@ -68,7 +68,7 @@ pub struct DataStatus {
     pub is_idle: bool,
     /// On a primary: a client or a task waits for a commit, or the epoch for its first.
     pub is_commit_awaited: bool,
-    /// The epoch that this node leads, or else has followed last, if its commits need every member.
+    /// The epoch that this node has led or followed last, if its commits need every member.
     pub unanimous_epoch: Option<u64>,
     /// On a member.
     pub link: Option<LinkReport>,

@@ -8,7 +8,7 @@
 
 use crate::group::map::ClusterMap;
 use crate::group::names::{NodeAddress, NodeId};
-use crate::group::node_entry::UNKNOWN_HOST;
+use crate::group::node_entry::{NodeEntry, UNKNOWN_HOST};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -33,8 +33,14 @@ impl Relocation {
         self.left_behind.contains_key(address)
     }
 
-    pub fn is_suspected(&self) -> bool {
-        !self.left_behind.is_empty()
+    /// How many addresses are left behind. That number only falls.
+    pub fn count(&self) -> usize {
+        self.left_behind.len()
+    }
+
+    /// An entry as clients, Pub/Sub and queries may see it.
+    pub fn screen(&self, entry: &NodeEntry) -> NodeEntry {
+        if self.is_left_behind(&entry.address) { entry.without_address() } else { entry.clone() }
     }
 
     pub fn shuns(&self, address: &NodeAddress) -> bool {

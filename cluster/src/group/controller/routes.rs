@@ -14,6 +14,8 @@ use std::sync::Arc;
 pub(super) struct Routes {
     /// The map, with the index that it has.
     map: Option<(u64, Arc<ClusterMap>)>,
+    /// How many addresses it was screened for.
+    screened: usize,
     assigned_slots: usize,
     /// Since when each group with slots has been without a primary that answers.
     unserved_since_ms: BTreeMap<GroupId, u64>,
@@ -33,9 +35,18 @@ impl Routes {
     pub fn follow(&mut self, local: &LocalNode, outbox: &mut Outbox) {
         let applied = local.membership.applied().filter(|_| !local.membership.is_removed());
         let known = self.map.as_ref().map(|(index, map)| (*index, map.id));
-        let is_new = known != applied.map(|applied| (applied.index, applied.map.id));
+        let is_new = known != applied.map(|applied| (applied.index, applied.map.id))
+            || self.screened != local.relocation.count();
         if is_new {
-            self.map = applied.map(|applied| (applied.index, Arc::new(applied.map.clone())));
+            let screen = |mut map: ClusterMap| {
+                map.nodes
+                    .values_mut()
+                    .filter(|_| local.relocation.count() > 0)
+                    .for_each(|it| *it = local.relocation.screen(it));
+                map
+            };
+            self.screened = local.relocation.count();
+            self.map = applied.map(|applied| (applied.index, Arc::new(screen(applied.map.clone()))));
             self.assigned_slots = applied.map_or(0, |applied| applied.map.assigned_slots().len());
         }
         if is_new && local.lacks_cluster_mode() {

@@ -112,7 +112,7 @@ fn survey(
     alive: &BTreeMap<NodeId, &Peer>,
     committed: Option<LogEnd>,
 ) -> NodeView {
-    let entry = applied.map.nodes[&id].clone();
+    let entry = local.relocation.screen(&applied.map.nodes[&id]);
     let role = match &group.reign {
         _ if entry.is_arbiter => NodeRole::Arbiter,
         Some(reign) if reign.primary == id && group.election.is_none() => NodeRole::Primary,

@@ -41,7 +41,7 @@ impl ReignPlanner<'_> {
     /// Whether one promise at or before `end` stands for all, because the last reign could commit nothing without its node.
     pub(super) fn is_vouched_for(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) -> bool {
         let Some(reign) = &self.group.reign else { return false };
-        replicas_of(reign).filter(|node| !self.has_lost_writes(*node)).any(|node| {
+        reign.members.iter().copied().filter(|node| !self.has_lost_writes(*node)).any(|node| {
             let bound = self.beacon(node).and_then(|beacon| beacon.committed);
             promises.get(&node).is_some_and(|own| bound == Some(*own) && own.epoch == reign.epoch && *own <= end)
         })

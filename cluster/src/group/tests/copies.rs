@@ -17,9 +17,11 @@ fn a_copy_never_talks_to_the_original_even_if_it_restarts_without_one_node() {
     for mut group in [TestGroup::formed(3), TestGroup::cluster(2)] {
         let count = group.nodes.len();
         copy_all(&mut group);
-        for end in [2 * count - 1, 2 * count - 1, 2 * count] {
+        for end in [count + 1, 2 * count - 1, 2 * count - 1, 2 * count] {
             (count..end).for_each(|copy| group.start(copy));
             group.run(8000);
+            let shown = group.map(count);
+            assert!(shown.nodes.values().all(|entry| (0..count).all(|original| entry.address != address_of(original))));
         }
         assert_eq!(group.talks.iter().find(|(from, to)| (*from < count) != (*to < count)), None);
         assert!(group.living().all(|node| group.state(node) == GroupState::Ok));

@@ -80,6 +80,7 @@ async fn await_commit(store: &Store, begun: &PendingSnapshot) -> SnapshotOutcome
     if store.log.stage().lacks_base() {
         return Ok(());
     }
+    store.commitment.hurry(&store.log, 0, begun.stream.file_position);
     let holds_up_writes =
         || !live.config.waits_for_quorum && store.engine.as_ref().is_some_and(|engine| engine.is_awaited(&live.config));
     let is_committed = || store.log.kept(Promise::Quorum) >= begun.stream.file_position;

@@ -1,0 +1,58 @@
+//! A group of three in an asynchronous cluster goes on with any one of its nodes.
+
+use crate::group::nodes::{GroupNode, wait_until_whole};
+use simurgh_tests::kit::{ask, connect, wait_until};
+
+/// A primary with the key `k`, its two replicas, and two nodes that only vote.
+fn cluster(node_timeout_ms: u64) -> [GroupNode; 5] {
+    let options =
+        format!("--cluster-enabled yes --cluster-node-timeout {node_timeout_ms} --repl-diskless-sync-delay 0");
+    let nodes = ["a", "b", "c", "d", "e"].map(|name| GroupNode::start(name, &options));
+    let [a, b, c, ..] = &nodes;
+    assert_eq!(a.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
+    for node in &nodes[1..] {
+        assert_eq!(node.ask(&format!("CLUSTER MEET 127.0.0.1 {} {}", a.server.address.port(), a.group_port)), "OK");
+    }
+    for node in [b, c] {
+        assert_eq!(node.ask(&format!("CLUSTER REPLICATE {}", a.ask("CLUSTER MYID"))), "OK");
+    }
+    wait_until_whole(&[a, b, c]);
+    let mut client = connect(&a.server);
+    for request in ["CLIENT DURABILITY quorum", "SET k 1"] {
+        assert_eq!(ask(&mut client, request), "OK");
+    }
+    nodes
+}
+
+#[test]
+fn the_last_replica_takes_over() {
+    let [mut a, mut b, c, _d, _e] = cluster(3000);
+    a.server.kill();
+    b.server.kill();
+    wait_until("c serves", || c.ask("GET k") == "1");
+}
+
+#[test]
+fn a_primary_restarts_without_its_replicas() {
+    let [mut a, mut b, mut c, _d, _e] = cluster(60_000);
+    b.server.kill();
+    c.server.kill();
+    a.wait_for("group_state", "degraded");
+    assert_eq!(a.ask("INCR k"), "2");
+    a.server.kill();
+    a.server.launch().unwrap();
+    a.wait_for("group_members", "1");
+    wait_until("a serves", || a.ask("GET k") == "2");
+}
+
+#[test]
+fn a_primary_that_stops_hands_over_although_another_replica_is_dead() {
+    let [mut a, mut b, c, _d, _e] = cluster(600_000);
+    b.server.kill();
+    a.wait_for("group_state", "degraded");
+    // The dead node may have led Raft.
+    assert_eq!(a.ask("ACL SETUSER probe"), "OK");
+    assert_eq!(a.ask("INCR k"), "2");
+    a.server.terminate().unwrap();
+    wait_until("c serves", || c.ask("GET k") == "2");
+}
