@@ -92,6 +92,8 @@ knobs! {
     PrimaryRead = 16..=1024,
     /// Commands of a primary in one batch.
     PrimaryBatch = 1..=4,
+    /// Bytes up to which a member undoes its tail key by key.
+    UndoBytes = 0..=2048,
     /// Keys from which the table of a slot is split.
     SlotKeys = 3..=12,
     /// Bytes from which a storage engine holds a value in parts, and in each of them. It must exceed the longest `embstr`.

@@ -3,6 +3,8 @@
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
 use simurgh_node::client::Client;
+use simurgh_node::client::late_reply::LateReply;
+use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -19,6 +21,9 @@ pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     if args.len() == 3 && args.is(1, "SIMURGH-EPOCHS") {
         return tell_epochs(client);
+    }
+    if args.len() >= 3 && args.is(1, "SIMURGH-KEYS") {
+        return tell_keys(client, args);
     }
     for at in (1..args.len()).step_by(2) {
         // These get no reply, except that the array of EXEC must be complete.
@@ -39,6 +44,20 @@ fn tell_epochs(client: &mut Client) -> Result<(), CommandError> {
     let id = store.stream.head().lineage.id;
     client.reply.simple(&format!("{id}{}", store.stream.ancestry_of(&id)));
     Ok(())
+}
+
+/// REPLCONF simurgh-keys bytes \[key name ...\]: the values with which a member undoes its tail, if they fit into `bytes`.
+fn tell_keys(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
+    let member = client.session.replica.as_ref().and_then(|replica| replica.profile.member);
+    let claim = member.filter(|_| !client.session.rules.is_nested).ok_or(CommandError::Syntax)?;
+    check_group(&client.node.store, Some(claim))?;
+    check_ticket(client, claim)?;
+    let bytes_max = parse_i64(args.at(2)).and_then(|bytes| bytes.try_into().ok()).ok_or(CommandError::NotAnInteger)?;
+    let names = args.from(4).step_by(2).map(Vec::from).collect();
+    let values = simurgh_replication::dump_for_undo(client.node.clone(), claim, names, bytes_max);
+    LateReply::start(client, GivenUp::WhenKilled, values, |client, values| {
+        values.map(|values| client.reply.bulk(&values)).map_err(|why| CommandError::Owned(format!("ERR {why}")))
+    })
 }
 
 /// SYNC.
@@ -91,6 +110,15 @@ fn check_group(store: &Store, member: Option<MemberClaim>) -> Result<(), Command
     if may_serve { Ok(()) } else { Err(CommandError::Text("NOMASTERLINK Can't SYNC until the group has a primary")) }
 }
 
+fn check_ticket(client: &Client, claim: MemberClaim) -> Result<(), CommandError> {
+    if client.node.group.view().is_some_and(|view| MemberTicket::is_required(&view))
+        && client.shared.member.get().is_none_or(|login| login.ticket.node != claim.node)
+    {
+        return Err(CommandError::Text("NOMASTERLINK Can't SYNC as a member without that member's ticket"));
+    }
+    Ok(())
+}
+
 fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), CommandError> {
     // A failover that waits for its target must let that target reconnect.
     if client.node.store.replication.peers().is_link_down() {
@@ -99,12 +127,10 @@ fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), Comma
     }
     let replica = client.session.replica.get_or_insert_default();
     check_group(&client.node.store, replica.profile.member)?;
-    if let Some(claim) = replica.profile.member
-        && client.node.group.view().is_some_and(|view| MemberTicket::is_required(&view))
-        && client.shared.member.get().is_none_or(|login| login.ticket.node != claim.node)
-    {
-        return Err(CommandError::Text("NOMASTERLINK Can't SYNC as a member without that member's ticket"));
+    if let Some(claim) = replica.profile.member {
+        check_ticket(client, claim)?;
     }
+    let replica = client.session.replica.get_or_insert_default();
     if replica.profile.filter != SnapshotFilter::Everything && !replica.profile.reads_eof {
         return Err(CommandError::Text("ERR Filtered replica requires EOF capability"));
     }

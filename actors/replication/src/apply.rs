@@ -5,6 +5,7 @@
 use super::LinkError;
 use super::engine_batch::EngineBatch;
 use super::parse_ahead::BatchLookups;
+use super::undo::Undoing;
 use crate::primary_link::check_epoch;
 use crate::role::change::close_clients;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
@@ -102,6 +103,16 @@ impl StreamApplier {
     /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
     /// takes no more. With a storage engine or in a group, it may apply only the first commands.
     pub async fn apply(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Result<usize, LinkError> {
+        self.apply_or_undo(commands, lookups, None).await
+    }
+
+    /// The same. With `undoing`, the commands are one transaction that is no part of the stream.
+    pub async fn apply_or_undo(
+        &mut self,
+        commands: StreamCommands<'_>,
+        lookups: &BatchLookups,
+        undoing: Option<&Undoing<'_>>,
+    ) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
         session.begin_batch();
         if let Some(key) = lookups.missing_key.as_ref().filter(|_| !session.live().config.skips_missing_types) {
@@ -173,7 +184,7 @@ impl StreamApplier {
                 }
             }
         }
-        let passed_on = applied;
+        let passed_on = undoing.map_or(applied, |undoing| undoing.conclude(node));
         planted!(UncountedPing if commands.bytes == b"*1\r\n$4\r\nPING\r\n", let passed_on = &[]);
         session.end_batch(&mut held, passed_on);
         node.store.news.announce(Topic::Applied);

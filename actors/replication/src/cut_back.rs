@@ -1,4 +1,5 @@
-//! A member whose log has parted from its primary's drops its end, and goes on from its own files.
+//! A member whose log has parted from its primary's drops its end, and goes on from its own files. It does that if
+//! `undo` has met an obstacle.
 //!
 //! No file is truncated. The member loads its files up to the fork, and takes the result as it would take a snapshot: the old
 //! files count until a new base replaces them. It takes the first record of the primary's next epoch in the same step. So by the

@@ -4,6 +4,7 @@ use super::LinkError;
 use super::cut_back::load_member;
 use super::lag_probe::measure_lag;
 use super::primary_link::{Detour, LinkOrder, PrimaryLink, patience_of};
+use super::undo::UndoAttempts;
 use crate::role::duty::doubt_open_writes;
 use simurgh_cluster::replication::PeerError;
 use simurgh_kernel::interruption::unless;
@@ -25,10 +26,11 @@ async fn follow(order: &LinkOrder) {
     let LinkOrder { node, epoch, primary, .. } = order;
     let (epoch, pause_max) = (*epoch, if order.member.is_some() { MEMBER_RETRY_MAX } else { RETRY.1 });
     let (mut pause, mut logged) = (RETRY.0, String::new());
-    let mut may_cut = true;
+    let mut may_reload = true;
+    let mut undo_attempts = UndoAttempts::default();
     while !node.store.shutdown.is_asked() {
         let offset = node.store.stream.head().offset;
-        let Err(error) = attempt(order, &mut may_cut).await else { continue };
+        let Err(error) = attempt(order, &mut may_reload, &mut undo_attempts).await else { continue };
         // Each new attempt would cost the primary another snapshot.
         let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
         node.store.replication.update_upstream(epoch, |upstream| {
@@ -61,15 +63,16 @@ async fn follow(order: &LinkOrder) {
     }
 }
 
-/// One link, and the detour that it ends with. `may_cut` becomes false once the files have proved unfit for a cut.
-async fn attempt(order: &LinkOrder, may_cut: &mut bool) -> Result<(), LinkError> {
-    let detour = match PrimaryLink::run(order, *may_cut).await {
+/// One link, and the detour that it ends with. `may_reload` becomes false once the files have proved unfit for a cut.
+async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut UndoAttempts) -> Result<(), LinkError> {
+    let detour = match PrimaryLink::run(order, *may_reload, undo_attempts.clone()).await {
         // It may have to replace a primary that it no longer hears.
         Err(_) if order.node.store.is_unloaded() && is_silent(order) => Detour::Load,
         ended => ended?,
     };
     match detour {
-        Detour::CutBack(cut) => *may_cut = cut.perform(&order.node, order.epoch).await?,
+        Detour::CutBack(cut) => *may_reload = cut.perform(&order.node, order.epoch).await?,
+        Detour::Undo(attempts) => *undo_attempts = attempts,
         Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
             if matches!(error, LinkError::Load(_)) {
                 order.node.store.commitment.require_full_sync();

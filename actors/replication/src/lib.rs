@@ -12,7 +12,7 @@
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `following` | the task that connects a replica to its primary, again and again |
 //! | `primary_link` | one such connection |
-//! | `cut_back` | how a member drops the end of its log |
+//! | `undo`, `cut_back` | how a member drops the end of its log: key by key, or by loading its files again |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
 //! | `parse_ahead` | another core prepares the next batches |
@@ -47,6 +47,7 @@ pub mod role;
 mod send_snapshot;
 mod slots;
 mod switchover;
+mod undo;
 mod version_probe;
 
 pub use migration::Migration;
@@ -54,6 +55,7 @@ pub use outgoing::{admits_members, password_of};
 pub use replica_task::{ReplicaConnection, adopt_replica};
 pub use slots::check_vacancy;
 pub use switchover::switch_over;
+pub use undo::dump_for_undo;
 
 use simurgh_cluster::replication::PeerError;
 use simurgh_store::persistence::loading::RecoveryError;

@@ -53,6 +53,7 @@ impl PrimaryLink<'_> {
         &mut self,
         step: HandshakeStep,
         claim: MemberClaim,
+        applier: &(dyn Fn() -> Result<StreamApplier, LinkError> + Sync),
     ) -> Result<Option<Detour>, LinkError> {
         let checked = |id: &str| {
             let is_meant = EpochStart::parse(id).is_some_and(|it| (it.group, it.epoch) == (claim.group, claim.epoch));
@@ -65,6 +66,9 @@ impl PrimaryLink<'_> {
             }
             HandshakeStep::Continue(Some(id)) => {
                 let (id, store) = (checked(&id)?, &self.node.store);
+                if let Some(undo) = self.undo.take() {
+                    return Ok(Some(Detour::Undo(Box::pin(undo.perform(self, id, applier()?)).await?)));
+                }
                 if let Some(fork) = self.fork {
                     return Ok(Some(Detour::CutBack(Box::new(CutBack::read(self, fork).await?))));
                 }

@@ -5,6 +5,7 @@ use super::apply::StreamApplier;
 use super::cut_back::{CutBack, ask_for_fork};
 use super::outgoing::{connect_within, password_of, timeout_of, user_of};
 use super::parse_ahead::{BatchLookups, ParseAhead};
+use super::undo::{TailUndo, UndoAttempts};
 use simurgh_cluster::group::MemberTicket;
 use simurgh_cluster::replication::{
     CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
@@ -80,6 +81,8 @@ impl LinkOrder {
 /// What a member must do before it can follow. That takes long, so it gives its connection up.
 pub(super) enum Detour {
     CutBack(Box<CutBack>),
+    /// It has undone its tail, or has learned something for the next attempt.
+    Undo(UndoAttempts),
     /// Its data is unloaded, and the primary continues it as it was.
     Load,
 }
@@ -97,6 +100,9 @@ pub(super) struct PrimaryLink<'a> {
     /// The earlier ids that the primary has named.
     pub ancestry: Ancestry,
     asks_for_fork: bool,
+    may_reload: bool,
+    pub undo_attempts: UndoAttempts,
+    pub undo: Option<TailUndo>,
     /// PSYNC has asked for the stream from this place, and not from the end of the log.
     pub fork: Option<Fork>,
     /// False for a primary that may not know REPLCONF, whose error would enter the stream.
@@ -140,8 +146,8 @@ pub(super) fn check_epoch(node: &Node, epoch: u64) -> Result<(), LinkError> {
 }
 
 impl<'a> PrimaryLink<'a> {
-    /// Follows until the link fails. A member that `may_cut` its log back asks whether it has to.
-    pub async fn run(order: &'a LinkOrder, may_cut: bool) -> Result<Detour, LinkError> {
+    /// Follows until the link fails. A member asks whether it has to drop a tail. It `may_reload` its files for that.
+    pub async fn run(order: &'a LinkOrder, may_reload: bool, undo_attempts: UndoAttempts) -> Result<Detour, LinkError> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
         let history = {
@@ -151,16 +157,16 @@ impl<'a> PrimaryLink<'a> {
         };
         let mut link = Self::connect(order).await?;
         let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
-        // Only files can supply the data at a fork.
-        let may_cut = may_cut && node.configuration.current().config.append_only;
-        link.asks_for_fork = may_cut && member.zip(own_epoch).is_some_and(|(claim, own)| own < claim.epoch);
+        link.may_reload = may_reload && node.configuration.current().config.append_only;
+        link.undo_attempts = undo_attempts;
+        link.asks_for_fork = member.zip(own_epoch).is_some_and(|(claim, own)| own < claim.epoch);
         let step = link.negotiate(history).await?;
         let client = link.register()?;
         let killed = poll_fn(|cx| client.poll_killed(cx.waker()));
         let followed = async {
             let applier = || StreamApplier::new(node, client.clone(), dispatch, epoch);
             if let Some(claim) = member {
-                if let Some(detour) = link.synchronize_member(step, claim).await? {
+                if let Some(detour) = link.synchronize_member(step, claim, &applier).await? {
                     return Ok(detour);
                 }
                 match link.follow_as_member(applier()?).await? {}
@@ -188,6 +194,9 @@ impl<'a> PrimaryLink<'a> {
             sent_ns: now_ns,
             ancestry: Ancestry::default(),
             asks_for_fork: false,
+            may_reload: false,
+            undo_attempts: UndoAttempts::default(),
+            undo: None,
             fork: None,
             sends_acks: true,
             awaits_save: false,
@@ -261,8 +270,11 @@ impl<'a> PrimaryLink<'a> {
                 && self.asks_for_fork
                 && let Some(fork) = ask_for_fork(self).await?
             {
-                handshake.continue_from(fork.shared_id.as_str(), fork.offset);
-                self.fork = Some(fork);
+                self.undo = TailUndo::fetch(self, fork).await?;
+                if self.undo.is_some() || self.may_reload {
+                    handshake.continue_from(fork.shared_id.as_str(), fork.offset);
+                    self.fork = Some(fork);
+                }
             }
             self.send(handshake.request()).await?;
             rarely!(HandshakeBroken if *has_asked, return Err(LinkError::Closed));

@@ -9,6 +9,7 @@
 //! | `handshake` | replica | the requests from PING to PSYNC |
 //! | `payload` | replica | the framing of a snapshot |
 //! | `splitter` | replica | whole commands and transactions of the stream |
+//! | `undo` | member | the keys to fetch for writes that the group has not kept |
 
 mod backlog;
 mod handshake;
@@ -18,6 +19,7 @@ mod payload;
 mod profile;
 mod report;
 mod splitter;
+mod undo;
 
 pub use backlog::Backlog;
 pub use handshake::{Greeting, HandshakeStep, ReplicaHandshake};
@@ -27,6 +29,7 @@ pub use payload::{EOF_MARK_BYTES, PayloadFrame};
 pub use profile::{FieldExpirySupport, MemberClaim, ReplicaProfile, SnapshotFilter};
 pub use report::ReplicaReport;
 pub use splitter::{BatchOutline, CommandSplitter, StreamCommands};
+pub use undo::{KeyNames, UndoObstacle, UndoPlan};
 
 /// The longest reply line that a peer may send.
 const LINE_BYTES_MAX: usize = 4096;

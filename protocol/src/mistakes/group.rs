@@ -41,6 +41,8 @@ plantable_mistakes! {
         CutAtMark => "cut-at-mark",
         /// It stays in the epoch that it has cut, so that its log ends earlier than it once did.
         CutStaysInEpoch => "cut-stays-in-epoch",
+        /// A member that undoes its tail deletes the keys of that tail, and does not take the primary's values.
+        UndoRestoresNothing => "undo-restores-nothing",
         /// A member that has dropped its data from memory goes on without loading it again.
         StaysUnloaded => "stays-unloaded",
         /// A part of the stream that the files did not yield is skipped.
@@ -59,6 +61,10 @@ plantable_mistakes! {
         OldCopyTrusted => "old-copy-trusted",
         /// A member shows its clients what is not committed.
         MemberShowsUncommitted => "member-shows-uncommitted",
+        /// A link to the primary needs a fresh answer of the name server.
+        NamesForgotten => "names-forgotten",
+        /// A copy of a folder at another address takes the addresses of its map for true.
+        CopyDialsOriginal => "copy-dials-original",
         /// The ends of the logs are saved only when the map changes.
         EndsNeverRefreshed => "ends-never-refreshed",
     }

@@ -77,15 +77,22 @@ fn a_member_beyond_the_limit_of_the_log_makes_a_full_sync() {
     assert_eq!(figure(&a, "sync_full"), before + 1);
 }
 
-/// Leaves `a` dead with a write that no other node has, and lets the others go on.
-fn part(a: &mut GroupNode, others: [&mut GroupNode; 2], is_in_base: bool) {
+/// A tail that is undone key by key.
+const OF_KEYS: &str = "RPUSH list uncommitted";
+/// A tail that names no key, so that only a load of the files can drop it.
+const OF_A_FLUSH: &str = "FLUSHDB";
+
+/// Leaves `a` dead with the writes of `tail`, which no other node has, and lets the others go on.
+fn part(a: &mut GroupNode, others: [&mut GroupNode; 2], tail: &str, is_in_base: bool) {
     write_and_publish(a);
     let [b, c] = others;
     b.server.kill();
     c.server.kill();
     let mut client = connect(&a.server);
     ask_ok(&mut client, "CLIENT DURABILITY always");
-    ask_ok(&mut client, "RPUSH list uncommitted");
+    for request in tail.split(';') {
+        ask_ok(&mut client, request);
+    }
     if is_in_base {
         // A primary's rewrite would wait for the commit.
         wait_until("a has stepped down", || a.field("group_role") != "primary" || a.ask("ROLE").contains("slave"));
@@ -97,39 +104,68 @@ fn part(a: &mut GroupNode, others: [&mut GroupNode; 2], is_in_base: bool) {
     assert_eq!(primary_of(&[b, c]).ask("SET later 1"), "OK");
 }
 
-fn former_primary_returns(options: &str, is_in_base: bool) {
-    let [mut a, mut b, mut c] = three(options);
-    part(&mut a, [&mut b, &mut c], is_in_base);
-    for cuts in [u64::from(!is_in_base), 0] {
+const ENGINE: &str = "--storage-engine fjall --maxmemory 64mb";
+
+/// Starts `a` twice, and returns how many cuts and full syncs it has needed.
+fn return_twice([mut a, b, c]: [GroupNode; 3], undoes: bool) -> (u64, u64) {
+    let mut cuts = 0;
+    for _ in 0..2 {
         a.server.launch().unwrap();
         wait_until_whole(&[&a, &b, &c]);
         wait_until("a has the group's data", || a.ask("DEBUG DIGEST") == b.ask("DEBUG DIGEST"));
-        assert_eq!(a.field("group_log_cuts"), cuts.to_string());
-        assert_eq!(figure(&b, "sync_full") + figure(&c, "sync_full"), u64::from(is_in_base));
+        cuts += a.field("group_log_cuts").parse::<u64>().unwrap();
         a.server.kill();
+    }
+    assert_eq!(a.server.whole_log().contains("It has undone them"), undoes);
+    (cuts, figure(&b, "sync_full") + figure(&c, "sync_full"))
+}
+
+fn former_primary_returns(options: &str, tail: &str, is_in_base: bool) -> (u64, u64) {
+    let [mut a, mut b, mut c] = three(options);
+    part(&mut a, [&mut b, &mut c], tail, is_in_base);
+    return_twice([a, b, c], tail == OF_KEYS)
+}
+
+#[test]
+fn a_former_primary_undoes_its_uncommitted_end_even_if_its_base_has_that() {
+    for is_in_base in [false, true] {
+        assert_eq!(former_primary_returns("", OF_KEYS, is_in_base), (1, 0));
     }
 }
 
 #[test]
-fn a_former_primary_drops_its_uncommitted_end() {
-    former_primary_returns("", false);
+fn a_former_primary_with_an_engine_undoes_its_uncommitted_end() {
+    assert_eq!(former_primary_returns(ENGINE, OF_KEYS, false), (1, 0));
 }
 
 #[test]
-fn a_former_primary_with_an_engine_drops_its_uncommitted_end() {
-    former_primary_returns("--storage-engine fjall --maxmemory 64mb", false);
+fn a_former_primary_drops_an_uncommitted_flush_by_loading_its_files() {
+    for options in ["", ENGINE] {
+        assert_eq!(former_primary_returns(options, OF_A_FLUSH, false), (1, 0));
+    }
 }
 
 #[test]
-fn a_former_primary_whose_base_has_an_uncommitted_write_makes_a_full_sync() {
-    former_primary_returns("", true);
+fn a_former_primary_whose_base_has_an_uncommitted_flush_makes_a_full_sync() {
+    assert_eq!(former_primary_returns("", OF_A_FLUSH, true), (0, 1));
 }
 
-fn a_backup_is_continued_across_a_cut(engine: &str) {
+#[test]
+fn an_undo_follows_its_keys_through_the_later_writes() {
+    let [mut a, mut b, mut c] = three("");
+    part(&mut a, [&mut b, &mut c], "LPOP list;SET only-here 1;MOVE only-here 5;SELECT 1;EXPIRE list 1000", false);
+    let mut client = connect(&primary_of(&[&b, &c]).server);
+    for request in ["LMOVE list second LEFT LEFT", "RENAME second third", "COPY third fourth DB 7", "INCR later"] {
+        ask_ok(&mut client, request);
+    }
+    assert_eq!(return_twice([a, b, c], true), (1, 0));
+}
+
+fn a_backup_is_continued_across_a_cut(engine: &str, tail: &str) {
     let [mut a, mut b, mut c] = three(&format!("--repl-log-retention 3600 --storage-engine {engine}"));
     let [data, backup, copy] = ["", "backup", "copy"].map(|name| a.server.folder().join(name).display().to_string());
     wait_until("the backup is made", || simurgh_tests::server::our_tool(&["backup", &data, &backup]).0);
-    part(&mut a, [&mut b, &mut c], false);
+    part(&mut a, [&mut b, &mut c], tail, false);
     a.server.launch().unwrap();
     wait_until_whole(&[&a, &b, &c]);
     assert_eq!(a.field("group_log_cuts"), "1");
@@ -150,12 +186,16 @@ fn a_backup_is_continued_across_a_cut(engine: &str) {
 
 #[test]
 fn a_backup_is_continued_across_a_cut_in_memory() {
-    a_backup_is_continued_across_a_cut("none");
+    for tail in [OF_KEYS, OF_A_FLUSH] {
+        a_backup_is_continued_across_a_cut("none", tail);
+    }
 }
 
 #[test]
 fn a_backup_is_continued_across_a_cut_with_an_engine() {
-    a_backup_is_continued_across_a_cut("fjall");
+    for tail in [OF_KEYS, OF_A_FLUSH] {
+        a_backup_is_continued_across_a_cut("fjall", tail);
+    }
 }
 
 #[test]
@@ -176,7 +216,7 @@ fn a_record_of_any_size_is_served_from_the_files_and_is_no_obstacle_to_a_cut() {
     for node in [&a, &b, &c] {
         wait_until("no buffer of that size is kept", || figure(node, "used_memory") < 60 << 20);
     }
-    part(&mut a, [&mut b, &mut c], false);
+    part(&mut a, [&mut b, &mut c], OF_A_FLUSH, false);
     a.server.launch().unwrap();
     a.wait_for("group_log_cuts", "1");
 }
@@ -208,11 +248,13 @@ fn a_plain_replica_continues_after_two_elections() {
 
 #[test]
 fn a_plain_replica_continues_after_its_primary_has_cut_its_log() {
-    let [mut a, mut b, mut c] = three("");
-    let replica = plain_replica_of(&a);
-    part(&mut a, [&mut b, &mut c], false);
-    a.server.launch().unwrap();
-    a.wait_for("group_log_cuts", "1");
-    wait_until("the replica has the group's data", || replica.ask("DEBUG DIGEST") == b.ask("DEBUG DIGEST"));
-    assert_eq!(figure(&a, "sync_full"), 0);
+    for tail in [OF_KEYS, OF_A_FLUSH] {
+        let [mut a, mut b, mut c] = three("");
+        let replica = plain_replica_of(&a);
+        part(&mut a, [&mut b, &mut c], tail, false);
+        a.server.launch().unwrap();
+        a.wait_for("group_log_cuts", "1");
+        wait_until("the replica has the group's data", || replica.ask("DEBUG DIGEST") == b.ask("DEBUG DIGEST"));
+        assert_eq!(figure(&a, "sync_full"), 0);
+    }
 }

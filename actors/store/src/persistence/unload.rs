@@ -14,6 +14,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::FileKind;
+use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seek::{OffsetSearch, Sought};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{AcqRel, Acquire, Relaxed, Release};
@@ -110,8 +111,9 @@ async fn search_from(
         loop {
             let piece = store.disk.read_range(&path, from, window).await.map_err(disk_error(&path))?;
             match search.read(&piece) {
-                Sought::Found { byte, next } => {
-                    let is_own = next.id().is_some_and(|id| store.stream.has_token(&id, next.offset));
+                Sought::Found { byte, previous, next } => {
+                    let is_kept = |mark: StreamMark| mark.id().map(|id| store.stream.has_token(&id, mark.offset));
+                    let is_own = is_kept(next) == Some(true) && previous.and_then(is_kept) != Some(false);
                     return Ok(is_own.then_some(IncrementPlace { sequence: file.sequence, byte: from + byte as u64 }));
                 }
                 Sought::Later(_) if piece.len() < window => break,

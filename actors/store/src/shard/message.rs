@@ -8,6 +8,7 @@ use super::defrag::Defragmentation;
 use super::documents::{self, DocumentRead, DocumentWalk, Doomed, ListedDocuments};
 use super::eviction::{self, EvictionPass};
 use super::expiry;
+use super::key_dump::KeyDump;
 use super::pages::PageRound;
 use super::prefixes::PrefixCount;
 use super::snapshot::SnapshotCut;
@@ -109,6 +110,8 @@ pub enum ShardMessage<'m, 'a> {
     Surrender(&'m mut [Shard]),
     Survey(&'m mut Survey),
     CountSlots(&'m SlotSet, &'m mut u64),
+    /// Encode some keys for a member of the group.
+    DumpKeys(&'m mut KeyDump<'a>),
     /// Keep the keys of these slots from clients, expiry and eviction.
     Hide(&'m Arc<SlotSet>),
     /// Commit a record that changes no key, such as FUNCTION LOAD.
@@ -182,6 +185,7 @@ impl ShardMessage<'_, '_> {
             Self::Surrender(heirs) => contents::surrender(cx, shards, heirs),
             Self::Survey(survey) => (0..cx.layout.shards).for_each(|index| survey.add(shards.shard(index))),
             Self::CountSlots(slots, keys) => **keys = contents::keys_in(&cx.layout, shards, slots),
+            Self::DumpKeys(dump) => dump.make(cx, shards),
             Self::Hide(slots) => (0..cx.layout.shards).for_each(|index| shards.shard(index).hidden.set(slots)),
             Self::Record(words) => cx.change(&cx.configuration.current(), shards, index, |_, effects| {
                 effects.change();

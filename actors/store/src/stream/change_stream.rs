@@ -7,7 +7,7 @@
 //! `appendonly no`, changes are not even encoded.
 
 use super::ancestry::Ancestry;
-use super::fork::BytesBeforeCut;
+use super::fork::{BytesBeforeCut, Rewind};
 use super::log::{AofBuffer, AofLog, FsyncMode, StreamBefore};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
@@ -98,6 +98,7 @@ pub(super) struct StreamState {
     /// On a member of a group: the epochs that the primary's stream has beyond this one's end.
     pub later_epochs: VecDeque<EpochStart>,
     pub before_cut: Option<BytesBeforeCut>,
+    pub rewind: Option<Box<Rewind>>,
 }
 
 impl StreamState {
@@ -264,6 +265,7 @@ impl ChangeStream {
             is_id_unused: false,
             later_epochs: VecDeque::new(),
             before_cut: None,
+            rewind: None,
         };
         Self {
             state: AppendLock::new(state).into(),

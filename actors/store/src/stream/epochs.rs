@@ -34,6 +34,15 @@ impl StreamState {
         self.subscribers.end_all();
     }
 
+    pub(super) fn expect_epochs(&mut self, group: GroupId, ids: impl Iterator<Item = ReplicationId>) {
+        let own = self.head.place().filter(|place| place.group == group).map_or(0, |place| place.end.epoch);
+        let starts = ids.filter_map(|id| EpochStart::parse(id.as_str()));
+        let mut later: Vec<_> = starts.filter(|start| start.group == group && start.epoch > own).collect();
+        later.sort_by_key(|start| start.epoch);
+        sometimes!(EpochsCaughtUp if later.len() > 1);
+        self.later_epochs = later.into();
+    }
+
     /// On a member: takes the ids of the epochs that begin before `offset`.
     #[cold]
     pub(super) fn enter_epochs_before(&mut self, offset: u64) {
@@ -77,12 +86,7 @@ impl ChangeStream {
     #[allow(unused_variables, reason = "only a planted mistake uses `log`")]
     pub fn expect_epochs(&self, log: &AofLog, group: GroupId, ids: impl Iterator<Item = ReplicationId>) {
         let mut state = self.state();
-        let own = state.head.place().filter(|place| place.group == group).map_or(0, |place| place.end.epoch);
-        let starts = ids.filter_map(|id| EpochStart::parse(id.as_str()));
-        let mut later: Vec<_> = starts.filter(|start| start.group == group && start.epoch > own).collect();
-        later.sort_by_key(|start| start.epoch);
-        sometimes!(EpochsCaughtUp if later.len() > 1);
-        state.later_epochs = later.into();
+        state.expect_epochs(group, ids);
         planted!(EpochAheadOfData, {
             state.enter_epochs_before(u64::MAX);
             state.note_mark(log);

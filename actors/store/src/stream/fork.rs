@@ -1,10 +1,12 @@
 //! Where the log of a member parts from that of its primary.
 
 use super::ancestry::Ancestry;
-use super::change_stream::ChangeStream;
+use super::change_stream::{ChangeStream, StreamState};
+use super::log::{AofLog, FsyncMode};
 use simurgh_cluster::group::{EpochStart, LogEnd, LogPlace};
 use simurgh_protocol::planted;
-use simurgh_storage::lineage::ReplicationId;
+use simurgh_storage::Effects;
+use simurgh_storage::lineage::{Lineage, ReplicationId};
 
 /// The most bytes before a cut that stay in memory.
 const BEFORE_CUT_BYTES: u64 = 1 << 20;
@@ -17,6 +19,17 @@ pub struct Fork {
     pub offset: u64,
     /// The epoch that begins there in the primary's log. It is later than any that the member has.
     pub next_id: ReplicationId,
+}
+
+/// Makes a member's stream leave its tail, and go on from the fork as the primary's does.
+#[derive(Clone, Debug)]
+pub struct Rewind {
+    pub fork: Fork,
+    /// The primary's id, and its earlier ones.
+    pub id: ReplicationId,
+    pub ancestry: Ancestry,
+    /// The primary's clock at the end of the bytes that follow the fork.
+    pub now_ms: i64,
 }
 
 /// The part of the stream that ends where a cut log goes on. The node's own replicas lack it, and after the cut neither the
@@ -36,7 +49,53 @@ fn first_epoch_after(place: LogPlace, ids: impl Iterator<Item = ReplicationId>) 
         .min_by_key(|(_, start)| start.epoch)
 }
 
+impl StreamState {
+    /// Replaces the tail by `bytes`, which leave `database` selected. The file keeps the tail, and gets the `effects` that undo it.
+    /// They are one transaction with one mark, so a restart finds either the old end of the log or the new one.
+    #[cold]
+    pub(super) fn rewind(
+        &mut self,
+        Rewind { fork, id, ancestry, now_ms }: Rewind,
+        (log, core): (&AofLog, usize),
+        effects: &Effects,
+        (bytes, database): (&[u8], usize),
+    ) {
+        let shared = self.subscribers.bytes_before(fork.offset, BEFORE_CUT_BYTES);
+        self.head.offset = fork.offset - shared.len() as u64;
+        self.head.lineage = Lineage::new(fork.shared_id);
+        self.subscribers.start_backlog(self.head.offset);
+        self.push(&shared);
+        self.push(bytes);
+        self.head.database = database as u32;
+        self.head.last_write = self.head.offset;
+        self.before_cut = None;
+        if let Some(place) = self.head.place() {
+            self.expect_epochs(place.group, ancestry.ids().chain([id]));
+        }
+        self.ancestry = ancestry.up_to(fork.offset);
+        self.enter_epochs_before(self.head.offset);
+        self.note_gap();
+        if log.mode() != FsyncMode::Off {
+            let mark = self.mark();
+            self.head.file_position =
+                log.append_undated(&mut self.file, core, now_ms, |file| file.add(effects, mark, false));
+        }
+    }
+}
+
 impl ChangeStream {
+    /// The stream after `fork`, if the backlog has all of it.
+    pub fn tail_after(&self, fork: Fork) -> Option<Vec<u8>> {
+        let state = self.state();
+        let is_kept = state.subscribers.offsets()?.contains(&fork.offset);
+        is_kept.then(|| state.subscribers.last_bytes(state.head.offset - fork.offset))
+    }
+
+    /// Lets the next bytes of the primary follow the fork. All shards are held until they do.
+    pub fn rewind_at_next_batch(&self, rewind: Rewind) {
+        self.state().rewind = Some(Box::new(rewind));
+    }
+
     /// Compares this stream with that of a primary, which has `id` after `ancestry`. `None` if nothing needs to be dropped, or if
     /// this node lacks a part of what precedes the primary's next epoch.
     pub fn fork_from(&self, id: ReplicationId, ancestry: &Ancestry) -> Option<Fork> {

@@ -6,6 +6,7 @@
 //! | `relay` | the stream of a replica, whose bytes come from its primary |
 //! | `ancestry` | the earlier ids, for tokens |
 //! | `epochs`, `commitment` | in a group: the ids of its epochs, and how far it has committed |
+//! | `fork` | in a group: where a member's stream parts from its primary's, and the way back to there |
 //! | `verbatim` | in a group: the append-only file holds the stream itself |
 //! | `write_times` | in a group: the primary's time of each write |
 //! | `dropped_writes` | commands of the primary that have failed here |

@@ -19,6 +19,10 @@ impl ChangeStream {
     ) -> u64 {
         let mut state = self.state();
         assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
+        if let Some(rewind) = state.rewind.take() {
+            state.rewind(*rewind, (log, core), effects, (bytes, database));
+            return state.head.file_position;
+        }
         let (before, now_ms) = (state.before(), state.times.made_ms(now_ms));
         state.push(bytes);
         let end = state.head.offset;

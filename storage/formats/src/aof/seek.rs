@@ -14,6 +14,8 @@ pub enum Sought {
     Found {
         /// Counted from the front of the piece.
         byte: usize,
+        /// The last mark up to the offset. It belongs to another history than `next` if it ends a tail that was undone.
+        previous: Option<StreamMark>,
         /// The first mark beyond the offset.
         next: StreamMark,
     },
@@ -27,8 +29,8 @@ pub enum Sought {
 #[derive(Debug)]
 pub struct OffsetSearch {
     wanted: u64,
-    /// The offset of the last mark so far.
-    reached: Option<u64>,
+    /// The last mark so far.
+    reached: Option<StreamMark>,
 }
 
 impl OffsetSearch {
@@ -66,13 +68,14 @@ impl OffsetSearch {
             at += line.len();
             let Annotation::Mark(mark, is_same) = seal::parse(line) else { continue };
             if mark.offset > self.wanted {
-                let is_at_front = self.reached.is_some_and(|reached| reached == self.wanted || records.is_empty());
+                let is_at_front =
+                    self.reached.is_some_and(|reached| reached.offset == self.wanted || records.is_empty());
                 planted!(CutAtMark, let is_at_front = self.reached.is_some());
                 let within = start_of_last(mark.offset - self.wanted, &records).filter(|_| is_same);
                 let byte = if is_at_front { Some(passed) } else { within };
-                return byte.map_or(Sought::Missing, |byte| Sought::Found { byte, next: mark });
+                return byte.map_or(Sought::Missing, |byte| Sought::Found { byte, previous: self.reached, next: mark });
             }
-            self.reached = Some(mark.offset);
+            self.reached = Some(mark);
             records.clear();
             passed = at;
         }

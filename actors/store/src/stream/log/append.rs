@@ -89,6 +89,21 @@ impl AofLog {
         buffer.end
     }
 
+    /// The same for records that stand for the writes of many seconds up to `now_ms`. A restore refuses to stop among those seconds.
+    pub(in crate::stream) fn append_undated(
+        &self,
+        buffer: &mut AofBuffer,
+        core: usize,
+        now_ms: i64,
+        add: impl FnOnce(&mut AofBuffer),
+    ) -> u64 {
+        // After a restart the file may end with a timestamp that the buffer does not know.
+        buffer.second = buffer.second.max(TIME_UNKNOWN + 1);
+        buffer.stamp(None);
+        add(buffer);
+        self.append(buffer, core, now_ms, |_| {})
+    }
+
     #[inline]
     fn timestamp(&self, now_ms: i64) -> Option<u64> {
         self.has_timestamps.load(Ordering::Relaxed).then(|| u64::try_from(now_ms).unwrap_or(0) / 1000)
