@@ -121,6 +121,11 @@ pub fn remove(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
     give_order(client, Order::Remove(name_at(args, 2).unwrap_or_default()), None)
 }
 
+/// GROUP FINISH-UPGRADE.
+pub fn finish_upgrade(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    give_order(client, Order::FinishUpgrade, None)
+}
+
 /// GROUP CREATE. All shards are held, so no other client changes the role or the configuration meanwhile.
 pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, order) = (client.node.clone(), founding(client, own_users(&client.live().settings.users))?);
@@ -168,6 +173,8 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
         "    Move the primary's role to another member. No write is lost.",
         "REMOVE <node>",
         "    Remove a node from the group.",
+        "FINISH-UPGRADE",
+        "    Once all nodes run this release: use its protocol and formats. No node can go back then.",
         "CREATE",
         "    Make this single server the first member of a new group.",
         "RECOVER [FORCE]",

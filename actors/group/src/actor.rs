@@ -7,7 +7,7 @@ use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
 use super::lease::Lease;
 use super::state_file::StateFile;
-use super::{former_primary, relay, settings, users};
+use super::{agreed, former_primary, relay, settings, users};
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
     Duty, GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
@@ -296,6 +296,7 @@ impl GroupActor {
     fn publish(&self, view: Arc<GroupView>, is_vetted: bool) {
         rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted });
         self.node.store.replication.note_group(&view);
+        agreed::follow_view(&self.node, &view);
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

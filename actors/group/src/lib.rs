@@ -16,6 +16,7 @@
 //! | `bus` | connections between nodes |
 //! | `relay` | Pub/Sub messages for other nodes of a cluster |
 //! | `sentinel_port` | a port that speaks only Sentinel's commands |
+//! | `agreed` | the durability and the format that the map puts in force |
 //! | `users` | the users that all nodes share |
 //!
 //! The group has a thread of its own, so a slow command does not make a node look dead. What concerns the data is in
@@ -24,6 +25,7 @@
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 mod actor;
+mod agreed;
 mod bus;
 mod contact_file;
 mod core_watch;

@@ -2,7 +2,7 @@
 
 use super::actor::{GroupActor, GroupArguments};
 use super::state_file::StateFile;
-use super::{contact_file, epoch_file, sentinel_port, settings, users};
+use super::{agreed, contact_file, epoch_file, sentinel_port, settings, users};
 use simurgh_cluster::group::{
     GroupEvent, GroupSettings, GroupView, NODES_FILE_BYTES_MAX, NodesFile, Order, STATE_FILE, SavedState,
 };
@@ -72,6 +72,7 @@ impl PreparedGroup {
         if let Some(saved) = &saved {
             node.store.replication.expect_members();
             users::put_in_force(node, saved.users());
+            agreed::follow_saved_state(node, saved);
             if saved.is_in_group() {
                 node.store.loading.expect_member_files();
             }

@@ -23,7 +23,7 @@ mod weights;
 
 use super::connect_options::ConnectOptions;
 use super::group::access::GroupAccess;
-use super::group::{access_to, check_owners, shared_arguments};
+use super::group::{access_to, check_owners, finish_upgrade, shared_arguments};
 use super::url::ServerUrl;
 use crate::argument_kinds::{option, path, path_argument, seconds, switch, text};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -41,7 +41,7 @@ use weights::Measure;
 const WATCH_DEFAULT: Duration = Duration::from_secs(10);
 
 pub fn arguments() -> Vec<Arg> {
-    let actions = ["status", "rebalance", "restart", "backup", "restore", "recover"];
+    let actions = ["status", "rebalance", "restart", "finish-upgrade", "backup", "restore", "recover"];
     let own = vec![
         Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
         path_argument(
@@ -89,6 +89,7 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
             }
             "recover" => return recover::recover(access, parse_all(&addresses, access)?, accepts_loss, out).await,
             "restart" => restart::restart(access, text(matches, "command"), out).await?,
+            "finish-upgrade" => finish_upgrade(access, out).await?,
             "backup" => return backup::back_up(access, &folder, out).await,
             "restore" => restore::restore(access, &folder, selection(matches)?, out).await?,
             other => bail!("'{other}' is no action. See `simurgh help cluster`"),

@@ -21,7 +21,7 @@ const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 const RESTART_TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
 
 pub fn arguments() -> Vec<Arg> {
-    let actions = ["status", "switchover", "restart", "remove", "recover"];
+    let actions = ["status", "switchover", "restart", "finish-upgrade", "remove", "recover"];
     let own = vec![
         Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
         Arg::new("ADDRESS").help("Any node of the group. Leave it out after -h, -p or -u"),
@@ -60,6 +60,7 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
             "recover" => return recover(group, matches.get_flag("accept-loss"), out).await,
             "switchover" => switchover::switch_over(group, group.entry(), text(matches, "to"), out).await?,
             "restart" => RollingRestart::new(group, text(matches, "command")).run(out).await?,
+            "finish-upgrade" => finish_upgrade(group, out).await?,
             "remove" => remove(group, node.unwrap_or_default(), out).await?,
             other => bail!("'{other}' is no action. See `simurgh help group`"),
         }
@@ -92,6 +93,13 @@ async fn status(group: &GroupAccess, out: &mut dyn Write) -> Result<bool> {
     let view = view_of(&mut server).await?;
     writeln!(out, "{}", text_of(&server.ask(&["GROUP", "STATUS"]).await?).trim_end())?;
     Ok(view.is_ok())
+}
+
+pub async fn finish_upgrade(group: &GroupAccess, out: &mut dyn Write) -> Result<()> {
+    let mut server = group.connect(group.entry()).await?;
+    view_of(&mut server).await?;
+    server.ask(&["GROUP", "FINISH-UPGRADE"]).await?;
+    Ok(writeln!(out, "The upgrade is finished. No node can go back to an older release.")?)
 }
 
 async fn remove(group: &GroupAccess, name: &str, out: &mut dyn Write) -> Result<()> {

@@ -157,6 +157,8 @@ pub(super) enum Message {
     },
     /// To nodes that must find each other and have no leader: the addresses of those that have moved.
     Introduction(Vec<NodeAddress>),
+    /// To the leader: an operator wants the newest version in force. It is sent in that version, whichever is in force now.
+    FinishUpgrade,
 }
 
 /// A message with its sender.
@@ -236,7 +238,8 @@ impl Envelope {
             | Message::Request { .. }
             | Message::HandOver { .. }
             | Message::Shortfall { .. }
-            | Message::Introduction(_) => None,
+            | Message::Introduction(_)
+            | Message::FinishUpgrade => None,
         }
     }
 
@@ -253,7 +256,10 @@ impl Envelope {
             Message::Introduction(addresses) => {
                 addresses.len() <= INTRODUCED_MAX && addresses.iter().all(|address| is_valid_name(&address.host))
             }
-            Message::Expelled { .. } | Message::HandOver { .. } | Message::Shortfall { .. } => true,
+            Message::Expelled { .. }
+            | Message::HandOver { .. }
+            | Message::Shortfall { .. }
+            | Message::FinishUpgrade => true,
         };
         is_sound && self.from.0 != 0
     }

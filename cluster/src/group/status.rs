@@ -14,6 +14,7 @@ impl GroupView {
         lines.extend(
             self.lacks_tls.then(|| "The group port is not encrypted towards the nodes that run 0.3.0.".to_owned()),
         );
+        lines.extend(self.open_upgrade());
         lines.extend(self.advice());
         lines.join("\n") + "\n"
     }
@@ -69,6 +70,15 @@ impl GroupView {
             }
         }
         lines
+    }
+
+    fn open_upgrade(&self) -> Option<String> {
+        let is_ready = |node: &NodeView| node.newest_version > Some(self.version);
+        (!self.nodes.is_empty() && self.nodes.iter().all(is_ready)).then(|| {
+            "The upgrade is open, so each node can go back to the older release. Once all nodes are upgraded, send \
+             GROUP FINISH-UPGRADE."
+                .to_owned()
+        })
     }
 
     fn advice(&self) -> Option<String> {

@@ -22,12 +22,12 @@ use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const TICK_MS: u64 = 100;
-/// The versions of three releases in a row.
+/// The versions of 0.3.0, of this release, and of a later one.
 const OLD: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V3 };
-const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V5 };
-const LATER: VersionRange = VersionRange { oldest: ProtocolVersion::V5, newest: ProtocolVersion::V5 };
-/// A build between the first two.
-const BETWEEN: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V4 };
+const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V6 };
+const LATER: VersionRange = VersionRange { oldest: ProtocolVersion::V6, newest: ProtocolVersion::V6 };
+/// The release between the first two.
+const BETWEEN: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V5 };
 
 #[derive(Default)]
 struct TestNode {

@@ -11,6 +11,13 @@ impl ProtocolVersion {
     pub(super) const V3: Self = Self(3);
     pub(super) const V4: Self = Self(4);
     pub(super) const V5: Self = Self(5);
+    pub(super) const V6: Self = Self(6);
+
+    /// Whether no node can go back to 0.3.0, which reads only format 6 of a storage engine.
+    #[must_use]
+    pub fn has_new_engine_format(self) -> bool {
+        self >= Self::V4
+    }
 
     /// Whether the map notes that the target of a migration has found the slots empty.
     #[must_use]
@@ -44,13 +51,13 @@ impl fmt::Display for ProtocolVersion {
 pub struct VersionRange {
     /// A node without a group speaks this version.
     pub oldest: ProtocolVersion,
-    /// A group moves to this version once all its nodes know it.
+    /// A group moves to this version when an operator finishes its upgrade.
     pub newest: ProtocolVersion,
 }
 
 impl VersionRange {
     /// What a server of this release offers.
-    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V5 };
+    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V6 };
 
     pub(super) fn contains(self, version: ProtocolVersion) -> bool {
         (self.oldest..=self.newest).contains(&version)

@@ -60,7 +60,7 @@ impl ConfigValues {
     /// Whether replies in a group wait for a quorum.
     pub(super) fn waits_for_quorum(&self) -> bool {
         match self.choice(ConfigKey::GroupDurability) {
-            "auto" => !self.is_sharded(),
+            "auto" => !self.is_sharded() || self.is_quorum_agreed,
             chosen => chosen == "quorum",
         }
     }

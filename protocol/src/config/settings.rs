@@ -25,6 +25,8 @@ pub struct ConfigValues {
     pub users: AclUsers,
     /// The users of `user` lines, each with its file; `None` for the command line.
     pub(super) declared_users: Arc<BTreeMap<Vec<u8>, Option<Arc<str>>>>,
+    /// The map of the node's group says `quorum`, which is then what `group-durability auto` means.
+    pub is_quorum_agreed: bool,
     /// The largest `maxclients` that the limit of open files allows.
     clients_max: u32,
 }
@@ -162,6 +164,7 @@ impl Default for ConfigValues {
             renames: Renames::default(),
             users: AclUsers::new(b""),
             declared_users: Arc::default(),
+            is_quorum_agreed: false,
             clients_max: u32::MAX,
         };
         settings.names = Arc::new(ConfigNames::of(&settings));

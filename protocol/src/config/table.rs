@@ -579,7 +579,8 @@ rows! {
     /// Vote in the group, and hold no data.
     GroupArbiter => switch("group-arbiter", "no").own_start_only();
     /// What a reply in a group waits for: the disks of a majority, or with `async` only what `appendfsync` says. `auto` is
-    /// `async` in a cluster that has no `group-peers` or several `cluster-groups`, and otherwise `quorum`.
+    /// `async` in a cluster that has no `group-peers` or several `cluster-groups`, unless all its nodes have had `quorum`.
+    /// Otherwise it is `quorum`.
     GroupDurability => choice("group-durability", "auto", &["auto", "quorum", "async"]).effect(ConfigEffect::SetFsync);
     /// After how many milliseconds of silence a node of the group counts as lost.
     GroupTimeoutMs => integer("group-timeout-ms", "1000", Bounds::new(200, 600_000)).own_start_only();

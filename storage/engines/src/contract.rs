@@ -33,14 +33,11 @@ pub trait Engine: Send + Sync {
     /// a batch which notes that the range is dead, never reads or writes the range again, and starts over after a
     /// crash. Earlier views keep the records.
     fn remove_range(&self, range: &KeyRange, bytes_max: usize) -> Result<Option<KeyRange>> {
-        let found = self.view()?.scan(range, bytes_max)?;
-        let mut batch = BatchBuilder::default();
-        for record in found.records {
-            batch.delete(record.key);
-        }
-        self.apply(&batch.finish()?)?;
-        Ok(found.rest)
+        remove_records(self, range, bytes_max)
     }
+
+    /// While this is on, a folder of an earlier release stays readable for that release. Otherwise the next change may end that.
+    fn keep_older_format(&self, _keeps: bool) {}
 
     /// Begins to free the space of all records that were replaced or deleted, and returns at once. [`status`](Self::status)
     /// says when that has ended. An engine whose files cannot shrink does nothing.
@@ -108,4 +105,19 @@ fn later_starts(range: &KeyRange) -> impl Iterator<Item = KeyRange> {
         (carry == 0).then(|| KeyRange::new(start[..SKIPPED_BYTES].to_vec(), range.end().clone()))
     });
     rests.take_while(|rest| !rest.is_empty())
+}
+
+/// A step of [`Engine::remove_range`] that deletes key by key.
+pub(crate) fn remove_records(
+    engine: &(impl Engine + ?Sized),
+    range: &KeyRange,
+    bytes_max: usize,
+) -> Result<Option<KeyRange>> {
+    let found = engine.view()?.scan(range, bytes_max)?;
+    let mut batch = BatchBuilder::default();
+    for record in found.records {
+        batch.delete(record.key);
+    }
+    engine.apply(&batch.finish()?)?;
+    Ok(found.rest)
 }

@@ -24,7 +24,7 @@ fn a_node_needs_the_password_to_join_and_not_to_return() {
     let stranger = a.start_beside("x", "");
     wait_until("the stranger is refused", || a.server.has_logged("its password differs"));
     let mut b = a.start_beside("b", "--requirepass old --group-arbiter yes");
-    wait_for(&b, "old", &["group_state:ok", "group_protocol:5"]);
+    wait_for(&b, "old", &["group_state:ok", "group_protocol:6"]);
     assert_has(&stranger.ask("ACL SETUSER guest on"), "in no group");
     b.server.kill();
     b.server.options.extend(["--requirepass", "new"].map(str::to_owned));

@@ -5,7 +5,7 @@ use super::passwords::{ask_with, wait_for};
 use super::writer::ListWriter;
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
-use simurgh_tests::kit::{ask, assert_has, connect, text, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, run_background_job, text, tool, wait_for_info, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, RELEASED};
 use std::time::Duration;
@@ -149,8 +149,13 @@ impl Deployment {
         list.unwrap()
     }
 
+    fn finish_upgrade(&self) {
+        assert_has(&tool(&["group", "finish-upgrade", &self.nodes[1].server.address.to_string()]), "is finished");
+    }
+
     /// Checks a deployment whose nodes all run this build.
     fn finish(mut self) {
+        self.finish_upgrade();
         for writer in std::mem::take(&mut self.writers) {
             let key = writer.key;
             writer.finish(|| self.read_list(key));
@@ -186,10 +191,50 @@ fn a_group_moves_node_by_node_with_failovers_and_a_rollback() {
     group.add_user_at(2);
     // Only new nodes are left to take over.
     group.fail_over_from(2);
-    group.move_to(RELEASED, &[0, 1]);
+    assert_has(&try_ask(&group.nodes[0], "GROUP FINISH-UPGRADE"), "n2 runs an older release");
+    group.move_to(OURS, &[2]);
+    assert_has(&try_ask(&group.nodes[0], "GROUP STATUS"), "The upgrade is open");
+    group.move_to(RELEASED, &[0, 1, 2]);
 
     group.move_to(OURS, &[0, 1, 2]);
     group.wait_for_user("user-0 user-2");
+    group.finish();
+}
+
+#[test]
+#[ignore = "needs the binary of an earlier release"]
+fn a_member_with_an_engine_goes_back_after_checkpoints_and_a_compaction() {
+    let mut group = Deployment::of_previous_release(1, "--storage-engine fjall --maxmemory 64mb");
+    let write = |group: &Deployment, round: u8| {
+        let script = "for n = 1, 3000 do redis.call('HSET', KEYS[1], n, ARGV[1] .. n) redis.call('SET', n, ARGV[1]) end \
+                      redis.call('SELECT', 1) return redis.call('SET', KEYS[1], string.rep(ARGV[1], 5000))";
+        let hash = format!("hash{round}");
+        let request: &[&[u8]] = &[b"EVAL", script.as_bytes(), b"1", hash.as_bytes(), &[b'a' + round]];
+        assert_eq!(group.ask_as_primary(0, &[&[b"SELECT", b"1"], &[b"FLUSHDB"], &[b"SELECT", b"0"], request]), "OK");
+        for node in &group.nodes {
+            run_background_job(&mut connect(&node.server), "BGREWRITEAOF");
+        }
+    };
+    write(&group, 0);
+    group.move_to(OURS, &[0, 1, 2]);
+    write(&group, 1);
+    write(&group, 2);
+    assert_eq!(group.nodes[0].ask("COMPACT"), "OK");
+    wait_for_info(&mut connect(&group.nodes[0].server), "engine_compaction_in_progress", "0");
+
+    group.move_to(RELEASED, &[0, 1, 2]);
+    for node in 0..3 {
+        assert_eq!(group.ask_as_primary(node, &[&[b"MGET", b"1", b"3000"]]), "c c");
+        assert_eq!(group.ask_as_primary(node, &[&[b"HMGET", b"hash1", b"1", b"3000"]]), "b1 b3000");
+        assert_eq!(group.ask_as_primary(node, &[&[b"SELECT", b"1"], &[b"KEYS", b"*"]]), "hash2");
+    }
+    write(&group, 3);
+    assert!(!group.nodes.iter().any(|node| node.server.whole_log().contains("as a new node")));
+
+    group.move_to(OURS, &[0, 1, 2]);
+    group.finish_upgrade();
+    write(&group, 4);
+    assert!(group.nodes.iter().all(|node| node.server.aof_folder().join("engine/records/TABLES").exists()));
     group.finish();
 }
 
@@ -244,7 +289,7 @@ fn payload_after(command: &str) -> Vec<u8> {
 
 #[test]
 #[ignore = "needs the binary of 0.3.0"]
-fn beside_release_0_3_new_types_are_refused_until_the_last_node_has_moved() {
+fn beside_release_0_3_new_types_are_refused_until_the_upgrade_is_finished() {
     let [vectors, filter] = ["VADD k VALUES 1 1 e", "BF.ADD k e"].map(payload_after);
     let add: &[&[u8]] = &[b"VADD", b"v", b"VALUES", b"1", b"1", b"e"];
     let script: &[&[u8]] = &[b"EVAL", b"return redis.call('VADD', KEYS[1], 'VALUES', 1, 1, 'f')", b"1", b"v"];
@@ -260,7 +305,9 @@ fn beside_release_0_3_new_types_are_refused_until_the_last_node_has_moved() {
     assert_eq!(group.ask_as_primary(0, &[&[b"RESTORE", b"filter", b"0", &filter, b"REPLACE"]]), "OK");
 
     group.move_to(OURS, &[1, 2]);
-    group.nodes[0].wait_for("group_protocol", "5");
+    assert_has(&group.ask_as_primary(0, &[add]), "Finish the upgrade");
+    group.finish_upgrade();
+    group.nodes[0].wait_for("group_protocol", "6");
     assert_eq!(group.ask_as_primary(0, &[add, script, &[b"VCARD", b"v"]]), "2");
     assert_eq!(group.ask_as_primary(0, &[restore]), "OK");
     group.finish();
@@ -276,5 +323,7 @@ fn a_group_of_release_0_3_with_a_password_moves_node_by_node() {
     a.server.kill();
     a.server.program = Program::Ours;
     a.server.launch().unwrap();
-    wait_for(&b, "word", &["group_state:ok", "group_protocol:5"]);
+    wait_until("a runs this build", || ask_with(&b, "word", "GROUP STATUS").contains("The upgrade is open"));
+    assert_eq!(ask_with(&b, "word", "GROUP FINISH-UPGRADE"), "OK");
+    wait_for(&b, "word", &["group_state:ok", "group_protocol:6"]);
 }

@@ -1,6 +1,6 @@
 //! Settings and commands that would take a node's data out of its group's hands.
 
-use super::nodes::GroupNode;
+use super::nodes::{GroupNode, wait_until_whole};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, wait_until};
 
 #[test]
@@ -61,4 +61,22 @@ fn writes_that_choose_less_than_the_quorum_are_counted_and_logged_once() {
     }
     wait_until("the warning is logged", || a.server.has_logged("group_weakened_writes"));
     assert_eq!(a.server.whole_log().matches("group_weakened_writes").count(), 1);
+}
+
+#[test]
+fn a_further_group_of_a_cluster_waits_for_a_quorum_as_the_first_does() {
+    let a = GroupNode::start("a", "");
+    assert_eq!(a.ask("GROUP CREATE"), "OK");
+    let b = a.start_beside("b", "--cluster-enabled yes");
+    wait_until_whole(&[&a, &b]);
+    let mut c = a.start_beside("c", "--cluster-enabled yes --cluster-groups 2");
+    c.wait_for("group_durability", "quorum");
+
+    c.server.kill();
+    [&a, &b].iter().for_each(|node| node.signal("STOP"));
+    c.server.launch().unwrap();
+    assert_eq!(c.field("group_durability"), "quorum");
+    [&a, &b].iter().for_each(|node| node.signal("CONT"));
+    assert_eq!(c.ask("CONFIG SET group-durability async"), "OK");
+    c.wait_for("group_durability", "async");
 }

@@ -114,6 +114,8 @@ pub enum Order {
     Meet(NodeAddress),
     /// Leaves the cluster, and goes on as an empty one under a new id.
     Reset,
+    /// Puts the newest version of the protocol in force, which ends the way back to an older release.
+    FinishUpgrade,
     /// Goes on with the nodes of the cluster that answer, although they are no majority.
     Recover,
     /// Makes this node the only member of a new group, with the data that it has.

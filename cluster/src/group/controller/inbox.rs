@@ -94,12 +94,14 @@ impl GroupController {
             Message::HandOver { epoch, to } if is_fellow => {
                 self.duties.begin_handover(&self.local, &self.fitness, &mut self.outbox, epoch, to)
             }
+            Message::FinishUpgrade if is_fellow => self.upgrade.note_request(&self.local),
             Message::Introduction(addresses)
                 if is_fellow || (is_trusted && self.local.membership.nodes_file().is_some()) =>
             {
                 self.greet(addresses)
             }
             Message::Expelled { .. }
+            | Message::FinishUpgrade
             | Message::Introduction(_)
             | Message::Shortfall { .. }
             | Message::Invitation(_)

@@ -30,6 +30,9 @@ pub(super) struct Heritage {
     pub catalog: Bytes,
     pub slots: SlotSet,
     pub leftovers: SlotSet,
+    pub waits_for_quorum: bool,
+    /// An upgrade that was open stays open.
+    pub version: Option<ProtocolVersion>,
 }
 
 impl GroupController {
@@ -104,7 +107,10 @@ impl GroupController {
             let (mut nodes, id) = (nodes, GroupId::from_random(self.random.draw()));
             let listed = self.local.settings.peers.iter().filter_map(|address| listed_node(&self.local, address));
             let listed: Vec<_> = listed.filter_map(|node| nodes.remove_entry(&node)).collect();
-            let map = ClusterMap::of_roster(id, &listed, holders.first().copied(), self.local.settings.groups_wanted)?;
+            let groups = self.local.settings.groups_wanted;
+            let mut map = ClusterMap::of_roster(id, &listed, holders.first().copied(), groups)?;
+            let wants_quorum = |node| peer_of(node).beacon.condition.safety.is_some_and(|it| it.waits_for_quorum);
+            map.waits_for_quorum = version >= ProtocolVersion::V6 && roster.iter().all(wants_quorum);
             let what = if map.groups.len() > 1 { "cluster" } else { "group" };
             self.outbox.inform(format!("A new {what} of {} nodes is formed", roster.len()));
             self.found(map, version);
@@ -112,20 +118,22 @@ impl GroupController {
         Ok(())
     }
 
-    /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group, and the catalog.
+    /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group, the catalog and the durability.
     pub(super) fn found_anew(&mut self, host: String, users: UserChanges, expects_slots: bool) -> Result<(), String> {
         let own = last_slots(&self.local, expects_slots);
         let own = own.or_else(|| Some((self.local.membership.nodes_file()?.own_slots(), SlotSet::default())));
         let unknown = if self.local.settings.is_sharded { SlotSet::default() } else { SlotSet::all() };
         let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));
-        let catalog =
-            self.local.membership.last_state().map(|applied| applied.map.catalog.bytes.clone()).unwrap_or_default();
-        self.found_alone(host, Heritage { users, catalog, slots, leftovers })
+        let last = self.local.membership.last_state();
+        let catalog = last.map(|applied| applied.map.catalog.bytes.clone()).unwrap_or_default();
+        let waits_for_quorum = last.is_some_and(|applied| applied.map.waits_for_quorum);
+        let version = last.map(|applied| applied.version);
+        self.found_alone(host, Heritage { users, catalog, slots, leftovers, waits_for_quorum, version })
     }
 
     /// Becomes the primary and the only node of a new cluster.
     pub(super) fn found_alone(&mut self, host: String, heritage: Heritage) -> Result<(), String> {
-        let Heritage { users, catalog, slots, leftovers } = heritage;
+        let Heritage { users, catalog, slots, leftovers, waits_for_quorum, version } = heritage;
         if self.local.settings.is_arbiter {
             return Err("an arbiter has no data. Use a node that has".to_owned());
         }
@@ -141,6 +149,7 @@ impl GroupController {
         let entry = self.local.entry_at(name, address);
         let mut map = ClusterMap::of_one(id, self.local.id(), entry, self.local.run.id(), slots, leftovers);
         map.users = users.into_iter().chain(self.local.membership.users().clone()).collect();
+        map.waits_for_quorum = waits_for_quorum;
         if !catalog.is_empty() {
             map.catalog = SharedCatalog::at(map.first_index(), catalog);
         }
@@ -148,7 +157,7 @@ impl GroupController {
             "This node is now the only member of a new {}",
             if self.local.settings.is_cluster { "cluster" } else { "group" }
         ));
-        self.found(map, self.local.settings.versions.newest);
+        self.found(map, version.unwrap_or(self.local.settings.versions.newest));
         Ok(())
     }
 

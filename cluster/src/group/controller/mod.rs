@@ -14,6 +14,7 @@
 //! | `fitness` | [`Fitness`] | whether a write would commit on this node |
 //! | `switchovers` | [`Switchovers`] | the switchovers that clients wait for |
 //! | `requests` | [`Requests`], [`Proposals`] | the changes of the map that this node asks for; those of others |
+//! | `upgrade` | [`Upgrade`] | the orders to finish an upgrade |
 //! | `planning` | [`Planning`] | the ages of the epochs, for the leader's planner |
 //! | `routes` | [`Routes`] | what requests are routed by |
 //! | `saving` | [`StateFile`] | what the state file has |
@@ -65,6 +66,7 @@ mod starting;
 mod succession;
 mod survey;
 mod switchovers;
+mod upgrade;
 
 pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order, SlotAssignment};
 pub use requests::order_patience_ms;
@@ -92,6 +94,7 @@ use saving::{StateFile, awaits_saves};
 use std::sync::Arc;
 use succession::take_leave;
 use switchovers::Switchovers;
+use upgrade::Upgrade;
 
 /// A leader that is the only voter decides without waiting for anyone.
 const DECISIONS_PER_EVENT_MAX: usize = 8;
@@ -106,6 +109,7 @@ pub struct GroupController {
     switchovers: Switchovers,
     requests: Requests,
     proposals: Proposals,
+    upgrade: Upgrade,
     planning: Planning,
     routes: Routes,
     state_file: StateFile,
@@ -143,6 +147,7 @@ impl GroupController {
             switchovers: Switchovers::default(),
             requests: Requests::default(),
             proposals: Proposals::default(),
+            upgrade: Upgrade::default(),
             planning: Planning::default(),
             routes: Routes::default(),
             state_file: StateFile::new(now_ms),
@@ -239,6 +244,7 @@ impl GroupController {
             &mut self.outbox,
             is_tick,
         );
+        self.upgrade.advance(&self.local, &mut self.outbox, is_tick);
         self.follow_map();
         self.finish(is_tick)
     }
@@ -263,7 +269,9 @@ impl GroupController {
                 return;
             }
             let Some(own) = self.as_peer() else { return };
-            let Some(decision) = self.planning.plan(&self.local, &own, self.meetings.is_applying()) else { return };
+            let is_leaving = self.meetings.is_applying();
+            let may_raise_version = self.upgrade.is_asked(&self.local);
+            let Some(decision) = self.planning.plan(&self.local, &own, is_leaving, may_raise_version) else { return };
             let Some(raft) = self.local.membership.raft_mut() else { return };
             match decision {
                 Decision::Propose(entries) => raft.propose(entries),

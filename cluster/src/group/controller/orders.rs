@@ -20,6 +20,7 @@ impl GroupController {
                 Ok(()) => return,
                 Err(refusal) => Err(refusal),
             },
+            Order::FinishUpgrade => return self.upgrade.order(&self.local, &mut self.outbox, ticket),
             Order::Recover if self.local.membership.nodes_file().is_some() => self.try_to_adopt(true),
             Order::Recover => self.recover(),
             Order::Found { host, users, expects_slots } => self.found_anew(host, users, expects_slots),

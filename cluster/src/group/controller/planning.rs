@@ -26,7 +26,7 @@ impl Planning {
         }
     }
 
-    pub fn plan(&self, local: &LocalNode, own: &Peer, is_leaving: bool) -> Option<Decision> {
+    pub fn plan(&self, local: &LocalNode, own: &Peer, is_leaving: bool, may_raise_version: bool) -> Option<Decision> {
         let raft = local.membership.raft()?;
         let applied = &raft.log().applied;
         let nodes = || applied.map.nodes.keys().copied();
@@ -52,6 +52,7 @@ impl Planning {
             stopped: nodes().filter(has_stopped).collect(),
             in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
             is_leaving,
+            may_raise_version,
             now_ms: local.now_ms,
             rules: local.settings.rules,
             epoch_ages_ms: self.epochs_seen.iter().map(|(id, (_, since_ms))| (*id, age_ms(*since_ms))).collect(),

@@ -9,6 +9,7 @@
 //! | `frozen` | the conversion to the working types and back |
 //! | `version3` | the types of 0.3.0, which never change |
 //! | `version4`, `version5` | the types of 0.4.0, which never change |
+//! | `version6` | the types of 0.5.0 |
 //! | `first_state` | version 1 of the file, which is only read |
 
 mod first_state;
@@ -16,6 +17,7 @@ mod frozen;
 mod version3;
 mod version4;
 mod version5;
+mod version6;
 
 /// The working types, under the names of their frozen forms.
 mod working {
@@ -40,7 +42,7 @@ use super::versions::ProtocolVersion;
 use frozen::Frozen;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use version5 as newest;
+use version6 as newest;
 use working::{AppliedState, Envelope, Payload, SavedState};
 
 pub(super) use first_state::decode_first_state;
@@ -76,6 +78,12 @@ pub(super) static FORMATS: &[Format] = &[
         state_version: 4,
         message: Codec::of::<version5::Envelope>(),
         state: Codec::of::<version5::SavedState>(),
+    },
+    Format {
+        version: ProtocolVersion::V6,
+        state_version: 5,
+        message: Codec::of::<version6::Envelope>(),
+        state: Codec::of::<version6::SavedState>(),
     },
 ];
 

@@ -38,6 +38,7 @@ frozen! {
     } lacks {
         Shortfall,
         Introduction,
+        FinishUpgrade,
     };
 
     struct Beacon {
@@ -204,6 +205,8 @@ frozen! {
         Activate { epoch: u64 },
         NoteDown(nodes: Members),
         Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    } lacks {
+        NoteDurability,
     };
 
     enum Arrival {
@@ -256,6 +259,7 @@ frozen! {
         requests: Pairs<NodeId, RequestOutcome>,
     } requires {
         catalog: working::SharedCatalog::default(),
+        waits_for_quorum: false,
     };
 
     struct GroupRecord {

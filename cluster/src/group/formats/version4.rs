@@ -126,6 +126,8 @@ frozen! {
         HandOver { epoch: u64, to: NodeId },
         Shortfall { run: u64, had: LogEnd },
         Introduction(addresses: Vec<NodeAddress>),
+    } lacks {
+        FinishUpgrade,
     };
 
     struct Envelope {
@@ -164,6 +166,8 @@ frozen! {
         Activate { epoch: u64 },
         NoteDown(nodes: Members),
         Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    } lacks {
+        NoteDurability,
     };
 
     enum MapChange {
@@ -206,6 +210,7 @@ frozen! {
         requests: Pairs<NodeId, RequestOutcome>,
     } requires {
         catalog: working::SharedCatalog::default(),
+        waits_for_quorum: false,
     };
 
     struct Migration {

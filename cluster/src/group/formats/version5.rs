@@ -35,6 +35,8 @@ frozen! {
         HandOver { epoch: u64, to: NodeId },
         Shortfall { run: u64, had: LogEnd },
         Introduction(addresses: Vec<NodeAddress>),
+    } lacks {
+        FinishUpgrade,
     };
 
     struct RaftMessage {
@@ -121,6 +123,8 @@ frozen! {
         Activate { epoch: u64 },
         NoteDown(nodes: Members),
         Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
+    } lacks {
+        NoteDurability,
     };
 
     enum MapChange {
@@ -161,6 +165,8 @@ frozen! {
         libraries: SharedTexts,
         requests: Pairs<NodeId, RequestOutcome>,
         catalog: SharedCatalog,
+    } requires {
+        waits_for_quorum: false,
     };
 
     struct SharedCatalog {

@@ -24,6 +24,7 @@ impl ClusterMap {
             users_changed_at: BTreeMap::new(),
             libraries: SharedTexts::new(),
             catalog: SharedCatalog::default(),
+            waits_for_quorum: false,
             requests: BTreeMap::new(),
         }
     }

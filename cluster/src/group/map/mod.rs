@@ -79,6 +79,10 @@ pub(super) enum MapEntry {
     },
     /// Replaces [`ClusterMap::down`].
     NoteDown(Members),
+    /// Replaces [`ClusterMap::waits_for_quorum`].
+    NoteDurability {
+        waits_for_quorum: bool,
+    },
     /// All of the changes are made, or none.
     Requested {
         by: NodeId,
@@ -94,7 +98,7 @@ impl MapEntry {
             Self::Appoint { members, .. } | Self::Reconfigure { members, .. } => are_valid(members),
             Self::NoteDown(nodes) => nodes.len() <= NODES_MAX,
             Self::Requested { changes, .. } => MapChange::are_valid(changes),
-            Self::Elect { .. } | Self::Activate { .. } => true,
+            Self::Elect { .. } | Self::Activate { .. } | Self::NoteDurability { .. } => true,
         }
     }
 }
@@ -124,6 +128,8 @@ pub struct ClusterMap {
     pub libraries: SharedTexts,
     /// The definitions of indexes that all groups have.
     pub catalog: SharedCatalog,
+    /// The nodes have agreed on `group-durability quorum`, so `auto` means that on every node.
+    pub waits_for_quorum: bool,
     /// Each node's last request that was applied.
     pub(in crate::group) requests: BTreeMap<NodeId, RequestOutcome>,
 }
@@ -214,6 +220,7 @@ impl ClusterMap {
                 }
             }
             MapEntry::NoteDown(nodes) => self.down.clone_from(nodes),
+            MapEntry::NoteDurability { waits_for_quorum } => self.waits_for_quorum = *waits_for_quorum,
             MapEntry::Requested { by, number, changes } => self.fulfil(index, version, *by, *number, changes),
         }
     }

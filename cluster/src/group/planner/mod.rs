@@ -1,6 +1,6 @@
 //! The decisions of Raft's leader. Each is a function of the map and of the nodes' beacons, so a new leader needs no hand-over.
 //!
-//! This file admits nodes and raises the version. `reigns` chooses each group's primary and members. `asynchronous`
+//! This file admits nodes, notes the durability and raises the version. `reigns` chooses each group's primary and members. `asynchronous`
 //! has what differs in an asynchronous cluster, and `last_resort` chooses a primary where no complete copy is left. `voters` chooses Raft's own nodes.
 
 mod asynchronous;
@@ -52,6 +52,8 @@ pub(super) struct Planner<'a> {
     pub in_step: Members,
     /// The leader is about to join another cluster, so it admits nobody.
     pub is_leaving: bool,
+    /// An operator waits for the end of an upgrade.
+    pub may_raise_version: bool,
     pub now_ms: u64,
     pub rules: FailoverRules,
     /// For how long the leader has known of each group's newest epoch.
@@ -69,6 +71,7 @@ impl Planner<'_> {
         entries.extend(self.left_behind.iter().filter_map(|node| self.forget_address(*node)));
         entries.extend(self.alive.iter().filter_map(|(node, peer)| self.admit(*node, peer)));
         entries.extend(self.note_down());
+        entries.extend(self.note_durability());
         let proposal = (!entries.is_empty()).then_some(Decision::Propose(entries));
         proposal
             .or_else(|| self.better_listener().map(Decision::Transfer))
@@ -121,12 +124,25 @@ impl Planner<'_> {
 
     /// A node that is away holds the version back, because it may return with the previous release.
     fn raise_version(&self) -> Option<Decision> {
-        let mut shared = self.alive.get(&self.leader)?.newest_version;
-        for node in self.map().nodes.keys() {
-            let peer = self.alive.get(node).filter(|_| !self.lost.contains(node))?;
-            shared = shared.min(peer.newest_version);
-        }
-        (shared > self.applied.version).then_some(Decision::RaiseVersion(shared))
+        let newest = self.alive.get(&self.leader)?.newest_version;
+        let is_ready = |node: &NodeId| {
+            !self.lost.contains(node) && self.alive.get(node).is_some_and(|peer| peer.newest_version >= newest)
+        };
+        let is_due = self.may_raise_version && newest > self.applied.version && self.map().nodes.keys().all(is_ready);
+        is_due.then_some(Decision::RaiseVersion(newest))
+    }
+
+    /// A node with `group-durability auto` follows the map's quorum. So a quorum ends only once every node asks for `async`. A single
+    /// node may have just left another cluster, and still show the durability of that.
+    fn note_durability(&self) -> Option<MapEntry> {
+        let map = self.map();
+        let waits_for_quorum = !map.waits_for_quorum;
+        let agrees = |node: &NodeId| {
+            let safety = self.beacon(*node).and_then(|beacon| beacon.condition.safety);
+            safety.is_some_and(|safety| safety.waits_for_quorum == waits_for_quorum)
+        };
+        let is_due = self.applied.version >= ProtocolVersion::V6 && map.nodes.len() > 1 && map.nodes.keys().all(agrees);
+        is_due.then_some(MapEntry::NoteDurability { waits_for_quorum })
     }
 
     /// In a small cluster each node hears all others, and needs no such entry.

@@ -84,6 +84,7 @@ fn beside_an_old_node_no_change_of_the_catalog_enters_the_log() {
     }
     group.assert_old_nodes_understand_all();
     group.restart_as(0, NEW);
+    group.finish_upgrade_at(0);
     group.define(1, "now");
 }
 

@@ -29,6 +29,14 @@ impl TestGroup {
         }
     }
 
+    /// Nothing is raised until the order comes.
+    #[track_caller]
+    pub(super) fn finish_upgrade_at(&mut self, node: usize) {
+        self.run(3000);
+        self.assert_old_nodes_understand_all();
+        assert_eq!(self.order(node, Order::FinishUpgrade), Ok(()));
+    }
+
     #[track_caller]
     fn assert_raised(&mut self) {
         self.versions_sent.clear();
@@ -43,7 +51,7 @@ impl TestGroup {
 }
 
 #[test]
-fn the_old_version_is_spoken_and_stored_until_the_last_node_has_moved() {
+fn the_old_version_is_spoken_and_stored_until_the_upgrade_is_finished() {
     let mut group = TestGroup::formed_of(&[OLD; 3]);
     let ids = [0, 1, 2].map(|node| group.view(node).own_id);
     for (node, versions) in [(0, NEW), (1, NEW), (0, OLD), (2, NEW)] {
@@ -51,9 +59,15 @@ fn the_old_version_is_spoken_and_stored_until_the_last_node_has_moved() {
         group.until_whole();
         group.assert_old_nodes_understand_all();
     }
-    assert_eq!(group.view(1).describe().matches("ready for protocol 5").count(), 2);
-    group.restart_as(0, NEW);
-    group.until_whole();
+    assert_eq!(group.view(1).describe().matches("ready for protocol 6").count(), 2);
+    assert_eq!(group.order(1, Order::FinishUpgrade), Err("n0 runs an older release. Upgrade it first".to_owned()));
+    for (node, versions) in [(0, NEW), (1, OLD), (1, NEW)] {
+        group.restart_as(node, versions);
+        group.until_whole();
+    }
+    assert!(group.view(1).describe().contains("GROUP FINISH-UPGRADE"));
+    group.finish_upgrade_at((0..3).find(|node| group.view(*node).leader != Some(ids[*node])).unwrap());
+    assert!(!group.view(1).describe().contains("GROUP FINISH-UPGRADE"));
     group.assert_raised();
     assert_eq!([0, 1, 2].map(|node| group.view(node).own_id), ids);
     assert_eq!(group.complaints, [].into());
@@ -66,8 +80,9 @@ fn a_node_that_is_away_holds_the_version_back_until_it_is_removed() {
     group.run(3000);
     group.restart_as(0, NEW);
     group.run(5000);
-    group.assert_old_nodes_understand_all();
+    assert!(group.order(0, Order::FinishUpgrade).unwrap_err().starts_with("n3 is down"));
     assert_eq!(group.order(0, Order::Remove("n3".into())), Ok(()));
+    group.finish_upgrade_at(0);
     group.assert_raised();
 }
 
@@ -124,7 +139,7 @@ fn an_old_single_node_admits_a_new_one_or_is_told_to_upgrade() {
         pair.order(0, Order::Meet(address_of(1)))
     });
     outcomes.sort();
-    assert!(matches!(&outcomes, [Ok(()), Err(reason)] if reason.contains("lacks version 5")), "{outcomes:?}");
+    assert!(matches!(&outcomes, [Ok(()), Err(reason)] if reason.contains("lacks version 6")), "{outcomes:?}");
 }
 
 #[test]
@@ -136,24 +151,33 @@ fn a_cluster_whose_nodes_do_not_all_hear_each_other_waits_for_its_last_node() {
     }
     cluster.run(3000);
     cluster.until_whole();
-    cluster.assert_old_nodes_understand_all();
     cluster.restart_as(0, NEW);
     cluster.until_whole();
+    cluster.finish_upgrade_at(cluster.nodes.len() - 1);
     cluster.assert_raised();
 }
 
 #[test]
-fn a_group_moves_through_each_version_that_all_its_nodes_know() {
-    let mut group = TestGroup::formed_of(&[OLD, BETWEEN, NEW]);
-    assert_eq!(group.view(2).version, OLD.newest);
+fn a_recovery_leaves_an_upgrade_open() {
+    let mut group = TestGroup::formed_of(&[BETWEEN; 3]);
     group.restart_as(0, NEW);
-    group.until_whole();
-    assert_eq!(group.view(2).version, BETWEEN.newest);
-    assert_eq!(group.versions_sent.last(), Some(&BETWEEN.newest));
-    group.restart_as(1, NEW);
-    group.until_whole();
-    group.assert_raised();
-    assert_eq!(group.complaints, [].into());
+    (1..3).for_each(|node| group.kill(node));
+    super::mishaps::recover(&mut group, 0);
+    SavedState::decode_up_to(group.nodes[0].file.as_ref().unwrap(), BETWEEN.newest).unwrap();
+    assert_eq!(group.order(0, Order::FinishUpgrade), Ok(()));
+    assert_eq!(group.view(0).version, NEW.newest);
+}
+
+#[test]
+fn the_map_keeps_a_quorum_until_every_node_gives_it_up() {
+    let mut group = TestGroup::formed(3);
+    let mut after = |node: usize, waits_for_quorum| {
+        group.nodes[node].data.safety.waits_for_quorum = waits_for_quorum;
+        group.run(1000);
+        group.view(0).map.unwrap().waits_for_quorum
+    };
+    assert_eq!([0, 1, 2].map(|node| after(node, true)), [false, false, true]);
+    assert_eq!([0, 1, 2].map(|node| after(node, false)), [true, true, false]);
 }
 
 #[test]

@@ -14,6 +14,7 @@ use simurgh_protocol::SlotSet;
 const VERSION_3: &str = include_str!("recorded/version-3.txt");
 const VERSION_4: &str = include_str!("recorded/version-4.txt");
 const VERSION_5: &str = include_str!("recorded/version-5.txt");
+const VERSION_6: &str = include_str!("recorded/version-6.txt");
 
 fn line(name: &str, bytes: &[u8]) -> String {
     let digits: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -127,7 +128,8 @@ fn version_4_is_written_as_recorded_and_read_again() {
         let envelope = Envelope { newest_version: ProtocolVersion::V4, ..samples::envelope(message) };
         let frame = wire::encode(&envelope, ProtocolVersion::V4);
         lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
-        assert_eq!(Agreement::new(NEW, BETWEEN).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+        let sender = VersionRange { newest: ProtocolVersion::V4, ..OLD };
+        assert_eq!(Agreement::new(NEW, sender).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
     }
     for (name, mut state) in samples::states() {
         let Some(log) = &mut state.log else { continue };
@@ -172,7 +174,7 @@ fn version_5_is_written_as_recorded_and_read_again() {
         let envelope = Envelope { newest_version: ProtocolVersion::V5, ..samples::envelope(message) };
         let frame = wire::encode(&envelope, ProtocolVersion::V5);
         lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
-        assert_eq!(Agreement::new(NEW, NEW).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+        assert_eq!(Agreement::new(NEW, BETWEEN).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
     }
     for (name, mut state) in samples::states() {
         let Some(log) = &mut state.log else { continue };
@@ -183,6 +185,34 @@ fn version_5_is_written_as_recorded_and_read_again() {
     }
     let written = lines.join("\n") + "\n";
     assert!(written == VERSION_5, "version 5 is now written as:\n{written}");
+}
+
+#[test]
+fn version_6_is_written_as_recorded_and_read_again() {
+    let mut applied = AppliedState { version: ProtocolVersion::V6, ..applied_with_catalog() };
+    let entry = MapEntry::NoteDurability { waits_for_quorum: true };
+    applied.map.apply(applied.index + 1, applied.version, &entry);
+    assert!(applied.map.waits_for_quorum);
+    let mut messages = messages_of_version_5();
+    messages.push(("finish-upgrade".to_owned(), Message::FinishUpgrade));
+    messages.push(("after-note-durability".to_owned(), Message::Invitation(Box::new(applied.clone()))));
+    let mut lines = Vec::new();
+    for (name, message) in messages {
+        let envelope = Envelope { newest_version: ProtocolVersion::V6, ..samples::envelope(message) };
+        let frame = wire::encode(&envelope, ProtocolVersion::V6);
+        lines.push(line(&format!("message/{name}"), &frame[..wire::HEADER_BYTES]));
+        assert_eq!(Agreement::new(NEW, NEW).unwrap().decode(&mut frame.into()), Ok(Some(envelope)));
+    }
+    for (name, mut state) in samples::states() {
+        let Some(log) = &mut state.log else { continue };
+        log.applied = applied.clone();
+        let payload = Payload::Map(entry.clone());
+        log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
+        lines.push(line(&format!("state/{name}"), &state.encode()));
+        assert_eq!(SavedState::decode(&state.encode()), Ok(state));
+    }
+    let written = lines.join("\n") + "\n";
+    assert!(written == VERSION_6, "version 6 is now written as:\n{written}");
 }
 
 #[test]

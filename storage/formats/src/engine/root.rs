@@ -69,9 +69,9 @@ impl Root {
         Ok((Self { hash_seed, is_for_cluster, token, spaces, manifest, header }, fingerprint))
     }
 
-    /// Adds the root to a batch.
-    pub fn write(&self, batch: &mut BatchBuilder) {
-        let mut out = vec![VERSION];
+    /// Adds the root to a batch. If the engine `is_format_6`, it has neither pages nor values that lie apart.
+    pub fn write(&self, batch: &mut BatchBuilder, is_format_6: bool) {
+        let mut out = vec![if is_format_6 { 1 } else { VERSION }];
         [self.hash_seed, fingerprint(self.hash_seed), self.token].into_iter().for_each(|it| write_length(&mut out, it));
         out.push(self.is_for_cluster.into());
         write_length(&mut out, self.spaces.len() as u64);

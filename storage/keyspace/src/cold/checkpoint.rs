@@ -63,10 +63,14 @@ pub(super) struct EncodedKey {
 
 impl EncodedKey {
     fn new(head: &Head<'_>, new_parts: Vec<Bytes>) -> Self {
+        let (facts, data_bytes, parts) = (head.facts, head.data_bytes(), head.parts);
+        Self { head: head.encode(), facts, data_bytes, parts, new_parts, apart: None, pages: None }
+    }
+
+    /// The same for a head that has its value, which may lie apart.
+    fn with_value(head: &Head<'_>) -> Self {
         let short = head.without_value();
-        let (facts, data_bytes, parts, apart) =
-            (head.facts, head.data_bytes(), head.parts, short.map(|_| head.encode()));
-        Self { head: short.as_ref().unwrap_or(head).encode(), facts, data_bytes, parts, new_parts, apart, pages: None }
+        Self { apart: short.map(|_| head.encode()), ..Self::new(short.as_ref().unwrap_or(head), Vec::new()) }
     }
 
     fn bytes(&self) -> usize {
@@ -130,7 +134,9 @@ impl ColdKeys {
     fn encode_whole(&mut self, head: Head<'_>, value: Cow<'_, [u8]>, entry: EntryRef<'_>) -> EncodedKey {
         let part_bytes = Knob::ValuePart.or(PART_BYTES);
         if value.len() < part_bytes {
-            return EncodedKey::new(&Head { value: &value, ..head }, Vec::new());
+            let head = Head { value: &value, ..head };
+            let is_inline = self.tier.keeps_format_6.load(Relaxed);
+            return if is_inline { EncodedKey::new(&head, Vec::new()) } else { EncodedKey::with_value(&head) };
         }
         let value = Bytes::from(value.into_owned());
         let new_parts: Vec<Bytes> = value.chunks(part_bytes).map(|part| value.slice_ref(part)).collect();

@@ -61,6 +61,7 @@ impl Tier {
 
     fn paged_bytes_min(&self) -> usize {
         match Knob::ValuePart.or(PART_BYTES) {
+            _ if self.keeps_format_6.load(Relaxed) => usize::MAX,
             _ if self.limits().has_smallest_pages => 0,
             PART_BYTES => PAGED_BYTES_MIN,
             small => 2 * small,

@@ -52,6 +52,8 @@ pub struct Tier {
     pinned_bytes: AtomicU64,
     largest_bytes: AtomicU64,
     written_bytes: AtomicU64,
+    /// No collection goes over to pages, and no value lies apart, so that 0.3.0 can read the records.
+    pub keeps_format_6: AtomicBool,
     /// Keys that were overwritten without a read, and are not settled yet.
     pub unread_keys: AtomicU64,
     /// Keys that were looked up in the engine.
@@ -92,6 +94,7 @@ impl Tier {
             pinned_bytes: AtomicU64::new(0),
             largest_bytes: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
+            keeps_format_6: AtomicBool::new(false),
             unread_keys: AtomicU64::new(0),
             cold_reads: AtomicU64::new(0),
             page_reads: AtomicU64::new(0),

@@ -3,7 +3,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `opening` | opens the engine, and completes a checkpoint that a crash has interrupted |
-//! | `older_format` | keeps a folder of an earlier release as it is while an upgrade may roll back |
+//! | `older_format` | keeps a folder of an earlier release readable for it while an upgrade may roll back |
 //! | `closing` | releases it for an upgrade |
 //! | `writer` | the one way by which batches reach the engine |
 //! | `checkpointer` | the actor that stores the changed keys, and deletes dead spaces |

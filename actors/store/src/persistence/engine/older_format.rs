@@ -1,4 +1,6 @@
 //! A folder of an earlier release stays as it is until its first batch. So the old process of an upgrade can take it back until then.
+//!
+//! In a group whose upgrade from 0.3.0 is open, that may take days. Such a folder is written in format 6 meanwhile.
 
 use super::StorageEngine;
 use crate::persistence::Store;
@@ -12,6 +14,22 @@ impl StorageEngine {
     /// Whether a batch would end the probation of an upgrade.
     pub(super) fn keeps_older_format(&self, store: &Store) -> bool {
         self.has_older_format() && store.configuration.mirror().is_some()
+    }
+
+    /// Goes on in format 6 if the folder has that. No key may have been loaded yet.
+    pub fn keep_format_6(&self) {
+        if self.has_older_format.swap(false, Relaxed) {
+            self.tier.keeps_format_6.store(true, Relaxed);
+            self.disk().keep_older_format(true);
+            tracing::info!("The storage engine keeps the format of 0.3.0, without pages, until GROUP FINISH-UPGRADE");
+        }
+    }
+
+    pub fn end_format_6(&self) {
+        if self.tier.keeps_format_6.swap(false, Relaxed) {
+            self.disk().keep_older_format(false);
+            tracing::info!("The storage engine moves to a newer format, which 0.3.0 cannot open");
+        }
     }
 
     /// Comes before each batch.

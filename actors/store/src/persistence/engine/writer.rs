@@ -43,6 +43,7 @@ fn build(
     in_doubt: &Batch,
     changes: Vec<Vec<EncodedChange>>,
     root: Option<&Root>,
+    is_format_6: bool,
 ) -> Result<(Batch, SpaceSizes), Error> {
     let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
     for Change { key, .. } in in_doubt.changes() {
@@ -52,7 +53,7 @@ fn build(
         }
     }
     let sizes = CheckpointBatch::build(view, &mut batch, changes.into_iter().flatten())?;
-    root.into_iter().for_each(|root| root.write(&mut batch));
+    root.into_iter().for_each(|root| root.write(&mut batch, is_format_6));
     Ok((batch.finish()?, sizes))
 }
 
@@ -65,7 +66,10 @@ impl EngineWriter {
         root: Option<Arc<Root>>,
     ) -> Result<StoredBatch, Error> {
         let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
-        let (batch, sizes) = blocking::run(move || build(&*view, &in_doubt, changes, root.as_deref())).await?;
+        // The changes are encoded by now, so none has a newer format than this.
+        let is_format_6 = engine.tier.keeps_format_6.load(Relaxed);
+        let (batch, sizes) =
+            blocking::run(move || build(&*view, &in_doubt, changes, root.as_deref(), is_format_6)).await?;
         let batch = Arc::new(batch);
         self.in_doubt = batch.clone();
         self.spaces.iter_mut().for_each(|spaces| spaces.extend(engine.tier.used_space_ids()));

@@ -105,7 +105,7 @@ impl Shared {
         let version = self.tree.version();
         let runs =
             if state.asked > state.met { Some(0..version.runs.len()) } else { policy::due(&sizes_of(&version.runs)) };
-        runs.filter(|_| !self.tree.is_former()).map(|runs| (version, runs))
+        runs.filter(|_| !self.tree.awaits_adoption()).map(|runs| (version, runs))
     }
 
     fn run(&self) {
@@ -208,6 +208,8 @@ impl Merge<'_> {
             !has_waste && piece.table.is_compressed() && piece.table.size().bytes >= STAYING_BYTES_MIN
         };
         let (mut pieces, mut dropped_bytes) = (Vec::new(), 0);
+        // A step would leave parts of tables, which the former list cannot name.
+        let is_one_step = self.shared.tree.keeps_former();
         while let Some(step) = merged.next_step(may_stay)? {
             if self.shared.is_stopping.load(Relaxed) {
                 return Ok(None);
@@ -231,7 +233,9 @@ impl Merge<'_> {
                 || version.quarantine.iter().any(|piece| piece.range.contains(&key));
             let written = if is_needed { writer.write(record)? } else { None };
             dropped_bytes += merged.take_dropped_bytes();
-            if written.is_some() || dropped_bytes >= DROPPED_BYTES_MAX {
+            if is_one_step {
+                pieces.extend(written);
+            } else if written.is_some() || dropped_bytes >= DROPPED_BYTES_MAX {
                 pieces.extend(written.into_iter().chain(writer.finish()?));
                 return Ok(Some((pieces, KeyRange::starting_at([key.as_slice(), &[0]].concat()))));
             }

@@ -146,6 +146,11 @@ impl Table {
         KeyRange::new(keys.min().to_vec(), [keys.max().as_slice(), &[0]].concat())
     }
 
+    /// The highest sequence number of its records. Only fjall's own tables have other numbers than 0.
+    pub fn highest_sequence(&self) -> u64 {
+        self.0.get_highest_seqno()
+    }
+
     pub fn has_tombstones(&self) -> bool {
         self.0.tombstone_count() > 0
     }
@@ -201,6 +206,7 @@ pub(super) struct RunWriter<'a> {
     tables: &'a Tables,
     table_bytes: u64,
     is_pinned: bool,
+    compression: CompressionType,
     open: Option<OpenTable>,
 }
 
@@ -221,9 +227,11 @@ impl Drop for UnfinishedFile {
 }
 
 impl<'a> RunWriter<'a> {
-    pub fn new(tables: &'a Tables, size: RunSize, table_bytes: u64) -> Self {
+    pub fn new(tables: &'a Tables, size: RunSize, table_bytes: u64, compresses: bool) -> Self {
         let pinned_bytes = size.records / 100 * FILTER_BYTES_PER_100 + size.bytes / BYTES_PER_INDEX_BYTE;
-        Self { tables, table_bytes, is_pinned: pinned_bytes <= tables.cache.capacity() / PINNED_SHARE, open: None }
+        let is_pinned = pinned_bytes <= tables.cache.capacity() / PINNED_SHARE;
+        let compression = if compresses { CompressionType::Lz4 } else { CompressionType::None };
+        Self { tables, table_bytes, is_pinned, compression, open: None }
     }
 
     /// Takes the records in the order of their keys. Returns a table once it is full and synced.
@@ -241,7 +249,7 @@ impl<'a> RunWriter<'a> {
         let id = self.tables.next_id.fetch_add(1, Relaxed);
         let path = self.tables.path_of(id);
         let writer = lsm_tree::table::Writer::new(path.clone(), id, 0).map_err(|error| explain(error, &name_of(id)))?;
-        let mut writer = writer.use_data_block_compression(CompressionType::Lz4);
+        let mut writer = writer.use_data_block_compression(self.compression);
         if !self.is_pinned {
             // A whole filter has up to a megabyte, and each lookup would read one once they outgrow the cache.
             writer = writer.use_partitioned_filter().use_partitioned_index();

@@ -23,6 +23,8 @@ pub(super) struct Tree {
     listed: Mutex<BTreeMap<u64, Table>>,
     /// The folder still has the list of format 6 or 7.
     is_former: AtomicBool,
+    /// That list is not to be replaced by ours.
+    is_former_wanted: AtomicBool,
     pub tables: Tables,
     pub folder: Arc<Folder>,
 }
@@ -71,22 +73,41 @@ impl Tree {
             fs::remove_file(tables.path_of(id))?;
         }
         let (current, listed) = (RwLock::new(Arc::new(version)), Mutex::new(listed));
-        Ok(Self { current, listed, is_former: is_former.into(), tables, folder })
+        Ok(Self { current, listed, is_former: is_former.into(), is_former_wanted: false.into(), tables, folder })
     }
 
     pub fn version(&self) -> Arc<Version> {
         Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    pub fn is_former(&self) -> bool {
-        self.is_former.load(Relaxed)
+    pub fn keep_former(&self, keeps: bool) {
+        self.is_former_wanted.store(keeps, Relaxed);
     }
 
-    /// Replaces the list of format 6 or 7 by ours. This must come before any table is written.
+    /// Whether changes go to the list of format 6. That list has only whole tables, and 0.3.0 reads no compressed one.
+    pub fn keeps_former(&self) -> bool {
+        self.is_former.load(Relaxed) && self.is_former_wanted.load(Relaxed)
+    }
+
+    /// Whether the next change would end the way back to an earlier release.
+    pub fn awaits_adoption(&self) -> bool {
+        self.is_former.load(Relaxed) && !self.is_former_wanted.load(Relaxed)
+    }
+
+    /// Replaces the list of format 6 or 7 by ours, unless it is kept. This must come before any table is written.
     pub fn adopt(&self) -> Result<()> {
-        if self.is_former() {
-            self.change(|_| ())?;
-            former_list::retire(&self.folder.records())?;
+        if self.awaits_adoption() { self.change(|_| ()) } else { Ok(()) }
+    }
+
+    fn write_list(&self, version: &Version) -> Result<()> {
+        let records = self.folder.records();
+        // Only damage makes a version that the former list cannot express.
+        if self.keeps_former() && version.quarantine.is_empty() && version.pieces().all(Piece::is_whole) {
+            return former_list::write(&self.folder, version);
+        }
+        list::write(&records, version)?;
+        if self.is_former.load(Relaxed) {
+            former_list::retire(&records)?;
             self.is_former.store(false, Relaxed);
         }
         Ok(())
@@ -94,7 +115,7 @@ impl Tree {
 
     /// A writer for a run of about this size.
     pub fn writer(&self, size: RunSize) -> RunWriter<'_> {
-        RunWriter::new(&self.tables, size, policy::table_bytes(self.version().size().bytes))
+        RunWriter::new(&self.tables, size, policy::table_bytes(self.version().size().bytes), !self.keeps_former())
     }
 
     /// Stores the version that `edit` makes of the current one. Tables that it lacks are deleted with the last view that has them.
@@ -108,7 +129,7 @@ impl Tree {
         // A write that fails may still have replaced the file.
         used.values().for_each(|table| table.set_dead(false));
         listed.extend(used.clone());
-        list::write(&self.folder.records(), &next)?;
+        self.write_list(&next)?;
         listed.iter().filter(|(id, _)| !used.contains_key(id)).for_each(|(_, table)| table.set_dead(true));
         *listed = used;
         let next = Arc::new(next);
