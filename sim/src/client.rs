@@ -323,6 +323,11 @@ pub fn is_redirect(error: &[u8]) -> bool {
 pub fn redirected_to(code: &str, reply: &Value) -> Option<usize> {
     let Value::Error(error) = reply else { return None };
     let (_, address) = str::from_utf8(error).ok()?.strip_prefix(code)?.rsplit_once(' ')?;
+    #[cfg(madsim)]
+    let address = {
+        let (host, port) = address.rsplit_once(':')?;
+        format!("{}:{port}", simurgh_kernel::net::names::address_of(host)?)
+    };
     index_of(address.parse().ok()?)
 }
 

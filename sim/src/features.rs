@@ -55,6 +55,10 @@ crate::named_enum! {
         Orders = "orders",
         /// An operator follows a procedure of the manual.
         Procedure = "procedure",
+        /// The nodes list each other by name, and the name server has faults.
+        Names = "names",
+        /// A second installation runs from copies of the folders.
+        Twin = "twin",
         /// Faults and requests are aimed at short moments of the protocols.
         AimedFaults = "aimed-faults",
         /// Shards stay held while other tasks run.
@@ -87,6 +91,7 @@ impl Feature {
     fn excludes(self, later: Self) -> bool {
         use Feature::{Administration, AimedFaults, BusyShards, FailingEngine, MemoryLimit};
         use Feature::{Async, Cluster, Group, Lasting, Node, Orders, Procedure, Quorum, Replicas};
+        use Feature::{Names, Twin};
         // The bounds of a lasting fault allow for no second cause of refusals or elections.
         let is_second_fault = matches!((self, later), (FailingEngine | MemoryLimit | Orders | AimedFaults, Lasting));
         // A procedure begins after healing, while all copies are equal.
@@ -99,7 +104,7 @@ impl Feature {
             (self, later),
             (_, Replicas | Group | Cluster)
                 | (Quorum, Async)
-                | (Node | Replicas, Quorum | Async | Orders | Procedure)
+                | (Node | Replicas, Quorum | Async | Orders | Procedure | Names | Twin)
                 | (Node, Lasting)
         );
         is_impossible || is_second_fault || precedes_procedure

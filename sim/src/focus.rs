@@ -3,7 +3,7 @@
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::mistakes::{EngineMistake, NodeMistake as Node, ReplicationMistake, SearchMistake};
+use simurgh_protocol::mistakes::{EngineMistake, GroupMistake, NodeMistake as Node, ReplicationMistake, SearchMistake};
 
 use crate::disk::DiskFaults;
 use crate::features::Feature;
@@ -43,6 +43,10 @@ pub fn apply(options: &mut TimelineOptions) {
     let parts = match options.scenario {
         Scenario::Mutant(mistake) if shows_in_node(mistake).starts_with("swarm") => {
             return options.course = Course::Swarm;
+        }
+        Scenario::Group(Some(GroupMistake::NamesForgotten)) => {
+            options.course = Course::Group;
+            return options.lasting = Some(LastingFault::Dead);
         }
         Scenario::Group(_) => return options.course = Course::Group,
         Scenario::Cluster(_) | Scenario::Mishaps => return options.course = Course::Cluster,

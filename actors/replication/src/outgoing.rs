@@ -32,6 +32,7 @@ pub async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io
     let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
     let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
     let book = Some(&node.addresses).filter(|_| node.store.commitment.is_in_group());
+    simurgh_protocol::planted!(NamesForgotten, let book = None);
     let socket = connect_by(book, &peer.host, peer.port, source.as_deref()).await?;
     let _ = socket.set_nodelay(true);
     if node.configuration.current().settings.on(tls) {

@@ -33,9 +33,12 @@ pub async fn run(world: SimWorld) {
     let cluster = SimCluster::new(SimGroup::draw(&world));
     let mut of_groups = Invariants::new(cluster.nodes.clone());
     let mut of_slots = SlotInvariants::new(cluster.clone());
+    let nodes = cluster.nodes.clone();
     rehearsal::set_judge(move |fact| {
         of_groups.judge(fact);
-        of_slots.judge(fact);
+        if !nodes.is_twin_current() {
+            of_slots.judge(fact);
+        }
     });
     direct(world, ClusterSteps::new(cluster)).await;
 }

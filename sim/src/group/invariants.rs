@@ -12,6 +12,7 @@ use simurgh_system::facts::{GroupFact, HistoryOffered};
 
 use super::copies::would_keep;
 use super::nodes::SimGroup;
+use super::twin;
 use crate::random::SeededRandom;
 use crate::tally;
 
@@ -68,6 +69,19 @@ impl Invariants {
     }
 
     pub fn judge(&mut self, fact: &dyn Any) {
+        let is_copy = self.group.is_twin_current();
+        if let Some(GroupFact::Stepped { view, .. }) = fact.downcast_ref()
+            && let Err(what) = twin::judge(&self.group, view, is_copy)
+            && self.group.world.findings().is_empty()
+        {
+            self.group.find(what);
+        }
+        if !is_copy {
+            self.judge_original(fact);
+        }
+    }
+
+    fn judge_original(&mut self, fact: &dyn Any) {
         if fact.is::<HistoryOffered>() {
             self.group.state().full_syncs += 1;
         }

@@ -7,6 +7,7 @@
 //! | `steps` | faults and operators' orders, which overlap |
 //! | `aimed` | steps that bring about rare elections |
 //! | `secret` | a change of `group-secret` during the steps |
+//! | `resolver`, `twin` | faults of the name server; a second installation from copies of the folders |
 //! | `orders`, `procedures` | an operator's commands: those for any moment, and those that rebuild a group |
 //! | `clients`, `journal` | clients that stay with one node whatever its role, and the judge of what they are told |
 //! | `invariants`, `copies` | the judges of what nodes testify after each step |
@@ -28,9 +29,11 @@ pub(crate) mod lasting;
 mod nodes;
 pub(crate) mod orders;
 pub(crate) mod procedures;
+mod resolver;
 pub(crate) mod resources;
 mod secret;
 mod steps;
+mod twin;
 
 use simurgh_kernel::{core, rehearsal};
 use simurgh_protocol::mistakes::SearchMistake;

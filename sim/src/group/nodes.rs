@@ -13,8 +13,9 @@ use simurgh_protocol::mistakes::MigrationMistake;
 use simurgh_protocol::resp::decode::Value;
 
 use super::journal::Journal;
-use super::{orders, secret};
+use super::{orders, resolver, secret};
 use crate::client::{SimClient, try_ask};
+use crate::features::Feature;
 use crate::lives::is_excusable;
 use crate::options::{Crash, LastingFault, Scenario};
 use crate::random::SeededRandom;
@@ -70,7 +71,7 @@ pub fn name_of(node: usize) -> String {
 fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut SeededRandom) -> ConfigValues {
     let persistence = PersistenceSettings { append_only: true, preamble: true, ..PersistenceSettings::draw(random) };
     let mut values = persistence_settings(random.between(1, 2), random.between(1, 3), persistence);
-    let peers: Vec<String> = world.nodes.iter().map(|node| node.address.to_string()).collect();
+    let peers: Vec<String> = world.nodes.iter().map(|node| resolver::listed_address(world, node)).collect();
     // This mistake shows only if a round of expiry falls between two records of a migration.
     let needs_quick_expiry =
         matches!(world.options.scenario, Scenario::Cluster(Some(MigrationMistake::ArrivingKeysExpire)));
@@ -143,6 +144,11 @@ impl SimGroup {
 
     pub fn find(&self, what: String) {
         self.world.find(Finding::Broken, what);
+    }
+
+    /// Whether the caller runs in a second installation.
+    pub fn is_twin_current(&self) -> bool {
+        self.world.options.adds(Feature::Twin) && !self.world.nodes.iter().any(|node| node.machine.is_current())
     }
 
     /// A node that takes itself for Raft's leader.

@@ -19,7 +19,7 @@ use crate::{recording, tally};
 
 /// Templates as in [`crate::swarm::administration`]. `$name`, `$id` and `$node` are those of one drawn node.
 const OF_GROUPS: &[&str] = &[
-    "GROUP {STATUS|HELP|RECOVER|CREATE|REMOVE nobody}",
+    "GROUP {STATUS|HELP|FINISH-UPGRADE|RECOVER|CREATE|REMOVE nobody}",
     "SENTINEL {MASTER|REPLICAS|SENTINELS|CKQUORUM|GET-MASTER-ADDR-BY-NAME} mymaster",
     "{GROUP SWITCHOVER $name|FAILOVER TO $node|FAILOVER ABORT|REPLICAOF $node|REPLICAOF NO ONE}",
 ];

@@ -11,7 +11,7 @@ use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
 
 use super::nodes::{SimGroup, name_of};
-use super::{SPOILED_COMMAND, orders};
+use super::{SPOILED_COMMAND, orders, resolver, twin};
 use crate::client::{SimClient, text, try_ask};
 use crate::disk::DiskFaults;
 use crate::options::Crash;
@@ -41,6 +41,8 @@ impl GroupSteps {
     pub fn begin_step(&self, number: usize) {
         wires::set_faults(self.world.options.network.clone());
         orders::give(&self.group, number);
+        resolver::disturb(&self.world, number);
+        twin::visit(&self.group, number);
     }
 
     pub fn skew_clocks(&mut self) {

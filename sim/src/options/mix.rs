@@ -1,7 +1,7 @@
 //! The features that a timeline gets besides those of its course. Each has its own random stream, so none depends on another.
 
 use simurgh_protocol::config::ConfigKey;
-use simurgh_protocol::mistakes::EngineMistake;
+use simurgh_protocol::mistakes::{EngineMistake, GroupMistake};
 
 use super::{Course, Scenario, TimelineOptions};
 use crate::features::Feature;
@@ -10,7 +10,7 @@ use crate::swarm::directives;
 use crate::workload;
 
 /// Each feature that can be added, and the courses that take it. Any other course has it anyway, or has the reason here.
-const ADDED: [(Feature, &[Course]); 11] = {
+const ADDED: [(Feature, &[Course]); 13] = {
     use Course::{Cluster, Faults, Group, Operator, Replication, Swarm};
     [
         // The operator starts from other servers' folders, and switches the append-only file off.
@@ -24,6 +24,8 @@ const ADDED: [(Feature, &[Course]); 11] = {
         (Feature::Administration, &[Faults, Replication, Group, Cluster]),
         (Feature::Orders, &[Group, Cluster]),
         (Feature::Procedure, &[Group, Cluster]),
+        (Feature::Names, &[Group, Cluster]),
+        (Feature::Twin, &[Group, Cluster]),
         (Feature::AimedFaults, &[Faults, Replication, Group, Cluster]),
         (Feature::BusyShards, &[Replication, Group, Cluster]),
         (Feature::FailingDisk, &[Swarm]),
@@ -41,6 +43,11 @@ impl TimelineOptions {
             // Reads fail only on the lone node of a swarm.
             self.nodes = 1;
             self.added.push(Feature::FailingEngine);
+        }
+        match self.scenario {
+            Scenario::Group(Some(GroupMistake::NamesForgotten)) => self.added.push(Feature::Names),
+            Scenario::Group(Some(GroupMistake::CopyDialsOriginal)) => self.added.push(Feature::Twin),
+            _ => {}
         }
         if !self.scenario.is_mixed() {
             return;

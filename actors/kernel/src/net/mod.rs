@@ -14,6 +14,8 @@ mod address_book;
 pub mod faults;
 #[cfg(not(madsim))]
 pub mod inherited;
+#[cfg(madsim)]
+pub mod names;
 #[cfg(not(madsim))]
 mod real;
 mod resolve;

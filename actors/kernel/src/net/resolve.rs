@@ -59,8 +59,7 @@ pub(super) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>
     Ok(tokio::net::lookup_host((host, port)).await?.collect())
 }
 
-/// Simulated machines have no names.
 #[cfg(madsim)]
 pub(super) async fn resolve(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
-    Ok(host.parse().map(|address| SocketAddr::new(address, port)).into_iter().collect())
+    Ok(super::names::look_up(host).await?.map(|address| SocketAddr::new(address, port)).into_iter().collect())
 }

@@ -19,6 +19,7 @@ use madsim::task::NodeId;
 use madsim::time::TimeHandle;
 
 use super::faults::Faults;
+use super::names::NameFault;
 
 /// How long a machine without power leaves its peers in silence.
 const SILENCE_NS: Range<u64> = 200_000_000..3_000_000_000;
@@ -180,6 +181,8 @@ pub(super) struct Network {
     /// Until when nothing goes from one address to another: on all connections, or on those that were made to one port.
     cuts: BTreeMap<(IpAddr, IpAddr, Option<u16>), u64>,
     pub faults: Faults,
+    /// What is wrong with the name server, and until when.
+    pub name_fault: Option<(NameFault, u64)>,
     pub counts: Counts,
     random: u64,
     next_id: u64,
@@ -335,9 +338,12 @@ pub fn sever(from: IpAddr, to: SocketAddr) {
     });
 }
 
-/// Ends all cuts for new packets.
+/// Ends all cuts for new packets, and the fault of the name server.
 pub fn heal() {
-    with(|network| network.cuts.clear());
+    with(|network| {
+        network.cuts.clear();
+        network.name_fault = None;
+    });
 }
 
 /// Replaces the fault rates.

@@ -9,6 +9,7 @@
 use crate::group::map::ClusterMap;
 use crate::group::names::{NodeAddress, NodeId};
 use crate::group::node_entry::{NodeEntry, UNKNOWN_HOST};
+use simurgh_protocol::planted;
 use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
@@ -21,6 +22,7 @@ pub(super) struct Relocation {
 
 impl Relocation {
     pub fn new(map: &ClusterMap, own: NodeId, peers: &[NodeAddress]) -> Self {
+        planted!(CopyDialsOriginal, let peers = &peers[..0]);
         if peers.is_empty() || map.nodes.values().any(|entry| peers.contains(&entry.address)) {
             return Self::default();
         }

@@ -42,6 +42,7 @@ pub async fn run(group: &Arc<SimGroup>, fault: LastingFault) {
     let world = &group.world;
     let Some(mut striker) = Striker::prepare(group, fault).await else { return };
     let watch = Watch::begin(group, striker.primary, &striker.members).await;
+    super::resolver::fail_during(world, fault, lasts_ms(fault));
     let mut allowance = striker.strike().await;
     // Checkpoints come at random here. A former primary cannot cut the writes that one of them has stored.
     if allowance.may_lose && world.options.adds(Feature::Engine) {
