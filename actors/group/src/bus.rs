@@ -31,6 +31,8 @@ const QUEUED_FRAMES: usize = 128;
 const DIALERS_MAX: usize = 2 * NODES_MAX;
 const READ_BYTES: usize = 4096;
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
+/// The byte that tells a sender that its messages arrive is sent at most once in this time.
+const ANSWER_PAUSE_MS: i64 = 150;
 /// How long a silent connection is read once more before it is closed.
 const LAST_LOOK: Duration = Duration::from_millis(100);
 /// A line about a connection is logged once in this time.
@@ -139,7 +141,7 @@ impl Bus {
     async fn listen(&self, stream: NetStream, remote: &Address) -> Result<Infallible, BusError> {
         let encryption = Encryption::of(&self.node);
         let (mut stream, agreement, standing) = self.within(self.admit(stream, remote, encryption)).await?;
-        let mut input = BytesMut::new();
+        let (mut input, mut answer_due_ms) = (BytesMut::new(), 0);
         loop {
             input.reserve(READ_BYTES.max(input.len() / 2));
             let read = match self.within(stream.read_buf(&mut input)).await {
@@ -152,7 +154,10 @@ impl Bus {
             if read == 0 || self.is_outdated(encryption) {
                 return Err(BusError::Silent);
             }
-            self.within(send(&mut stream, &[0])).await?;
+            if monotonic_ms() >= answer_due_ms {
+                answer_due_ms = monotonic_ms() + ANSWER_PAUSE_MS;
+                self.within(send(&mut stream, &[0])).await?;
+            }
             while relay::is_next(&input)
                 && let Some(message) = relay::decode(&mut input)?
             {
@@ -208,10 +213,18 @@ impl Bus {
         let unanswered = async { while matches!(self.within(reader.read(&mut [0; 64])).await, Ok(1..)) {} };
         let sending = async {
             while let Some(frame) = frames.recv().await.filter(|_| is_current()) {
-                match agreement.adapt(frame) {
-                    Ok(frame) => send(&mut writer, &frame).await?,
-                    Err(error) => self.complain(format!("Cannot talk to the node {address}: {error}")),
+                // The frames of one step share a packet, so the peer wakes once.
+                let mut packet = Vec::new();
+                for frame in std::iter::once(frame).chain(std::iter::from_fn(|| frames.try_recv().ok())) {
+                    match agreement.adapt(frame) {
+                        Ok(frame) => packet.extend_from_slice(&frame),
+                        Err(error) => self.complain(format!("Cannot talk to the node {address}: {error}")),
+                    }
+                    if packet.len() >= READ_BYTES {
+                        break;
+                    }
                 }
+                send(&mut writer, &packet).await?;
             }
             Ok(())
         };

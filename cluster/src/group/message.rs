@@ -217,6 +217,12 @@ impl Beacon {
             ..self.clone()
         }
     }
+
+    /// Whether the node has written or saved nothing between the two beacons.
+    pub fn has_rested_since(&self, earlier: &Self) -> bool {
+        let progress = |it: &Self| (it.synced, it.committed, it.version, it.map_index, it.condition);
+        progress(self) == progress(earlier)
+    }
 }
 
 impl Envelope {

@@ -13,7 +13,7 @@ use crate::group::names::{NodeAddress, NodeId, is_valid_name};
 use crate::group::peers::Peer;
 use std::collections::BTreeSet;
 
-/// Contacts that are not near get a beacon once in so many ticks.
+/// Contacts that are not near get a beacon once in so many ticks. So do all contacts of a node at rest.
 const FAR_TICKS: u64 = 2;
 
 impl GroupController {
@@ -98,8 +98,11 @@ impl GroupController {
             return self.outbox.connect(leads(&self.local));
         };
         let has_news = self.outbox.note_beacon(&beacon);
-        if is_tick || has_news {
-            let audience = audience(&self.local, has_news || self.local.ticks.is_multiple_of(FAR_TICKS));
+        let has_leader = self.local.membership.raft().is_some_and(|raft| raft.leader().is_some());
+        let is_busy_tick = is_tick && !(self.outbox.note_tick(&beacon) && has_leader);
+        let includes_far = has_news || (is_tick && self.local.ticks.is_multiple_of(FAR_TICKS));
+        if is_busy_tick || includes_far {
+            let audience = audience(&self.local, includes_far);
             self.outbox.send_beacon(&self.local, &self.state_file, beacon, audience);
         }
     }

@@ -181,10 +181,11 @@ impl GroupController {
         {
             self.local.addresses.replace_run(old.run, run);
         }
-        let is_same = |old: &Peer| old.run == run && old.beacon.without_counters() == peer.beacon.without_counters();
-        self.has_news = self.local.membership.is_urgent(node)
-            || self.local.is_down(node)
-            || !self.local.peers.heard.get(&node).is_some_and(is_same);
+        let is_same = |old: &Peer| {
+            (old.run, old.cluster, old.beacon.without_counters()) == (run, cluster, peer.beacon.without_counters())
+                && (peer.beacon.has_rested_since(&old.beacon) || !self.local.membership.is_urgent(node))
+        };
+        self.has_news = self.local.is_down(node) || !self.local.peers.heard.get(&node).is_some_and(is_same);
         // What a node has synced in a cluster of its own says nothing about this one.
         self.local.peers.note(node, peer, is_in_map && (is_fellow || cluster.is_none()), map_nodes);
     }

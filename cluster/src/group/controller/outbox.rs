@@ -16,6 +16,8 @@ pub(super) struct Outbox {
     actions: Vec<GroupAction>,
     /// Without its counters.
     last_beacon: Option<Beacon>,
+    /// The beacon of the last tick.
+    ticked_beacon: Option<Beacon>,
 }
 
 impl Outbox {
@@ -77,6 +79,11 @@ impl Outbox {
     pub fn note_beacon(&mut self, beacon: &Beacon) -> bool {
         let previous = self.last_beacon.replace(beacon.without_counters());
         previous != self.last_beacon
+    }
+
+    /// Remembers the beacon of a tick, and returns whether the node has rested since the tick before.
+    pub fn note_tick(&mut self, beacon: &Beacon) -> bool {
+        self.ticked_beacon.replace(beacon.clone()).is_some_and(|earlier| beacon.has_rested_since(&earlier))
     }
 
     /// Peers remember a beacon's version, so a beacon that overtakes a save names the version before it.
