@@ -22,6 +22,8 @@ use raft::{
 use simurgh_protocol::sometimes;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
+/// A candidate repeats its requests after so many ticks. Earlier ones would meet the first requests of its peers, and split the vote.
+const REPEAT_TICKS: usize = 3;
 /// Applied entries that stay in the log. A node that is further behind gets the whole map.
 const ENTRIES_KEPT: u64 = 8;
 const APPEND_BYTES_MAX: u64 = 256 << 10;
@@ -42,7 +44,8 @@ const KINDS: [(RaftKind, MessageType); 10] = [
 /// Starts Raft on a log. `None` if the library refuses the log.
 pub(in crate::group) fn start(id: NodeId, log: ControlLog) -> Option<Box<dyn Consensus>> {
     let is_alone = log.applied.voters.iter().eq([&id]);
-    let mut raft = RaftRs { node: open(id, log.clone())?, last_good: log, output: RaftOutput::default() };
+    let mut raft =
+        RaftRs { node: open(id, log.clone())?, last_good: log, output: RaftOutput::default(), asked: Vec::new() };
     if is_alone {
         raft.run(|node| drop(node.campaign())).ok()?;
     }
@@ -70,6 +73,8 @@ struct RaftRs {
     node: RawNode<ControlLog>,
     last_good: ControlLog,
     output: RaftOutput,
+    /// The last requests for votes.
+    asked: Vec<Message>,
 }
 
 impl RaftRs {
@@ -101,6 +106,10 @@ impl RaftRs {
             self.last_good = self.node.store().clone();
         }
         self.output.messages.extend(messages.iter().filter_map(export));
+        let asks = |it: &Message| matches!(it.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
+        if messages.iter().any(asks) {
+            self.asked = messages.into_iter().filter(asks).collect();
+        }
         Ok(())
     }
 
@@ -127,6 +136,12 @@ impl RaftRs {
 impl Consensus for RaftRs {
     fn tick(&mut self) {
         self.attempt(|node| _ = node.tick());
+        // A request that was lost, or has met a node that is starting, would cost a whole timeout.
+        let raft = &self.node.raft;
+        if matches!(raft.state, StateRole::PreCandidate | StateRole::Candidate) && raft.election_elapsed >= REPEAT_TICKS
+        {
+            self.output.messages.extend(self.asked.iter().filter_map(export));
+        }
     }
 
     fn step(&mut self, from: NodeId, message: RaftMessage) -> Result<(), Contradiction> {
