@@ -3,10 +3,19 @@
 use crate::group::names::NodeAddress;
 use std::collections::BTreeMap;
 
+/// Of two addresses of one run, one that has not answered for this much longer is taken for a stale name.
+const STALE_MS: u64 = 5000;
+
+#[derive(Debug, Clone, Copy)]
+struct Answer {
+    run: u64,
+    at_ms: u64,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Addresses {
-    /// The run that answers at each address of `group-peers`.
-    listed_runs: BTreeMap<NodeAddress, u64>,
+    /// Who has last answered at each address of `group-peers`.
+    listed: BTreeMap<NodeAddress, Answer>,
     /// This node's IP address on its first connection.
     local_host: Option<String>,
     /// The run that this process had while it loaded its data.
@@ -15,15 +24,28 @@ pub(super) struct Addresses {
 
 impl Addresses {
     pub fn run_at(&self, address: &NodeAddress) -> Option<u64> {
-        self.listed_runs.get(address).copied()
+        self.listed.get(address).map(|answer| answer.run)
+    }
+
+    fn answers_of(&self, run: u64) -> impl Iterator<Item = (&NodeAddress, u64)> {
+        self.listed.iter().filter(move |(_, answer)| answer.run == run).map(|(address, answer)| (address, answer.at_ms))
     }
 
     pub fn listed_for(&self, run: u64) -> Option<&NodeAddress> {
-        self.listed_runs.iter().find(|(_, listed)| **listed == run).map(|(address, _)| address)
+        let newest_ms = self.answers_of(run).map(|(_, at_ms)| at_ms).max()?;
+        self.answers_of(run).find(|(_, at_ms)| at_ms + STALE_MS > newest_ms).map(|(address, _)| address)
     }
 
-    pub fn note_listed(&mut self, address: NodeAddress, run: u64) {
-        self.listed_runs.insert(address, run);
+    /// The `peers` to dial, to learn who answers there. If two lead to one node, a name may still have the address that this node
+    /// has inherited, so both are asked again.
+    pub fn in_doubt<'a>(&self, peers: &'a [NodeAddress]) -> impl Iterator<Item = &'a NodeAddress> {
+        let mut counts = BTreeMap::<u64, usize>::new();
+        self.listed.values().for_each(|answer| *counts.entry(answer.run).or_default() += 1);
+        peers.iter().filter(move |address| self.run_at(address).is_none_or(|run| counts[&run] > 1))
+    }
+
+    pub fn note_listed(&mut self, address: NodeAddress, run: u64, at_ms: u64) {
+        self.listed.insert(address, Answer { run, at_ms });
     }
 
     pub fn is_first_run(&self, run: u64) -> bool {
@@ -37,7 +59,7 @@ impl Addresses {
 
     /// A process has loaded its data, and goes on under another run.
     pub fn replace_run(&mut self, old: u64, new: u64) {
-        self.listed_runs.values_mut().filter(|run| **run == old).for_each(|run| *run = new);
+        self.listed.values_mut().filter(|answer| answer.run == old).for_each(|answer| answer.run = new);
     }
 
     pub fn local_host(&self) -> Option<&String> {

@@ -87,8 +87,7 @@ impl GroupController {
             return;
         }
         if is_tick {
-            let dialled =
-                self.local.settings.peers.iter().filter(|address| self.local.addresses.run_at(address).is_none());
+            let dialled = self.local.addresses.in_doubt(&self.local.settings.peers);
             let probed = self.local.relocation.address_to_probe().filter(|_| !self.local.has_majority());
             self.outbox.connect(dialled.chain(probed).cloned());
             introduce_moved_nodes(&self.local, &mut self.outbox);

@@ -15,7 +15,7 @@ impl GroupController {
         let run = if self.local.addresses.is_first_run(run) { self.local.run.id() } else { run };
         self.local.relocation.note_connection(&address, run == self.local.run.id());
         if self.local.settings.peers.contains(&address) {
-            self.local.addresses.note_listed(address.clone(), run);
+            self.local.addresses.note_listed(address.clone(), run, self.local.now_ms);
         }
         if is_valid_name(&local_host) {
             self.local.addresses.offer_local_host(local_host);
