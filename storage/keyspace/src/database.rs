@@ -92,8 +92,16 @@ impl Database {
     #[must_use]
     #[inline(always)]
     pub fn fresh_access(&self, key: &Key<'_>, policy: AccessPolicy, wall_ms: i64, turnover: &Turnover) -> u32 {
-        let has_come_back = policy == AccessPolicy::Density && self.recently_evicted.has(key.hash);
+        let has_come_back = policy == AccessPolicy::Density && self.recently_evicted.note_store(key.hash, turnover);
         policy.fresh(policy.clock_ms(wall_ms, turnover)) + u32::from(has_come_back)
+    }
+
+    /// A read has not found the key.
+    #[inline(always)]
+    pub fn note_miss(&self, key: &Key<'_>, policy: &AccessPolicy, turnover: &Turnover) {
+        if matches!(policy, AccessPolicy::Density) {
+            self.recently_evicted.note_miss(key.hash, turnover);
+        }
     }
 
     fn cold_counts(&self) -> KeyCounts {

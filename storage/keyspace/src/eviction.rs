@@ -109,6 +109,8 @@ pub struct Eviction<'a> {
     pub access: AccessPolicy,
     /// The time, by [`AccessPolicy::clock_ms`].
     pub now_ms: i64,
+    /// How far `*-density` spares keys that were never used.
+    pub mercy: u64,
     /// The hash of this process.
     pub hasher: &'a KeyHasher,
     /// `notify-keyspace-events`: the enabled classes.
@@ -211,7 +213,7 @@ impl Eviction<'_> {
         match EvictionOrder::of(self.policy) {
             EvictionOrder::Idle => u64::from(idle_seconds(access, self.now_ms)),
             EvictionOrder::Frequency => u64::from(u32::MAX - self.access.frequency(access, self.now_ms)),
-            EvictionOrder::Density => cost_per_hit(access, bytes, self.now_ms),
+            EvictionOrder::Density => cost_per_hit(access, bytes, self.now_ms, self.mercy),
             EvictionOrder::Expiry | EvictionOrder::None => 0,
         }
     }

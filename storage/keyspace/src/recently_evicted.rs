@@ -2,6 +2,8 @@
 //!
 //! A key that was never used is evicted early. If it comes back soon, that was a mistake, so it then begins as if used once.
 
+use simurgh_values::turnover::Turnover;
+
 /// A table in which a later key overwrites an earlier one. It has between one and two bytes for each key of its database.
 #[derive(Debug, Default)]
 pub(crate) struct RecentlyEvicted(Box<[u8]>);
@@ -19,8 +21,25 @@ impl RecentlyEvicted {
         self.0[index] = mark;
     }
 
+    #[inline(never)]
+    pub fn note_miss(&self, hash: u64, turnover: &Turnover) {
+        if self.has(hash) {
+            turnover.note_miss();
+        }
+    }
+
+    /// Returns whether the new key has come back.
+    #[inline(never)]
+    pub fn note_store(&self, hash: u64, turnover: &Turnover) -> bool {
+        let has_come_back = self.has(hash);
+        if has_come_back {
+            turnover.note_return();
+        }
+        has_come_back
+    }
+
     /// Wrongly true for one in 255 other keys.
-    pub fn has(&self, hash: u64) -> bool {
+    fn has(&self, hash: u64) -> bool {
         let (index, mark) = self.place(hash);
         self.0.get(index) == Some(&mark)
     }

@@ -25,6 +25,8 @@ const USES_MAX: u32 = 31;
 const IDLE_MINUTES_MIN: u64 = 8;
 /// A key that was never used is worth this many times less than its one store would make it.
 const NEWCOMER_PENALTY: u64 = 3;
+/// With this [mercy](Turnover::mercy), a key that was never used is worth as much as one that was used once.
+pub const MERCY_MAX: u64 = 4096;
 /// A stamp up to this far ahead was made by another thread after the clock was read.
 const AHEAD_MINUTES_MAX: u32 = 1024;
 
@@ -119,12 +121,12 @@ fn uses_of(access: u32) -> u32 {
 ///
 /// A key promises more hits the more it has had, and the more recent the last one is.
 #[must_use]
-pub fn cost_per_hit(access: u32, bytes: u64, now_ms: i64) -> u64 {
+pub fn cost_per_hit(access: u32, bytes: u64, now_ms: i64, mercy: u64) -> u64 {
     let elapsed = minutes(now_ms).wrapping_sub(access >> 8) & 0xffff;
     let idle = if elapsed > 0xffff - AHEAD_MINUTES_MAX { 0 } else { u64::from(elapsed) };
     let cost = bytes.saturating_mul((idle + IDLE_MINUTES_MIN) * u64::from(USES_MAX + 1));
     match uses_of(access) {
-        0 => cost.saturating_mul(NEWCOMER_PENALTY),
+        0 => cost.saturating_mul(NEWCOMER_PENALTY * (MERCY_MAX - mercy) + mercy / 2) / MERCY_MAX,
         uses => cost / u64::from(uses + 1),
     }
 }
@@ -174,7 +176,7 @@ mod tests {
     #[test]
     fn a_use_that_is_stamped_after_the_clock_was_read_is_not_the_oldest() {
         let used_at = |minute: i64| AccessPolicy::Density.used(0, minute * 60_000, || 0.0);
-        let cost = |access| cost_per_hit(access, 100, 65_535 * 60_000);
+        let cost = |access| cost_per_hit(access, 100, 65_535 * 60_000, 0);
         assert_eq!(cost(used_at(65_537)), cost(used_at(65_535)));
         assert!(cost(used_at(65_534)) > cost(used_at(65_535)));
     }

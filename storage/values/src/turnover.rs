@@ -2,11 +2,19 @@
 //!
 //! A busy cache replaces its whole content within seconds, and a quiet one within weeks. Idle times tell keys apart in both only if
 //! they are measured in evictions too.
+//!
+//! It also learns whether to spare keys that were never used. Mostly such a key is worth little, and a client that misses it stores it
+//! again. But a task's result is stored once and read once. So each miss of an evicted key adds to the *mercy* for unused keys, unless
+//! a store follows.
 
+use crate::access::MERCY_MAX;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 /// Evicting as many bytes as the cache holds counts as so many minutes.
 const MINUTES_PER_TURNOVER: u64 = 256;
+
+/// A thousand misses give full mercy. It falls by one each minute of eviction, so it lasts for 16 turnovers.
+const MERCY_PER_MISS: u64 = 4;
 
 /// Each use of a key reads `minutes`, so the counter that each eviction writes is in another cache line.
 #[derive(Debug, Default)]
@@ -18,6 +26,7 @@ struct Padded(AtomicU64);
 pub struct Turnover {
     minutes: Padded,
     evicted_bytes: Padded,
+    mercy: Padded,
 }
 
 impl Turnover {
@@ -28,7 +37,28 @@ impl Turnover {
         let minutes = before.wrapping_add(bytes) / per_minute;
         if let passed @ 1.. = minutes.saturating_sub(before / per_minute) {
             self.minutes.0.fetch_add(passed, Relaxed);
+            self.lower_mercy(passed);
         }
+    }
+
+    /// A read has missed a key that was evicted lately.
+    pub fn note_miss(&self) {
+        let _ = self.mercy.0.try_update(Relaxed, Relaxed, |it| (it < MERCY_MAX).then_some(it + MERCY_PER_MISS));
+    }
+
+    /// Such a key is stored again. That outweighs two misses, because several clients may have missed it.
+    pub fn note_return(&self) {
+        self.lower_mercy(2 * MERCY_PER_MISS);
+    }
+
+    fn lower_mercy(&self, by: u64) {
+        let _ = self.mercy.0.try_update(Relaxed, Relaxed, |it| (it > 0).then_some(it.saturating_sub(by)));
+    }
+
+    /// From 0 to [`MERCY_MAX`].
+    #[must_use]
+    pub fn mercy(&self) -> u64 {
+        self.mercy.0.load(Relaxed).min(MERCY_MAX)
     }
 
     /// The lead over the wall clock. An access field has 16 bits of minutes, so it wraps there.

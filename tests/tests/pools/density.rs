@@ -52,3 +52,22 @@ fn keys_that_were_hot_leave_once_the_cache_has_turned_over_without_them() {
         assert_eq!(count_existing(&mut client, &hot), 0, "with {threads} threads");
     }
 }
+
+#[test]
+fn results_that_are_stored_once_and_read_once_are_kept_until_that_read() {
+    for threads in [1, 8] {
+        let server = cache(&format!("--threads {threads} --maxmemory-policy allkeys-density"));
+        let mut client = connect(&server);
+        limit_memory(&mut client, 8 << 20);
+        let (results, value) = (names("result", 40_000), "x".repeat(950));
+        let batches: Vec<&[String]> = results.chunks(100).collect();
+        let mut found = Vec::new();
+        // A result is read after a quarter of the cache has been stored behind it.
+        for (stored, read) in batches[20..].iter().zip(&batches) {
+            ask_ok(&mut client, &format!("MSET {} {value}", stored.join(&format!(" {value} "))));
+            found.push(ask(&mut client, &format!("TOUCH {}", read.join(" "))).parse::<usize>().unwrap());
+        }
+        let last: usize = found.iter().rev().take(100).sum();
+        assert!(last >= 9700, "{last} of the last 10,000 with {threads} threads");
+    }
+}

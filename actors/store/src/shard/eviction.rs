@@ -55,6 +55,7 @@ pub(super) fn eviction_terms<'a>(cx: &'a ShardContext, live: &Live, policy: MaxM
         samples: live.config.max_memory_samples as usize,
         access: live.storage.access,
         now_ms: live.storage.access.clock_ms(time::wall_ms(), &cx.layout.turnover),
+        mercy: cx.layout.turnover.mercy(),
         hasher: &cx.layout.hasher,
         events: live.storage.events,
     };

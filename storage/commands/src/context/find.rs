@@ -53,6 +53,9 @@ impl Context<'_> {
             }
         }
         shard.stats.misses += u64::from(traces.count);
+        if traces.count {
+            shard.database(self.database).note_miss(key, &self.settings.access, &self.layout.turnover);
+        }
         if traces.event {
             self.effects.tell(events(), Class::KEY_MISS, "keymiss", self.database, key.bytes);
         }

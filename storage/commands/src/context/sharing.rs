@@ -37,6 +37,9 @@ impl Context<'_> {
                 entry.note_access(access);
             }
         }
+        if entry.is_none() && traces.count {
+            shard.database(self.database).note_miss(key, &self.settings.access, &self.layout.turnover);
+        }
         if let Some(lookups) = &mut self.effects.sharing {
             let position = shard.log_position;
             planted!(FirstShardOnly if lookups.hits + lookups.misses > 0, let position = 0);

@@ -36,6 +36,7 @@ impl EvictionFixture {
             access: access_policy(policy, 10, 1),
             now_ms: self.now_ms,
             hasher: &self.layout.hasher,
+            mercy: 0,
             events: Class::NONE,
         };
         for _ in 0..count {
@@ -138,6 +139,7 @@ fn random_draws_are_even_over_databases_and_keys() {
             access: AccessPolicy::Lru,
             now_ms: 0,
             hasher: &world.layout.hasher,
+            mercy: 0,
             events: Class::NONE,
         };
         let mut drawn = [0usize; 1000];
@@ -161,7 +163,7 @@ fn samples_are_even_over_keys_with_and_without_an_expiry() {
     }
     for policy in [MaxMemoryPolicy::AllkeysLru, MaxMemoryPolicy::VolatileLru] {
         let (access, hasher) = (AccessPolicy::Lru, &world.layout.hasher);
-        let eviction = Eviction { policy, samples: 5, access, now_ms: 0, hasher, events: Class::NONE };
+        let eviction = Eviction { policy, samples: 5, access, now_ms: 0, hasher, mercy: 0, events: Class::NONE };
         let (mut drawn, mut sample) = ([0usize; 2000], Vec::new());
         for _ in 0..40_000 {
             eviction.draw_neighbours(&world.shard, &mut world.random, 5, &mut sample).unwrap();
@@ -193,6 +195,7 @@ fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
     world.shard.watch(0, &watched, &flag);
     // Ten draws of two keys find both.
     let eviction = Eviction {
+        mercy: 0,
         policy: MaxMemoryPolicy::AllkeysLru,
         samples: 10,
         access: AccessPolicy::Lru,
