@@ -4,9 +4,10 @@ use crate::knobs::Knob;
 use std::ops::{Deref, Range};
 use std::sync::{Arc, Weak};
 
-/// Arguments and replies of at least this many bytes keep their buffers. Shorter ones are cheaper to copy. A value of exactly
-/// 64 KiB is common, and its request would push it into the next size class.
+/// Arguments and replies of at least this many bytes keep their buffers. Shorter ones are cheaper to copy.
 pub const SHARED_BYTES_MIN: usize = 65 * 1024;
+/// A value of this size keeps its buffer even if that wastes address space, because a copy would double the peak of memory.
+const COPIED_BYTES_MAX: usize = 1 << 20;
 /// Stored strings of at least this many bytes are sent from their own buffers.
 pub const SHARED_VALUE_MIN: usize = 16 * 1024;
 
@@ -115,7 +116,11 @@ impl RequestBuffer {
     /// Whether a value of `length` bytes wastes little enough of a buffer to keep it.
     #[must_use]
     pub fn is_worth_keeping(length: usize, buffer_bytes: usize) -> bool {
-        length >= Knob::SharedString.or(SHARED_BYTES_MIN) && length >= buffer_bytes - buffer_bytes / 16
+        // The allocator has four sizes to each doubling, and the words around the value must not cost the next one.
+        let size = length.next_multiple_of((length.next_power_of_two() / 8).max(1));
+        length >= Knob::SharedString.or(SHARED_BYTES_MIN)
+            && length >= buffer_bytes - buffer_bytes / 16
+            && (buffer_bytes <= size || length >= COPIED_BYTES_MAX)
     }
 
     /// The buffer, if `bytes` are nearly all of it.

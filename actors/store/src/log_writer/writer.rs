@@ -124,6 +124,9 @@ impl AofWriter {
         let mode = self.store.log.mode();
         planted!(ForgottenLastGroup if is_last, return false);
         let is_cut = cut.is_some();
+        if is_cut {
+            self.store.log.set_switching(true);
+        }
         self.cut = cut;
         let did = self.store(group, position, mode, is_last || is_cut || !stage.has_file()).await;
         if !stage.has_file() {
@@ -143,6 +146,7 @@ impl AofWriter {
             self.switch(cut).await;
         }
         if is_cut {
+            self.store.log.set_switching(false);
             // The records behind the cut are still in the buffer.
             self.store.log.writer.send_once(LogMessage::Appended);
         }

@@ -71,7 +71,9 @@ impl Samples {
         if is_due {
             state.samples.push_back(sample);
         }
-        if state.samples.len() > SAMPLES {
+        // The timer of an idle node runs only once a second.
+        let is_old = |second: &Sample| sample.at_ms - second.at_ms > SAMPLES as i64 * SAMPLE_MS;
+        while state.samples.len() > SAMPLES || state.samples.get(1).is_some_and(is_old) {
             state.samples.pop_front();
         }
     }

@@ -52,7 +52,7 @@ pub const CONGESTED_BYTES: usize = 256 << 20;
 #[derive(Default)]
 pub struct AofLog {
     mode: AtomicU8,
-    /// The mode, with `QUORUM_BIT` in a group whose replies wait for a quorum.
+    /// The mode, with `QUORUM_BIT` in a group whose replies wait for a quorum, and with `SWITCH_BIT`.
     promise_bits: AtomicU8,
     /// Whether a quorum has ever been the default. Replies from that time may still wait.
     has_promised_quorum: AtomicBool,
@@ -132,7 +132,8 @@ impl AofLog {
     pub fn set_mode(&self, mode: FsyncMode) {
         let mode = self.mode_in_group(mode);
         self.mode.store(mode as u8, Ordering::Release);
-        self.promise_bits.update(Ordering::AcqRel, Ordering::Acquire, |bits| bits & promise::QUORUM_BIT | mode as u8);
+        let flags = promise::QUORUM_BIT | promise::SWITCH_BIT;
+        self.promise_bits.update(Ordering::AcqRel, Ordering::Acquire, |bits| bits & flags | mode as u8);
         self.writer.send_once(LogMessage::ModeChanged);
     }
 
@@ -168,6 +169,12 @@ impl AofLog {
         let switched = self.stream().file.begin_cut(starts, plan);
         self.writer.send_once(LogMessage::Cut);
         switched
+    }
+
+    /// The writer begins or ends the change to the file of a cut.
+    pub(crate) fn set_switching(&self, is_on: bool) {
+        let bit = if is_on { promise::SWITCH_BIT } else { 0 };
+        self.promise_bits.update(Ordering::AcqRel, Ordering::Acquire, |bits| bits & !promise::SWITCH_BIT | bit);
     }
 
     /// Drops the cut of a cancelled rewrite, which then stops waiting for the writer.

@@ -4,6 +4,8 @@ use simurgh_protocol::config::{AppendFsync, Config};
 
 /// Added to a mode in the bits of [`Promise::of_bits`], where replies wait for a quorum by default.
 pub(super) const QUORUM_BIT: u8 = 8;
+/// The writer changes to a new file, which takes several syncs. `deferred` would get far ahead of the file meanwhile.
+pub(super) const SWITCH_BIT: u8 = 16;
 
 /// What a reply promises about the append-only file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,14 +106,19 @@ impl Promise {
     /// What replies wait for by default, from the bits of the log's mode.
     #[inline]
     pub(super) fn of_bits(bits: u8) -> Option<Self> {
-        const BY_MODE: [Option<Promise>; 16] = {
-            let mut promises = [Some(Promise::Quorum); 16];
-            promises[FsyncMode::Off as usize] = None;
+        const BY_MODE: [Option<Promise>; 32] = {
+            let mut promises = [Some(Promise::Quorum); 32];
+            let mut switch = 0;
+            while switch <= SWITCH_BIT as usize {
+                promises[switch | FsyncMode::Off as usize] = None;
+                promises[switch | FsyncMode::Deferred as usize] = Some(Promise::Attempted);
+                promises[switch | FsyncMode::No as usize] = Some(Promise::Attempted);
+                promises[switch | FsyncMode::EverySecond as usize] = Some(Promise::Attempted);
+                promises[switch | FsyncMode::Write as usize] = Some(Promise::InForce);
+                promises[switch | FsyncMode::Always as usize] = Some(Promise::Synced);
+                switch += SWITCH_BIT as usize;
+            }
             promises[FsyncMode::Deferred as usize] = None;
-            promises[FsyncMode::No as usize] = Some(Promise::Attempted);
-            promises[FsyncMode::EverySecond as usize] = Some(Promise::Attempted);
-            promises[FsyncMode::Write as usize] = Some(Promise::InForce);
-            promises[FsyncMode::Always as usize] = Some(Promise::Synced);
             promises
         };
         BY_MODE[usize::from(bits) % BY_MODE.len()]

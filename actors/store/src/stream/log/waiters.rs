@@ -80,7 +80,10 @@ impl AofLog {
     pub fn wake_when_kept(&self, core: usize, promise: Promise, position: u64, waker: &Waker) {
         let waiter = PositionWaiter { position, promise, waker: waker.clone() };
         let core = &self.waiting[core];
-        if self.mode() == FsyncMode::Deferred {
+        // The core that has appended the record may be running a long command by now.
+        if !core.is_told.load(SeqCst)
+            && (position > self.kept(Promise::Attempted) || self.mode() == FsyncMode::Deferred)
+        {
             core.tell();
         }
         let mut waiters = core.waiters.lock();
