@@ -3,7 +3,6 @@
 //! A read in the queue gets its shards to itself, which sends the next wide read there too. Such a *convoy* would never end, and would
 //! run on one core. So a wide read that cannot share lets its core's other clients run, and tries again.
 
-use crate::client::incoming::Incoming;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_store::shard::placement::Placement;
 use std::sync::atomic::AtomicU64;
@@ -25,22 +24,22 @@ pub struct ConvoyGuard {
 }
 
 impl ConvoyGuard {
-    /// Whether a batch whose next read cannot share its shards should try again later.
+    /// Whether a batch whose next read cannot share its shards should try again later. `until_ns` is 0 at its first try.
     #[cold]
-    pub(super) fn stands_aside(&self, incoming: &mut Incoming) -> bool {
+    pub fn stands_aside(&self, read: &Placement, until_ns: &mut u64) -> bool {
         let (shards_min, patience_ns) =
             if rehearsal::is_on() { (2, SIMULATED_PATIENCE_NS) } else { (WIDE_SHARDS_MIN, PATIENCE_NS) };
-        if !matches!(&incoming.waiting()[0].placement, Placement::Shards(set) if set.iter().count() >= shards_min) {
+        if !matches!(read, Placement::Shards(set) if set.iter().count() >= shards_min) {
             return false;
         }
         let now_ns = time::monotonic_ns();
         if now_ns < self.queues_until_ns.load(Relaxed) {
             return false;
         }
-        if incoming.stands_aside_until_ns == 0 {
-            incoming.stands_aside_until_ns = now_ns + patience_ns;
+        if *until_ns == 0 {
+            *until_ns = now_ns + patience_ns;
         }
-        let is_patient = now_ns < incoming.stands_aside_until_ns;
+        let is_patient = now_ns < *until_ns;
         if !is_patient {
             self.queues_until_ns.store(now_ns + QUEUEING_NS, Relaxed);
         }

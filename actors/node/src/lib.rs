@@ -10,12 +10,14 @@
 //! | `node`, `status` | the state that all connections share; its summary for the simulator |
 //! | `observers` | Pub/Sub, keyspace events, client-side caching, monitors |
 //! | `access`, `listening`, `readers` | access control; the bound sockets; the turns of long reads |
+//! | `convoy` | keeps wide reads out of the queue of the shards |
 //! | `registry` | connected clients as other threads see and reach them |
 
 #![allow(missing_docs, reason = "items are public only for the layers above")]
 
 pub mod access;
 pub mod client;
+mod convoy;
 pub mod execution;
 pub mod listening;
 pub mod long_jobs;

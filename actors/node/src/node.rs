@@ -3,7 +3,7 @@
 use crate::access::audit::AuditTrail;
 use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
-use crate::execution::convoy::ConvoyGuard;
+use crate::convoy::ConvoyGuard;
 use crate::listening::Listening;
 use crate::long_jobs::LongJobs;
 use crate::observers::Observers;

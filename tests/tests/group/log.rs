@@ -128,9 +128,9 @@ fn former_primary_returns(options: &str, tail: &str, is_in_base: bool) -> (u64, 
 
 #[test]
 fn a_former_primary_undoes_its_uncommitted_end_even_if_its_base_has_that() {
-    for is_in_base in [false, true] {
-        assert_eq!(former_primary_returns("", OF_KEYS, is_in_base), (1, 0));
-    }
+    assert_eq!(former_primary_returns("", OF_KEYS, false), (1, 0));
+    // The increment with that end must outlast the start.
+    assert_eq!(former_primary_returns("--repl-log-retention 3600", OF_KEYS, true), (1, 0));
 }
 
 #[test]

@@ -24,7 +24,6 @@ pub mod script;
 mod accounting;
 mod admit_run;
 pub mod blocking;
-pub(crate) mod convoy;
 pub mod detached;
 mod dropping;
 mod execute;

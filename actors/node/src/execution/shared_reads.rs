@@ -69,7 +69,10 @@ fn run_reads(client: &mut Client, node: &Node) -> bool {
                 break;
             }
         } else if std::mem::replace(&mut has_waited, true) {
-            return node.convoys.stands_aside(&mut client.incoming);
+            let mut until_ns = client.incoming.stands_aside_until_ns;
+            let stands_aside = node.convoys.stands_aside(&waiting[0].placement, &mut until_ns);
+            client.incoming.stands_aside_until_ns = until_ns;
+            return stands_aside;
         } else {
             drop(share);
             node.locks.await_sharing(wanted);
@@ -102,7 +105,7 @@ fn run_once(client: &mut Client, node: &Node, mut shards: SharedShards<'_>, coun
     let unusual =
         client.with_context_and_node(&mut shards, None, |cx, node| run.execute_making_way(cx, node, requests));
     client.reply.give_up_at(outer_end);
-    // A read that runs again leaves no trace.
+    // A read that runs again counts its hits then. Only the uses of its keys count twice.
     let lookups = client.effects.sharing.take().filter(|_| unusual.is_some()).unwrap_or(run.source.lookups);
     client.effects.has_unusual_reply &= unusual.is_some();
     node.stats.shared_hits.add(lookups.hits.into());
