@@ -157,7 +157,10 @@ impl GroupController {
         if self.local.peers.has_rival(node, &peer, self.local.settings.rules.timeout_ms) {
             return self.outbox.refuse("a running node has its id. Do not start two nodes from copies of one folder");
         }
-        self.local.relocation.note_address(node, &peer.beacon.node.address);
+        let is_listed = self.local.relocation.count() > 0 && self.local.addresses.listed_for(run).is_some();
+        if !self.local.relocation.admit(node, &peer.beacon.node.address, is_listed) {
+            return;
+        }
         if let Some(cause) = expulsion_of(&self.local, node, run, cluster, &peer.beacon) {
             return self.outbox.send_to(&self.local, peer.beacon.node.address, Message::Expelled { node, run, cause });
         }

@@ -176,7 +176,12 @@ impl GroupController {
             let what = if applied.map.is_unsharded() { "group" } else { "cluster" };
             self.outbox.inform(format!("This node has joined a {what} of {} nodes", applied.map.nodes.len()));
             self.meetings.note_departure(&self.local);
+            // The map is older than this node's address if both nodes are copies.
+            let has_moved = self.local.own_address().as_ref() != Some(&applied.map.nodes[&self.local.id()].address);
             self.enter(applied);
+            if has_moved {
+                self.local.check_relocation();
+            }
         }
     }
 

@@ -222,7 +222,7 @@ impl LocalNode {
         let id = self.membership.former_id().unwrap_or(self.id());
         self.relocation = Relocation::new(&applied.map, id, &self.settings.peers);
         if let Some(announced) = self.own_address().filter(|_| self.settings.announced_host.is_some()) {
-            self.relocation.note_address(id, &announced);
+            self.relocation.admit(id, &announced, true);
         }
     }
 

@@ -1,38 +1,42 @@
 //! Keeps a copy of an installation away from the original.
 //!
-//! A copy has the original's ids, secret and map, so only `group-peers` tells the two apart. If that list has no address of the
-//! saved map, the node sends nothing to those addresses, and as the leader it takes them out of the map. The original does not
-//! know the copy's addresses, so the two never meet.
+//! A copy has the original's ids, secret and map, so only `group-peers` tells the two apart. If that list has an address that the saved
+//! map lacks, the node leaves the unlisted addresses of the map alone: it sends nothing there, listens to nobody there, and as the leader
+//! takes them out of the map. So the two never meet, even if a copy has inherited the address of another original node.
 //!
-//! The list may also just use other names for the same places. That shows once any node turns out to be where the map has it.
+//! The list may also just use other names for the same places. That shows once this node, or one that the list leads to, turns out to be
+//! where the map has it.
 
 use crate::group::map::ClusterMap;
 use crate::group::names::{NodeAddress, NodeId};
 use crate::group::node_entry::{NodeEntry, UNKNOWN_HOST};
 use simurgh_protocol::planted;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct Relocation {
     /// The addresses of the saved map, and whose they were.
-    left_behind: BTreeMap<NodeAddress, NodeId>,
-    /// This node's own among them.
+    saved: BTreeMap<NodeAddress, NodeId>,
+    /// Those of them that `group-peers` lacks.
+    left_behind: BTreeSet<NodeAddress>,
+    /// This node's own in that map.
     own: Option<NodeAddress>,
 }
 
 impl Relocation {
     pub fn new(map: &ClusterMap, own: NodeId, peers: &[NodeAddress]) -> Self {
         planted!(CopyDialsOriginal, let peers = &peers[..0]);
-        if peers.is_empty() || map.nodes.values().any(|entry| peers.contains(&entry.address)) {
+        let known = map.nodes.iter().filter(|(_, entry)| entry.address.host != UNKNOWN_HOST);
+        let saved: BTreeMap<_, _> = known.map(|(node, entry)| (entry.address.clone(), *node)).collect();
+        let left_behind: BTreeSet<_> = saved.keys().filter(|address| !peers.contains(address)).cloned().collect();
+        if left_behind.is_empty() || peers.iter().all(|address| saved.contains_key(address)) {
             return Self::default();
         }
-        let known = map.nodes.iter().filter(|(_, entry)| entry.address.host != UNKNOWN_HOST);
-        let left_behind = known.map(|(node, entry)| (entry.address.clone(), *node)).collect();
-        Self { left_behind, own: map.nodes.get(&own).map(|entry| entry.address.clone()) }
+        Self { saved, left_behind, own: map.nodes.get(&own).map(|entry| entry.address.clone()) }
     }
 
     pub fn is_left_behind(&self, address: &NodeAddress) -> bool {
-        self.left_behind.contains_key(address)
+        self.left_behind.contains(address)
     }
 
     /// How many addresses are left behind. That number only falls.
@@ -60,10 +64,17 @@ impl Relocation {
         }
     }
 
-    /// A node of this installation says that it has this address.
-    pub fn note_address(&mut self, node: NodeId, address: &NodeAddress) {
-        if self.left_behind.remove(address) == Some(node) {
+    /// A node says that it has this address. Returns false if it may belong to the original. It `is_listed` if an address of
+    /// `group-peers` leads to it.
+    pub fn admit(&mut self, node: NodeId, address: &NodeAddress, is_listed: bool) -> bool {
+        let is_in_place = self.saved.get(address) == Some(&node);
+        if !is_listed && self.is_left_behind(address) {
+            return false;
+        }
+        if is_in_place {
             *self = Self::default();
         }
+        self.left_behind.remove(address);
+        true
     }
 }

@@ -52,3 +52,22 @@ fn a_new_group_ignores_the_group_that_had_one_of_its_addresses() {
     assert_eq!((group.state(0), group.state(2)), (GroupState::Degraded, GroupState::Ok));
     assert_ne!(group.view(0).id, group.view(2).id);
 }
+
+#[test]
+fn a_copy_at_the_address_of_another_dead_node_stays_apart() {
+    let mut group = TestGroup::formed(3);
+    let copy_of = |original: usize| {
+        let (file, data) = (group.nodes[original].file.clone(), group.nodes[original].data);
+        TestNode { file, data, peers: Some(2..5), original: Some(original), ..TestNode::default() }
+    };
+    let copies = [0, 1, 2].map(copy_of);
+    group.nodes.truncate(2);
+    group.nodes.extend(copies);
+    for copy in 2..5 {
+        group.start(copy);
+        group.run(4000);
+    }
+    assert_eq!((group.state(0), group.state(2)), (GroupState::Degraded, GroupState::Ok));
+    assert!(group.map(0).nodes.values().all(|entry| ![3, 4].map(address_of).contains(&entry.address)));
+    assert!(group.map(2).nodes.values().all(|entry| ![0, 1].map(address_of).contains(&entry.address)));
+}
