@@ -147,3 +147,23 @@ def test_tls_cluster_encrypts_the_group_port_node_by_node(nodes):
     eventually(lambda: admin.info("group")["group_state"] == "no-majority", "its isolation")
     admin.config_set("tls-protocols", "TLSv1.3")
     primary_of(nodes)
+
+
+def test_tls_cluster_refuses_a_plain_migration_and_encrypts_its_own(nodes):
+    peers = " ".join(f"localhost:{node.plain_port}@{node.group_port}" for node in nodes)
+    configuration = re.sub("group-peers .*", f"group-peers {peers}", CONFIGURATION)
+    cluster = "cluster-enabled yes\ncluster-groups 3\nmasteruser admin\nmasterauth ADMIN_PASSWORD\n"
+    for node in nodes:
+        node.start(f"{configuration}tls-replication no\nport {node.plain_port}\n{cluster}")
+    # The slot of the key belongs to the first node.
+    source, target = (connect(node.plain_port, **ADMIN) for node in nodes[:2])
+    eventually(lambda: source.set("b", "secret") and target.info("group")["group_state"] == "ok", "the cluster")
+    migration = "CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 3300, 3300, "NODE", target.execute_command("CLUSTER", "MYID")
+
+    target.config_set("tls-cluster", "yes")
+    eventually(lambda: source.execute_command(*migration), "the order")
+    eventually(lambda: "has refused a plain connection" in Path(nodes[0].name, "log").read_text(), "the refusal")
+
+    source.config_set("tls-cluster", "yes")
+    eventually(lambda: source.execute_command(*migration), "the second order")
+    eventually(lambda: target.get("b") == "secret", "the key")

@@ -8,6 +8,7 @@ use simurgh_kernel::rehearsal;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::session::ImportSession;
+use simurgh_node::execution::routing::check_encryption;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted, rarely};
@@ -68,6 +69,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     {
         return Err(CommandError::Text("NOPERM the source of a migration needs the permission for PSYNC too"));
     }
+    check_encryption(&client.session)?;
     let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id.0 == cluster).ok_or(NOT_READY)?;
     let migration = routes.running(number).filter(|it| it.to == routes.assignment.group).ok_or(NOT_READY)?;
     // Before its epoch is committed, a primary cannot tell that its group has no keys in these slots.

@@ -52,6 +52,16 @@ pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k
     }
 }
 
+/// Refuses a migration or a query of another group that has come in plain text, if this node has `tls-cluster yes`.
+pub fn check_encryption(session: &Session) -> Result<(), CommandError> {
+    if session.live.settings.on(ConfigKey::TlsCluster) && !client_route(session).is_tls {
+        return Err(CommandError::Text(
+            "ERR a node with tls-cluster yes has refused a plain connection. Set it on all nodes",
+        ));
+    }
+    Ok(())
+}
+
 /// How the client reaches the cluster.
 pub fn client_route(session: &Session) -> ClientRoute {
     let settings = &session.live.settings;

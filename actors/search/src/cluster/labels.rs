@@ -14,6 +14,7 @@ use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::client::label_query::{can_answer_alone, may_read, on_worker};
+use simurgh_node::execution::routing::check_encryption;
 use simurgh_node::readers::ReadWork;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
@@ -130,6 +131,7 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;
     }
+    check_encryption(&client.session)?;
     let (share, database, choice, offered_bytes): Question = wire::question_of(args)?;
     let (query, store) = (parse(&args.skip(2))?, client.node.store.clone());
     if database >= store.layout.databases {

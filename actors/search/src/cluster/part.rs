@@ -11,6 +11,7 @@ use crate::words::OwnedWords;
 use serde::{Deserialize, Serialize};
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
+use simurgh_node::execution::routing::check_encryption;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_search::{Counts, Merge, Part, Scope, SearchError, Settings, Statistics};
 use simurgh_storage::Shards;
@@ -99,6 +100,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     if let Some(outcome) = DeferredRead::conclude(client) {
         return outcome;
     }
+    check_encryption(&client.session)?;
     Access::check_peer(client, args, INDEXED_DATABASE, false)?;
     let question: Question<Task> = wire::question_of(args)?;
     question.choice.adopt(client);
