@@ -53,6 +53,7 @@ fn tell_keys(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
     check_group(&client.node.store, Some(claim))?;
     check_ticket(client, claim)?;
     let bytes_max = parse_i64(args.at(2)).and_then(|bytes| bytes.try_into().ok()).ok_or(CommandError::NotAnInteger)?;
+    client.shared.no_evict.store(true, std::sync::atomic::Ordering::Relaxed);
     let names = args.from(4).step_by(2).map(Vec::from).collect();
     let values = simurgh_replication::dump_for_undo(client.node.clone(), claim, names, bytes_max);
     LateReply::start(client, GivenUp::WhenKilled, values, |client, values| {

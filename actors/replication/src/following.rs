@@ -65,14 +65,14 @@ async fn follow(order: &LinkOrder) {
 
 /// One link, and the detour that it ends with. `may_reload` becomes false once the files have proved unfit for a cut.
 async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut UndoAttempts) -> Result<(), LinkError> {
-    let detour = match PrimaryLink::run(order, *may_reload, undo_attempts.clone()).await {
+    let detour = match PrimaryLink::run(order, *may_reload, undo_attempts).await {
         // It may have to replace a primary that it no longer hears.
         Err(_) if order.node.store.is_unloaded() && is_silent(order) => Detour::Load,
         ended => ended?,
     };
     match detour {
         Detour::CutBack(cut) => *may_reload = cut.perform(&order.node, order.epoch).await?,
-        Detour::Undo(attempts) => *undo_attempts = attempts,
+        Detour::Undo => {}
         Detour::Load => load_member(&order.node, order.epoch).await.inspect_err(|error| {
             if matches!(error, LinkError::Load(_)) {
                 order.node.store.commitment.require_full_sync();

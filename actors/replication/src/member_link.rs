@@ -67,7 +67,8 @@ impl PrimaryLink<'_> {
             HandshakeStep::Continue(Some(id)) => {
                 let (id, store) = (checked(&id)?, &self.node.store);
                 if let Some(undo) = self.undo.take() {
-                    return Ok(Some(Detour::Undo(Box::pin(undo.perform(self, id, applier()?)).await?)));
+                    *self.undo_attempts = Box::pin(undo.perform(self, id, applier()?)).await?;
+                    return Ok(Some(Detour::Undo));
                 }
                 if let Some(fork) = self.fork {
                     return Ok(Some(Detour::CutBack(Box::new(CutBack::read(self, fork).await?))));
@@ -111,7 +112,11 @@ impl PrimaryLink<'_> {
             progress.has_caught_up |=
                 reader.has_begun && reader.newest.committed_offset.saturating_sub(head.offset) <= CAUGHT_UP_BYTES;
             self.note_health(&progress, has_file && applied != Applied::UntilStall);
-            self.acknowledge(&mut progress, head.offset, reader.newest.round).await?;
+            match self.acknowledge(&mut progress, head.offset, reader.newest.round).await {
+                // The socket may still hold the last writes of a primary that has died. Reading ends the link after those.
+                Err(LinkError::Io(_)) if applied != Applied::UntilStall => {}
+                sent => sent?,
+            }
             if applied == Applied::UntilStall {
                 let _ = time::timeout(SHORT_TICK, store.until_ready_for_changes()).await;
                 self.note_heard();

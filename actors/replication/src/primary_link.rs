@@ -82,7 +82,7 @@ impl LinkOrder {
 pub(super) enum Detour {
     CutBack(Box<CutBack>),
     /// It has undone its tail, or has learned something for the next attempt.
-    Undo(UndoAttempts),
+    Undo,
     /// Its data is unloaded, and the primary continues it as it was.
     Load,
 }
@@ -101,7 +101,7 @@ pub(super) struct PrimaryLink<'a> {
     pub ancestry: Ancestry,
     asks_for_fork: bool,
     may_reload: bool,
-    pub undo_attempts: UndoAttempts,
+    pub undo_attempts: &'a mut UndoAttempts,
     pub undo: Option<TailUndo>,
     /// PSYNC has asked for the stream from this place, and not from the end of the log.
     pub fork: Option<Fork>,
@@ -147,7 +147,11 @@ pub(super) fn check_epoch(node: &Node, epoch: u64) -> Result<(), LinkError> {
 
 impl<'a> PrimaryLink<'a> {
     /// Follows until the link fails. A member asks whether it has to drop a tail. It `may_reload` its files for that.
-    pub async fn run(order: &'a LinkOrder, may_reload: bool, undo_attempts: UndoAttempts) -> Result<Detour, LinkError> {
+    pub async fn run(
+        order: &'a LinkOrder,
+        may_reload: bool,
+        undo_attempts: &'a mut UndoAttempts,
+    ) -> Result<Detour, LinkError> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
         let history = {
@@ -155,10 +159,9 @@ impl<'a> PrimaryLink<'a> {
             check_epoch(node, epoch)?;
             node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync())
         };
-        let mut link = Self::connect(order).await?;
+        let mut link = Self::connect(order, undo_attempts).await?;
         let own_epoch = history.and_then(|head| head.place()).map(|place| place.end.epoch);
         link.may_reload = may_reload && node.configuration.current().config.append_only;
-        link.undo_attempts = undo_attempts;
         link.asks_for_fork = member.zip(own_epoch).is_some_and(|(claim, own)| own < claim.epoch);
         let step = link.negotiate(history).await?;
         let client = link.register()?;
@@ -177,7 +180,7 @@ impl<'a> PrimaryLink<'a> {
         unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
     }
 
-    async fn connect(order: &'a LinkOrder) -> Result<Self, LinkError> {
+    async fn connect(order: &'a LinkOrder, undo_attempts: &'a mut UndoAttempts) -> Result<Self, LinkError> {
         let &LinkOrder { ref node, epoch, ref primary, member, .. } = order;
         node.store.replication.update_upstream(epoch, |upstream| {
             upstream.stage = UpstreamStage::Connecting;
@@ -195,7 +198,7 @@ impl<'a> PrimaryLink<'a> {
             ancestry: Ancestry::default(),
             asks_for_fork: false,
             may_reload: false,
-            undo_attempts: UndoAttempts::default(),
+            undo_attempts,
             undo: None,
             fork: None,
             sends_acks: true,
@@ -421,9 +424,14 @@ impl<'a> PrimaryLink<'a> {
     /// Adds to the input what arrives within `patience`.
     pub async fn receive(&mut self, patience: Duration) -> Result<(), LinkError> {
         self.input.reserve(self.read_bytes);
-        let Ok(read) = time::timeout(patience, self.socket.read_into(&mut self.input)).await else {
-            let is_late = seconds_since(self.heard_ns) > self.patience().as_secs();
-            return if is_late { Err(LinkError::Timeout) } else { Ok(()) };
+        let read = match time::timeout(patience, self.socket.read_into(&mut self.input)).await {
+            Ok(read) => read,
+            Err(_) if seconds_since(self.heard_ns) <= self.patience().as_secs() => return Ok(()),
+            // After a pause of this process, its timers fire before it has looked at its sockets. These may hold the last writes of a
+            // primary that has died.
+            Err(_) => {
+                time::timeout(TICK, self.socket.read_into(&mut self.input)).await.map_err(|_| LinkError::Timeout)?
+            }
         };
         let count = Some(read?).filter(|&count| count > 0).ok_or(LinkError::Closed)?;
         let usual_bytes = Knob::PrimaryRead.or(READ_BYTES);

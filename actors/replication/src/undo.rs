@@ -38,7 +38,7 @@ use std::sync::Arc;
 
 /// The most bytes of the tail, of the fetched values, and of the stream since the fork. All shards are held for that much work.
 const BYTES_MAX: usize = 64 << 20;
-/// The primary goes on writing, so each attempt may find further keys.
+/// The primary goes on writing, so each attempt may find further keys. Its limits for clients may also end each link.
 const ATTEMPTS_MAX: usize = 4;
 /// Room for the line before the commands, and for the words around the last value.
 const MARGIN_BYTES: usize = 4096;
@@ -79,7 +79,7 @@ pub async fn dump_for_undo(
 }
 
 /// What the earlier links to the same primary have shown.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(super) struct UndoAttempts {
     count: usize,
     names: KeyNames,
@@ -156,6 +156,7 @@ impl TailUndo {
         words.extend(fetched.iter().flat_map(|name| [&b"key"[..], name]));
         let mut request = Vec::new();
         encode_command(&mut request, words.into_iter());
+        link.undo_attempts.count += 1;
         link.send(&request).await?;
         let line = link.read_line().await?;
         // A primary of 0.4.0 does not know the request.
@@ -191,7 +192,7 @@ impl TailUndo {
         }
         if !self.plan.tainted().is_subset(&self.fetched) {
             sometimes!(UndoRepeated);
-            let count = link.undo_attempts.count + 1;
+            let count = link.undo_attempts.count;
             if count == ATTEMPTS_MAX {
                 return Ok(UndoAttempts::given_up("the primary's writes spread to ever more keys"));
             }
@@ -199,6 +200,14 @@ impl TailUndo {
             return Ok(UndoAttempts { count, names: self.fetched });
         }
         let (node, keys) = (link.node, self.plan.tainted().len());
+        if self.plan.has_renamed() {
+            // Renaming a series changes its partners, and the primary may no longer have that series.
+            let mut own = KeyDump::new(self.plan.tainted(), bytes_max(node));
+            node.store.shards.suspend().await.send(ShardMessage::DumpKeys(&mut own));
+            if let Err(why) = own.commands {
+                return Ok(UndoAttempts::given_up(why));
+            }
+        }
         let transaction = match self.plan.finish(&self.restores, bytes_max(node)) {
             Ok(transaction) => transaction,
             Err(obstacle) => return Ok(UndoAttempts::given_up(obstacle)),
@@ -244,7 +253,7 @@ impl TailUndo {
 }
 
 fn give_up(link: &mut PrimaryLink<'_>, why: impl std::fmt::Display) -> Option<TailUndo> {
-    link.undo_attempts = UndoAttempts::given_up(why);
+    *link.undo_attempts = UndoAttempts::given_up(why);
     None
 }
 

@@ -317,6 +317,14 @@ impl GroupView {
         others.map(|node| node.synced).min()
     }
 
+    /// Whether this node is not yet a member that can take over alone, and the voters can make it one.
+    #[must_use]
+    pub fn awaits_membership(&self) -> bool {
+        let group =
+            self.map.as_ref().and_then(|map| map.groups.get(&self.id)).filter(|_| self.state != GroupState::NoMajority);
+        group.is_some_and(|group| group.member_sets.iter().any(|members| !members.contains(&self.own_id)))
+    }
+
     /// The copies that a write needs.
     #[must_use]
     pub fn acks(&self) -> usize {

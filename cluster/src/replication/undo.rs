@@ -39,6 +39,7 @@ enum Record<'a> {
     Write {
         keys: Vec<&'a [u8]>,
         highest_database: usize,
+        is_rename: bool,
     },
 }
 
@@ -61,7 +62,7 @@ impl<'a> Record<'a> {
         let unnamed = || UndoObstacle::UnnamedKeys(args.at(0)[..args.at(0).len().min(64)].escape_ascii().to_string());
         let Lookup::Found(command) = lookup(args.at(0), args.get(1)) else { return Err(unnamed()) };
         let spec = command.spec();
-        // RENAME has partners only if its key is a series with rules, and the primary refuses to send such a key.
+        // RENAME has partners only if its key is a series with rules, and no undo takes such a key.
         let follows_rules = command.has(CommandTraits::REACHES_PARTNERS) && DataType::of_command(spec).is_some();
         let mut keys = Vec::new();
         let is_valid =
@@ -73,7 +74,7 @@ impl<'a> Record<'a> {
         for at in spec.other_databases.words(args) {
             highest_database = highest_database.max(number_at(args, at)?);
         }
-        Ok(Self::Write { keys, highest_database })
+        Ok(Self::Write { keys, highest_database, is_rename: command.has(CommandTraits::REACHES_PARTNERS) })
     }
 }
 
@@ -103,18 +104,26 @@ pub struct UndoPlan {
     highest_database: usize,
     /// The database that the gap leaves selected.
     database: usize,
+    has_renamed: bool,
 }
 
 impl UndoPlan {
     /// The plan of a member that has keys up to `highest_database`.
     pub fn of_tail(tail: &[u8], highest_database: usize) -> Result<Self, UndoObstacle> {
-        let mut tainted = KeyNames::new();
+        let (mut tainted, mut has_renamed) = (KeyNames::new(), false);
         each_record(tail, |record, _| {
-            if let Record::Write { keys, .. } = record {
+            if let Record::Write { keys, is_rename, .. } = record {
+                has_renamed |= is_rename;
                 tainted.extend(keys.into_iter().map(Vec::from));
             }
         })?;
-        Ok(Self { tainted, replayed: Vec::new(), highest_database, database: 0 })
+        Ok(Self { tainted, replayed: Vec::new(), highest_database, database: 0, has_renamed })
+    }
+
+    /// Whether a tainted key has got its name by RENAME, or has lost it.
+    #[must_use]
+    pub fn has_renamed(&self) -> bool {
+        self.has_renamed
     }
 
     /// The keys that the member needs, as far as it has read.
@@ -130,9 +139,10 @@ impl UndoPlan {
                 Record::Frame => return,
                 Record::Message => {}
                 Record::Select(database) => self.database = database,
-                Record::Write { keys, highest_database } => {
+                Record::Write { keys, highest_database, is_rename } => {
                     self.highest_database = self.highest_database.max(self.database).max(highest_database);
                     if keys.iter().any(|key| self.tainted.contains(*key)) {
+                        self.has_renamed |= is_rename;
                         return self.tainted.extend(keys.into_iter().map(Vec::from));
                     }
                 }

@@ -56,3 +56,33 @@ fn a_primary_that_stops_hands_over_although_another_replica_is_dead() {
     a.server.terminate().unwrap();
     wait_until("c serves", || c.ask("GET k") == "2");
 }
+
+#[test]
+fn a_replica_that_was_paused_keeps_the_writes_that_have_reached_its_machine() {
+    let [mut a, mut b, c, _d, _e] = cluster(5000);
+    b.server.kill();
+    a.wait_for("group_state", "degraded");
+    c.signal("STOP");
+    assert_eq!(a.ask("INCR k"), "2");
+    // Longer than a member bears with a silent link.
+    std::thread::sleep(std::time::Duration::from_millis(4200));
+    a.server.kill();
+    c.signal("CONT");
+    c.wait_for("group_role", "primary");
+    wait_until("c serves the write", || c.ask("GET k") == "2");
+}
+
+#[test]
+fn a_replica_whose_link_is_up_can_take_over() {
+    let [mut a, mut b, mut c, _d, _e] = cluster(2000);
+    b.server.kill();
+    c.server.kill();
+    let mut client = connect(&a.server);
+    for request in ["CLIENT DURABILITY quorum", "SET k 2"] {
+        assert_eq!(ask(&mut client, request), "OK");
+    }
+    c.server.launch().unwrap();
+    wait_until("the link is up", || c.ask("INFO replication").contains("master_link_status:up"));
+    a.server.kill();
+    wait_until("c serves", || c.ask("GET k") == "2");
+}

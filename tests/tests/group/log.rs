@@ -151,6 +151,29 @@ fn a_former_primary_whose_base_has_an_uncommitted_flush_makes_a_full_sync() {
 }
 
 #[test]
+fn a_former_primary_loads_its_files_if_the_primary_closes_the_link_of_each_undo() {
+    let [mut a, mut b, mut c] = three("--group-timeout-ms 2000");
+    // It must not compress to less than the limit.
+    let script = "local t = {} for n = 1, 30000 do t[n] = redis.sha1hex(n) end return redis.call('SET', 'large', table.concat(t))";
+    assert_eq!(ask(&mut connect(&a.server), &["EVAL", script, "0"]), "OK");
+    part(&mut a, [&mut b, &mut c], "APPEND large y", false);
+    let limit = ["CONFIG", "SET", "client-output-buffer-limit", "normal 200kb 0 0"];
+    assert_eq!(ask(&mut connect(&primary_of(&[&b, &c]).server), &limit), "OK");
+    assert_eq!(return_twice([a, b, c], false), (1, 0));
+}
+
+#[test]
+fn a_renamed_series_with_a_rule_is_dropped_by_a_load() {
+    let [mut a, mut b, mut c] = three("");
+    for request in ["TS.CREATE raw", "TS.CREATE sums", "TS.CREATERULE raw sums AGGREGATION sum 10"] {
+        assert_eq!(a.ask(request), "OK");
+    }
+    part(&mut a, [&mut b, &mut c], "RENAME sums other", false);
+    assert_eq!(primary_of(&[&b, &c]).ask("DEL sums"), "1");
+    assert_eq!(return_twice([a, b, c], false), (1, 0));
+}
+
+#[test]
 fn an_undo_follows_its_keys_through_the_later_writes() {
     let [mut a, mut b, mut c] = three("");
     part(&mut a, [&mut b, &mut c], "LPOP list;SET only-here 1;MOVE only-here 5;SELECT 1;EXPIRE list 1000", false);

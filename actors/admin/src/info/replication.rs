@@ -1,6 +1,7 @@
 //! INFO replication. Sentinel reads these fields.
 
 use super::{InfoSource, Lines};
+use simurgh_cluster::group::FailoverRules;
 use simurgh_cluster::role::Role;
 use simurgh_store::stream::peers::{ReplicaStage, Upstream, UpstreamStage, seconds_since};
 use simurgh_store::stream::{ChangeStream, StreamHead};
@@ -12,7 +13,10 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (config, peers, head) = (&live.config.replication, store.replication.peers(), store.stream.head());
     lines.field("role", if peers.upstream.is_some() { "slave" } else { "master" });
     if let Some(upstream) = &peers.upstream {
-        link_to_primary(upstream, head.offset, lines);
+        // Operators of a Redis Cluster wait for this line before they stop the primary.
+        let cannot_take_over = FailoverRules::of(&live.config).is_asynchronous
+            && source.node.group.view().is_some_and(|view| view.awaits_membership());
+        link_to_primary(upstream, upstream.stage == UpstreamStage::Connected && !cannot_take_over, head.offset, lines);
         lines.field("master_current_sync_attempts", upstream.attempts.0);
         lines.field("master_total_sync_attempts", upstream.attempts.1);
         if let Some(seconds) = peers.uptime.up_seconds() {
@@ -58,8 +62,8 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     backlog(&store.stream, config.backlog_bytes, lines);
 }
 
-fn link_to_primary(upstream: &Upstream, offset: u64, lines: &mut Lines) {
-    let (is_up, silent_seconds) = (upstream.stage == UpstreamStage::Connected, seconds_since(upstream.heard_ns));
+fn link_to_primary(upstream: &Upstream, is_up: bool, offset: u64, lines: &mut Lines) {
+    let silent_seconds = seconds_since(upstream.heard_ns);
     lines.field("master_host", upstream.address.host.escape_debug());
     lines.field("master_port", upstream.address.port);
     lines.field("master_link_status", if is_up { "up" } else { "down" });

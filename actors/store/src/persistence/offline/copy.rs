@@ -31,7 +31,7 @@ pub enum CopyError {
     BeforeStart { first: u64, wanted: u64 },
     #[error(
         "the files do not show what was written by {}: the data around that moment has no timestamps (aof-timestamp-enabled \
-         was no, or it is in a base of commands). Choose another moment, or use --to @POSITION",
+         was no, it is in a base of commands, or this member has undone writes then). Choose another moment, or use --to @POSITION",
         date_of(*.0)
     )]
     NoTimes(u64),
