@@ -275,7 +275,7 @@ impl GroupActor {
     async fn outwait_failing_disk(&mut self) {
         let saves = self.file.progress();
         let left =
-            Duration::from_millis(self.controller.rules().save_ms(saves.is_failing).saturating_sub(saves.waited_ms()));
+            Duration::from_millis(self.controller.save_patience_ms(saves.is_failing).saturating_sub(saves.waited_ms()));
         let is_in_trouble = saves.is_saving() && (saves.is_failing || left.is_zero());
         if !is_in_trouble || time::timeout(left, self.file.until_saved()).await.is_ok() {
             return;

@@ -8,7 +8,7 @@ use simurgh_protocol::config::Config;
 
 /// A primary that hears too few nodes for this many timeouts steps down, so that its clients look elsewhere.
 const ALONE_TIMEOUTS: u64 = 3;
-/// In an asynchronous cluster, a sync that ends within this time is only slow.
+/// A sync that ends within this time is only slow. A group with a quorum acts earlier if quick nodes can take over.
 const SLOW_SYNC_MS: u64 = 5000;
 /// Replacing the state file may wait for an earlier write, and each takes two syncs.
 const SYNCS_PER_SAVE: u64 = 4;
@@ -56,9 +56,13 @@ impl FailoverRules {
     }
 
     /// For how long a node keeps its duty while it cannot write its state file.
-    #[must_use]
-    pub fn save_ms(self, is_failing: bool) -> u64 {
-        if self.is_asynchronous && !is_failing { SYNCS_PER_SAVE * self.sync_ms() } else { self.alone_ms() }
+    pub(super) fn save_ms(self, is_failing: bool) -> u64 {
+        if self.is_asynchronous && !is_failing { self.slow_save_ms() } else { self.alone_ms() }
+    }
+
+    /// A save that ends within this time is only slow.
+    pub(super) fn slow_save_ms(self) -> u64 {
+        SYNCS_PER_SAVE * self.give_up_ms().max(SLOW_SYNC_MS)
     }
 
     /// A sync of the log that takes longer is a hindrance.

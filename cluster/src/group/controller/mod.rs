@@ -181,6 +181,12 @@ impl GroupController {
         self.local.settings.rules
     }
 
+    /// For how long a save may take before the node must [stand aside](Self::stand_aside).
+    #[must_use]
+    pub fn save_patience_ms(&self, is_failing: bool) -> u64 {
+        saving::patience_ms(&self.local, is_failing)
+    }
+
     /// Whether the last event may have changed the view. In a large cluster most events do not.
     #[must_use]
     pub fn has_news(&self) -> bool {

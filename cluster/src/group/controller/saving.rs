@@ -122,8 +122,19 @@ fn other_voters(local: &LocalNode) -> impl Iterator<Item = Condition> {
     alive.filter(|(node, _)| local.membership.is_voter(*node)).map(|(_, peer)| peer.beacon.condition)
 }
 
-fn has_quick_majority(local: &LocalNode) -> bool {
+/// How many quick voters a majority needs besides the other nodes.
+fn quick_voters_missing(local: &LocalNode) -> usize {
     let voters = local.membership.raft().map_or(0, |raft| raft.log().applied.voters.len());
-    let others = other_voters(local).filter(|voter| !voter.has_slow_saves).count();
-    others + usize::from(!has_slow_saves(local)) >= majority_of(voters)
+    majority_of(voters).saturating_sub(other_voters(local).filter(|voter| !voter.has_slow_saves).count())
+}
+
+fn has_quick_majority(local: &LocalNode) -> bool {
+    quick_voters_missing(local) <= usize::from(!has_slow_saves(local))
+}
+
+/// For how long the node keeps its duty while it cannot write its state file. Giving up for a slow disk helps only if the others
+/// can go on without this node.
+pub(super) fn patience_ms(local: &LocalNode, is_failing: bool) -> u64 {
+    let rules = local.settings.rules;
+    if is_failing || quick_voters_missing(local) == 0 { rules.save_ms(is_failing) } else { rules.slow_save_ms() }
 }

@@ -202,3 +202,13 @@ fn a_primary_stays_unreachable_while_its_members_learn_of_the_election_first() {
     group.run(500);
     assert_eq!((group.primary(), group.state(primary)), (Some(primary), GroupState::Ok));
 }
+
+#[test]
+fn a_node_gives_up_for_a_slow_save_only_if_the_others_can_go_on() {
+    let mut group = TestGroup::formed(3);
+    let patience_ms = |group: &TestGroup| group.nodes[0].controller.as_ref().unwrap().save_patience_ms(false);
+    assert_eq!(patience_ms(&group), 3000);
+    group.kill(2);
+    group.run(2000);
+    assert_eq!(patience_ms(&group), 20_000);
+}
