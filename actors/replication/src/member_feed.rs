@@ -118,7 +118,11 @@ impl ReplicaLink<'_> {
             Poll::Ready(head) => Some(head),
             Poll::Pending => None,
         };
-        let is_sync_due = is_asynchronous && self.feed.take_due_sync(wanted, head.map(|head| head.file_position));
+        // A long write takes several frames, and only the last of them reaches its position.
+        let is_reached = |head: &StreamHead| subscription.offset().is_ok_and(|offset| offset >= head.offset);
+        let sent_before = self.feed.sent_position;
+        let position_of = |head: StreamHead| if is_reached(&head) { head.file_position } else { sent_before };
+        let is_sync_due = is_asynchronous && self.feed.take_due_sync(wanted, head.map(position_of));
         self.feed.is_unhurried = is_asynchronous && !is_sync_due;
         if head.is_some() || is_round_due || is_sync_due { Poll::Ready(Ok(head)) } else { Poll::Pending }
     }
