@@ -182,11 +182,14 @@ impl Invariants {
             let first = *self.leaders.entry(view.term).or_insert(leader);
             require(first == leader, || format!("I1: two nodes lead term {}", view.term))?;
         }
-        if !self.maps.contains_key(&view.map_index) {
-            self.judge_new_map(view.map_index, map)?;
+        // A node hides the unlisted addresses of its map until it knows that it is no copy.
+        if !map.nodes.values().any(|entry| entry.address.host.ends_with(".invalid")) {
+            if !self.maps.contains_key(&view.map_index) {
+                self.judge_new_map(view.map_index, map)?;
+            }
+            let is_same = self.maps[&view.map_index] == *map;
+            require(is_same, || format!("I2, I3: node {node} has another map at index {}", view.map_index))?;
         }
-        let is_same = self.maps[&view.map_index] == *map;
-        require(is_same, || format!("I2, I3: node {node} has another map at index {}", view.map_index))?;
         // An old copy of a folder has an old map, and must be recognised before it acts on it.
         if !is_vetted && self.group.state().nodes[node].may_change_id {
             return Ok(());

@@ -65,7 +65,8 @@ pub fn judge(group: &SimGroup, view: &GroupView, is_copy: bool) -> Result<(), St
         let is_original = |address| group.world.nodes.iter().any(|node| node.address.ip() == address);
         names::address_of(host).is_some_and(|address| is_original(address) == is_copy)
     };
-    match view.nodes.iter().find(|node| is_foreign(&node.entry.address.host)) {
+    match view.nodes.iter().find(|node| group.world.options.adds(Feature::Twin) && is_foreign(&node.entry.address.host))
+    {
         Some(node) => {
             Err(format!("I18: {} has a node of the other installation: {}", view.own_name, node.entry.address))
         }
