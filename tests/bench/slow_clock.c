@@ -4,6 +4,8 @@
  * about that long, so their counts would depend on the speed and the load of the machine. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <limits.h>
+#include <sys/epoll.h>
 #include <time.h>
 
 enum { SLOWDOWN = 200, BILLION = 1000000000 };
@@ -17,4 +19,12 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
         *now = (struct timespec){ns / BILLION, ns % BILLION};
     }
     return result;
+}
+
+/* A wait lasts longer too. Otherwise the server would wake many times for each timer, the more often the slower the machine is. */
+int epoll_wait(int epoll, struct epoll_event *events, int events_max, int timeout_ms) {
+    static int (*real)(int, struct epoll_event *, int, int);
+    if (!real) real = dlsym(RTLD_NEXT, "epoll_wait");
+    if (timeout_ms > 0) timeout_ms = timeout_ms > INT_MAX / SLOWDOWN ? INT_MAX : timeout_ms * SLOWDOWN;
+    return real(epoll, events, events_max, timeout_ms);
 }
