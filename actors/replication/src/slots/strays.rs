@@ -40,5 +40,12 @@ fn candidates(node: &Node, known: &SlotSet, before: &Routes, now: &Routes) -> Sl
     if before.group().is_some_and(|group| group.shown_primary() == own_id) {
         new = new.union(&foreign(before).intersection(&hidden(now)));
     }
-    kept.union(&new.without(&hidden(before)))
+    kept.union(&new.without(&hidden(before))).without(&proven_empty(before, now))
+}
+
+/// The slots that the group's primary has found empty between the two maps. Keys in them are copies, which a replica takes for
+/// strays while its map is older than its data.
+fn proven_empty(before: &Routes, now: &Routes) -> SlotSet {
+    let copied = |routes: &Routes| routes.assignment.map.copied_slots(routes.assignment.group);
+    if before.assignment.notes_acceptance { copied(now).without(&copied(before)) } else { SlotSet::default() }
 }

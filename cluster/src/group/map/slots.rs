@@ -84,7 +84,8 @@ impl ClusterMap {
     }
 
     /// The slots in which any key of the group is a copy: its leftovers, and those of the migrations that it has accepted.
-    pub(in crate::group) fn copied_slots(&self, own: GroupId) -> SlotSet {
+    #[must_use]
+    pub fn copied_slots(&self, own: GroupId) -> SlotSet {
         let leftovers = self.groups.get(&own).map(|group| group.leftovers.clone()).unwrap_or_default();
         let arriving = self.running_migrations().filter(|(_, migration)| migration.to == own && migration.is_accepted);
         arriving.fold(leftovers, |all, (_, migration)| all.union(&migration.slots))
