@@ -143,12 +143,15 @@ impl Witness {
             let number = latest.load(Relaxed);
             // A write of several shards must hold back a read of only one.
             let is_narrow = self.world.options.scenario == Scenario::Mixed && self.random.chance(2);
-            let keys = [key(number), key(if is_narrow { number } else { self.random.bits() })];
+            let mut keys = [key(number), key(if is_narrow { number } else { self.random.bits() })];
+            // The reply must wait for the new key, whether that is looked up first or last.
+            let place = usize::from(!number.is_multiple_of(3));
+            keys.swap(0, place);
             let asked_ns = time::monotonic_ns();
             if let Value::Array(values) = self.client.call(&[b"MGET", &keys[0], &keys[1]]).await?
-                && let [Value::Bulk(_), _] = values.as_slice()
+                && let Some(Value::Bulk(_)) = values.get(place)
             {
-                self.learn(&keys[0], asked_ns);
+                self.learn(&keys[place], asked_ns);
             }
             think(&mut self.random).await;
         }
