@@ -183,7 +183,14 @@ class HostedCluster:
         """Writes KEYS, and waits until the replicas have them and the disks have synced them."""
         for tag in TAGS:
             words = [word for key in KEYS if key.startswith(f"{{{tag}}}") for word in (key, "value")]
-            assert self.route(self.running()[0], "MSET", *words) == b"OK"
+
+            def is_written(words: list[str] = words) -> bool:
+                return self.route(self.running()[0], "MSET", *words) == b"OK"
+
+            # A new cluster of Redis can still refuse a write after all its nodes have reported `cluster_state:ok`.
+            if self.server != "ours":
+                wait_for(is_written, "Redis's first write", pause=0.1)
+            assert is_written()
         wait_for(lambda: all(node.keys() for node in self.running() if not node.is_primary()), "the replicas' keys")
         time.sleep(1.2)
 
