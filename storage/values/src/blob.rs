@@ -11,7 +11,7 @@ pub static TYPES: &[&ExtensionType] = &[&BLOB];
 static BLOB: ExtensionType = ExtensionType {
     row: &DataType { name: "test-blob", ..*data_types::PLUGIN },
     encoding: "raw",
-    form: StoredForm::Module { version: 3 },
+    form: StoredForm::module(3),
     load,
 };
 
@@ -58,7 +58,7 @@ impl Frozen for FrozenBlob {
     }
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let count = pieces.unsigned()?;
     let numbers = (0..count).map(|_| pieces.unsigned()).collect::<Result<_, _>>()?;

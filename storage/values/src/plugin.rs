@@ -15,7 +15,7 @@ const STEP_BYTES: usize = 64 << 10;
 pub static TYPES: &[&ExtensionType] = &[&PLUGIN];
 
 static PLUGIN: ExtensionType =
-    ExtensionType { row: data_types::PLUGIN, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::PLUGIN, encoding: "raw", form: StoredForm::module(0), load };
 
 /// A plug-in's value.
 #[derive(Clone, Debug)]
@@ -109,7 +109,7 @@ impl Frozen for FrozenPluginValue {
     }
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let mut value = PluginValue::new(plugin_type_name(&pieces.string()?).ok_or(LoadError::Invalid)?);
     let bytes = pieces.string()?;

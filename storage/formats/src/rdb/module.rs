@@ -15,6 +15,7 @@ use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::read_length;
 use simurgh_values::codec::string::STRING_BYTES_MAX;
 use std::fmt;
+use std::ops::RangeInclusive;
 
 const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 const NAME_LETTERS: u32 = 9;
@@ -34,8 +35,13 @@ impl ModuleType {
     }
 
     /// The version of the type's encoding.
-    pub fn version(self) -> u64 {
-        self.0 % (1 << VERSION_BITS)
+    pub fn version(self) -> u16 {
+        (self.0 % (1 << VERSION_BITS)) as u16
+    }
+
+    /// Whether it has this name and one of these versions.
+    pub fn is_of(self, name: &str, versions: RangeInclusive<u16>) -> bool {
+        versions.contains(&self.version()) && self.has_name_of(Self::new(name, 0))
     }
 
     /// Whether both differ in their versions at most.

@@ -12,8 +12,8 @@ const NEVER_WRITTEN: &str = "a snapshot takes a stub's value from the engine";
 /// One for each of [`TYPE_NAMES`].
 static TYPES: [ExtensionType; TYPE_NAMES.len()] = {
     const fn of(row: &'static DataType) -> ExtensionType {
-        let form = StoredForm::Module { version: 0 };
-        ExtensionType { row, encoding: "stub", form, load: |_| unreachable!("{NEVER_WRITTEN}") }
+        let form = StoredForm::module(0);
+        ExtensionType { row, encoding: "stub", form, load: |_, _| unreachable!("{NEVER_WRITTEN}") }
     }
     [of(STRING), of(LIST), of(SET), of(SORTED_SET), of(HASH), of(STREAM)]
 };

@@ -61,7 +61,7 @@ fn skip(input: &mut dyn ValueInput) -> Result<(), LoadError> {
 }
 
 /// Allocates only for elements that it has read.
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let (count, cursor) = read_header(input)?;
     if count == 0 {
         return Err(LoadError::Invalid);

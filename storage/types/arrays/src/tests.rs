@@ -70,7 +70,7 @@ fn load(bytes: &[u8]) -> Result<Array, LoadError> {
     let StoredForm::Native { skip, .. } = ARRAY.form else { unreachable!("arrays have a type byte") };
     let (mut loading, mut skipping) = (Unread(bytes), Unread(bytes));
     let skipped = skip(&mut skipping);
-    let value: Box<dyn Any> = (ARRAY.load)(&mut loading)?;
+    let value: Box<dyn Any> = (ARRAY.load)(&mut loading, 0)?;
     assert_eq!((skipped, skipping.0), (Ok(()), loading.0));
     Ok(*value.downcast().unwrap())
 }

@@ -65,7 +65,9 @@ pub trait Extension: Any + Debug + Send + Sync {
 }
 
 /// Builds a value from its stored form. The input is hostile: a size must be checked against the input before it is allocated.
-pub type Loader = fn(&mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError>;
+///
+/// The version is one that the type's [`StoredForm`] reads, or 0 for a native type.
+pub type Loader = fn(input: &mut dyn ValueInput, version: u16) -> Result<Box<dyn Extension>, LoadError>;
 
 /// What all values of one type share.
 #[derive(Debug)]
@@ -85,8 +87,12 @@ pub struct ExtensionType {
 pub enum StoredForm {
     /// As a Redis module's value, made of [pieces](PieceWriter). The keyspace writes the id before them, and their end.
     Module {
-        /// The version of the encoding. Other versions are refused.
-        version: u16,
+        /// The version of the encoding that is written.
+        written: u16,
+        /// The lowest version that is read.
+        oldest: u16,
+        /// The highest version that is read.
+        newest: u16,
     },
     /// With a type byte of its own.
     Native {
@@ -97,4 +103,19 @@ pub enum StoredForm {
         /// Finds the end of a value without building it.
         skip: fn(&mut dyn ValueInput) -> Result<(), LoadError>,
     },
+}
+
+impl StoredForm {
+    /// A module's value that is written and read in one version.
+    pub const fn module(version: u16) -> Self {
+        Self::Module { written: version, oldest: version, newest: version }
+    }
+
+    /// The version with which a [`Loader`] reads what this server has written.
+    pub const fn written_version(self) -> u16 {
+        match self {
+            Self::Module { written, .. } => written,
+            Self::Native { .. } => 0,
+        }
+    }
 }

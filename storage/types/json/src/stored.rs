@@ -9,14 +9,14 @@ use simurgh_protocol::data_types;
 
 /// The type of JSON documents.
 pub static JSON: ExtensionType =
-    ExtensionType { row: data_types::JSON, encoding: "raw", form: StoredForm::Module { version: 3 }, load };
+    ExtensionType { row: data_types::JSON, encoding: "raw", form: StoredForm::module(3), load };
 
 /// A text up to this length is written at once, and may be compressed. It is below the length of a piece, so the choice does not
 /// depend on how the document is cut into parts, and equal documents have equal digests.
 const WHOLE_TEXT_MAX: usize = 16 * 1024;
 
 /// The parser bounds the depth, and allocates only for what it has read.
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let document = Json::parse(&PieceReader(input).string()?).map_err(|_| LoadError::Invalid)?;
     Ok(Box::new(document))
 }

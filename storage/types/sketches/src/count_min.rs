@@ -11,7 +11,7 @@ use std::f64::consts::LN_10;
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { row: data_types::COUNT_MIN, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::COUNT_MIN, encoding: "raw", form: StoredForm::module(0), load };
 
 const COUNTER_BYTES: usize = size_of::<u32>();
 
@@ -151,7 +151,7 @@ fn weighted_sums(sources: &[(CountMin, i64)], at: usize, count: usize) -> Result
     Ok(sums)
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let width: u32 = narrow(pieces.unsigned()?)?;
     let depth: u32 = narrow(pieces.unsigned()?)?;

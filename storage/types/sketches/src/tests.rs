@@ -7,7 +7,7 @@ use crate::tdigest::TDigest;
 use crate::top_k::{TopK, TopKSettings};
 use crate::{ChunkError, TooLarge};
 use proptest::prelude::*;
-use simurgh_extension::{Extension, LoadError, ValueInput, ValueOutput};
+use simurgh_extension::{Extension, ExtensionType, LoadError, ValueInput, ValueOutput};
 use std::any::Any;
 use std::borrow::Cow;
 use std::hint::black_box;
@@ -66,8 +66,12 @@ fn save(value: &dyn Extension) -> Vec<u8> {
     out.0
 }
 
+fn load(extension: &ExtensionType, stored: &[u8]) -> Result<Box<dyn Extension>, LoadError> {
+    (extension.load)(&mut Input(stored), extension.form.written_version())
+}
+
 fn reload(value: &dyn Extension) -> Box<dyn Extension> {
-    (value.extension_type().load)(&mut Input(&save(value))).unwrap()
+    load(value.extension_type(), &save(value)).unwrap()
 }
 
 fn small(kind: usize) -> Box<dyn Extension> {
@@ -155,7 +159,7 @@ proptest! {
             steps.iter().for_each(|step| exercise(&mut *value, *step));
             let mut bytes = save(&*value);
             mutate(&mut bytes, &changes);
-            if let Ok(mut loaded) = (value.extension_type().load)(&mut Input(&bytes)) {
+            if let Ok(mut loaded) = load(value.extension_type(), &bytes) {
                 steps.iter().for_each(|step| exercise(&mut *loaded, *step));
                 prop_assert_eq!(save(&*loaded), save(&*reload(&*loaded)));
             }

@@ -11,7 +11,7 @@ use simurgh_protocol::data_types;
 
 /// The type of dictionaries of suggestions.
 pub static SUGGESTIONS: ExtensionType =
-    ExtensionType { row: data_types::SUGGESTIONS, encoding: "raw", form: StoredForm::Module { version: 1 }, load };
+    ExtensionType { row: data_types::SUGGESTIONS, encoding: "raw", form: StoredForm::module(1), load };
 
 /// A step ends once it has written this much. A longer payload is written in parts of this size.
 const STEP_BYTES: usize = 30 * 1024;
@@ -19,7 +19,7 @@ const STEP_BYTES: usize = 30 * 1024;
 const FRAME_BYTES: usize = 32;
 
 /// Nothing is allocated for the count, so the input bounds the memory.
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let (mut input, mut dictionary) = (PieceReader(input), Dictionary::default());
     for _ in 0..input.unsigned()? {
         let text = input.string()?.strip_suffix(&[0]).ok_or(LoadError::Invalid)?.to_vec();

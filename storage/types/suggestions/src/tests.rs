@@ -156,7 +156,7 @@ fn save(dictionary: &Dictionary) -> Vec<u8> {
 }
 
 fn loaded_digest(stored: &[u8]) -> Result<Option<u128>, LoadError> {
-    (SUGGESTIONS.load)(&mut Input(stored)).map(|dictionary| dictionary.digest())
+    (SUGGESTIONS.load)(&mut Input(stored), 1).map(|dictionary| dictionary.digest())
 }
 
 /// Two entries as RediSearch 2.10.5 writes them.

@@ -79,7 +79,7 @@ fn write(mut frozen: Box<dyn Frozen>) -> Vec<u8> {
 }
 
 fn load(bytes: &[u8]) -> Result<Box<VectorSet>, LoadError> {
-    let value: Box<dyn Any> = (TYPES[0].load)(&mut Unread(bytes))?;
+    let value: Box<dyn Any> = (TYPES[0].load)(&mut Unread(bytes), 0)?;
     Ok(value.downcast().unwrap())
 }
 

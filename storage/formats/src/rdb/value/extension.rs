@@ -33,9 +33,12 @@ pub(crate) fn native_type(byte: u8) -> Option<&'static ExtensionType> {
     types().find(|found| matches!(found.form, StoredForm::Native { rdb_type, .. } if rdb_type == byte))
 }
 
-/// The type with this module's name and version.
+/// The type with this module's name, if it reads that version.
 pub(crate) fn module_type(module: ModuleType) -> Option<&'static ExtensionType> {
-    types().find(|found| id_of(found) == Some(module))
+    types().find(|found| match found.form {
+        StoredForm::Module { oldest, newest, .. } => module.is_of(found.row.name, oldest..=newest),
+        StoredForm::Native { .. } => false,
+    })
 }
 
 /// Whether a type has this module's name, in any version.
@@ -45,7 +48,7 @@ pub(crate) fn has_module_name(module: ModuleType) -> bool {
 
 fn id_of(extension: &ExtensionType) -> Option<ModuleType> {
     match extension.form {
-        StoredForm::Module { version } => Some(ModuleType::new(extension.row.name, version)),
+        StoredForm::Module { written, .. } => Some(ModuleType::new(extension.row.name, written)),
         StoredForm::Native { .. } => None,
     }
 }
@@ -57,15 +60,19 @@ pub(super) fn kind_of(value: &ExtensionValue) -> u8 {
     }
 }
 
+/// The type of a stored value, and the version of its encoding.
+fn stored_type(byte: u8, module: Option<ModuleType>) -> Result<(&'static ExtensionType, u16), ValueRefusal> {
+    match module {
+        Some(module) => Ok((module_type(module).ok_or(ValueRefusal::Module(module))?, module.version())),
+        None => Ok((native_type(byte).ok_or(ValueRefusal::Unknown(byte))?, 0)),
+    }
+}
+
 /// Reads the value behind the type byte `byte`.
 pub(super) fn read(byte: u8, cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<ExtensionValue, ValueRefusal> {
-    let extension = if byte == kind::MODULE_2 {
-        let module = ModuleType(read_length(cursor)?);
-        module_type(module).ok_or(ValueRefusal::Module(module))?
-    } else {
-        native_type(byte).ok_or(ValueRefusal::Unknown(byte))?
-    };
-    let value = CursorInput::run(cursor, string_bytes_max, extension.load)?;
+    let module = if byte == kind::MODULE_2 { Some(ModuleType(read_length(cursor)?)) } else { None };
+    let (extension, version) = stored_type(byte, module)?;
+    let value = CursorInput::run(cursor, string_bytes_max, |input| (extension.load)(input, version))?;
     if byte == kind::MODULE_2 && read_length(cursor)? != tag::END {
         return Err(RdbFault::Module.into());
     }
@@ -75,8 +82,9 @@ pub(super) fn read(byte: u8, cursor: &mut Cursor<'_>, string_bytes_max: usize) -
 /// The same from an input that has nothing but this value.
 pub(super) fn read_all(byte: u8, input: &mut dyn ValueInput) -> Result<ExtensionValue, ValueRefusal> {
     let (is_module, malformed) = (byte == kind::MODULE_2, |_| RdbFault::Inconsistent);
-    let found = if is_module { module_type(ModuleType(input.length().map_err(malformed)?)) } else { native_type(byte) };
-    let value = (found.ok_or(ValueRefusal::Unknown(byte))?.load)(input).map_err(malformed)?;
+    let module = if is_module { Some(ModuleType(input.length().map_err(malformed)?)) } else { None };
+    let (extension, version) = stored_type(byte, module)?;
+    let value = (extension.load)(input, version).map_err(malformed)?;
     if (is_module && input.length().map_err(malformed)? != tag::END) || input.remaining() > 0 {
         return Err(RdbFault::Module.into());
     }

@@ -77,7 +77,7 @@ pub fn save(mut frozen: Box<dyn Frozen>) -> Vec<u8> {
 /// The text of the loaded document.
 pub fn load(stored: &[u8]) -> Result<String, LoadError> {
     let mut input = Input(stored);
-    let document: Box<dyn Any> = (JSON.load)(&mut input)?;
+    let document: Box<dyn Any> = (JSON.load)(&mut input, 3)?;
     Ok(String::from_utf8(document.downcast_ref::<Json>().unwrap().root().to_text()).unwrap())
 }
 

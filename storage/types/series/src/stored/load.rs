@@ -15,7 +15,7 @@ use triomphe::Arc;
 
 type Name = Box<[u8]>;
 
-pub(super) fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+pub(super) fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let input = &mut PieceReader(input);
     let name = read_name(input)?;
     let (settings, source) = read_settings(input)?;

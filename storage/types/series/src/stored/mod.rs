@@ -20,12 +20,8 @@ use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::data_types;
 
 /// The type of time series.
-pub static SERIES: ExtensionType = ExtensionType {
-    row: data_types::SERIES,
-    encoding: "raw",
-    form: StoredForm::Module { version: 8 },
-    load: load::load,
-};
+pub static SERIES: ExtensionType =
+    ExtensionType { row: data_types::SERIES, encoding: "raw", form: StoredForm::module(8), load: load::load };
 
 /// The flags of the encodings.
 const UNCOMPRESSED: u64 = 1;

@@ -63,7 +63,7 @@ pub fn save(mut frozen: Box<dyn Frozen>) -> Vec<u8> {
 }
 
 pub fn load(stored: &[u8]) -> Result<Box<dyn Extension>, LoadError> {
-    (SERIES.load)(&mut Input(stored))
+    (SERIES.load)(&mut Input(stored), 8)
 }
 
 fn filled(options: &str) -> Keyspace {

@@ -10,7 +10,7 @@ use simurgh_extension::{
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { row: data_types::BLOOM, encoding: "raw", form: StoredForm::Module { version: 4 }, load };
+    ExtensionType { row: data_types::BLOOM, encoding: "raw", form: StoredForm::module(4), load };
 
 /// Each layer halves the error rate, and a double can be halved 1,074 times.
 pub(super) const LAYERS_MAX: usize = 1100;
@@ -32,7 +32,7 @@ pub(super) fn freeze(filter: Bloom) -> Box<dyn Frozen> {
     frozen(front.into_iter().map(Piece::Unsigned).chain(layers))
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let items = pieces.unsigned()?;
     let count: usize = narrow(pieces.unsigned()?)?;

@@ -10,7 +10,7 @@ use simurgh_extension::{
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { row: data_types::CUCKOO, encoding: "raw", form: StoredForm::Module { version: 4 }, load };
+    ExtensionType { row: data_types::CUCKOO, encoding: "raw", form: StoredForm::module(4), load };
 
 /// The numbers from which the size of each layer follows.
 struct Geometry {
@@ -50,7 +50,7 @@ pub(super) fn freeze(filter: Cuckoo) -> Box<dyn Frozen> {
     frozen(front.into_iter().map(Piece::Unsigned).chain(layers))
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let count = pieces.unsigned()?;
     let buckets = pieces.unsigned()?;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { row: data_types::TDIGEST, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::TDIGEST, encoding: "raw", form: StoredForm::module(0), load };
 
 pub(super) fn freeze(digest: TDigest) -> Box<dyn Frozen> {
     let count = digest.centroids.len();
@@ -29,7 +29,7 @@ pub(super) fn freeze(digest: TDigest) -> Box<dyn Frozen> {
     frozen(front.into_iter().chain(column(|centroid| centroid.mean)).chain(column(|centroid| centroid.weight)))
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let mut digest = TDigest::new(narrow(whole(pieces.double()?, COMPRESSION_MAX.into())?)?);
     digest.min = pieces.double()?;

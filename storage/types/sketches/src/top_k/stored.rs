@@ -18,7 +18,7 @@ use std::ops::Range;
 
 /// The description of the type.
 pub static TYPE: ExtensionType =
-    ExtensionType { row: data_types::TOP_K, encoding: "raw", form: StoredForm::Module { version: 0 }, load };
+    ExtensionType { row: data_types::TOP_K, encoding: "raw", form: StoredForm::module(0), load };
 
 const RECORD_BYTES: usize = 24;
 const FINGERPRINT: Range<usize> = 0..4;
@@ -50,7 +50,7 @@ fn records(heap: &Heap, collisions: u32) -> Vec<u8> {
     bytes
 }
 
-fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut pieces = PieceReader(input);
     let settings = TopKSettings {
         k: narrow(pieces.unsigned()?)?,

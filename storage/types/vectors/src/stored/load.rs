@@ -22,7 +22,7 @@ fn within(number: u64, range: RangeInclusive<usize>) -> Result<usize, LoadError>
     usize::try_from(number).ok().filter(|number| range.contains(number)).ok_or(LoadError::Invalid)
 }
 
-pub(super) fn load(input: &mut dyn ValueInput) -> Result<Box<dyn Extension>, LoadError> {
+pub(super) fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let mut input = PieceReader(input);
     let dimension = within(input.unsigned()?, 1..=DIMENSION_MAX)?;
     let count = within(input.unsigned()?, 0..=ELEMENTS_MAX)?;

@@ -29,12 +29,8 @@ const NODE_VERSION_SHIFT: u32 = 24;
 /// Redis refuses a node with more room than this.
 const LINKS_MAX: u64 = 16_384;
 
-pub static TYPE: ExtensionType = ExtensionType {
-    row: data_types::VECTOR_SET,
-    encoding: "raw",
-    form: StoredForm::Module { version: 0 },
-    load: load::load,
-};
+pub static TYPE: ExtensionType =
+    ExtensionType { row: data_types::VECTOR_SET, encoding: "raw", form: StoredForm::module(0), load: load::load };
 
 impl Extension for VectorSet {
     fn extension_type(&self) -> &'static ExtensionType {
