@@ -11,7 +11,7 @@ import { count, counted } from "../ui/format.js";
 import { Panel } from "../ui/loading.js";
 import { data, job, note } from "../ui/widgets.js";
 import { byName, scanFilter } from "./pages.js";
-import { TYPE_OPTIONS } from "./types.js";
+import { TYPE_FILTERS } from "./types.js";
 /** @import { Connection } from "../client/connection.js" */
 /** @import { Session } from "../client/session.js" */
 
@@ -168,7 +168,7 @@ export async function deleteByPattern(context, pattern, type) {
   const matches = new DeletionPreview({ ...context, signal: AbortSignal.any([context.signal, closed.signal]) });
   const field = bytesField("Pattern", pattern);
   const search = () => matches.search(() => ({ pattern: field.read(), type: types.value }));
-  const types = select("Type", [["", "All types"], ...TYPE_OPTIONS], search, type);
+  const types = select("Type", TYPE_FILTERS, search, type);
 
   async function submit() {
     const { shown, hasMatches } = matches;

@@ -10,7 +10,7 @@ import { KeyList } from "./list.js";
 import { prefixPattern, scanFilter, toPattern } from "./pages.js";
 import { KeyRows } from "./rows.js";
 import { KeyTree } from "./tree.js";
-import { TYPE_OPTIONS } from "./types.js";
+import { TYPE_FILTERS } from "./types.js";
 /** @import { ViewContext } from "../ui/loading.js" */
 
 export const FINDER_COMMANDS = ["type", "pttl", "memory|usage"];
@@ -37,11 +37,10 @@ export class KeyFinder {
   /** @param {ViewContext} context @param {import("../client/permissions.js").May} may @param {(key: string) => void} open */
   constructor(context, may, open) {
     const { query } = context;
-    const types = [["", "All types"], ...TYPE_OPTIONS];
-    const type = types.find(([name]) => name === query.get("type"))?.[0];
+    const type = TYPE_FILTERS.find(([name]) => name === query.get("type"))?.[0];
     this.#context = context;
     this.#exact = new Panel(context);
-    this.#type = select("Filter by type", types, () => this.#submit(), type);
+    this.#type = select("Filter by type", TYPE_FILTERS, () => this.#submit(), type);
     this.search = query.get("search") ?? "";
     this.#input.value = toLine(this.search);
     const separator = el("label", "check tree-only", "Separator", this.#separator);

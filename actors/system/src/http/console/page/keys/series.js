@@ -19,7 +19,10 @@ const SPANS = [
 ];
 
 /** Samples may be negative, and lie any time apart. */
-const RECORDED = { gapMs: Infinity, spanMsMin: 1, fitsValues: true, time: dateTime };
+const RECORDED = { spanMsMin: 1, fitsValues: true, time: dateTime };
+
+/** A pause of more than this many usual steps is a gap in the data. */
+const GAP_STEPS = 3;
 
 /** The latest time of a `Date`. */
 const TIME_MS_MAX = 8.64e15;
@@ -31,6 +34,24 @@ function formatFor(values) {
   const notation = size >= 1e15 ? "scientific" : sharedDigits > 0 ? "standard" : "compact";
   const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 4 + sharedDigits, notation });
   return (/** @type {unknown} */ value) => (Number.isFinite(value) ? digits.format(Number(value)) : "–");
+}
+
+/** @typedef {{ time: number, avg: number, min: number, max: number, samples: number }} Bucket */
+
+/** The median time from one bucket with samples to the next. @param {Bucket[]} buckets */
+function usualStepMs(buckets) {
+  const steps = buckets.slice(1).map(({ time }, at) => time - buckets[at].time);
+  return steps.sort((a, b) => a - b)[Math.floor((steps.length - 1) / 2)] ?? Infinity;
+}
+
+/** The mean, lowest and highest of all samples. @param {Bucket[]} buckets */
+function summaryOf(buckets) {
+  const total = buckets.reduce((sum, { samples }) => sum + samples, 0);
+  return {
+    avg: total > 0 ? buckets.reduce((sum, { avg, samples }) => sum + avg * (samples / total), 0) : NaN,
+    min: Math.min(...buckets.map(({ min }) => min)),
+    max: Math.max(...buckets.map(({ max }) => max)),
+  };
 }
 
 /** @param {any} reply a map, or an array of pairs @returns {any[][]} */
@@ -63,13 +84,17 @@ export function seriesValue(context, { key }) {
     if (last > TIME_MS_MAX) return note("The times of this series are too large to plot.");
     const from = Math.max(Number(info.firstTimestamp), last - Number(span.value));
     const bucketMs = Math.floor((last - from) / BUCKETS) + 1;
-    const options = ["ALIGN", "start", "AGGREGATION", "avg,min,max", String(bucketMs)];
+    const options = ["ALIGN", "start", "AGGREGATION", "avg,min,max,count", String(bucketMs)];
     /** @type {unknown[][]} */
     const rows = await context.session.call("TS.RANGE", key, String(from), String(last), ...options);
-    const points = rows.map((row) => row.map(Number)).map(([time, avg, min, max]) => ({ time, avg, min, max }));
+    const points = rows
+      .map((row) => row.map(Number))
+      .map(([time, avg, min, max, samples]) => ({ time, avg, min, max, samples }));
     const shown = points.filter((point) => Object.values(point).every(Number.isFinite));
     const format = formatFor(shown.flatMap(({ min, max }) => [min, max]));
-    const view = new Plot("Samples", { avg: "Mean", min: "Lowest", max: "Highest" }, format, RECORDED);
+    const axes = { ...RECORDED, gapMs: GAP_STEPS * usualStepMs(shown) };
+    const view = new Plot("Samples", { avg: "Mean", min: "Lowest", max: "Highest" }, format, axes);
+    view.summary = summaryOf(shown);
     view.show(shown);
     return el("div", "stack", view.element, note(`${counted(rows.length, "bucket")} of ${count(bucketMs)} ms`));
   }

@@ -4,6 +4,7 @@ import { Truncated, fromArray, fromText } from "../client/bytes.js";
 import { succeeded } from "../client/connection.js";
 import { STRING_BYTES_MAX, pairs } from "../client/resp.js";
 import { bytesField, textField } from "../ui/fields.js";
+import { TYPE_LABELS } from "../ui/format.js";
 import { jsonTools } from "../values/json-tools.js";
 import { PAGE_ROWS, rangePage, scanPage, toPattern } from "./pages.js";
 import { absent, unchanged } from "./transaction.js";
@@ -224,3 +225,4 @@ const stream = {
 /** @type {Record<string, CollectionType>} */
 export const COLLECTIONS = { hash, list, set, zset, stream };
 export const TYPE_OPTIONS = ["string", ...Object.keys(COLLECTIONS)].map((type) => [type, type]);
+export const TYPE_FILTERS = [["", "All types"], ...TYPE_OPTIONS, ...TYPE_LABELS];

@@ -36,3 +36,17 @@ export const briefDuration = (seconds) => duration(seconds).split(" ", 2).join("
 /** @param {unknown} value @param {string} noun */
 export const counted = (value, noun) =>
   `${count(value)} ${Number(value) === 1 ? noun : `${noun.replace(/ry$/, "rie")}s`}`;
+
+/** What people call the types beyond the classic six, by the reply of TYPE. */
+export const TYPE_LABELS = new Map([
+  ["ReJSON-RL", "JSON"],
+  ["TSDB-TYPE", "series"],
+  ["array", "array"],
+  ["vectorset", "vectors"],
+  ["MBbloom--", "bloom"],
+  ["MBbloomCF", "cuckoo"],
+  ["CMSk-TYPE", "CMS"],
+  ["TopK-TYPE", "top-k"],
+  ["TDIS-TYPE", "t-digest"],
+  ["trietype0", "suggest"],
+]);

@@ -1,4 +1,4 @@
-// A line plot over time. Its legend shows the latest values, or those at the pointer or arrow-key cursor.
+// A line plot over time. Its legend shows the values at the pointer or arrow-key cursor, and else a summary or the latest.
 
 import { POLL_MS } from "../client/poller.js";
 import { el, fill, svg } from "./dom.js";
@@ -41,6 +41,8 @@ export class Plot {
   #series;
   #format;
   #axes;
+  /** The values of the whole plot, by field. @type {Record<string, number> | undefined} */
+  summary;
 
   /** @param {string} title @param {Record<string, string>} series labels by field @param {(value: unknown) => string} format */
   constructor(title, series, format, axes = POLLED) {
@@ -71,8 +73,9 @@ export class Plot {
       class: "gridlines",
       d: `M0 0H100M0 50H100M0 100H100${hasCursor ? `M${x(chosen)} 0V100` : ""}`,
     });
+    const described = hasCursor ? chosen : (this.summary ?? chosen);
     const entries = this.#series.map(([field, label], index) =>
-      el("span", `series-${index}`, `${label} `, el("b", {}, this.#format(chosen?.[field]))),
+      el("span", `series-${index}`, `${label} `, el("b", {}, this.#format(described?.[field]))),
     );
     fill(this.#canvas, grid, ...this.#paths(x, bottom, top));
     fill(this.#legend, ...entries, hasCursor && el("time", {}, this.#axes.time(chosen.time)));
@@ -95,7 +98,7 @@ export class Plot {
       unbrokenRuns(this.#points, field, this.#axes.gapMs).flatMap((run) => {
         const line = `M${run.map((point) => `${x(point)} ${y(point[field])}`).join("L")}h0`;
         const area = index === 0 && svg("path", { class: "area series-0", d: `${line}V100H${x(run[0])}` });
-        return [area, svg("path", { class: `line series-${index}`, d: line })];
+        return [area, svg("path", { class: `line series-${index}${run.length === 1 ? " lone" : ""}`, d: line })];
       }),
     );
   }

@@ -3,7 +3,7 @@
 import { preview } from "../client/bytes.js";
 import { isDenied } from "../client/resp.js";
 import { el } from "./dom.js";
-import { percent } from "./format.js";
+import { TYPE_LABELS, percent } from "./format.js";
 /** @import { Child } from "./dom.js" */
 
 /** @param {string} title @param {Child[]} children */
@@ -27,7 +27,7 @@ export const note = (text) => el("p", "note", text);
 export const empty = (title, hint = "") => el("div", "empty", el("strong", {}, title), note(hint));
 
 /** @param {string} type */
-export const badge = (type) => el("span", `badge type-${type}`, type);
+export const badge = (type) => el("span", `badge type-${type}`, TYPE_LABELS.get(type) ?? type);
 
 export const brand = () => el("div", "brand", el("img", { src: "console/icon.svg", alt: "" }), "Simurgh");
 
