@@ -148,6 +148,10 @@ pub fn pause(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// CLIENT UNPAUSE.
 pub fn unpause(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    // The other cores resume their clients later than this reply. Until then nobody may take them for blocked.
+    if !client.node.store.pause.is_fenced() {
+        client.node.clients.all().iter().for_each(|other| other.note_paused(false));
+    }
     client.node.store.pause.end();
     client.reply.ok();
     Ok(())

@@ -24,6 +24,24 @@ fn a_worker_that_leaves_during_a_wait_takes_no_job(program: &str) {
     }
 }
 
+#[test]
+fn a_client_is_not_shown_as_blocked_by_a_pause_that_has_ended() {
+    let server = start(&[]);
+    let mut operator = connect(&server);
+    let mut writers: Vec<_> = (0..20).map(|_| connect(&server)).collect();
+    ask_ok(&mut operator, "CLIENT PAUSE 600000 WRITE");
+    writers.iter_mut().for_each(|writer| send(writer, "INCR n"));
+    wait_for_info(&mut operator, "blocked_clients", "20");
+    for request in ["MULTI", "CLIENT UNPAUSE", "CLIENT PAUSE 600000 WRITE", "EXEC"] {
+        ask(&mut operator, request);
+    }
+    wait_for_info(&mut operator, "blocked_clients", "20");
+    send_pipeline(&mut operator, &[&["CLIENT", "UNPAUSE"], &["CLIENT", "LIST"]]);
+    assert_eq!(read(&mut operator), "OK");
+    let list = read(&mut operator);
+    assert!(!list.contains("flags=b"), "{list}");
+}
+
 test_ours_and!(["redis-8.2"], a_late_reply_obeys_client_reply);
 
 fn a_late_reply_obeys_client_reply(program: &str) {

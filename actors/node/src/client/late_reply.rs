@@ -67,7 +67,7 @@ impl LateReply {
         answer: impl FnOnce(&mut Client) -> Result<(), CommandError> + Send + 'static,
     ) -> Result<(), CommandError> {
         let (mut over, mut interruption) = (Box::pin(over), client.shared.allow_interruption());
-        client.shared.note_paused(true);
+        client.shared.note_awaiting(true);
         let ending = poll_fn(move |cx| {
             if over.as_mut().poll(cx).is_pending() {
                 return Pin::new(&mut interruption).poll(cx).map(Result::ok);
@@ -76,7 +76,7 @@ impl LateReply {
             Poll::Ready(interruption.try_recv().ok())
         });
         Self::start(client, GivenUp::WhenInputEnds, ending, |client, ending| {
-            client.shared.note_paused(false);
+            client.shared.note_awaiting(false);
             if ending == Some(WaitEnd::Error) { Err(CommandError::Text(UNBLOCKED)) } else { answer(client) }
         })
     }

@@ -68,6 +68,8 @@ pub struct ClientShared {
     pub output_peak: AtomicU64,
     /// A request is held back by CLIENT PAUSE.
     pub(super) is_paused: AtomicBool,
+    /// A command such as WAIT waits for something other than a key.
+    pub(super) is_awaiting: AtomicBool,
     /// The server is at work on a request, on another thread or in a wait, or holds its reply back. So the client is not idle.
     pub awaits_server: AtomicBool,
     /// This client's share of the total client memory.
@@ -156,7 +158,14 @@ impl ClientShared {
 
     /// Notes whether a request waits for the end of a pause.
     pub fn note_paused(&self, is_paused: bool) {
-        self.is_paused.store(is_paused, Relaxed);
+        if self.is_paused.swap(is_paused, Relaxed) != is_paused {
+            self.recount();
+        }
+    }
+
+    /// Notes whether a command waits for something other than a key.
+    pub fn note_awaiting(&self, is_awaiting: bool) {
+        self.is_awaiting.store(is_awaiting, Relaxed);
         self.recount();
     }
 
@@ -177,7 +186,12 @@ impl ClientShared {
 
     /// Whether the client is blocked or paused.
     pub fn waits(&self) -> bool {
-        self.is_paused.load(Relaxed) || self.is_blocked.load(Relaxed)
+        self.is_paused.load(Relaxed) || self.waits_in_command()
+    }
+
+    /// Whether a command has begun and waits. A paused request has not begun.
+    pub fn waits_in_command(&self) -> bool {
+        self.is_awaiting.load(Relaxed) || self.is_blocked.load(Relaxed)
     }
 
     /// Its memory without buffers: fixed structures, names, subscriptions, prefixes and watched keys.

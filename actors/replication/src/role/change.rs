@@ -93,7 +93,10 @@ fn close_clients_in_doubt(node: &Node) {
     for client in node.clients.all().iter().filter(|client| !must_stay(client)) {
         let wants_quorum = store.log.has_promised_quorum() || client.has_chosen_quorum.load(Relaxed);
         let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
-        if is_observer || client.is_replica.load(Relaxed) || (wants_quorum && (has_open_replies || client.waits())) {
+        if is_observer
+            || client.is_replica.load(Relaxed)
+            || (wants_quorum && (has_open_replies || client.waits_in_command()))
+        {
             client.kill();
         }
     }

@@ -45,6 +45,8 @@ pub enum WriteFence {
 pub struct Pause {
     mode: AtomicU16,
     ends_ms: AtomicI64,
+    /// Counts the calls of [`Pause::end`].
+    endings: AtomicU64,
     /// On the primary of a group: until when no other node can have replaced it for its silence. Otherwise 0.
     lease_ends_ns: AtomicU64,
     news: Arc<News>,
@@ -145,14 +147,27 @@ impl Pause {
     /// Ends the pause.
     pub fn end(&self) {
         self.mode.fetch_and(!BY_CLIENT, Ordering::AcqRel);
+        self.endings.fetch_add(1, Ordering::AcqRel);
         self.news.announce(Topic::State);
     }
 
     /// Waits until no pause is in force.
     pub async fn over(&self) {
+        while self.is_active() {
+            self.ended_since(self.endings()).await;
+        }
+    }
+
+    /// How often a pause has been ended.
+    pub fn endings(&self) -> u64 {
+        self.endings.load(Ordering::Acquire)
+    }
+
+    /// Waits until no pause is in force, or until one has been ended since there were so many `endings`. Another may have begun.
+    pub async fn ended_since(&self, endings: u64) {
         loop {
             let changed = self.news.next(Topic::State);
-            let Some((_, ends_ms)) = self.state() else { return };
+            let Some((_, ends_ms)) = self.state().filter(|_| self.endings() == endings) else { return };
             let left_ms = u64::try_from(ends_ms - time::wall_ms()).unwrap_or(0).clamp(1, 1000);
             // Wait in steps, because the wall clock may be changed.
             let _ = time::timeout(Duration::from_millis(left_ms), changed).await;

@@ -301,6 +301,7 @@ impl Connection {
         client.session.close_after_reply();
         client.incoming.discard();
         self.shared.note_paused(false);
+        self.shared.note_awaiting(false);
         if let Some(waiter) = client.abandon_wait() {
             self.node.forget_waiter(&waiter).await;
         }
@@ -459,8 +460,9 @@ impl Connection {
     fn wait_for_end_of_pause(&mut self) {
         if self.pause.is_none() {
             let node = self.node.clone();
+            let endings = node.store.pause.endings();
             self.shared.note_paused(true);
-            self.pause = Some(Box::pin(async move { node.store.pause.over().await }));
+            self.pause = Some(Box::pin(async move { node.store.pause.ended_since(endings).await }));
         }
     }
 }
