@@ -6,6 +6,7 @@ use simurgh_node::client::late_reply::LateReply;
 use simurgh_node::client::wait::GivenUp;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_store::persistence::stop::StopPace;
 use std::sync::atomic::Ordering::Relaxed;
 
 const FAILED: CommandError = CommandError::Text("ERR Errors trying to SHUTDOWN. Check logs.");
@@ -40,17 +41,18 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(FAILED);
     }
     let saves = save || (!nosave && !client.live().config.save_points.is_empty());
-    LateReply::after_commit(client, move |client| stop(client, saves, force, now && !failover))
+    let pace = if now && !failover { StopPace::Now } else { StopPace::Orderly };
+    LateReply::after_commit(client, move |client| stop(client, saves, force, pace))
 }
 
-fn stop(client: &mut Client, saves: bool, is_forced: bool, is_now: bool) -> Result<(), CommandError> {
+fn stop(client: &mut Client, saves: bool, is_forced: bool, pace: StopPace) -> Result<(), CommandError> {
     let (node, shared) = (client.node.clone(), client.shared.clone());
-    shared.note_paused(true);
+    shared.note_awaiting(true);
     shared.outlasts_role.store(client.reply.holds.awaited_of_group().is_none(), Relaxed);
     let stopping = async move {
-        let stops = node.store.prepare_stop(saves, is_forced, is_now).await;
+        let stops = node.store.prepare_stop(saves, is_forced, pace).await;
         shared.outlasts_role.store(false, Relaxed);
-        shared.note_paused(false);
+        shared.note_awaiting(false);
         if !stops {
             return Err(FAILED);
         }

@@ -2,11 +2,10 @@
 //! stands in one of them.
 //!
 //! ```text
-//! <checksum> <id of the present epoch> <earlier id>:<its end> ... [unanimous]
+//! <checksum> <id of the present epoch> <earlier id>:<its end> ...
 //! ```
 //!
-//! The last word says that a commit of the present epoch needs every member. None of this ever changes, so the file is true for any
-//! log in that epoch. It is not synced: its loss costs a full sync, or makes an election wait for more nodes.
+//! None of this ever changes, so the file is true for any log in that epoch. It is not synced: its loss costs a full sync.
 
 use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Sync;
@@ -18,7 +17,6 @@ use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 
 const PATH: &str = "cluster/epochs";
-const UNANIMOUS: &str = " unanimous";
 const BYTES_MAX: usize = 4096;
 
 fn checksum(text: &str) -> String {
@@ -44,19 +42,16 @@ pub async fn save_epochs(node: &Node) {
 async fn write(node: &Node) {
     let id = node.store.stream.head().lineage.id;
     let Some(start) = EpochStart::parse(id.as_str()) else { return };
-    let terms = if node.store.commitment.unanimous_epoch() == Some(start.epoch) { UNANIMOUS } else { "" };
-    let text = format!("{id}{}{terms}", node.store.stream.ancestry_of(&id).up_to(start.offset));
+    let text = format!("{id}{}", node.store.stream.ancestry_of(&id).up_to(start.offset));
     if let Ok(mut file) = node.store.disk.create(PATH).await {
         let _ = file.append(format!("{} {text}", checksum(&text)).into_bytes(), Sync::No).await;
     }
 }
 
-/// Tells the stream and the commitment about the epoch in which the loaded log ends.
+/// Tells the stream about the epoch in which the loaded log ends.
 pub(super) async fn recall(node: &Node) {
-    let (store, text) = (&node.store, read(node).await.unwrap_or_default());
-    store.stream.recall_ancestry(Ancestry::parse(&text));
-    let place = store.stream.head().place().filter(|_| text.ends_with(UNANIMOUS));
-    store.commitment.note_unanimous_epoch(place.map(|place| place.end.epoch));
+    let text = read(node).await.unwrap_or_default();
+    node.store.stream.recall_ancestry(Ancestry::parse(&text));
 }
 
 /// What follows the id, if that is the log's.

@@ -56,9 +56,8 @@ impl ReplicaLink<'_> {
         let Some(claim) = self.profile.member else { return self.write(bytes).await };
         let commitment = &self.node.store.commitment;
         let committed = commitment.committed().filter(|end| end.epoch == claim.epoch);
-        let is_unanimous = commitment.unanimous_epoch() == Some(claim.epoch);
         let tells_time = self.node.store.stream.verbatim_from().is_some();
-        let terms = LinkTerms { is_unhurried: self.feed.is_unhurried, is_unanimous, tells_time };
+        let terms = LinkTerms { is_unhurried: self.feed.is_unhurried, tells_time };
         self.feed.sent = LinkFrame {
             committed_offset: committed.map_or(0, |end| end.offset),
             round: commitment.begin_round(),

@@ -94,11 +94,7 @@ impl PrimaryLink<'_> {
         let mut knows_terms = false;
         loop {
             if reader.has_begun && !std::mem::replace(&mut knows_terms, true) {
-                let terms = reader.newest.terms;
-                store
-                    .commitment
-                    .note_unanimous_epoch(self.member.map(|claim| claim.epoch).filter(|_| terms.is_unanimous));
-                store.stream.expect_times(terms.tells_time);
+                store.stream.expect_times(reader.newest.terms.tells_time);
             }
             let applied = self.apply_as_member(&mut splitter, &mut applier).await?;
             let head = store.stream.marked_head().ok_or_else(|| self.give_up_copy())?;

@@ -18,19 +18,17 @@ const TERMS_SHIFT: u32 = 56;
 pub struct LinkTerms {
     /// Nobody waits for the sync of this frame.
     pub is_unhurried: bool,
-    /// A commit of this epoch needs every member.
-    pub is_unanimous: bool,
     /// The stream has `PING <second>` before the first write of each second.
     pub tells_time: bool,
 }
 
 impl LinkTerms {
     fn bits(self) -> u64 {
-        u64::from(self.is_unhurried) | u64::from(self.is_unanimous) << 1 | u64::from(self.tells_time) << 2
+        u64::from(self.is_unhurried) | u64::from(self.tells_time) << 1
     }
 
     fn from_bits(bits: u64) -> Self {
-        Self { is_unhurried: bits & 1 != 0, is_unanimous: bits & 2 != 0, tells_time: bits & 4 != 0 }
+        Self { is_unhurried: bits & 1 != 0, tells_time: bits & 2 != 0 }
     }
 }
 

@@ -65,8 +65,7 @@ pub(super) struct Beacon {
     /// The election that it has promised to, with its log's end. The log stands still until that election is over.
     pub promise: Option<(u64, LogEnd)>,
     pub link: Option<LinkReport>,
-    /// On a primary: its epoch, and the committed offset. Beside a promise: the same end, if no commit can lie beyond it because
-    /// its epoch has needed every member.
+    /// On a primary: its epoch, and the committed offset.
     pub committed: Option<LogEnd>,
     /// It asks for an election after this epoch of its own, perhaps in favour of a node.
     pub resignation: Option<(u64, Option<NodeId>)>,

@@ -61,7 +61,7 @@ pub use controller::{
 pub use link::{LinkFrame, LinkReader, LinkTerms};
 pub use map::{
     CATALOG_BYTES_MAX, CATALOG_CONFLICT, ClusterMap, GroupRecord, MapChange, Migration, MigrationState, NODES_MAX,
-    SharedCatalog, SharedTexts, UserChanges, majority_of, users_fit,
+    SharedCatalog, SharedTexts, UserChanges, copies_needed, majority_of, users_fit,
 };
 pub use message::{Envelope, LinkReport, NodeLoad};
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};

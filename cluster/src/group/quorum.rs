@@ -3,7 +3,7 @@
 //! Members acknowledge offsets of the change stream. Replies wait for positions of this node's append-only file.
 //! [`Checkpoints`] translate between the two.
 
-use super::map::majority_of;
+use super::map::copies_needed;
 use super::names::{Members, NodeId};
 use simurgh_protocol::planted;
 use std::collections::{BTreeMap, VecDeque};
@@ -131,7 +131,7 @@ impl Quorum {
     fn of_majority(&self, own: u64, of: impl Fn(&Progress) -> u64) -> u64 {
         let values = || self.others.values().map(&of).chain([own]);
         let members = self.others.len() + 1;
-        let needed = if self.is_unanimous { members } else { majority_of(members) };
+        let needed = copies_needed(members, self.is_unanimous);
         planted!(UnsortedPositions, let needed = 1);
         values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }

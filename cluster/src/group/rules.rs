@@ -43,13 +43,6 @@ impl FailoverRules {
         }
     }
 
-    /// Whether a commit needs every member, so that any one of them can take over. That needs the freedom to drop a member, which
-    /// `min-replicas-to-write` takes away.
-    #[must_use]
-    pub fn is_unanimous(self, replicas_min: u64) -> bool {
-        self.is_asynchronous && replicas_min == 0
-    }
-
     /// For how long a node keeps its duty while it hears too few others.
     pub(super) fn alone_ms(self) -> u64 {
         (ALONE_TIMEOUTS * self.timeout_ms).max(self.failover_ms)

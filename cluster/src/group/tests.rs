@@ -173,10 +173,6 @@ impl TestGroup {
                 }
                 _ => {}
             }
-            let is_in_step = node.data.committed.is_some() || node.data.link.is_some_and(|link| link.is_up);
-            if is_in_step && self.is_cluster && !self.waits_for_quorum {
-                node.data.unanimous_epoch = node.data.synced.map(|place| place.end.epoch);
-            }
         }
     }
 

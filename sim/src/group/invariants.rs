@@ -189,6 +189,11 @@ impl Invariants {
             }
             let is_same = self.maps[&view.map_index] == *map;
             require(is_same, || format!("I2, I3: node {node} has another map at index {}", view.map_index))?;
+        } else if let Some(known) = self.maps.get(&view.map_index) {
+            let mut with_addresses = map.clone();
+            with_addresses.nodes.clone_from(&known.nodes);
+            let is_same = *known == with_addresses;
+            require(is_same, || format!("I2, I3: node {node} has other groups at index {}", view.map_index))?;
         }
         // An old copy of a folder has an old map, and must be recognised before it acts on it.
         if !is_vetted && self.group.state().nodes[node].may_change_id {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use simurgh_cluster::group::{EpochStart, GroupId, LogEnd, Members, NodeId, majority_of};
+use simurgh_cluster::group::{EpochStart, GroupId, LogEnd, Members, NodeId, copies_needed};
 use simurgh_system::facts::GroupFact;
 
 use super::Verdict;
@@ -11,6 +11,8 @@ use crate::world::SimNode;
 #[derive(Default)]
 struct Election {
     member_sets: Vec<Members>,
+    /// I9 checks this against the epochs that have begun.
+    are_sets_unanimous: bool,
     /// A node that restarts promises again.
     promises: Vec<(NodeId, LogEnd)>,
 }
@@ -28,7 +30,9 @@ impl Elections {
         match fact {
             GroupFact::Stepped { view, .. } if view.is_electing => {
                 if let Some(record) = view.map.as_ref().and_then(|map| map.groups.get(&view.id)) {
-                    self.held.entry((view.id, record.epoch())).or_default().member_sets.clone_from(&record.member_sets);
+                    let election = self.held.entry((view.id, record.epoch())).or_default();
+                    election.member_sets.clone_from(&record.member_sets);
+                    election.are_sets_unanimous = record.are_sets_unanimous;
                 }
             }
             GroupFact::Promised { node, epoch } => self.note_promise(witness, *node, *epoch),
@@ -51,7 +55,8 @@ impl Elections {
     }
 
     fn judge_winner(&self, winner: NodeId, start: EpochStart) -> Verdict {
-        let Some(Election { member_sets, promises }) = self.held.get(&(start.group, start.epoch)) else {
+        let Some(Election { member_sets, are_sets_unanimous, promises }) = self.held.get(&(start.group, start.epoch))
+        else {
             return Ok(());
         };
         let end = promises.iter().filter(|(node, _)| *node == winner).map(|(_, end)| *end).max();
@@ -62,7 +67,8 @@ impl Elections {
         {
             return Ok(());
         }
-        match member_sets.iter().find(|members| members.difference(&covered).count() >= majority_of(members.len())) {
+        let needed = |members: &Members| copies_needed(members.len(), *are_sets_unanimous);
+        match member_sets.iter().find(|members| members.difference(&covered).count() >= needed(members)) {
             Some(members) => Err(format!(
                 "G1: {winner} wins epoch {}, but a majority of {members:?} may have more. Promises: {promises:?}",
                 start.epoch

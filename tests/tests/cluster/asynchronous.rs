@@ -58,6 +58,18 @@ fn a_primary_that_stops_hands_over_although_another_replica_is_dead() {
 }
 
 #[test]
+fn a_primary_that_stops_acknowledges_no_write_that_its_replicas_lack() {
+    let [a, b, c, _d, _e] = cluster(600_000);
+    let mut client = connect(&a.server);
+    assert_eq!(ask(&mut client, "CONFIG SET shutdown-timeout 5"), "OK");
+    [&b, &c].into_iter().for_each(|replica| replica.signal("STOP"));
+    a.signal("TERM");
+    wait_until("the stop has begun", || ask(&mut client, "INFO group").contains("stopping"));
+    let reply = client.ask(&["INCR", "k"]).map(|reply| format!("{reply:?}"));
+    assert!(reply.as_ref().ok().is_none_or(|reply| reply.contains("Error")), "{reply:?}");
+}
+
+#[test]
 fn a_replica_that_was_paused_keeps_the_writes_that_have_reached_its_machine() {
     let [mut a, mut b, c, _d, _e] = cluster(5000);
     b.server.kill();

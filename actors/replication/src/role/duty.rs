@@ -4,7 +4,7 @@ use super::change::{change_role, redirect_waits};
 use super::urgent_hold::hold_for_group;
 use crate::CORE;
 use crate::cut_back::load_member;
-use simurgh_cluster::group::{Assignment, Duty, FailoverRules, GroupEvent, GroupId, Members, NodeId, Quorum};
+use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::ChildTask;
@@ -54,13 +54,13 @@ impl DutyKeeper {
         };
         let held = &mut held;
         match (group, duty) {
-            (Some(group), Duty::Lead { epoch, members, successor }) => {
+            (Some(group), Duty::Lead { epoch, members, is_unanimous, successor }) => {
                 if !node.store.commitment.leads(MemberClaim { group, epoch, node: id }) {
                     planted!(PromotionEmpties, {
                         let shards = simurgh_storage::Shard::all(&node.store.layout);
                         held.send(simurgh_store::shard::ShardMessage::Replace(shards));
                     });
-                    lead(node, held, group, epoch, id, &members);
+                    lead(node, held, group, epoch, id, &members, is_unanimous);
                 }
                 match successor {
                     Some(successor) => self.hand_over(node, epoch, successor),
@@ -128,7 +128,15 @@ impl DutyKeeper {
     }
 }
 
-fn lead(node: &Node, held: &AllShards<'_>, group: GroupId, epoch: u64, id: NodeId, members: &Members) {
+fn lead(
+    node: &Node,
+    held: &AllShards<'_>,
+    group: GroupId,
+    epoch: u64,
+    id: NodeId,
+    members: &Members,
+    is_unanimous: bool,
+) {
     let store = &node.store;
     assert!(!store.is_unloaded(), "a primary has its data");
     #[allow(clippy::disallowed_methods, reason = "this is the role's actor")]
@@ -137,7 +145,6 @@ fn lead(node: &Node, held: &AllShards<'_>, group: GroupId, epoch: u64, id: NodeI
     let after = store.stream.head().place();
     let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
     let config = &node.configuration.current().config;
-    let is_unanimous = FailoverRules::of(config).is_unanimous(config.replication.replicas_min);
     rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), is_unanimous, start, after });
     store
         .commitment

@@ -12,7 +12,7 @@ pub mod recovery;
 pub mod reload;
 pub mod snapshotter;
 mod start;
-mod stop;
+pub mod stop;
 mod store;
 pub mod unload;
 

@@ -7,7 +7,7 @@ use crate::news::Topic;
 use crate::persistence::Store;
 use crate::stream::log::AofStage;
 use crate::stream::peers::{AttachedReplica, seconds_since};
-use simurgh_cluster::group::HANDOVER_TIMEOUTS;
+use simurgh_cluster::group::{FailoverRules, HANDOVER_TIMEOUTS};
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
@@ -19,6 +19,19 @@ use std::time::Duration;
 const SILENT_SECONDS: u64 = 2;
 /// The time that a disk which refuses writes gets to recover, before the last checkpoint is given up.
 const REFUSAL_PATIENCE: Duration = Duration::from_secs(1);
+/// Signals that stop a whole cluster reach its nodes within this time.
+const SIGNAL_SPREAD: Duration = Duration::from_secs(1);
+
+/// What a stop waits for before it writes its files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StopPace {
+    /// Nothing.
+    Now,
+    /// The replicas, and in a group a successor.
+    Orderly,
+    /// The same, but the replicas may be about to get the signal too.
+    Signalled,
+}
 
 impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
@@ -34,7 +47,12 @@ impl Store {
             return false;
         }
         let saves = says("save") || (!says("nosave") && !live.config.save_points.is_empty());
-        let stops = self.prepare_stop(saves, says("force"), says("now") && !says("failover")).await;
+        let pace = match () {
+            () if says("failover") => StopPace::Orderly,
+            () if says("now") => StopPace::Now,
+            () => StopPace::Signalled,
+        };
+        let stops = self.prepare_stop(saves, says("force"), pace).await;
         if stops {
             self.shutdown.ask();
         }
@@ -42,11 +60,12 @@ impl Store {
     }
 
     /// Writes what a stop needs. Returns false if that failed and the node must go on serving.
-    pub async fn prepare_stop(&self, saves: bool, forced: bool, is_now: bool) -> bool {
+    pub async fn prepare_stop(&self, saves: bool, forced: bool, pace: StopPace) -> bool {
         // A snapshot of a keyspace that is still loading would replace the data with nothing.
         if self.loading.is_loading() {
             return true;
         }
+        let is_now = pace == StopPace::Now;
         if is_now {
             // Ends the wait of another stop.
             self.abort_drain();
@@ -56,9 +75,10 @@ impl Store {
         let is_awaited =
             |replica: &AttachedReplica| !replica.is_member && seconds_since(replica.heard_ns) < SILENT_SECONDS;
         let goes_on = !is_primary_of_group || self.drain_to(is_awaited).await;
-        self.shutdown.departure.announce();
         if is_primary_of_group && goes_on {
-            self.hand_over().await;
+            self.hand_over(pace).await;
+        } else {
+            self.shutdown.departure.announce();
         }
         let is_left = |replica: &AttachedReplica| replica.is_member || !is_primary_of_group;
         let stops = goes_on && (is_now || self.drain_to(is_left).await) && self.write_last_files(saves, forced).await;
@@ -72,12 +92,37 @@ impl Store {
         stops
     }
 
-    /// The primary of a group finds a successor first, so that no client waits for its last snapshot.
-    async fn hand_over(&self) {
-        if !self.scripting.running.is_busy() && !self.log.refuses() {
-            let patience =
-                Duration::from_millis(HANDOVER_TIMEOUTS * self.configuration.current().config.group_timeout_ms);
-            self.shutdown.departure.until_allowed(&self.commitment.changed, patience).await;
+    /// The primary of a group announces its stop and finds a successor, so that no client waits for its last snapshot.
+    async fn hand_over(&self, pace: StopPace) {
+        let departure = &self.shutdown.departure;
+        if self.scripting.running.is_busy() || self.log.refuses() {
+            return departure.announce();
+        }
+        let rules = FailoverRules::of(&self.configuration.current().config);
+        let has_members = || self.replication.peers().replicas.values().any(|replica| replica.is_member);
+        let may_lose_writes = rules.is_asynchronous && has_members();
+        let is_delayed = may_lose_writes && pace == StopPace::Signalled && !self.pause.is_fenced();
+        if is_delayed {
+            // The replicas may be cut off, and would take over later.
+            self.log.set_quorum(&self.configuration.current().config, true);
+        }
+        departure.set_delayed(is_delayed);
+        departure.announce();
+        if is_delayed {
+            // A successor that stops a moment later has writes that this node lacks, and the group could not start without it.
+            let _ = time::timeout(SIGNAL_SPREAD, self.news.until(Topic::Replicas, || !has_members())).await;
+        }
+        if may_lose_writes {
+            // A handover that fails lifts its own fence, and only this node would have the writes that follow.
+            self.pause.raise_fence(WriteFence::Shutdown);
+            self.log.set_group_durability(&self.configuration.current().config);
+        }
+        departure.set_delayed(false);
+        let patience = Duration::from_millis(HANDOVER_TIMEOUTS * rules.timeout_ms);
+        departure.until_allowed(&self.commitment.changed, patience).await;
+        if may_lose_writes && self.commitment.led().is_none() {
+            // The writes that have waited are redirected.
+            self.pause.lift_fence(WriteFence::Shutdown);
         }
     }
 

@@ -47,8 +47,6 @@ pub struct Commitment {
     asked_round: AtomicU64,
     /// The highest position whose commit somebody waits for, where that is not the rule.
     awaited_position: AtomicU64,
-    /// The epoch that this node has led or followed last if its commits need every member, and else 0.
-    unanimous_epoch: AtomicU64,
     /// No link has sent a higher round.
     sent_round: AtomicU64,
     /// Wakes the group's actor when an epoch has its first commit, or a link comes up.
@@ -89,7 +87,6 @@ impl Commitment {
     pub fn take_new_copy(&self) {
         self.copy.store(CopyState::Doubtful as u8, Release);
         self.needs_full_sync.store(false, Release);
-        self.note_unanimous_epoch(None);
         self.confirm_log_end();
     }
 
@@ -132,7 +129,6 @@ impl Commitment {
         // A single member has confirmed rounds without sending them.
         self.sent_round.fetch_max(self.asked_round.load(SeqCst), SeqCst);
         self.take_new_copy();
-        self.note_unanimous_epoch(quorum.is_unanimous().then_some(start.epoch));
         *self.leadership.lock() = Some(Leadership { start, quorum, wakers: Vec::new() });
     }
 
@@ -255,15 +251,6 @@ impl Commitment {
     /// Whether anything waits for the members of an asynchronous group.
     pub fn is_awaited(&self, log: &AofLog) -> bool {
         self.awaited_position.load(SeqCst) > log.kept(Promise::Quorum) || self.has_open_round(log)
-    }
-
-    /// The epoch that this node has led or followed last, if its commits need every member.
-    pub fn unanimous_epoch(&self) -> Option<u64> {
-        Some(self.unanimous_epoch.load(Acquire)).filter(|epoch| *epoch != 0)
-    }
-
-    pub fn note_unanimous_epoch(&self, epoch: Option<u64>) {
-        self.unanimous_epoch.store(epoch.unwrap_or(0), Release);
     }
 
     /// Whether a read waits for a round above `round`. If not, `waker` is woken when one does, or when a commit is wanted.

@@ -33,7 +33,6 @@ impl GroupController {
         let duty = self.duties.duty(&self.local);
         let unvetted = self.local.peers.heard.values().filter(|peer| !peer.beacon.is_vetted && peer.cluster.is_some());
         let promise = self.duties.promise(&self.local, &duty);
-        let bound_of_commits = promise.map(|(_, end)| end).filter(|end| data.unanimous_epoch == Some(end.epoch));
         Some(Beacon {
             node: self.local.own_entry()?,
             service: self.local.settings.service.clone(),
@@ -51,7 +50,7 @@ impl GroupController {
             applicant: applicant(&self.local, &self.meetings),
             promise,
             link: data.link,
-            committed: data.committed.or(bound_of_commits),
+            committed: data.committed,
             resignation: self.duties.resignation(&self.local, &duty),
             needs_replica: data.safety.replicas_min > 0,
             may_lead_alone: self.local.settings.rules.is_asynchronous,

@@ -56,7 +56,12 @@ impl Duties {
                     return Duty::Idle;
                 }
                 let successor = self.handover.filter(|handover| handover.epoch == reign.epoch).map(|it| it.successor);
-                Duty::Lead { epoch: reign.epoch, members: reign.members.clone(), successor }
+                Duty::Lead {
+                    epoch: reign.epoch,
+                    members: reign.members.clone(),
+                    is_unanimous: reign.is_unanimous,
+                    successor,
+                }
             }
             (None, Some(reign)) => map
                 .nodes
@@ -149,17 +154,10 @@ impl Duties {
         };
         self.handover =
             self.handover.filter(|it| it.epoch == epoch).and_then(|it| continue_handover(local, fitness, it));
-        if is_cut_off(local, epoch, &members) {
+        if is_cut_off(local, &members) {
             self.resigned = Some(epoch);
             outbox.warn("This node hears no majority of the members, so it stops being the primary".to_owned());
             return None;
-        }
-        // The members rely on the terms of an epoch, so other directives need another one.
-        let needs_too_many = local.copies_needed(epoch, members.len()) > majority_of(members.len())
-            && !local.settings.rules.is_unanimous(local.data.safety.replicas_min);
-        if needs_too_many && local.has_majority() {
-            let until_ms = local.deadline_ms(HANDOVER_TIMEOUTS);
-            self.handover.get_or_insert(Handover { epoch, successor: local.id(), is_ready: true, until_ms });
         }
         self.handover.is_none().then_some(epoch)
     }
@@ -181,7 +179,7 @@ impl Duties {
         epoch: u64,
         successor: NodeId,
     ) {
-        let Duty::Lead { epoch: led, members, successor: None } = self.duty(local) else { return };
+        let Duty::Lead { epoch: led, members, successor: None, .. } = self.duty(local) else { return };
         if led == epoch && successor != local.id() && members.contains(&successor) {
             let is_ready = fitness.hindrance().is_some_and(Hindrance::is_stuck);
             self.handover =
@@ -219,7 +217,7 @@ fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -
 }
 
 /// Nodes that are still copying count too. They become members, and another election would end their copies.
-fn is_cut_off(local: &LocalNode, epoch: u64, members: &Members) -> bool {
+fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
     let is_near =
         |node: &&NodeId| **node == local.id() || local.peers.silent_ms(**node, local.now_ms) <= local.patience_ms();
     let hears_most = |nodes: &Members| nodes.iter().filter(is_near).count() >= majority_of(nodes.len());
@@ -227,7 +225,7 @@ fn is_cut_off(local: &LocalNode, epoch: u64, members: &Members) -> bool {
         let data_nodes = local.map().zip(local.membership.record()).map(|(map, group)| map.data_nodes(group));
         local.has_majority() && data_nodes.as_ref().is_some_and(hears_most)
     };
-    let could_commit = members.iter().filter(is_near).count() >= local.copies_needed(epoch, members.len());
+    let could_commit = members.iter().filter(is_near).count() >= local.copies_needed(members.len());
     !could_commit && !awaits_members() && (!local.settings.rules.is_asynchronous || may_be_replaced_unseen(local))
 }
 

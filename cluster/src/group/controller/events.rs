@@ -68,8 +68,8 @@ pub struct DataStatus {
     pub is_idle: bool,
     /// On a primary: a client or a task waits for a commit, or the epoch for its first.
     pub is_commit_awaited: bool,
-    /// The epoch that this node has led or followed last, if its commits need every member.
-    pub unanimous_epoch: Option<u64>,
+    /// On a primary that stops: it waits to see whether its replicas stop too.
+    pub delays_handover: bool,
     /// On a member.
     pub link: Option<LinkReport>,
     /// On a primary: its epoch, and the committed offset.
@@ -197,6 +197,8 @@ pub enum Duty {
         epoch: u64,
         /// Its members.
         members: Members,
+        /// A commit needs every member.
+        is_unanimous: bool,
         /// Writes wait until this member has caught up, and afterwards.
         successor: Option<NodeId>,
     },

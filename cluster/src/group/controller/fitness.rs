@@ -95,7 +95,7 @@ impl Fitness {
         if is_asynchronous && !local.data.is_commit_awaited {
             return None;
         }
-        let needed = local.copies_needed(epoch, members.len()) - 1;
+        let needed = local.copies_needed(members.len()) - 1;
         let has_stopped = |node: &&NodeId| local.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
         let excused = if local.is_idle() { members.iter().filter(has_stopped).count() } else { 0 };
         let counts =
@@ -108,7 +108,8 @@ impl Fitness {
         let known_ms = local.now_ms - self.since_ms;
         let is_recent = |seen_ms: u64| seen_ms + UNSTEADY_TIMEOUTS * rules.timeout_ms >= self.since_ms;
         self.hindrance.filter(|hindrance| match hindrance {
-            Hindrance::LogFails | Hindrance::Stopping => true,
+            Hindrance::LogFails => true,
+            Hindrance::Stopping => !local.data.delays_handover,
             Hindrance::LogHangs => rules.sync_ms() + known_ms >= rules.give_up_ms(),
             Hindrance::Script => {
                 stall_ms(rules.timeout_ms) + known_ms >= rules.script_ms(self.script_seen_ms.is_some_and(is_recent))

@@ -5,7 +5,7 @@ use super::membership::Membership;
 use super::relocation::Relocation;
 use super::run::Run;
 use super::{DataStatus, GroupSettings};
-use crate::group::map::{ClusterMap, majority_of};
+use crate::group::map::{ClusterMap, copies_needed, majority_of};
 use crate::group::names::{LogEnd, LogPlace, NodeAddress, NodeId};
 use crate::group::node_entry::NodeEntry;
 use crate::group::peers::{Peer, PeerTable};
@@ -81,9 +81,9 @@ impl LocalNode {
         self.is_barred() || (self.settings.rules.doubts_restarted_replica() && !self.run.has_been_in_step())
     }
 
-    /// How many of the `members` a commit of `epoch` needs.
-    pub fn copies_needed(&self, epoch: u64, members: usize) -> usize {
-        if self.data.unanimous_epoch == Some(epoch) { members } else { majority_of(members) }
+    /// How many of the `members` a commit of the present reign needs.
+    pub fn copies_needed(&self, members: usize) -> usize {
+        copies_needed(members, self.membership.reign().is_ok_and(|reign| reign.is_unanimous))
     }
 
     pub fn deadline_ms(&self, timeouts: u64) -> u64 {

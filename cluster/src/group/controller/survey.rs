@@ -69,7 +69,7 @@ impl GroupController {
         view.last_primary = group.reign.as_ref().map(|reign| reign.primary);
         view.is_electing = reign.is_none();
         view.members = group.reign.as_ref().map_or(0, |reign| reign.members.len());
-        view.is_unanimous = self.local.data.unanimous_epoch == Some(view.epoch);
+        view.is_unanimous = reign.is_some_and(|reign| reign.is_unanimous);
         view.committed_offset = committed.map_or(0, |end| end.offset);
         view.map = self.routes.map().cloned();
         view.is_cluster_down = self.routes.is_cluster_down(&self.local);

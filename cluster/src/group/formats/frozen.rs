@@ -20,7 +20,7 @@ pub(super) trait Frozen<W>: Sized {
 /// | after a type's body | meaning |
 /// | --- | --- |
 /// | `omits { field: value, }` | The field is not written, and a reader takes this value |
-/// | `requires { field: value, }` | The same, but any other value needs a newer version |
+/// | `requires { field: value, }` | The same, but any other value needs a newer version. One such field may also follow a variant |
 /// | `lacks { Variant, }` | The variant needs a newer version |
 macro_rules! frozen {
     ($($kind:ident $name:ident $body:tt $($clause:ident $details:tt)*;)+) => {
@@ -56,7 +56,8 @@ macro_rules! frozen {
         }
     };
 
-    (@enum $name:ident { $($variant:ident $(($inner:ident: $inner_type:ty))? $({ $($field:ident: $type:ty),+ })?,)+ }
+    (@enum $name:ident { $($variant:ident $(($inner:ident: $inner_type:ty))?
+        $({ $($field:ident: $type:ty),+ } $(requires { $required:ident: $value:literal })?)?,)+ }
         $(lacks { $($lacking:ident,)+ })?
     ) => {
         #[derive(serde::Serialize, serde::Deserialize)]
@@ -67,9 +68,10 @@ macro_rules! frozen {
         impl Frozen<working::$name> for $name {
             fn freeze(working: &working::$name) -> Option<Self> {
                 match working {
-                    $(working::$name::$variant $(($inner))? $({ $($field),+ })? => {
+                    $(working::$name::$variant $(($inner))? $({ $($field,)+ $($required: $value)? })? => {
                         Some(Self::$variant $((Frozen::freeze($inner)?))? $({ $($field: Frozen::freeze($field)?),+ })?)
                     })+
+                    $($($(working::$name::$variant { $required: _, .. } => None,)?)?)+
                     $($(working::$name::$lacking { .. } => None,)+)?
                 }
             }
@@ -77,7 +79,10 @@ macro_rules! frozen {
             fn thaw(self) -> Option<working::$name> {
                 match self {
                     $(Self::$variant $(($inner))? $({ $($field),+ })? => {
-                        Some(working::$name::$variant $(($inner.thaw()?))? $({ $($field: $field.thaw()?),+ })?)
+                        Some(working::$name::$variant $(($inner.thaw()?))? $({
+                            $($field: $field.thaw()?,)+
+                            $($required: $value)?
+                        })?)
                     })+
                 }
             }

@@ -200,8 +200,8 @@ frozen! {
     enum MapEntry {
         Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
         Elect { after: u64, preferred: Option<NodeId> },
-        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members },
-        Reconfigure { after: u64, members: Members },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
+        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
         Activate { epoch: u64 },
         NoteDown(nodes: Members),
         Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
@@ -271,6 +271,8 @@ frozen! {
         leftovers: SlotSet,
         open: Pairs<HashSlot, OpenSlot>,
         arrived: LogEnd,
+    } requires {
+        are_sets_unanimous: false,
     };
 
     struct Reign {
@@ -279,6 +281,8 @@ frozen! {
         run: u64,
         members: Members,
         is_active: bool,
+    } requires {
+        is_unanimous: false,
     };
 
     struct Election {

@@ -118,8 +118,8 @@ frozen! {
     enum MapEntry {
         Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
         Elect { after: u64, preferred: Option<NodeId> },
-        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members },
-        Reconfigure { after: u64, members: Members },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members } requires { is_unanimous: false },
+        Reconfigure { after: u64, members: Members } requires { is_unanimous: false },
         Activate { epoch: u64 },
         NoteDown(nodes: Members),
         Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },

@@ -1,12 +1,12 @@
-//! Version 6 of the protocol, with version 5 of the state file. It adds the map's durability with its entry, and the message
-//! `FinishUpgrade`.
+//! Version 6 of the protocol, with version 5 of the state file. It adds the map's durability with its entry, unanimous
+//! epochs, and the message `FinishUpgrade`.
 //!
 //! This file has the types that differ from version 5, and the types that contain them.
 
 use super::frozen::{Frozen, frozen};
 use super::version3::{
-    Arrival, Expulsion, GroupId, GroupRecord, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId, Pairs, RaftKind,
-    RequestNumber, RequestOutcome, SharedTexts, VoterChange,
+    Arrival, Election, Expulsion, GroupId, HashSlot, LogEnd, Members, Memory, NodeAddress, NodeEntry, NodeId, OpenSlot,
+    Pairs, RaftKind, RequestNumber, RequestOutcome, SharedTexts, SlotSet, VoterChange,
 };
 use super::version4::{Beacon, Migration};
 use super::version5::{Identity, MapChange, SharedCatalog};
@@ -92,8 +92,8 @@ frozen! {
     enum MapEntry {
         Join { node: NodeId, entry: Box<NodeEntry>, arrival: Arrival },
         Elect { after: u64, preferred: Option<NodeId> },
-        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members },
-        Reconfigure { after: u64, members: Members },
+        Appoint { epoch: u64, primary: NodeId, run: u64, members: Members, is_unanimous: bool },
+        Reconfigure { after: u64, members: Members, is_unanimous: bool },
         Activate { epoch: u64 },
         NoteDown(nodes: Members),
         Requested { by: NodeId, number: RequestNumber, changes: Vec<MapChange> },
@@ -114,5 +114,26 @@ frozen! {
         requests: Pairs<NodeId, RequestOutcome>,
         catalog: SharedCatalog,
         waits_for_quorum: bool,
+    };
+
+    struct GroupRecord {
+        nodes: Members,
+        reign: Option<Reign>,
+        election: Option<Election>,
+        member_sets: Vec<Members>,
+        slots: SlotSet,
+        leftovers: SlotSet,
+        open: Pairs<HashSlot, OpenSlot>,
+        arrived: LogEnd,
+        are_sets_unanimous: bool,
+    };
+
+    struct Reign {
+        epoch: u64,
+        primary: NodeId,
+        run: u64,
+        members: Members,
+        is_active: bool,
+        is_unanimous: bool,
     };
 }

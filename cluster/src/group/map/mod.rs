@@ -28,7 +28,7 @@ pub(super) use changes::{RequestNumber, RequestOutcome};
 pub use migrations::{Migration, MigrationState};
 pub(super) use nodes::Arrival;
 pub(super) use record::GROUP_NODES_MAX;
-pub use record::{Election, GroupRecord, Reign};
+pub use record::{Election, GroupRecord, Reign, copies_needed};
 pub(super) use recovery::Successors;
 
 use super::names::{GroupId, Members, NodeId};
@@ -68,11 +68,13 @@ pub(super) enum MapEntry {
         primary: NodeId,
         run: u64,
         members: Members,
+        is_unanimous: bool,
     },
-    /// The same primary goes on with other members.
+    /// The same primary goes on with other members, or with another rule for commits.
     Reconfigure {
         after: u64,
         members: Members,
+        is_unanimous: bool,
     },
     Activate {
         epoch: u64,
@@ -199,24 +201,40 @@ impl ClusterMap {
                     self.begin_election(id, Election { epoch: index, preferred: *preferred });
                 }
             }
-            MapEntry::Appoint { epoch, primary, run, members } => {
+            MapEntry::Appoint { epoch, primary, run, members, is_unanimous } => {
                 let is_meant = |group: &&mut GroupRecord| group.election.is_some_and(|it| it.epoch == *epoch);
                 if let Some(group) = self.groups.values_mut().find(is_meant) {
                     let members = members.clone();
-                    group.begin_reign(Reign { epoch: *epoch, primary: *primary, run: *run, members, is_active: false });
+                    group.begin_reign(Reign {
+                        epoch: *epoch,
+                        primary: *primary,
+                        run: *run,
+                        members,
+                        is_active: false,
+                        is_unanimous: *is_unanimous,
+                    });
                 }
             }
-            MapEntry::Reconfigure { after, members } => {
+            MapEntry::Reconfigure { after, members, is_unanimous } => {
                 if let Some((_, group)) = self.reigning(*after)
                     && let Some(reign) = group.reign.clone()
                 {
-                    group.begin_reign(Reign { epoch: index, members: members.clone(), is_active: false, ..reign });
+                    group.begin_reign(Reign {
+                        epoch: index,
+                        members: members.clone(),
+                        is_active: false,
+                        is_unanimous: *is_unanimous,
+                        ..reign
+                    });
                 }
             }
             MapEntry::Activate { epoch } => {
-                if let Some((_, GroupRecord { reign: Some(reign), member_sets, .. })) = self.reigning(*epoch) {
+                if let Some((_, GroupRecord { reign: Some(reign), member_sets, are_sets_unanimous, .. })) =
+                    self.reigning(*epoch)
+                {
                     reign.is_active = true;
                     *member_sets = vec![reign.members.clone()];
+                    *are_sets_unanimous = reign.is_unanimous;
                 }
             }
             MapEntry::NoteDown(nodes) => self.down.clone_from(nodes),

@@ -7,6 +7,7 @@
 //!                                          └─────────────────────┘
 //! ```
 
+use super::majority_of;
 use crate::group::names::{GroupId, LogEnd, Members, NodeId};
 use crate::ownership::OpenSlot;
 use simurgh_protocol::{HashSlot, SlotSet};
@@ -28,6 +29,14 @@ pub struct Reign {
     pub members: Members,
     /// The epoch has committed its first record, and with it everything before.
     pub is_active: bool,
+    /// A commit needs every member, so that any one of them can take over.
+    pub is_unanimous: bool,
+}
+
+/// How many of the `members` a commit needs.
+#[must_use]
+pub fn copies_needed(members: usize, is_unanimous: bool) -> usize {
+    if is_unanimous { members } else { majority_of(members) }
 }
 
 /// The search for a new primary. A node that has applied it obeys no earlier primary.
@@ -50,6 +59,8 @@ pub struct GroupRecord {
     pub election: Option<Election>,
     /// Each set of members since the last active reign, oldest first. A write may be committed under any of them.
     pub member_sets: Vec<Members>,
+    /// All reigns of those sets were unanimous.
+    pub are_sets_unanimous: bool,
     /// The slots that it owns.
     pub slots: SlotSet,
     /// The slots whose keys it must delete before it may use them again.
@@ -73,7 +84,14 @@ impl GroupRecord {
     /// A group of one node, which is its primary at once.
     pub(in crate::group) fn led_by(primary: NodeId, run: u64, epoch: u64, slots: SlotSet) -> Self {
         let mut group = Self { nodes: [primary].into(), slots, ..Self::default() };
-        group.begin_reign(Reign { epoch, primary, run, members: [primary].into(), is_active: false });
+        group.begin_reign(Reign {
+            epoch,
+            primary,
+            run,
+            members: [primary].into(),
+            is_active: false,
+            is_unanimous: false,
+        });
         group
     }
 
@@ -110,6 +128,7 @@ impl GroupRecord {
     pub(super) fn begin_reign(&mut self, reign: Reign) {
         self.member_sets.retain(|members| *members != reign.members);
         self.member_sets.push(reign.members.clone());
+        self.are_sets_unanimous &= reign.is_unanimous;
         self.election = None;
         self.reign = Some(reign);
     }

@@ -5,6 +5,7 @@ use crate::group::condition::{Hindrance, stall_ms};
 use crate::group::map::Reign;
 use crate::group::message::Beacon;
 use crate::group::names::{LogEnd, Members, NodeId};
+use crate::group::versions::ProtocolVersion;
 use std::collections::BTreeMap;
 
 fn replicas_of(reign: &Reign) -> impl Iterator<Item = NodeId> {
@@ -40,11 +41,16 @@ impl ReignPlanner<'_> {
 
     /// Whether one promise at or before `end` stands for all, because the last reign could commit nothing without its node.
     pub(super) fn is_vouched_for(&self, end: LogEnd, promises: &BTreeMap<NodeId, LogEnd>) -> bool {
-        let Some(reign) = &self.group.reign else { return false };
-        reign.members.iter().copied().filter(|node| !self.has_lost_writes(*node)).any(|node| {
-            let bound = self.beacon(node).and_then(|beacon| beacon.committed);
-            promises.get(&node).is_some_and(|own| bound == Some(*own) && own.epoch == reign.epoch && *own <= end)
-        })
+        let Some(reign) = self.group.reign.as_ref().filter(|reign| reign.is_unanimous) else { return false };
+        let whole = reign.members.iter().filter(|node| !self.has_lost_writes(**node));
+        whole.filter_map(|node| promises.get(node)).any(|own| own.epoch == reign.epoch && *own <= end)
+    }
+
+    /// Whether the commits of this primary shall need every member. That needs the freedom to drop a member, which
+    /// `min-replicas-to-write` takes away.
+    pub(super) fn wants_unanimity(&self, primary: NodeId) -> bool {
+        self.planner.applied.version >= ProtocolVersion::V6
+            && self.beacon(primary).is_some_and(|beacon| beacon.may_lead_alone && !beacon.needs_replica)
     }
 
     /// Whether an election waits for the promise of a node that answers. Its last writes may be acknowledged.

@@ -36,6 +36,7 @@ impl ReignPlanner<'_> {
             primary,
             run,
             members: [primary].into(),
+            is_unanimous: self.wants_unanimity(primary),
         })
     }
 }

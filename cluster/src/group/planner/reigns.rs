@@ -4,7 +4,7 @@
 
 use super::Planner;
 use crate::group::condition::Hindrance;
-use crate::group::map::{Election, GroupRecord, MapEntry, Migration, Reign, majority_of};
+use crate::group::map::{Election, GroupRecord, MapEntry, Migration, Reign, copies_needed, majority_of};
 use crate::group::message::{Beacon, LinkReport};
 use crate::group::names::{LogEnd, Members, NodeId};
 use simurgh_protocol::{planted, sometimes};
@@ -71,7 +71,7 @@ impl ReignPlanner<'_> {
                 || sets.iter().all(|members| {
                     let missing = members.iter().filter(|node| !covers(node, end)).count();
                     planted!(OnePromiseTooFew, let missing = missing.saturating_sub(1));
-                    missing < majority_of(members.len())
+                    missing < copies_needed(members.len(), group.are_sets_unanimous)
                 })
         };
         // A node that is ahead of the winner must load its data again, so it is worth a short wait.
@@ -106,7 +106,9 @@ impl ReignPlanner<'_> {
             Some(_) => self.wanted_members(primary, sets.iter().rfind(|members| members.contains(&primary))?, None),
             None => self.data_nodes(),
         };
-        Some(MapEntry::Appoint { epoch: election.epoch, primary, run: self.planner.alive[&primary].run, members })
+        let run = self.planner.alive[&primary].run;
+        let is_unanimous = self.wants_unanimity(primary);
+        Some(MapEntry::Appoint { epoch: election.epoch, primary, run, members, is_unanimous })
     }
 
     /// The rules of an election, for a winner whose log ends at `end`.
@@ -114,7 +116,8 @@ impl ReignPlanner<'_> {
         planted!(NewestMembersOnly | OnePromiseTooFew | LongestLogWins, return);
         for members in self.group.member_sets.iter().filter(|_| !self.is_vouched_for(end, promises)) {
             let covered = promises.iter().filter(|(node, own)| members.contains(node) && **own <= end).count();
-            assert!(covered + majority_of(members.len()) > members.len(), "no majority can have more than the winner");
+            let needed = copies_needed(members.len(), self.group.are_sets_unanimous);
+            assert!(covered + needed > members.len(), "no commit can lie beyond the winner's log");
         }
         let mut longer = promises.iter().filter(|(_, own)| **own > end);
         assert!(longer.all(|(node, _)| self.must_yield(*node)), "the longest log that can be copied wins");
@@ -182,8 +185,9 @@ impl ReignPlanner<'_> {
         // The first commit may need a node that is no member yet.
         let reached = committed.or(Some(primary.synced).filter(|end| end.epoch == reign.epoch));
         let members = self.wanted_members(reign.primary, &reign.members, reached);
-        if members != reign.members {
-            return Some(MapEntry::Reconfigure { after: reign.epoch, members });
+        let is_unanimous = self.wants_unanimity(reign.primary);
+        if members != reign.members || (is_unanimous != reign.is_unanimous && members.len() > 1) {
+            return Some(MapEntry::Reconfigure { after: reign.epoch, members, is_unanimous });
         }
         if !primary.may_lead_alone && !primary.condition.is_applying && self.is_unreachable(reign) {
             elect(None)

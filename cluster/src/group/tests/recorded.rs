@@ -193,6 +193,10 @@ fn version_6_is_written_as_recorded_and_read_again() {
     let entry = MapEntry::NoteDurability { waits_for_quorum: true };
     applied.map.apply(applied.index + 1, applied.version, &entry);
     assert!(applied.map.waits_for_quorum);
+    let unanimous = MapEntry::Reconfigure { after: 11, members: [NodeId(300)].into(), is_unanimous: true };
+    applied.map.apply(applied.index, applied.version, &unanimous);
+    applied.map.apply(applied.index, applied.version, &MapEntry::Activate { epoch: applied.index });
+    assert!(applied.map.groups.values().any(|group| group.are_sets_unanimous));
     let mut messages = messages_of_version_5();
     messages.push(("finish-upgrade".to_owned(), Message::FinishUpgrade));
     messages.push(("after-note-durability".to_owned(), Message::Invitation(Box::new(applied.clone()))));
@@ -206,8 +210,9 @@ fn version_6_is_written_as_recorded_and_read_again() {
     for (name, mut state) in samples::states() {
         let Some(log) = &mut state.log else { continue };
         log.applied = applied.clone();
-        let payload = Payload::Map(entry.clone());
-        log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
+        for payload in [entry.clone(), unanimous.clone()].map(Payload::Map) {
+            log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
+        }
         lines.push(line(&format!("state/{name}"), &state.encode()));
         assert_eq!(SavedState::decode(&state.encode()), Ok(state));
     }

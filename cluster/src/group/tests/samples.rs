@@ -64,9 +64,17 @@ fn node(number: u16) -> NodeEntry {
 fn groups() -> [(GroupId, GroupRecord); 3] {
     let first = GroupRecord {
         nodes: [A, B].into(),
-        reign: Some(Reign { epoch: 11, primary: A, run: 12, members: [A, B].into(), is_active: false }),
+        reign: Some(Reign {
+            epoch: 11,
+            primary: A,
+            run: 12,
+            members: [A, B].into(),
+            is_active: false,
+            is_unanimous: false,
+        }),
         election: None,
         member_sets: vec![[A].into(), [A, B].into()],
+        are_sets_unanimous: false,
         slots: slots(0, 99).union(&slots(16_000, 16_383)),
         leftovers: slots(500, 599),
         open: [(slot(13), OpenSlot::Migrating(SECOND)), (slot(114), OpenSlot::Importing(SECOND))].into(),
@@ -74,7 +82,14 @@ fn groups() -> [(GroupId, GroupRecord); 3] {
     };
     let second = GroupRecord {
         nodes: [C].into(),
-        reign: Some(Reign { epoch: 15, primary: C, run: 16, members: [C].into(), is_active: true }),
+        reign: Some(Reign {
+            epoch: 15,
+            primary: C,
+            run: 16,
+            members: [C].into(),
+            is_active: true,
+            is_unanimous: false,
+        }),
         member_sets: vec![[C].into()],
         slots: slots(100, 199),
         ..GroupRecord::default()
@@ -156,8 +171,8 @@ pub fn map_entries() -> Vec<(&'static str, MapEntry)> {
         ("join-listed", join(NEWCOMER, Arrival::Listed { groups_wanted: 3, run: 26 })),
         ("join-brings", join(NEWCOMER, Arrival::Brings { slots: slots(700, 799), leftovers: slots(1, 2), run: 27 })),
         ("elect", MapEntry::Elect { after: 11, preferred: Some(B) }),
-        ("appoint", MapEntry::Appoint { epoch: 17, primary: D, run: 28, members: [D].into() }),
-        ("reconfigure", MapEntry::Reconfigure { after: 11, members: [A].into() }),
+        ("appoint", MapEntry::Appoint { epoch: 17, primary: D, run: 28, members: [D].into(), is_unanimous: false }),
+        ("reconfigure", MapEntry::Reconfigure { after: 11, members: [A].into(), is_unanimous: false }),
         ("activate", MapEntry::Activate { epoch: 11 }),
         ("note-down", MapEntry::NoteDown([B, C].into())),
     ];
