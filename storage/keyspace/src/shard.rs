@@ -17,6 +17,7 @@ use simurgh_values::primitives::key_hash::{Key, KeyHasher, SLOTS, slot_of};
 use simurgh_values::turnover::Turnover;
 use std::ops::Range;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 /// How slots are dealt out to shards.
 #[derive(Clone, Debug)]
@@ -31,13 +32,15 @@ pub struct Layout {
     pub tier: Option<Arc<Tier>>,
     /// The clock of the `*-density` policies, which all shards share.
     pub turnover: Arc<Turnover>,
+    /// The work of the writes to vector sets since the last rewrite, in steps of about 30 ns. Their records are short, but slow to replay.
+    pub replay_steps: Arc<AtomicU64>,
 }
 
 impl Layout {
     /// A layout with all data in memory.
     #[must_use]
     pub fn new(shards: usize, databases: usize, hasher: KeyHasher) -> Self {
-        Self { shards, databases, hasher, tier: None, turnover: Arc::default() }
+        Self { shards, databases, hasher, tier: None, turnover: Arc::default(), replay_steps: Arc::default() }
     }
 
     /// The shard that owns a slot.

@@ -12,6 +12,7 @@ mod prefix;
 mod promises;
 mod replication_offsets;
 mod rot;
+mod slow_replay;
 mod snapshots;
 mod stopping;
 mod switching;

@@ -2,6 +2,7 @@
 
 use super::AofLocation;
 use super::snapshotter::SnapshotJob;
+use super::snapshotter::replay_cost::ReplayCost;
 use crate::control::pause::WriteFence;
 use crate::news::Topic;
 use crate::persistence::Store;
@@ -32,6 +33,8 @@ pub enum StopPace {
     /// The same, but the replicas may be about to get the signal too.
     Signalled,
 }
+/// A rewrite that only speeds up the next start gets this much more time than the replay that it saves.
+const REWRITE_PATIENCE: Duration = Duration::from_secs(10);
 
 impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
@@ -171,6 +174,8 @@ impl Store {
             self.shutdown.force();
         } else if !self.base_before_stop().await {
             return false;
+        } else if saves || self.configuration.current().config.save_points.is_empty() {
+            self.rewrite_before_stop().await;
         }
         let is_saved = match &self.engine {
             _ if !saves => true,
@@ -179,6 +184,26 @@ impl Store {
             None => self.save_before_stop().await,
         };
         is_saved || forced
+    }
+
+    /// Spares the next start a slow replay. The log has all data, so the stop goes on whatever the outcome.
+    async fn rewrite_before_stop(&self) {
+        let cost = ReplayCost::of(self);
+        let is_possible = !self.may_have_open_end() && !self.log.refuses() && !self.has_data_only_in_files();
+        if !cost.is_high_at_stop() || !is_possible || self.scripting.running.is_busy() {
+            return;
+        }
+        let quiet = self.snapshots.quiesce().await;
+        tracing::info!(
+            "Rewriting the append-only file before exiting, so that the next start need not build vector sets"
+        );
+        let rewrite = async {
+            let ended = self.begin_snapshot(&mut quiet.suspend(&self.shards).await, SnapshotJob::Rewrite);
+            ended?.await.ok()
+        };
+        if time::timeout(cost.replay + REWRITE_PATIENCE, rewrite).await.is_err() {
+            self.snapshots.cancel(SnapshotJob::Rewrite);
+        }
     }
 
     /// Whether the group may not keep the end of this node's log. A checkpoint of that end would cost a full sync.

@@ -13,6 +13,7 @@ use simurgh_search::Catalog;
 use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 type IncrementSwitch = oneshot::Receiver<Result<NextIncrement, String>>;
 
@@ -35,6 +36,8 @@ pub(crate) struct PendingSnapshot {
     pub cold: Lock<Option<ColdExport>>,
     /// Changes of the keyspace before the cut.
     pub changes: u64,
+    /// The work of a replay up to the cut.
+    replay_steps: u64,
     /// Yields the increment that takes the records after the cut.
     pub switch: Option<IncrementSwitch>,
     /// Reports the outcome.
@@ -111,6 +114,7 @@ impl PendingSnapshot {
             transfer,
             cold: Lock::default(),
             changes: store.stats.changes.get(),
+            replay_steps: store.layout.replay_steps.load(Relaxed),
             switch,
             ended,
         };
@@ -124,6 +128,7 @@ impl PendingSnapshot {
             // In the same step, so that a client that has waited for the first base finds no rewrite in progress.
             if self.active.job == SnapshotJob::Rewrite && outcome.is_ok() {
                 store.log.advance(AofEvent::BaseInstalled);
+                store.layout.replay_steps.fetch_sub(self.replay_steps, Relaxed);
             }
         });
         // BGSAVE keeps no receiver.

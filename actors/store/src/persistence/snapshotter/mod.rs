@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | `queue` | running, scheduled and past snapshots, and which is due |
 //! | `cut`, `writing`, `output` | the moment that a snapshot shows, its steps, and where its bytes go |
-//! | `rewrite`, `rewrite_delay` | a new base for the append-only file, and whether it is worth its cost |
+//! | `rewrite`, `rewrite_delay`, `replay_cost` | a new base for the append-only file, and whether it is worth its cost |
 //! | `transfer`, `sync_queue` | full syncs, and the replicas that share one |
 //! | `flush` | the empty snapshot after FLUSHALL |
 
@@ -15,6 +15,7 @@ pub(crate) mod cut;
 mod flush;
 pub(crate) mod output;
 mod queue;
+pub(super) mod replay_cost;
 pub(crate) mod rewrite;
 mod rewrite_delay;
 mod sync_queue;
@@ -137,6 +138,7 @@ fn due(store: &Store, delays_rewrite: bool) -> Option<SnapshotJob> {
         is_in_group: store.commitment.is_in_group(),
         may_be_cut: store.commitment.may_be_cut(),
         delays_rewrite,
+        is_slow_to_replay: replay_cost::ReplayCost::of(store).is_high_while_serving(),
     };
     store.snapshots.status().due(&now)
 }

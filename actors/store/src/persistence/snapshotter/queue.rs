@@ -122,6 +122,8 @@ pub struct Circumstances<'a> {
     pub may_be_cut: bool,
     /// A rewrite for growth is put off (`rewrite_delay.rs`).
     pub delays_rewrite: bool,
+    /// The log needs a rewrite whatever its size (`replay_cost.rs`).
+    pub is_slow_to_replay: bool,
 }
 
 impl SnapshotQueue {
@@ -151,9 +153,8 @@ impl SnapshotQueue {
             return Some(SnapshotJob::Save);
         }
         let (size, base) = now.log_bytes;
-        let has_grown = has_grown(now.config, size, base);
-        (now.config.append_only && has_grown && may_rewrite && !now.may_be_cut && !now.delays_rewrite)
-            .then_some(SnapshotJob::Rewrite)
+        let is_wanted = now.is_slow_to_replay || (has_grown(now.config, size, base) && !now.delays_rewrite);
+        (now.config.append_only && is_wanted && may_rewrite && !now.may_be_cut).then_some(SnapshotJob::Rewrite)
     }
 
     fn wants_save(&self, now: &Circumstances<'_>) -> bool {
@@ -299,6 +300,7 @@ mod tests {
             is_in_group: false,
             may_be_cut: false,
             delays_rewrite: false,
+            is_slow_to_replay: false,
         }
     }
 
@@ -350,6 +352,8 @@ mod tests {
         {
             assert_eq!(state.due(&circumstances(&config, 0, (size, base), 0)).is_some(), is_due, "{size} {base}");
         }
+        let slow = Circumstances { is_slow_to_replay: true, ..circumstances(&config, 0, (1, 1), 0) };
+        assert_eq!(state.due(&slow), Some(SnapshotJob::Rewrite));
         config.append_only = false;
         assert_eq!(state.due(&circumstances(&config, 0, (5000, 0), 0)), None);
         (config.append_only, config.auto_rewrite_percentage) = (true, 0);
