@@ -23,6 +23,11 @@ pub fn queryindex(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
     run(client, args, shards, LabelQuery::queryindex(args)?)
 }
 
+/// TS.QUERYLABELS.
+pub fn querylabels(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    run(client, args, shards, LabelQuery::querylabels(args)?)
+}
+
 /// TS.MGET.
 pub fn mget(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     run(client, args, shards, LabelQuery::mget(args)?)

@@ -36,5 +36,4 @@ pub use cursor::{delete_cursor, read_cursor};
 pub use definitions::{change, set_catalog};
 pub use indexer::{save_hints_at_stop, start_indexer};
 pub use query::query;
-pub use settings::OLDER_NAMES;
 pub use words::OwnedWords;

@@ -1,4 +1,4 @@
-//! The `search-*` directives as a query reads them, and their older names in FT.CONFIG.
+//! The `search-*` directives as a query reads them.
 
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_search::{OnTimeout, Scorer, Settings};
@@ -7,20 +7,6 @@ use simurgh_store::configuration::Live;
 /// A query may take this share of `maxmemory`, but at least the smallest value of its directive.
 const MEMORY_SHARE: usize = 4;
 const QUERY_BYTES_LEAST: usize = 1 << 20;
-
-/// The names of FT.CONFIG.
-pub const OLDER_NAMES: [(&str, ConfigKey); 10] = [
-    ("TIMEOUT", ConfigKey::SearchTimeout),
-    ("ON_TIMEOUT", ConfigKey::SearchOnTimeout),
-    ("DEFAULT_DIALECT", ConfigKey::SearchDefaultDialect),
-    ("DEFAULT_SCORER", ConfigKey::SearchDefaultScorer),
-    ("MAXSEARCHRESULTS", ConfigKey::SearchMaxSearchResults),
-    ("MAXAGGREGATERESULTS", ConfigKey::SearchMaxAggregateResults),
-    ("MAXEXPANSIONS", ConfigKey::SearchMaxPrefixExpansions),
-    ("MAXPREFIXEXPANSIONS", ConfigKey::SearchMaxPrefixExpansions),
-    ("MINPREFIX", ConfigKey::SearchMinPrefix),
-    ("CURSOR_MAX_IDLE", ConfigKey::SearchCursorMaxIdle),
-];
 
 fn bytes_max(values: &ConfigValues, max_memory: usize) -> usize {
     let own = values.number(ConfigKey::SearchQueryMemoryMax);

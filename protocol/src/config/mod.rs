@@ -13,6 +13,7 @@
 
 mod choices;
 mod cluster;
+mod compaction;
 mod cpu_list;
 #[cfg(test)]
 mod document;
@@ -20,6 +21,7 @@ mod encoding;
 mod events;
 mod filters;
 mod memory;
+mod modules;
 mod names;
 mod packing;
 mod redis_conf;
@@ -39,8 +41,10 @@ mod tests;
 
 pub use choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
 pub use cluster::ClusterConfig;
+pub use compaction::CompactionRule;
 pub use filters::FilterDefaults;
 pub use memory::memory_of;
+pub use modules::{SEARCH_ARGUMENTS, is_module_key, is_same_module_value, module_settings};
 pub use names::ConfigNames;
 pub use packing::{Packing, StringCodec};
 pub use redis_conf::{

@@ -53,6 +53,8 @@ pub struct Packing {
     pub array_sparse_most: u32,
     /// `array-sparse-kmin`.
     pub array_sparse_least: u32,
+    /// `ts-duplicate-policy`, for a stored series that has none.
+    pub series_policy: &'static str,
 }
 
 impl ConfigValues {
@@ -79,6 +81,7 @@ impl ConfigValues {
             stream_producer_seconds: self.number(ConfigKey::StreamIdmpDuration),
             stream_producer_records: self.number(ConfigKey::StreamIdmpMaxsize),
             hyperloglog_sparse_bytes: self.number(ConfigKey::HllSparseMaxBytes),
+            series_policy: self.choice(ConfigKey::TsDuplicatePolicy),
             array_slice_size: self.number(ConfigKey::ArraySliceSize),
             array_sparse_most: self.number(ConfigKey::ArraySparseKmax),
             array_sparse_least: self.number(ConfigKey::ArraySparseKmin),

@@ -15,6 +15,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::encoding::plain_text;
+use super::modules::{BundledModule, follow_module_setting};
 use super::row::ConfigSupport;
 use super::settings::{ConfigSource, ConfigValues, Given, default_value};
 use super::table::{ConfigKey, Directive};
@@ -177,7 +178,8 @@ fn error(origin: ConfigSource, text: &[u8], reason: &str) -> LineError {
 fn without_secret(text: &[u8]) -> Vec<u8> {
     let name = text.split(|byte| byte.is_ascii_whitespace() || *byte == b'=').next().unwrap_or_default();
     let lower = String::from_utf8_lossy(name).to_ascii_lowercase();
-    let looks_secret = lower == "user" || lower.contains("pas") || lower.ends_with("auth");
+    let names_password = String::from_utf8_lossy(text).to_ascii_lowercase().contains("password");
+    let looks_secret = names_password || lower == "user" || lower.contains("pas") || lower.ends_with("auth");
     if name.len() < text.len() && ConfigKey::named(name).map_or(looks_secret, |key| key.row().secret) {
         [name, b" (redacted)"].concat()
     } else {
@@ -220,22 +222,24 @@ impl ConfigValues {
                 .map(|()| Applied::Done)
                 .map_err(|reason| fail(&reason));
         }
+        if let [path, arguments @ ..] = values
+            && name.eq_ignore_ascii_case(b"loadmodule")
+            && let Some(module) = BundledModule::named(path)
+        {
+            return module.load(self, arguments, &line.origin).map_err(|reason| fail(&reason));
+        }
         let directive = Directive::named(name).filter(|directive| values.len() >= directive.least_words);
         match directive {
             Some(directive) => self.follow(directive, values).map_err(fail),
-            None => follow_module_setting(&name.to_ascii_lowercase()).map_err(fail),
+            None => {
+                follow_module_setting(&name.to_ascii_lowercase(), values).unwrap_or(Err(BAD_DIRECTIVE)).map_err(fail)
+            }
         }
     }
 
     fn follow(&mut self, directive: &Directive, values: &[Vec<u8>]) -> Result<Applied, &'static str> {
         match (directive.name, values, directive.state) {
             ("rename-command", [from, to], _) => self.renames.rename(from, to).map(|()| Applied::Done),
-            ("loadmodule", [path], _) if is_bundled_module(path) => {
-                Ok(Applied::WithoutMeaning("the commands of this module are built in; remove the line"))
-            }
-            ("loadmodule", [path, ..], _) if is_bundled_module(path) => Ok(Applied::WithoutMeaning(
-                "the commands of this module are built in, and its arguments are ignored; set them as directives (docs/operators/configuration.md)",
-            )),
             (_, _, ConfigSupport::Works) => Err(BAD_DIRECTIVE),
             (_, _, ConfigSupport::NoMeaning(reason)) => Ok(Applied::WithoutMeaning(reason)),
             (_, _, ConfigSupport::Refused(reason)) => Err(reason),
@@ -255,6 +259,12 @@ impl ConfigValues {
         error(self.origin(key).clone(), &[key.row().name.as_bytes(), b" ", &self.text(key)].concat(), reason)
     }
 
+    /// Whether [`Self::apply_variable`] would refuse the variable for its name.
+    pub fn is_unknown_variable(variable: &str, value: &[u8]) -> bool {
+        let name = variable.strip_prefix(VARIABLE_PREFIX);
+        name.is_some_and(|name| !is_service_link(name, value) && variable_key(name).is_none())
+    }
+
     /// Sets the key that the environment variable names: `SIMURGH_MAXMEMORY_POLICY` is `maxmemory-policy`.
     ///
     /// Other variables are passed over, also those that Docker and Kubernetes make for a service called simurgh.
@@ -269,33 +279,6 @@ impl ConfigValues {
         let put = self.put(key, Given::Whole(value), ConfigSource::Environment(variable.to_owned()));
         put.map_err(|reason| fail(&reason.to_string()))
     }
-}
-
-/// The settings of Redis 8's modules that tune their threads, tables and garbage collector, and change no reply.
-const MODULE_TUNING: &str = "search-bg-index-sleep-gap search-conn-per-shard search-cursor-reply-threshold \
-    search-fork-gc-clean-threshold search-fork-gc-retry-interval search-fork-gc-run-interval search-fork-gc-sleep-before-exit \
-    search-gc-scan-size search-io-threads search-max-doctablesize search-min-operation-workers search-no-gc search-no-mem-pools \
-    search-partial-indexed-docs search-raw-docid-encoding search-threads search-tiered-hnsw-buffer-limit \
-    search-topology-validation-timeout search-union-iterator-heap search-vss-max-resize search-workers \
-    search-workers-priority-bias-threshold ts-num-threads";
-
-/// A line whose name is neither a key nor a directive.
-fn follow_module_setting(name: &[u8]) -> Result<Applied, &'static str> {
-    if MODULE_TUNING.split(' ').any(|known| known.as_bytes() == name) {
-        Ok(Applied::WithoutMeaning("it tunes a part of Redis's module that this server does not have"))
-    } else if name.starts_with(b"search-") || name.starts_with(b"ts-") {
-        Err(
-            "search and time series are built in, but have no such setting (docs/operators/configuration.md); remove this line",
-        )
-    } else {
-        Err(BAD_DIRECTIVE)
-    }
-}
-
-/// Packages and images of Redis 8 load these modules by default. Their commands are built in.
-fn is_bundled_module(path: &[u8]) -> bool {
-    let name = path.rsplit(|&byte| byte == b'/').next().unwrap_or_default();
-    matches!(name, b"redisbloom.so" | b"redisearch.so" | b"redistimeseries.so" | b"rejson.so")
 }
 
 /// The key whose name or alias is `name` in capitals with underscores.

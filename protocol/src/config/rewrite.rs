@@ -28,8 +28,10 @@ pub fn rewrite(old: &[u8], settings: &ConfigValues) -> Vec<u8> {
     let old_lines: Vec<&[u8]> = old.strip_suffix(b"\n").unwrap_or(old).split(|&byte| byte == b'\n').collect();
     let named: Vec<Option<LineName>> = old_lines.iter().map(|line| line_name(line)).collect();
     let includes = named.contains(&Some(LineName::Include));
+    let loads_module = named.contains(&Some(LineName::Module));
+    let is_set_elsewhere = |key| includes || (loads_module && super::is_module_key(key));
     let mut wanted: Vec<WantedLines> =
-        ConfigKey::ALL.iter().map(|&key| WantedLines::of(key, settings, includes)).collect();
+        ConfigKey::ALL.iter().map(|&key| WantedLines::of(key, settings, is_set_elsewhere(key))).collect();
 
     let mut new = Vec::with_capacity(old.len());
     let mut signed = false;
@@ -39,7 +41,7 @@ pub fn rewrite(old: &[u8], settings: &ConfigValues) -> Vec<u8> {
             Some(LineName::Key(key)) => new.extend(wanted[*key as usize].next_line()),
             Some(LineName::User) => {}
             None if old.is_empty() => {}
-            Some(LineName::Include) | None => push_line(&mut new, line),
+            Some(LineName::Include | LineName::Module) | None => push_line(&mut new, line),
         }
     }
     for line in wanted.into_iter().flat_map(WantedLines::unplaced).chain(settings.user_lines(includes)) {
@@ -64,6 +66,7 @@ fn push_line(text: &mut Vec<u8>, line: &[u8]) {
 enum LineName {
     Key(ConfigKey),
     Include,
+    Module,
     User,
 }
 
@@ -77,6 +80,9 @@ fn line_name(line: &[u8]) -> Option<LineName> {
     let name = words.first()?;
     if name.eq_ignore_ascii_case(b"include") {
         return Some(LineName::Include);
+    }
+    if name.eq_ignore_ascii_case(b"loadmodule") {
+        return Some(LineName::Module);
     }
     if name.eq_ignore_ascii_case(b"user") {
         return Some(LineName::User);
@@ -94,16 +100,19 @@ struct WantedLines {
 }
 
 impl WantedLines {
-    fn of(key: ConfigKey, settings: &ConfigValues, includes: bool) -> WantedLines {
+    fn of(key: ConfigKey, settings: &ConfigValues, is_set_elsewhere: bool) -> WantedLines {
         let row = key.row();
         let (value, default) = (settings.value(key), default_value(key));
-        // An included file may set another value, so an explicit value is written even if it is the default.
+        // An included file or a module's argument may set another value, so an explicit default is written too.
         let set = *settings.origin(key) != ConfigSource::Default;
         // Which of these is set decides when a cluster fails over.
         let is_timeout = matches!(key, ConfigKey::ClusterNodeTimeout | ConfigKey::GroupTimeoutMs);
-        let always = set && (*value != default || includes || is_timeout);
+        // The next start may have another default for these: in the drop-in image, or without save points.
+        let has_other_defaults = key == ConfigKey::ProtectedMode
+            || (key == ConfigKey::AppendOnly && settings.text(ConfigKey::Save).is_empty());
+        let always = set && (*value != default || is_set_elsewhere || is_timeout || has_other_defaults);
         let mut values = value.line_values(row.kind);
-        if row.kind == ConfigKind::OutputLimits && !includes {
+        if row.kind == ConfigKind::OutputLimits && !is_set_elsewhere {
             let defaults = default.line_values(row.kind);
             values.retain(|value| !defaults.contains(value));
         }

@@ -158,6 +158,8 @@ pub enum TextRule {
     Any,
     /// The name of a file, without a path.
     FileName,
+    /// The same, or nothing.
+    OptionalFileName,
     /// The name of a folder, without a path.
     FolderName,
     /// Letters that stand for keyspace events.
@@ -170,8 +172,8 @@ pub enum TextRule {
     Distance,
     /// A multiple of 8 from 48 to 1048576.
     ChunkBytes,
-    /// Nothing, for a feature that is not built.
-    Empty,
+    /// Rules for new time series.
+    CompactionPolicy,
 }
 
 /// The least and the largest value, both included.

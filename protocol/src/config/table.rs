@@ -384,8 +384,8 @@ rows! {
     NoAppendfsyncOnRewrite => switch("no-appendfsync-on-rewrite", "no").no_meaning(NO_FORK);
     /// When a snapshot is due: pairs of seconds and changes. Unless it is empty, an orderly stop writes one too.
     Save => special("save", "3600 1 300 100 60 10000", ConfigKind::SavePoints);
-    /// The name of the snapshot.
-    DbFileName => special("dbfilename", "dump.rdb", ConfigKind::Text(TextRule::FileName)).protected();
+    /// The name of the snapshot. If it is empty, none is loaded and every save fails.
+    DbFileName => special("dbfilename", "dump.rdb", ConfigKind::Text(TextRule::OptionalFileName)).protected();
     /// Compress snapshots.
     RdbCompression => switch("rdbcompression", "yes");
     /// Put a checksum into snapshots.
@@ -404,6 +404,9 @@ rows! {
     /// Whether keys of types that this server lacks are left out of files and of a primary's stream. With `no` they stop
     /// the start or the replication.
     SkipMissingTypes => switch("skip-missing-types", "no");
+    /// Whether another server's files or stream are taken although a write, key, rule or index would be dropped or changed.
+    /// With `no`, that stops the start or the replication. The log names the losses in both cases.
+    AcceptLoss => switch("accept-loss", "no");
     /// Refuse writes after a snapshot failed.
     StopWritesOnBgsaveError => switch("stop-writes-on-bgsave-error", "yes");
 
@@ -728,18 +731,18 @@ rows! {
 
     /// The retention of a new time series, in milliseconds. With 0 it keeps all samples.
     TsRetentionPolicy => integer("ts-retention-policy", "0", Bounds::new(0, i64::MAX));
-    /// What a new time series does with a second sample at the same time.
+    /// What a new time series does with a second sample at the same time. One that Redis has stored without a policy gets it too.
     TsDuplicatePolicy => choice("ts-duplicate-policy", "block", &["block", "first", "last", "min", "max", "sum"]);
     /// The most bytes in a chunk of a new time series: a multiple of 8 from 48 to 1048576.
     TsChunkSizeBytes => special("ts-chunk-size-bytes", "4096", ConfigKind::Text(TextRule::ChunkBytes));
-    /// How a new time series holds its samples.
+    /// How a new time series holds its samples. With `ts-compaction-policy`, it applies only to the destinations.
     TsEncoding => choice("ts-encoding", "compressed", &["compressed", "uncompressed"]);
     /// The first argument of IGNORE for a new time series.
     TsIgnoreMaxTimeDiff => integer("ts-ignore-max-time-diff", "0", Bounds::new(0, i64::MAX));
     /// The second argument of IGNORE for a new time series.
     TsIgnoreMaxValDiff => special("ts-ignore-max-val-diff", "0", ConfigKind::Text(TextRule::Distance));
-    /// Redis's rules for every new time series. They are not supported, so this must be empty. Use TS.CREATERULE.
-    TsCompactionPolicy => special("ts-compaction-policy", "", ConfigKind::Text(TextRule::Empty));
+    /// The rules of a time series that TS.ADD, TS.INCRBY or TS.DECRBY creates, such as `max:1M:1h;avg:1h:30d`.
+    TsCompactionPolicy => special("ts-compaction-policy", "", ConfigKind::Text(TextRule::CompactionPolicy));
 
     // TLS.
 

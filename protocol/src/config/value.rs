@@ -250,9 +250,12 @@ fn check_text(name: &'static str, rule: TextRule, word: &[u8]) -> Result<(), Val
         TextRule::Distance => Err(ValueError::Other("argument must be a number that is not negative")),
         TextRule::ChunkBytes if parse_i64(word).is_some_and(|it| (48..=1 << 20).contains(&it) && it % 8 == 0) => Ok(()),
         TextRule::ChunkBytes => Err(ValueError::Other("argument must be a multiple of 8 between 48 and 1048576")),
-        TextRule::Empty if word.is_empty() => Ok(()),
-        TextRule::Empty => Err(ValueError::Other("this server does not support the directive, so it must be empty")),
-        TextRule::FileName => check_name(name, "filename", word),
+        TextRule::OptionalFileName if word.is_empty() => Ok(()),
+        TextRule::CompactionPolicy if super::CompactionRule::parse_all(word).is_some() => Ok(()),
+        TextRule::CompactionPolicy => Err(ValueError::Other(
+            "argument must be up to 1024 rules aggregator:bucket:retention[:alignment], as in max:1M:1h;avg:1h:30d",
+        )),
+        TextRule::FileName | TextRule::OptionalFileName => check_name(name, "filename", word),
         TextRule::FolderName => check_name(name, "dirname", word),
         TextRule::HostName if word.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(byte)) => Ok(()),
         TextRule::HostName => {

@@ -70,7 +70,7 @@ const VALUES: &[(&str, &[&str])] = &[
     ("ts-duplicate-policy", &["last", "sum"]),
     ("ts-chunk-size-bytes", &["48", "128"]),
     ("ts-ignore-max-val-diff", &["0", "2.5"]),
-    ("ts-compaction-policy", &[""]),
+    ("ts-compaction-policy", &["sum:10m:0", "max:7m:100m;twa:50m:0:3m"]),
     ("plugin-fuel", &["100000", "4000000"]),
     ("script-max-memory", &["16mb", "1gb"]),
     ("simurgh-advertised-version", &["7.2.4"]),
@@ -126,6 +126,7 @@ const INTRUSIVE: &[&str] = &[
     "hz",
     "bf-*",
     "cf-*",
+    "ts-compaction-policy",
     "search-*",
 ];
 

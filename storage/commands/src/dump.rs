@@ -189,6 +189,8 @@ fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>) {
     }
     let (mut digits, expires_at) = (itoa::Buffer::new(), entry.expires_at());
     let is_kept = args.at(3).len() >= HUGE_PAYLOAD_BYTES && !trust.any_sum && is_read_everywhere(args.at(3));
+    // A series may have got its duplicate policy from this node's settings.
+    let is_kept = is_kept && crate::series::with_series(entry, |_| ()).is_none();
     if is_kept && expires_at.is_none() {
         return;
     }

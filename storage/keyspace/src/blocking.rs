@@ -26,9 +26,16 @@ pub enum Awaits {
     Stream,
     /// A new entry for a consumer group. The group may also vanish, so any change of the key counts.
     Group,
+    /// Enough samples of a time series. After its time, or once its key is removed, the command has a [last run](Waiter::set_last_run).
+    Samples,
 }
 
 impl Awaits {
+    /// The part of a key's queue that it waits in. All waits that a removal ends share one.
+    pub(crate) fn lane(self) -> Self {
+        if self == Self::Samples { Self::Group } else { self }
+    }
+
     /// Whether a value of type `type_name` (none: the key is not there) is worth a look.
     #[must_use]
     pub fn may_be_served_by(self, type_name: Option<&str>) -> bool {
@@ -36,7 +43,7 @@ impl Awaits {
             Self::List => type_name == Some("list"),
             Self::SortedSet => type_name == Some("zset"),
             Self::Stream => type_name == Some("stream"),
-            Self::Group => true,
+            Self::Group | Self::Samples => true,
         }
     }
 }
@@ -141,6 +148,8 @@ pub struct Waiter {
     pub deadline_ms: Option<i64>,
     state: AtomicU8,
     is_asked_back: AtomicBool,
+    has_seen_key: AtomicBool,
+    is_last_run: AtomicBool,
     /// When its client runs it again, by the caller's monotonic clock; `u64::MAX` for never.
     retry_ns: AtomicU64,
 }
@@ -159,6 +168,8 @@ impl Waiter {
             deadline_ms: block.deadline_ms,
             state: AtomicU8::new(WaiterState::Waiting as u8),
             is_asked_back: AtomicBool::new(false),
+            has_seen_key: AtomicBool::new(false),
+            is_last_run: AtomicBool::new(false),
             retry_ns: AtomicU64::new(u64::MAX),
         };
         match block.words {
@@ -187,7 +198,20 @@ impl Waiter {
     /// The words of its command.
     #[must_use]
     pub fn args(&self) -> Args<'_> {
-        Args::new(&self.bytes, &self.ranges)
+        let dropped = if self.is_last_run.load(Ordering::Relaxed) { 3 } else { 0 };
+        Args::new(&self.bytes, &self.ranges[..self.ranges.len() - dropped])
+    }
+
+    /// Lets a wait for [samples](Awaits::Samples) answer with what its next run finds, by dropping the closing `BLOCK time count`.
+    pub fn set_last_run(&self) {
+        self.is_last_run.store(self.awaits == Awaits::Samples, Ordering::Relaxed);
+    }
+
+    /// Notes whether its key exists now. A key that has never existed is still waited for.
+    pub(crate) fn observe_key(&self, exists: bool) {
+        if self.has_seen_key.swap(exists, Ordering::Relaxed) && !exists {
+            self.set_last_run();
+        }
     }
 
     /// Its client is asked to try again by itself, since a key has changed; others stay behind it until it has. Said with the key's

@@ -23,6 +23,12 @@ impl SeriesLabels {
         self.index.as_ref().map_or_else(Vec::new, |index| index.matches(filter))
     }
 
+    /// The labels of a key, which may be cold.
+    #[must_use]
+    pub fn get(&self, key: &[u8]) -> Option<&Labels> {
+        self.index.as_ref()?.get(key)
+    }
+
     /// Enters a collection that has come under this key.
     #[inline]
     pub(crate) fn insert(&mut self, collection: &Collection, key: &[u8], bytes: &mut usize) {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 #[derive(Debug, Default)]
 pub(super) struct WaitQueues {
     queues: KeyMap<WaitQueue>,
-    /// Queues that hold an XREADGROUP.
+    /// Queues that hold an XREADGROUP or a TS.READ.
     with_group_reader: usize,
     /// Tickets number the waiters in order of arrival.
     next_ticket: u64,
@@ -54,12 +54,13 @@ pub struct WaitCursor(u64);
 impl Shard {
     /// Adds a waiter to the queue of one of its keys. A key that is named twice is awaited once.
     pub fn wait(&mut self, key: &Key<'_>, waiter: &Arc<Waiter>) {
+        waiter.observe_key(self.database(waiter.terms.database).get(key).is_some());
         let WaitQueues { queues, with_group_reader, next_ticket } = &mut self.waiting;
         let new = || WaitQueue { hash: key.hash, ..WaitQueue::default() };
         let queue = queues.get_or_insert_with(waiter.terms.database, key.bytes, new);
-        *with_group_reader += usize::from(waiter.awaits == Awaits::Group && !queue.has_group_reader());
+        *with_group_reader += usize::from(waiter.awaits.lane() == Awaits::Group && !queue.has_group_reader());
         let ticket = *queue.tickets.entry(Arc::as_ptr(waiter).addr()).or_insert(*next_ticket);
-        queue.waiters.insert((waiter.awaits, ticket), waiter.clone());
+        queue.waiters.insert((waiter.awaits.lane(), ticket), waiter.clone());
         *next_ticket += 1;
     }
 
@@ -68,8 +69,8 @@ impl Shard {
         let WaitQueues { queues, with_group_reader, .. } = &mut self.waiting;
         let Some(queue) = queues.get_mut(waiter.terms.database, key) else { return };
         let Some(ticket) = queue.tickets.remove(&std::ptr::from_ref(waiter).addr()) else { return };
-        queue.waiters.remove(&(waiter.awaits, ticket));
-        *with_group_reader -= usize::from(waiter.awaits == Awaits::Group && !queue.has_group_reader());
+        queue.waiters.remove(&(waiter.awaits.lane(), ticket));
+        *with_group_reader -= usize::from(waiter.awaits.lane() == Awaits::Group && !queue.has_group_reader());
         if queue.waiters.is_empty() {
             queues.remove(waiter.terms.database, key);
         }
@@ -91,6 +92,7 @@ impl Shard {
             .filter_map(|awaits| self.waiting.queues.get(database, key.bytes)?.first(awaits, cursor.0))
             .min_by_key(|(ticket, _)| *ticket)?;
         cursor.0 = ticket + 1;
+        waiter.observe_key(type_name.is_some());
         Some(waiter.clone())
     }
 
@@ -101,7 +103,7 @@ impl Shard {
         std::iter::from_fn(|| self.next_waiter(database, key, &mut cursor)).collect()
     }
 
-    /// The awaited keys to look at when a whole database is replaced. A missing key matters only to XREADGROUP.
+    /// The awaited keys to look at when a whole database is replaced. A missing key matters only to XREADGROUP and TS.READ.
     pub fn awaited_now(&self, database: usize) -> impl Iterator<Item = ReadyKey> {
         let (content, has_group_readers) = (self.database(database), self.waiting.with_group_reader > 0);
         let is_ready = move |(bytes, queue): &(&[u8], &WaitQueue)| {

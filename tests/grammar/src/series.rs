@@ -33,6 +33,7 @@ impl CommandGenerator {
             27 => words(&[b"TS.GET", &any, b"LATEST"]),
             // Each server counts its own bytes.
             28 => return (words(&[b"TS.INFO", &any]), Compare::Presence),
+            29..32 if self.swarm.is_some() => self.newer_series_read(&key, &any),
             29..35 => [words(&[&self.from(&["TS.RANGE", "TS.REVRANGE"]), &any]), self.series_range()].concat(),
             _ => self.label_query(),
         };
@@ -100,6 +101,19 @@ impl CommandGenerator {
             all.push(self.from(&["EMPTY", "LATEST"]));
         }
         all
+    }
+
+    /// The commands of Redis 8.10, which the oracle lacks.
+    fn newer_series_read(&mut self, key: &[u8], other: &[u8]) -> RequestWords {
+        let range = words(&[&self.from(&["TS.NRANGE", "TS.NREVRANGE"]), b"2", key, other, b"-", b"+"]);
+        match self.random.below(6) {
+            0 => [range, words(&[b"LATEST", b"COUNT", b"5"])].concat(),
+            1 => [range, words(&[b"AGGREGATION", b"min,max", &self.from(SWARM_AGGREGATORS), b"10"])].concat(),
+            2 => words(&[b"TS.READ", key, &self.series_time(), b"MAX_COUNT", b"3"]),
+            3 => words(&[b"TS.READ", key, &self.from(&["-", "+", "$"]), b"BLOCK", b"10", b"2"]),
+            4 => words(&[b"TS.QUERYLABELS", b"LABELS"]),
+            _ => words(&[b"TS.QUERYLABELS", b"VALUES", b"room", b"FILTER", &self.from(FILTERS)]),
+        }
     }
 
     fn label_query(&mut self) -> RequestWords {

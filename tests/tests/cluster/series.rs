@@ -55,3 +55,18 @@ fn a_replica_of_the_only_group_reads_its_own_copy_only_after_readonly() {
     wait_until("the replica has the series", || ask(&mut replica, "TS.QUERYINDEX k=v") == "a");
     assert!(has_asked_primary(), "and not again");
 }
+
+#[test]
+fn a_compaction_policy_needs_a_hash_tag_and_labels_are_listed_for_all_groups() {
+    let cluster = LocalCluster::start(2, 2);
+    let mut router = cluster.router();
+    cluster.ask_all("CONFIG SET ts-compaction-policy sum:10m:0");
+    assert_has(&router.ask("TS.ADD a 1 1 LABELS k untagged"), "needs a hash tag");
+    assert_eq!([router.ask("TS.ADD {a} 1 1 LABELS k x"), router.ask("TS.ADD {b} 1 1 LABELS k y")], ["1", "1"]);
+    assert_eq!(cluster.ask(1, "TS.QUERYINDEX aggregation=SUM"), "{a}_SUM_10 {b}_SUM_10");
+    assert_eq!(cluster.ask_all("TS.QUERYLABELS VALUES k"), ["x y", "x y"]);
+    let mut reader = cluster.client(1);
+    ask_ok(&mut reader, "ACL SETUSER reader on nopass +@all ~{b}");
+    ask_ok(&mut reader, "AUTH reader any");
+    assert_eq!(ask(&mut reader, "TS.QUERYLABELS VALUES k"), "y");
+}

@@ -12,6 +12,7 @@ const PROSE: &str = "answers prose, which is ours";
 const MODULES: &str = "is refused, here after it was queued";
 const SWITCHED_OFF: &str = "has fixed answers without cluster mode, which the service tests compare";
 const REPLICATION: &str = "needs a second server, as in the replication tests";
+const NEWER_MODULE: &str = "is newer than the oracle's module; the swarm has it";
 const USERS: &str = "changes who may connect; the tests of access compare it with real servers";
 
 /// What no stream has, and why.
@@ -67,6 +68,10 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("module|loadex", MODULES),
     ("module|unload", MODULES),
     ("object|refcount", "counts what each server shares"),
+    ("ts.nrange", NEWER_MODULE),
+    ("ts.nrevrange", NEWER_MODULE),
+    ("ts.querylabels", NEWER_MODULE),
+    ("ts.read", NEWER_MODULE),
     ("script|show", "Valkey's server that is compared has it; a case has it too"),
 ];
 

@@ -57,3 +57,15 @@ fn a_batch_for_one_series_counts_its_growth_once() {
     }
     assert!(info_number(&mut client, "engine_checkpoints") <= before + 1);
 }
+
+#[test]
+fn a_compaction_policy_leaves_a_cold_key_alone() {
+    let (mut server, mut client) = start_engine(&["--ts-compaction-policy", "sum:10m:0;max:10m:0"]);
+    for request in ["SET k_MAX_10 taken", "TS.ADD k 1 2", "TS.ADD k 10 3"] {
+        ask_ok(&mut client, request);
+        cool(&mut client);
+    }
+    client = restart(&mut server);
+    assert_eq!(ask(&mut client, "TS.QUERYLABELS VALUES aggregation"), "SUM");
+    assert_eq!([ask(&mut client, "TS.READ k_SUM_10 - BLOCK 1 2"), ask(&mut client, "GET k_MAX_10")], ["0 2", "taken"]);
+}

@@ -28,6 +28,7 @@ mod restarts;
 mod search;
 mod sentinel;
 mod series;
+mod series_defaults;
 mod sketches;
 mod streams;
 mod switchover;

@@ -163,6 +163,8 @@ fn a_query_by_labels_sees_its_database_and_only_what_the_user_may_read() {
     ask_ok(&mut restricted, "AUTH b x");
     assert_has(&ask(&mut restricted, "TS.MGET FILTER k=v"), "NOPERM");
     assert_eq!(ask(&mut restricted, "TS.QUERYINDEX only=b"), "b:1");
+    ask_ok(&mut peer.client, "TS.CREATE a:3 LABELS secret x");
+    assert_eq!(ask(&mut restricted, "TS.QUERYLABELS LABELS"), "k only");
 
     ask_ok(&mut peer.client, "SWAPDB 0 1");
     ask_ok(&mut peer.client, "TS.ALTER a:2 LABELS k w");

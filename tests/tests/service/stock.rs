@@ -89,6 +89,6 @@ fn modules_bundled_with_redis_8_are_a_warning_and_others_are_refused() {
     let mut client = site.start(&format!("{modules} --search-workers 4 --search-timeout 500"));
     assert_eq!(ask(&mut client, "CONFIG GET search-timeout"), "search-timeout 500");
     site.wait_for_output("search-workers has no effect");
-    site.wait_for_output("its arguments are ignored");
+    assert_eq!(ask(&mut client, "CONFIG GET search-min-prefix"), "search-min-prefix 3");
     site.wait_for_output("loadmodule has no effect");
 }

@@ -8,10 +8,12 @@ use crate::client::deferred::{Conclusion, DeferredRead};
 use crate::node::Node;
 use crate::readers::ReadWork;
 use simurgh_kernel::blocking;
+use simurgh_protocol::acl::{AclRequest, AclUser};
 use simurgh_protocol::command::lookup;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::Shards;
 use simurgh_storage::series::{LabelQuery, Part, Selection};
+use std::sync::Arc;
 
 const SHARDED: CommandError =
     CommandError::Text("CROSSSLOT This query needs other nodes, so it cannot run in a transaction or script");
@@ -75,19 +77,34 @@ fn select(
     if !can_answer_alone(client) {
         return Err(if client.session.rules.is_nested { SHARDED } else { CommandError::ClusterDown });
     }
-    let may_read = may_read(client, args);
-    client.with_context(shards, None, |cx| Selection::take(cx, query, None, &may_read))
+    let check = ReadCheck::of(client);
+    client.with_context(shards, None, |cx| Selection::take(cx, query, None, &|key| check.allows(args, key)))
 }
 
-/// Tells whether the client's user may see a key that this request has found.
-pub fn may_read<'a>(client: &Client, args: &Args<'a>) -> impl Fn(&[u8]) -> bool + use<'a> {
-    let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
-    // An admitted request has its command's original name.
-    let request = lookup(args.at(0), None).command().map(|command| client.session.acl_request(command, args));
-    move |key| user.as_ref().is_none_or(|user| request.as_ref().is_some_and(|it| user.allows_found_key(it, key)))
+/// Tells whether a client's user may see the keys that a request has found.
+pub struct ReadCheck {
+    /// `None` if everything is allowed.
+    user: Option<Arc<AclUser>>,
+    database: usize,
+    databases: usize,
+}
+
+impl ReadCheck {
+    /// With the rights that the client has now.
+    pub fn of(client: &Client) -> Self {
+        let user = client.session.identity.user.clone().filter(|user| !user.is_unrestricted());
+        Self { user, database: client.session.database, databases: client.node.store.layout.databases }
+    }
+
+    /// `args` is an admitted request, which has its command's original name.
+    pub fn allows(&self, args: &Args<'_>, key: &[u8]) -> bool {
+        let Some(user) = &self.user else { return true };
+        let request = |command| AclRequest { command, args: *args, database: self.database, databases: self.databases };
+        lookup(args.at(0), None).command().is_some_and(|command| user.allows_found_key(&request(command), key))
+    }
 }
 
 fn answer(query: &LabelQuery, selection: Selection, reply: &mut Reply) -> Result<(), CommandError> {
-    query.merge(vec![selection.compute(query, Part::default())?], reply);
+    query.merge(vec![selection.compute(query, Part::whole())?], reply);
     Ok(())
 }

@@ -29,7 +29,7 @@ use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::acl::Denial;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
 use simurgh_protocol::{Args, Reply, ShardSet, planted, sometimes};
-use simurgh_storage::blocking::{BlockRequest, Waiter, WaiterSession, WaiterState};
+use simurgh_storage::blocking::{Awaits, BlockRequest, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::placement::place;
@@ -102,7 +102,10 @@ impl Client {
         // Another client may have moved the retry since the alarm was set, so only the clock tells a timeout.
         let is_timeout =
             wait.deadline_ns.is_some_and(|at| wait.waiter.retry_ns().is_none() || at <= time::monotonic_ns());
-        if is_timeout {
+        if is_timeout && wait.waiter.awaits == Awaits::Samples {
+            wait.waiter.set_last_run();
+            wait.deadline_ns = Some(time::monotonic_in(HELD_BACK_RETRY_MS));
+        } else if is_timeout {
             // A command that is being served right now keeps its reply.
             let is_over = wait.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
             return if is_over { self.end_wait(WaitEnd::Timeout) } else { None };
@@ -325,7 +328,7 @@ impl Client {
                     if client.session.promise() == Some(Promise::Quorum) {
                         client.reply.holds.add_confirmation(&client.session, mark);
                     }
-                    client.reply.null_array();
+                    if waiter.awaits == Awaits::Samples { client.reply.array(0) } else { client.reply.null_array() }
                 }
                 WaitEnd::Error => client.reply.error(UNBLOCKED),
                 WaitEnd::RoleChange => report_role_change(&mut client.session, &mut client.reply, waiter),

@@ -29,6 +29,8 @@ fn remaining_timeout(args: &Args<'_>, deadline_ns: Option<u64>) -> Option<(usize
     let seconds = format!("{}.{:03}", ms / 1000, ms % 1000);
     match args.at(0).to_ascii_lowercase().as_slice() {
         b"xread" | b"xreadgroup" => Some((block_option(args)? + 1, ms.to_string())),
+        // Its last run has no BLOCK.
+        b"ts.read" => args.is(args.len() - 3, "BLOCK").then(|| (args.len() - 2, ms.to_string())),
         b"blmpop" | b"bzmpop" => Some((1, seconds)),
         name if name.starts_with(b"blmove") => Some((5, seconds)),
         _ => Some((args.len() - 1, seconds)),

@@ -19,7 +19,7 @@ use simurgh_storage::series::may_have_partners;
 
 /// Lets EXEC ask for all shards if one of its commands may meet a rule. Returns whether it has to wait for them.
 ///
-/// A rule that the transaction makes itself links keys that it names. Only RESTORE can bring another.
+/// A rule that the transaction makes itself links keys that it names. Only RESTORE and `ts-compaction-policy` bring others.
 pub(super) fn widens_transaction(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
     let (Some(transaction), layout) = (&client.session.transaction, &client.node.store.layout) else { return false };
     let (all, held) = (client.node.locks.all(), shards.held());
@@ -28,6 +28,7 @@ pub(super) fn widens_transaction(client: &mut Client, args: &Args<'_>, shards: &
     }
     let restores = |command| matches!(command, Command::Data(DataCommand::Restore | DataCommand::RestoreAsking));
     let mut may_meet_rule = transaction.commands().any(|(command, _)| restores(command));
+    may_meet_rule |= !client.live().storage.series.rules.is_empty();
     Residence(&client.session).each_key(Command::EXEC, args, &mut |database, key, _, _| {
         let index = layout.shard_of(&key);
         may_meet_rule |= !held.has(index) || may_have_partners(shards.shard(index).database(database), &key);

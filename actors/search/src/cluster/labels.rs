@@ -13,7 +13,7 @@ use simurgh_kernel::blocking;
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
-use simurgh_node::client::label_query::{can_answer_alone, may_read, on_worker};
+use simurgh_node::client::label_query::{ReadCheck, can_answer_alone, on_worker};
 use simurgh_node::execution::routing::check_encryption;
 use simurgh_node::readers::ReadWork;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -37,6 +37,7 @@ struct Coordinator {
     words: OwnedWords,
     database: usize,
     choice: Choice,
+    check: ReadCheck,
 }
 
 impl Coordinator {
@@ -64,7 +65,7 @@ impl Coordinator {
 
     /// Writes the answer, and returns its keys too. A query that has the whole pool is limited only by its count of values.
     async fn answer(&self, query: LabelQuery, mut quota: Quota, mut reply: Reply) -> Result<Merged, Failure> {
-        let parts = loop {
+        let mut parts = loop {
             match self.gather(quota.can_grow().then(|| quota.bytes())).await {
                 Err(Failure::OutOfMemory) if quota.can_grow() => {
                     quota = quota.grown(self.node.store.indexes.coordinators_pool.clone()).await;
@@ -72,6 +73,9 @@ impl Coordinator {
                 parts => break parts?,
             }
         };
+        if query.lists_labels() {
+            parts.iter_mut().for_each(|part| part.retain(&|key| self.check.allows(&self.words.args(), key)));
+        }
         let steps = parts.iter().map(Part::steps).sum();
         let merge = move || {
             let keys = parts.iter().flat_map(Part::keys).map(Box::from).collect();
@@ -100,13 +104,15 @@ pub fn coordinate(client: &mut Client, args: &Args<'_>, query: LabelQuery) -> Re
         words: OwnedWords::new(Access::of(client, args).words(args)),
         database: client.session.database,
         choice: Choice::of(client),
+        check: ReadCheck::of(client),
     };
     let (quota, reply) = (Quota::new(settings::in_force(client.live()).query_bytes_max), client.reply.for_part());
     DeferredRead::start(client, async move {
         let merged = coordinator.answer(query, quota, reply).await;
         Box::new(move |client: &mut Client| {
             let merged = merged.map_err(|failure| failure.report(client))?;
-            if !merged.keys.iter().map(|key| &key[..]).all(may_read(client, &coordinator.words.args())) {
+            let check = ReadCheck::of(client);
+            if !merged.keys.iter().all(|key| check.allows(&coordinator.words.args(), key)) {
                 return Err(NOT_READABLE);
             }
             client.reply.append(&merged.reply);
@@ -119,6 +125,7 @@ pub fn coordinate(client: &mut Client, args: &Args<'_>, query: LabelQuery) -> Re
 fn parse(args: &Args<'_>) -> Result<LabelQuery, CommandError> {
     match args.at(0) {
         b"ts.queryindex" => LabelQuery::queryindex(args),
+        b"ts.querylabels" => LabelQuery::querylabels(args),
         b"ts.mget" => LabelQuery::mget(args),
         b"ts.mrange" => LabelQuery::mrange(args, false),
         b"ts.mrevrange" => LabelQuery::mrange(args, true),

@@ -65,7 +65,7 @@ pub struct HandlerSettings {
     /// The defaults of new Bloom and cuckoo filters.
     pub filters: simurgh_protocol::config::FilterDefaults,
     /// The defaults of new time series.
-    pub series: simurgh_series::Settings,
+    pub series: simurgh_series::Defaults,
     /// The checks that RESTORE skips.
     pub trust: simurgh_formats::rdb::dump::Trust,
 }

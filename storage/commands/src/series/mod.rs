@@ -2,17 +2,19 @@
 
 mod partners;
 mod selection;
+mod tail;
 
 pub use partners::may_have_partners;
 pub use selection::{NOT_READABLE, Selection};
 pub use simurgh_series::{LabelQuery, Part, Settings, TOO_MANY_VALUES};
+pub use tail::read;
 
 use crate::context::Context;
 use crate::family::Adapter;
-use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_protocol::config::{CompactionRule, ConfigKey, ConfigValues};
 use simurgh_protocol::number::{parse_f64, parse_i64};
 use simurgh_protocol::{Args, CommandError};
-use simurgh_series::{DuplicatePolicy, Encoding, Series};
+use simurgh_series::{Defaults, DuplicatePolicy, Encoding, Series};
 use simurgh_values::collection::CollectionKind;
 use simurgh_values::entry::{Entry, EntryRef};
 
@@ -27,24 +29,29 @@ macro_rules! series_handlers {
     };
 }
 
-series_handlers!(add, alter, create, createrule, decrby, del, deleterule, get, incrby, info, madd, range, revrange);
+series_handlers!(
+    add, alter, create, createrule, decrby, del, deleterule, get, incrby, info, madd, nrange, nrevrange, range,
+    revrange
+);
 
-/// The settings of a new series, by the directives `ts-*`.
+/// What the directives `ts-*` give a new series.
 #[must_use]
-pub fn defaults(values: &ConfigValues) -> Settings {
+pub fn defaults(values: &ConfigValues) -> Defaults {
     const CHECKED: &str = "the row's rule has checked it";
-    Settings {
+    let settings = Settings {
         retention: values.number(ConfigKey::TsRetentionPolicy),
         chunk_bytes: parse_i64(&values.text(ConfigKey::TsChunkSizeBytes)).expect(CHECKED) as usize,
         encoding: Encoding::named(values.choice(ConfigKey::TsEncoding).as_bytes()).expect(CHECKED),
         policy: DuplicatePolicy::named(values.choice(ConfigKey::TsDuplicatePolicy).as_bytes()).expect(CHECKED),
         ignored_time: values.number(ConfigKey::TsIgnoreMaxTimeDiff),
         ignored_value: parse_f64(&values.text(ConfigKey::TsIgnoreMaxValDiff)).expect(CHECKED),
-    }
+    };
+    let rules = CompactionRule::parse_all(&values.text(ConfigKey::TsCompactionPolicy)).expect(CHECKED);
+    Defaults { settings, rules: rules.into() }
 }
 
 /// `None` unless the entry is a series.
-pub(crate) fn with_series<R>(entry: EntryRef<'_>, read: impl FnOnce(&Series) -> R) -> Option<R> {
+pub fn with_series<R>(entry: EntryRef<'_>, read: impl FnOnce(&Series) -> R) -> Option<R> {
     Series::of(&*entry.collection()?).map(read)
 }
 

@@ -5,7 +5,7 @@ use crate::family::Adapter;
 use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
 use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
-use simurgh_series::{Series, SeriesContext, Settings};
+use simurgh_series::{Defaults, Series, SeriesContext};
 use simurgh_values::primitives::key_hash::Key;
 
 /// Only a caller that cannot get more shards passes this on.
@@ -19,8 +19,8 @@ pub fn may_have_partners(database: &Database, key: &Key<'_>) -> bool {
 }
 
 impl SeriesContext for Adapter<'_, '_> {
-    fn defaults(&self) -> Settings {
-        self.cx.settings.series
+    fn defaults(&self) -> Defaults {
+        self.cx.settings.series.clone()
     }
 
     fn reach(&mut self, partners: &[Box<[u8]>]) -> Result<(), CommandError> {

@@ -7,7 +7,7 @@ use crate::family::Adapter;
 use simurgh_keyspace::cold::{ColdSeries, Need};
 use simurgh_protocol::{CommandError, HashSlot, SlotSet};
 use simurgh_series::links::open_sample;
-use simurgh_series::{Capture, LabelQuery, Part};
+use simurgh_series::{Capture, LabelQuery, Labels, Part};
 use std::sync::Arc;
 
 /// The error for a user who may not read one of the matches.
@@ -19,11 +19,18 @@ const LABELS_DAMAGED: CommandError = CommandError::Text(
     "IOERR the storage engine's list of labels is damaged. Stop the server and run `simurgh convert --skip-damaged`",
 );
 
+#[derive(Debug)]
+enum Selected {
+    Resident(Capture),
+    /// With its labels, if the query lists those.
+    Cold(ColdSeries, Labels),
+}
+
 /// The matches of a query.
 #[derive(Debug)]
 pub struct Selection {
-    resident: Vec<Capture>,
-    cold: Vec<ColdSeries>,
+    matches: Vec<(Arc<[u8]>, Selected)>,
+    is_cold: bool,
     /// The time that their expiries are compared with.
     now_ms: i64,
     steps: usize,
@@ -47,7 +54,8 @@ impl Selection {
             return Err(LABELS_DAMAGED);
         }
         keys.retain(|key| slots.is_none_or(|slots| slots.contains(HashSlot::of_key(key))));
-        let mut selection = Self { resident: Vec::new(), cold: Vec::new(), now_ms: cx.expiry_clock(), steps: 0 };
+        keys.retain(|key| !query.lists_labels() || may_read(key));
+        let mut selection = Self { matches: Vec::new(), is_cold: false, now_ms: cx.expiry_clock(), steps: 0 };
         // Looking at an expired source must not remove it, because nothing would record that.
         let keeps_expired = std::mem::replace(&mut cx.effects.keeps_expired, true);
         let outcome = keys.iter().try_for_each(|key| match selection.add(cx, query, key)? {
@@ -68,13 +76,17 @@ impl Selection {
         }
         let database = cx.shard_of(&key).database(number);
         let Some(entry) = database.get(&key) else {
-            self.cold.extend(database.cold.as_ref().and_then(|cold| cold.series(name.clone(), key.hash)));
+            if let Some(series) = database.cold.as_ref().and_then(|cold| cold.series(name.clone(), key.hash)) {
+                let labels = database.labels.get(name).filter(|_| query.lists_labels()).cloned().unwrap_or_default();
+                self.matches.push((name.clone(), Selected::Cold(series, labels)));
+                self.is_cold = true;
+            }
             return Ok(true);
         };
         let is_alive = entry.expires_at().is_none_or(|at| at > self.now_ms);
         if is_alive && let Some(capture) = with_series(entry, |series| query.capture(name.clone(), series, open)) {
             self.steps = self.steps.saturating_add(query.steps(&capture));
-            self.resident.push(capture);
+            self.matches.push((name.clone(), Selected::Resident(capture)));
         }
         Ok(is_alive)
     }
@@ -82,7 +94,7 @@ impl Selection {
     /// Whether [`Selection::compute`] reads from the disk.
     #[must_use]
     pub fn is_cold(&self) -> bool {
-        !self.cold.is_empty()
+        self.is_cold
     }
 
     /// Whether [`Selection::compute`] would delay the other clients of its core.
@@ -98,14 +110,15 @@ impl Selection {
     }
 
     /// Runs the query that has made the selection, into an empty part. Only one cold series is in memory at a time.
-    pub fn compute(self, query: &LabelQuery, mut part: Part) -> Result<Part, CommandError> {
-        self.resident.into_iter().try_for_each(|capture| part.add(query, &capture))?;
-        for series in &self.cold {
-            let key = series.key().clone();
-            let capture = if query.needs_only_keys() {
-                series.is_alive(self.now_ms)?.then(|| Capture::of_key(key))
-            } else {
-                series.read(self.now_ms, |series| query.capture(key, series, None))?
+    pub fn compute(mut self, query: &LabelQuery, mut part: Part) -> Result<Part, CommandError> {
+        self.matches.sort_unstable_by(|one, other| one.0.cmp(&other.0));
+        for (key, selected) in self.matches {
+            let capture = match selected {
+                Selected::Resident(capture) => Some(capture),
+                Selected::Cold(series, labels) if query.needs_only_index() => {
+                    series.is_alive(self.now_ms)?.then(|| Capture::of_index(key, labels))
+                }
+                Selected::Cold(series, _) => series.read(self.now_ms, |series| query.capture(key, series, None))?,
             };
             capture.iter().try_for_each(|capture| part.add(query, capture))?;
         }

@@ -69,12 +69,6 @@ impl Database {
 }
 
 impl ColdSeries {
-    /// Its key.
-    #[must_use]
-    pub fn key(&self) -> &Arc<[u8]> {
-        &self.key
-    }
-
     /// Whether it has not expired at `now_ms`. This may block.
     pub fn is_alive(&self, now_ms: i64) -> Result<bool, LoadError> {
         Ok(self.with_head(now_ms, |_| Ok(Some(())))?.is_some())

@@ -1,14 +1,14 @@
 //! What the handlers of time series need of the keyspace, beyond what every family gets.
 
 use crate::series::Series;
-use crate::settings::Settings;
+use crate::settings::Defaults;
 use simurgh_extension::FamilyContext;
 use simurgh_protocol::{CommandError, Reply};
 
 /// A [`FamilyContext`] that also reaches a series' *partners*: the keys that its rules link it with.
 pub trait SeriesContext: FamilyContext {
-    /// The settings of a new series, by the directives `ts-*`.
-    fn defaults(&self) -> Settings;
+    /// What the directives `ts-*` give a new series.
+    fn defaults(&self) -> Defaults;
 
     /// Lets the handler use keys that its command does not name.
     ///

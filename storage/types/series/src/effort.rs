@@ -1,5 +1,6 @@
 //! Estimates the work of a request on a series, in the keyspace's steps of about 30 ns.
 
+use crate::commands::TailRead;
 use crate::range::{RangeParser, parse_bounds};
 use crate::sample::parse_time;
 use crate::series::Series;
@@ -22,6 +23,12 @@ pub(crate) fn request_steps(series: &Series, command: DataCommand, args: &Args<'
         DataCommand::TsRange | DataCommand::TsRevrange => {
             RangeParser::parse(args, false).map_or(0, |query| query.steps(&series.samples))
         }
+        // Each row of this series may become a row with a value for every key.
+        DataCommand::TsNrange | DataCommand::TsNrevrange => {
+            let joined = RangeParser::parse_joined(args, false);
+            joined.map_or(0, |(query, lists)| query.steps(&series.samples).saturating_mul(lists.len())).max(args.len())
+        }
+        DataCommand::TsRead => TailRead::parse(args).map_or(0, |read| read.steps(series)),
         DataCommand::TsInfo => series.samples.chunks().len() * 8,
         _ => 0,
     }

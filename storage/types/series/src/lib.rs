@@ -31,7 +31,7 @@ pub use label_query::{Capture, LabelQuery, Part, TOO_MANY_VALUES};
 pub use labels::{Filter, LabelIndex, Labels};
 pub use sample::Sample;
 pub use series::Series;
-pub use settings::{DuplicatePolicy, Encoding, Settings};
+pub use settings::{Defaults, DuplicatePolicy, Encoding, Settings};
 pub use stored::SERIES;
 
 use simurgh_extension::ExtensionType;

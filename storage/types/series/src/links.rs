@@ -109,7 +109,7 @@ pub(crate) fn deliver(cx: &mut dyn SeriesContext, deliveries: Vec<Delivery>) -> 
 pub fn open_sample(cx: &mut dyn SeriesContext, key: &[u8]) -> Result<Option<Sample>, CommandError> {
     let Some(source) = Links::named_by(cx, key).source else { return Ok(None) };
     cx.reach(std::slice::from_ref(&source))?;
-    let open = cx.peek(&source, |series| Some(series.rule_to(key)?.open?.sample(None))).flatten();
+    let open = cx.peek(&source, |series| series.rule_to(key)?.open_sample(&series.samples)).flatten();
     let last = cx.peek(key, |series| series.samples.last()).flatten();
     Ok(open.filter(|open| last.is_none_or(|last| open.time > last.time)))
 }

@@ -41,6 +41,16 @@ impl OpenBucket {
 }
 
 impl Rule {
+    /// The open bucket as LATEST shows it. A sum or a count is 0 if it has taken none of the bucket's samples.
+    pub fn open_sample(&self, samples: &Samples) -> Option<Sample> {
+        if let Some(open) = &self.open {
+            return Some(open.sample(None));
+        }
+        let begins_at_zero = self.aggregator.is_count() || self.aggregator == Aggregator::Sum;
+        let last = samples.last().filter(|last| begins_at_zero && !self.aggregator.takes(*last))?;
+        Some(Sample { time: self.grid.bucket(last.time).start, value: 0.0 })
+    }
+
     /// Whether a sample at `time` may change the destination. `is_append` says that it is later than all others.
     #[inline]
     pub fn reaches_destination(&self, time: u64, is_append: bool) -> bool {

@@ -45,9 +45,12 @@ fn is_json_number(unsigned: &[u8]) -> bool {
 pub(crate) fn reply_row(reply: &mut Reply, time: u64, values: &[f64]) {
     reply.array(1 + values.len());
     reply.integer(time.min(TIME_MAX).cast_signed());
-    for &value in values {
-        if reply.protocol() == Protocol::Resp3 { reply.double(value) } else { reply_as_status(reply, value) }
-    }
+    values.iter().for_each(|value| reply_value(reply, *value));
+}
+
+#[inline]
+pub(crate) fn reply_value(reply: &mut Reply, value: f64) {
+    if reply.protocol() == Protocol::Resp3 { reply.double(value) } else { reply_as_status(reply, value) }
 }
 
 /// Answers a sample, or an empty array.

@@ -40,6 +40,19 @@ impl Samples {
         self.stored - self.chunks.front().map_or(0, hidden)
     }
 
+    /// The number of samples from `from` on, up to `most`. Only one chunk is decoded.
+    pub fn count_from(&self, from: u64, most: usize) -> usize {
+        let from = from.max(self.floor);
+        let mut count = 0;
+        for chunk in self.chunks.range(self.overlapping(from, TIME_MAX)) {
+            count += chunk.count() - chunk.iter().take_while(|sample| sample.time < from).count();
+            if count >= most {
+                return most;
+            }
+        }
+        count
+    }
+
     pub fn first(&self) -> Option<Sample> {
         self.forward(0, TIME_MAX).next()
     }

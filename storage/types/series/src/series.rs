@@ -34,6 +34,13 @@ impl Series {
         &self.labels
     }
 
+    /// Gives a series that was stored without a duplicate policy the one of this name.
+    pub fn settle_policy(&mut self, name: &str) {
+        if self.settings.policy == DuplicatePolicy::Unset {
+            self.settings.policy = DuplicatePolicy::named(name.as_bytes()).unwrap_or(DuplicatePolicy::Block);
+        }
+    }
+
     /// Tells the series its key, when it gets another.
     pub fn set_name(&mut self, key: &[u8]) {
         self.name = key.into();
@@ -42,6 +49,16 @@ impl Series {
     /// Whether it names another series as its source or as a destination.
     pub fn has_links(&self) -> bool {
         self.source.is_some() || !self.rules.is_empty()
+    }
+
+    /// The key that it names as its source.
+    pub fn named_source(&self) -> Option<&[u8]> {
+        self.source.as_deref()
+    }
+
+    /// The keys that its rules name.
+    pub fn named_destinations(&self) -> impl Iterator<Item = &[u8]> {
+        self.rules.iter().map(|rule| &*rule.destination)
     }
 
     pub(crate) fn rule_to(&self, destination: &[u8]) -> Option<&Rule> {

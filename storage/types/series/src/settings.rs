@@ -2,12 +2,23 @@
 
 use crate::sample::Sample;
 use simurgh_protocol::CommandError;
+use simurgh_protocol::config::CompactionRule;
+use std::sync::Arc;
 
 const BLOCKED: CommandError =
     CommandError::Text("ERR TSDB: Error at upsert, update is not supported when DUPLICATE_POLICY is set to BLOCK mode");
 const MIXED_NAN: CommandError = CommandError::Text(
     "ERR TSDB: Error at upsert, NaN and a number cannot be combined when DUPLICATE_POLICY is MIN, MAX or SUM",
 );
+
+/// What the directives `ts-*` give a new series.
+#[derive(Clone, Debug, Default)]
+pub struct Defaults {
+    /// Its settings.
+    pub settings: Settings,
+    /// Its rules, if its first sample creates it.
+    pub rules: Arc<[CompactionRule]>,
+}
 
 /// The settings of a series.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -77,8 +88,10 @@ impl Encoding {
 /// What a second sample with the same time does. The numbers are those of the stored form.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DuplicatePolicy {
+    /// Redis 7 has stored no policy. Loading [replaces this](crate::Series::settle_policy) with the server's default.
+    Unset,
     /// It is refused.
-    Block = 1,
+    Block,
     /// It replaces the value.
     Last,
     /// The old value stays.
@@ -100,13 +113,13 @@ impl DuplicatePolicy {
     }
 
     pub(crate) fn name(self) -> &'static str {
-        ["block", "last", "first", "min", "max", "sum"][self as usize - 1]
+        ["block", "block", "last", "first", "min", "max", "sum"][self as usize]
     }
 
     /// The value that stays.
     pub(crate) fn resolve(self, old: f64, new: f64) -> Result<f64, CommandError> {
         match self {
-            Self::Block => Err(BLOCKED),
+            Self::Unset | Self::Block => Err(BLOCKED),
             Self::Last => Ok(new),
             Self::First => Ok(old),
             Self::Min | Self::Max | Self::Sum if old.is_nan() != new.is_nan() => Err(MIXED_NAN),

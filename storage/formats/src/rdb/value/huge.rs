@@ -8,7 +8,6 @@ use simurgh_extension::{LoadError, ValueInput, split_up};
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::{Length, read_length, read_length_or_encoding};
 use simurgh_values::codec::string::{bounded, read_string};
-use simurgh_values::collection::Collection;
 use std::borrow::Cow;
 
 /// From this size on, the server's allocator gives the end of a buffer back to the system as soon as that shrinks.
@@ -29,7 +28,7 @@ pub fn read_huge_value(
         let mut input = ChunkInput { chunks, window: Vec::new(), at: 0, string_bytes_max };
         input.raw(start).map_err(|_| RdbFault::Inconsistent)?;
         let value = extension::read_all(kind, &mut input)?;
-        return Ok(LoadedValue::Collection(Collection::Extension(value)));
+        return Ok(LoadedValue::Collection(loading.complete(value)));
     }
     let mut cursor = Cursor::new(&bytes[start..]);
     let (value, unread) = (read_value(kind, &mut cursor, loading)?, bytes.len() - start - cursor.consumed());

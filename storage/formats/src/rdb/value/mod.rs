@@ -23,11 +23,13 @@ use crate::rdb::ziplist::Ziplist;
 use simurgh_extension::StoredForm;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
+use simurgh_series::Series;
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::write_length;
 use simurgh_values::codec::string::{Sink, read_string};
-use simurgh_values::collection::Collection;
+use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::{Entry, EntryRef};
+use simurgh_values::extension::ExtensionValue;
 use simurgh_values::packed::block::Malformed;
 use simurgh_values::packed::listpack::Listpack;
 use simurgh_values::primitives::key_hash::KeyHasher;
@@ -88,6 +90,17 @@ pub struct LoadOptions<'a> {
     pub hasher: &'a KeyHasher,
     /// The longest string, in bytes.
     pub string_bytes_max: usize,
+}
+
+impl LoadOptions<'_> {
+    /// Fills in what the stored form leaves to the server's settings.
+    fn complete(&self, value: ExtensionValue) -> Collection {
+        let mut collection = Collection::Extension(value);
+        if let Some(series) = Series::of_mut(&mut collection) {
+            series.settle_policy(self.packing.series_policy);
+        }
+        collection
+    }
 }
 
 /// A value that was read.
@@ -189,7 +202,7 @@ pub fn read_value<'a>(
         | kind::STREAM_LISTPACKS_5 => Collection::Stream(Box::new(stream::read(kind, cursor, loading)?)),
         other => match refusal_of(other) {
             Some(refusal) => return Err(refusal),
-            None => Collection::Extension(extension::read(other, cursor, loading.string_bytes_max)?),
+            None => loading.complete(extension::read(other, cursor, loading.string_bytes_max)?),
         },
     };
     if collection.is_void() {

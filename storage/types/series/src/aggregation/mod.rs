@@ -67,7 +67,7 @@ impl Aggregator {
     /// Whether a sample counts. A bucket without such a sample is empty.
     #[inline]
     pub fn takes(self, sample: Sample) -> bool {
-        !sample.value.is_nan() || matches!(self, Self::CountNan | Self::CountAll)
+        self == Self::CountAll || sample.value.is_nan() == (self == Self::CountNan)
     }
 
     pub fn is_count(self) -> bool {

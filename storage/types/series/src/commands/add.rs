@@ -1,6 +1,7 @@
 //! TS.ADD, TS.MADD, TS.INCRBY and TS.DECRBY. Their records have the time that `*` stood for.
 
-use super::options::{Options, store_new};
+use super::compaction::create_with_sample;
+use super::options::Options;
 use crate::context::{SeriesContext, with_code};
 use crate::links::{Links, deliver, reach_all};
 use crate::sample::{Sample, parse_time, parse_value};
@@ -108,9 +109,7 @@ impl Write {
                 cx.log_instead(record);
             }
         } else {
-            let mut series = options.new_series(cx)?;
-            series.put(self.sample);
-            store_new(cx, record, series);
+            create_with_sample(cx, options, self.sample, record)?;
             cx.notify(event, key);
         }
         cx.reply().integer(time.cast_signed());
@@ -155,20 +154,22 @@ pub fn madd(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
     reach_all(cx, &mut args.from(1).step_by(3))?;
     cx.reply().array(args.len() / 3);
     let mut stored = Vec::with_capacity(args.len() / 3);
+    let mut failure = None;
     for at in (1..args.len()).step_by(3) {
         match add_one(cx, args, at) {
             Ok(written) => {
                 stored.extend(written.is_stored.then_some(at));
                 cx.reply().integer(written.time.cast_signed());
             }
-            Err(error) => in_own_words(error).reply(cx.reply()),
+            Err(error) => failure.insert(in_own_words(error)).clone().reply(cx.reply()),
         }
     }
     let is_as_sent = stored.len() == args.len() / 3 && args.from(2).step_by(3).all(|time| time != b"*");
     if !is_as_sent && !stored.is_empty() {
         log_stored(cx, args, &stored);
     }
-    Ok(())
+    // A record has only samples that were stored, and nobody reads its reply. So the whole record reports a lost one.
+    failure.filter(|_| cx.client_limits().is_none()).map_or(Ok(()), Err)
 }
 
 fn add_one(cx: &mut dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Written, CommandError> {

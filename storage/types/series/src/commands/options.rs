@@ -7,7 +7,7 @@ use crate::context::SeriesContext;
 use crate::labels::Labels;
 use crate::sample::parse_time;
 use crate::series::Series;
-use crate::settings::{DuplicatePolicy, Encoding, Settings};
+use crate::settings::{Defaults, DuplicatePolicy, Encoding, Settings};
 use simurgh_protocol::number::{format_f64, parse_f64, parse_i64};
 use simurgh_protocol::{Args, CommandError};
 
@@ -87,7 +87,18 @@ impl<'a> Options<'a> {
     /// An empty series for the key in argument 1.
     pub fn new_series(&self, cx: &dyn SeriesContext) -> Result<Series, CommandError> {
         let labels = self.labels(cx)?.unwrap_or_default();
-        Ok(Series::new(self.args.at(1), self.settings(cx.defaults())?, labels))
+        let Defaults { mut settings, rules } = cx.defaults();
+        // In Redis `ts-encoding` is only for the destinations of a policy.
+        if !rules.is_empty() || cx.client_limits().is_none() {
+            settings.encoding = Encoding::Compressed;
+        }
+        Ok(Series::new(self.args.at(1), self.settings(settings)?, labels))
+    }
+
+    /// Whether they have exactly the words that [`store_new`] records for these settings.
+    pub fn are_as_recorded(&self, settings: Settings) -> bool {
+        let Some(at) = self.find("RETENTION") else { return false };
+        spell_out(settings).split(' ').zip(at - 1..).all(|(word, at)| self.args.get(at) == Some(word.as_bytes()))
     }
 }
 
@@ -100,15 +111,19 @@ fn parse_chunk_size(word: &[u8]) -> Result<usize, CommandError> {
     usize::try_from(bytes).ok().filter(is_valid).ok_or(CommandError::Text(error))
 }
 
-/// Stores a new series. Its record is `front` with every setting spelled out, because a replay may have other defaults.
-pub(super) fn store_new(cx: &mut dyn SeriesContext, front: &[&[u8]], series: Series) {
-    let Settings { retention, chunk_bytes, encoding, policy, ignored_time, ignored_value } = series.settings;
-    let options = format!(
+fn spell_out(settings: Settings) -> String {
+    let Settings { retention, chunk_bytes, encoding, policy, ignored_time, ignored_value } = settings;
+    format!(
         "RETENTION {retention} ENCODING {} CHUNK_SIZE {chunk_bytes} DUPLICATE_POLICY {} IGNORE {ignored_time} {}",
         encoding.name(),
         policy.name(),
         format_f64(ignored_value)
-    );
+    )
+}
+
+/// Stores a new series. Its record is `front` with every setting spelled out, because a replay may have other defaults.
+pub(super) fn store_new(cx: &mut dyn SeriesContext, front: &[&[u8]], series: Series) {
+    let options = spell_out(series.settings);
     let labels = series.labels.clone();
     let mut words = Vec::from_iter(front.iter().copied().chain(options.split(' ').map(str::as_bytes)));
     if !labels.is_empty() {

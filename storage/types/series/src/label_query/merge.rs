@@ -1,14 +1,14 @@
 //! Makes the reply from the parts of all slots. Series and groups come in the order of their names.
 
 use super::part::{Match, Part};
+use super::reduction::Reduction;
 use super::{Grouping, LabelQuery, ShownLabels, Subject};
-use crate::aggregation::{Accumulator, Aggregator, Bucket};
-use crate::labels::{Labels, reply_pairs};
+use crate::labels::{Labels, pairs_in, reply_pairs};
 use crate::range::RangeQuery;
 use crate::sample::{Sample, reply_row, reply_sample};
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 fn is_resp3(reply: &Reply) -> bool {
     reply.protocol() == Protocol::Resp3
@@ -51,18 +51,21 @@ impl Match {
 
 impl LabelQuery {
     /// Answers with the matches of all parts. A key that is in several, because it has just moved, counts as in the last.
-    pub fn merge(&self, parts: Vec<Part>, reply: &mut Reply) {
+    pub fn merge(&self, mut parts: Vec<Part>, reply: &mut Reply) {
+        let reduced = parts.first_mut().and_then(|part| part.groups.take()).unwrap_or_default();
         let mut matches = Vec::from_iter(parts.into_iter().rev().flat_map(|part| part.matches));
         matches.sort_by(|one, other| one.key.cmp(&other.key));
         matches.dedup_by(|one, other| one.key == other.key);
+        matches.retain(|found| !self.omits_empty || !found.times.is_empty());
         match &self.subject {
             Subject::Key => {
                 reply.set(matches.len());
                 matches.iter().for_each(|found| reply.bulk(&found.key));
             }
+            Subject::Labels(name) => reply_distinct(reply, &matches, name.as_deref()),
             Subject::LastSample { .. } => self.reply_last_samples(reply, &matches),
             Subject::Range(range, None) => self.reply_ranges(reply, &matches, range),
-            Subject::Range(range, Some(grouping)) => self.reply_groups(reply, &matches, range, grouping),
+            Subject::Range(range, Some(grouping)) => self.reply_groups(reply, &matches, reduced, range, grouping),
         }
     }
 
@@ -97,7 +100,14 @@ impl LabelQuery {
         }
     }
 
-    fn reply_groups(&self, reply: &mut Reply, matches: &[Match], range: &RangeQuery, grouping: &Grouping) {
+    fn reply_groups(
+        &self,
+        reply: &mut Reply,
+        matches: &[Match],
+        mut reduced: BTreeMap<Vec<u8>, Reduction>,
+        range: &RangeQuery,
+        grouping: &Grouping,
+    ) {
         let mut groups = BTreeMap::<Vec<u8>, Vec<&Match>>::new();
         for found in matches {
             if let Some(value) = found.labels().get(&grouping.label) {
@@ -111,7 +121,9 @@ impl LabelQuery {
             self.reply_labels(reply, &group_labels(grouping, value, members, has_only_own));
             reply_detail(reply, "reducers", &mut [grouping.reducer.name().as_bytes()].into_iter());
             reply_detail(reply, "sources", &mut members.iter().map(|member| &*member.key));
-            reply_reduced(reply, members, range, grouping.reducer);
+            let mut rows = reduced.remove(value).unwrap_or_else(|| Reduction::new(grouping.reducer, range));
+            members.iter().flat_map(|member| member.samples()).for_each(|sample| _ = rows.add(sample));
+            rows.reply(reply);
         }
     }
 }
@@ -123,22 +135,12 @@ fn group_labels(grouping: &Grouping, value: &[u8], members: &[&Match], has_only_
     Labels::of_words(&mut words.into_iter().take(if has_only_own { 2 } else { 6 }))
 }
 
-/// Answers one value for each time that a member has.
-fn reply_reduced(reply: &mut Reply, members: &[&Match], range: &RangeQuery, reducer: Aggregator) {
-    let mut samples = Vec::from_iter(members.iter().flat_map(|member| member.samples()));
-    // The sort is stable, so values are added in the order of their keys on every node.
-    samples.sort_by_key(|sample| if range.is_reverse { !sample.time } else { sample.time });
-    let rows = samples.chunk_by(|one, other| one.time == other.time).take(range.count);
-    reply.array(rows.clone().count());
-    rows.for_each(|row| reply_row(reply, row[0].time, &[reduce(row, reducer)]));
-}
-
-fn reduce(samples: &[Sample], reducer: Aggregator) -> f64 {
-    let mut accumulator = Accumulator::new(reducer, Bucket { start: 0, end: 0 }, None);
-    let mut has_value = reducer.is_count();
-    for sample in samples.iter().filter(|sample| reducer.takes(**sample)) {
-        accumulator.add(*sample);
-        has_value = true;
+/// Answers the distinct values of the label `wanted`, or the distinct names.
+fn reply_distinct(reply: &mut Reply, matches: &[Match], wanted: Option<&[u8]>) {
+    let mut words = BTreeSet::new();
+    for (name, value) in matches.iter().flat_map(|found| pairs_in(&found.labels)) {
+        words.extend(wanted.map_or(Some(name), |wanted| (name == wanted).then_some(value)));
     }
-    if has_value { accumulator.value(None) } else { f64::NAN }
+    reply.set(words.len());
+    words.iter().for_each(|word| reply.bulk(word));
 }

@@ -1,4 +1,4 @@
-//! TS.QUERYINDEX, TS.MGET, TS.MRANGE and TS.MREVRANGE: the commands that find series by their labels.
+//! TS.QUERYINDEX, TS.QUERYLABELS, TS.MGET, TS.MRANGE and TS.MREVRANGE: the commands that find series by their labels.
 //!
 //! ```text
 //! series ──capture──> Capture ──Part::add──> Part ──merge──> reply
@@ -8,26 +8,34 @@
 mod merge;
 mod parse;
 mod part;
+mod reduction;
 
+pub(crate) use part::VALUES_MAX;
 pub use part::{Capture, Part, TOO_MANY_VALUES};
 
 use crate::aggregation::Aggregator;
 use crate::labels::Filter;
 use crate::range::RangeQuery;
 
-/// One of the four commands, with its arguments.
+/// One of these commands, with its arguments.
 #[derive(Clone, Debug)]
 pub struct LabelQuery {
     filter: Filter,
     shown: ShownLabels,
     subject: Subject,
+    /// EXCLUDEEMPTY.
+    omits_empty: bool,
 }
 
 /// What a query answers for each match.
 #[derive(Clone, Debug)]
 enum Subject {
     Key,
-    LastSample { shows_open_bucket: bool },
+    /// The values of this label, or the names of all labels.
+    Labels(Option<Box<[u8]>>),
+    LastSample {
+        shows_open_bucket: bool,
+    },
     Range(RangeQuery, Option<Grouping>),
 }
 
@@ -51,15 +59,20 @@ impl LabelQuery {
         &self.filter
     }
 
-    /// Whether the keys of the matches are all that it answers.
-    pub fn needs_only_keys(&self) -> bool {
-        matches!(self.subject, Subject::Key)
+    /// Whether the index of labels has all that it answers.
+    pub fn needs_only_index(&self) -> bool {
+        matches!(self.subject, Subject::Key | Subject::Labels(_))
+    }
+
+    /// Whether it is TS.QUERYLABELS, which leaves out the series that its user may not read. The other queries fail then.
+    pub fn lists_labels(&self) -> bool {
+        matches!(self.subject, Subject::Labels(_))
     }
 
     /// Whether a capture needs the [open bucket](crate::links::open_sample) of its series.
     pub fn shows_open_buckets(&self) -> bool {
         match &self.subject {
-            Subject::Key => false,
+            Subject::Key | Subject::Labels(_) => false,
             Subject::LastSample { shows_open_bucket } => *shows_open_bucket,
             Subject::Range(range, _) => range.shows_open_bucket,
         }

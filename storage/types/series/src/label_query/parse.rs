@@ -1,9 +1,9 @@
-//! Reads the requests of the four commands. Each has the least number of words that its row asks for.
+//! Reads the requests of queries by labels. Each has the least number of words that its row asks for.
 
 use super::{Grouping, LabelQuery, ShownLabels, Subject};
 use crate::aggregation::Aggregator;
 use crate::labels::Filter;
-use crate::range::{RangeParser, skip_unknown};
+use crate::range::RangeParser;
 use simurgh_protocol::{Args, CommandError};
 
 const SELECTED_MAX: usize = 1024;
@@ -15,7 +15,33 @@ fn find(args: &Args<'_>, first: usize, keyword: &str) -> Option<usize> {
 impl LabelQuery {
     /// `TS.QUERYINDEX expression ...`.
     pub fn queryindex(args: &Args<'_>) -> Result<Self, CommandError> {
-        Ok(Self { filter: Filter::parse(&mut args.from(1))?, shown: ShownLabels::None, subject: Subject::Key })
+        Ok(Self {
+            filter: Filter::parse(&mut args.from(1))?,
+            shown: ShownLabels::None,
+            subject: Subject::Key,
+            omits_empty: false,
+        })
+    }
+
+    /// `TS.QUERYLABELS <LABELS | VALUES name> [FILTER expression ...]`.
+    pub fn querylabels(args: &Args<'_>) -> Result<Self, CommandError> {
+        let name = if args.is(1, "VALUES") {
+            Some(Box::from(args.get(2).ok_or(CommandError::WrongArity("ts.querylabels"))?))
+        } else if args.is(1, "LABELS") {
+            None
+        } else {
+            return Err(CommandError::Text("ERR TSDB: unknown subtype, must be one of LABELS|VALUES"));
+        };
+        let at = 2 + usize::from(name.is_some());
+        let filter = match args.len() - at {
+            0 => Filter::ANY,
+            _ if !args.is(at, "FILTER") => {
+                return Err(CommandError::Text("ERR TSDB: unknown argument, expected FILTER"));
+            }
+            1 => return Err(CommandError::Text("ERR TSDB: FILTER given with no filter expressions")),
+            _ => Filter::parse(&mut args.from(at + 1))?,
+        };
+        Ok(Self { filter, shown: ShownLabels::All, subject: Subject::Labels(name), omits_empty: false })
     }
 
     /// `TS.MGET [LATEST] [WITHLABELS | SELECTED_LABELS name ...] FILTER expression ...`.
@@ -24,10 +50,10 @@ impl LabelQuery {
         let mut shows_open_bucket = false;
         let shown = parse_options(args, 1..filter_at, &mut |at| {
             shows_open_bucket |= args.is(at, "LATEST");
-            skip_unknown(args, at)
+            Ok(1)
         })?;
         let filter = Filter::parse(&mut args.from(0).skip(filter_at + 1))?;
-        Ok(Self { filter, shown, subject: Subject::LastSample { shows_open_bucket } })
+        Ok(Self { filter, shown, subject: Subject::LastSample { shows_open_bucket }, omits_empty: false })
     }
 
     /// `TS.MRANGE from to`, the options of TS.RANGE and TS.MGET, and `[GROUPBY name REDUCE reducer]`. TS.MREVRANGE is the same.
@@ -49,7 +75,11 @@ impl LabelQuery {
         if grouping.is_some() && range.width() > 1 {
             return Err(CommandError::Text("ERR TSDB: GROUPBY is not allowed when multiple aggregators are specified"));
         }
-        Ok(Self { filter, shown, subject: Subject::Range(range, grouping) })
+        let omits_empty = (3..filter_at).any(|at| args.is(at, "EXCLUDEEMPTY"));
+        if grouping.is_some() && omits_empty {
+            return Err(CommandError::Text("ERR TSDB: EXCLUDEEMPTY is not allowed with GROUPBY"));
+        }
+        Ok(Self { filter, shown, subject: Subject::Range(range, grouping), omits_empty })
     }
 }
 
@@ -79,7 +109,9 @@ fn parse_options(
 
 /// The names end at the next keyword.
 fn parse_names(args: &Args<'_>, words: std::ops::Range<usize>) -> Result<Vec<Box<[u8]>>, CommandError> {
-    let names = words.take_while(|at| !RangeParser::is_keyword(args, *at) && !args.is(*at, "WITHLABELS"));
+    let names = words.take_while(|at| {
+        !RangeParser::is_keyword(args, *at) && !args.is(*at, "WITHLABELS") && !args.is(*at, "EXCLUDEEMPTY")
+    });
     match Vec::from_iter(names.take(SELECTED_MAX + 1).map(|at| args.at(at).into())) {
         names if names.is_empty() => {
             Err(CommandError::Text("ERR TSDB: SELECT_LABELS should have at least 1 parameter"))

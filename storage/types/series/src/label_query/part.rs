@@ -1,5 +1,6 @@
 //! The answer for some of the slots, and the copies of series that it is computed from.
 
+use super::reduction::Reduction;
 use super::{LabelQuery, ShownLabels, Subject};
 use crate::labels::Labels;
 use crate::range::EmptyCount;
@@ -8,10 +9,11 @@ use crate::samples::Samples;
 use crate::series::Series;
 use serde::{Deserialize, Serialize};
 use simurgh_protocol::CommandError;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// A part holds its rows until the merge, and a compressed sample grows up to 64 times when it becomes a row.
-const VALUES_MAX: usize = 10_000_000;
+pub(crate) const VALUES_MAX: usize = 10_000_000;
 /// The error of a part that would have too many values.
 pub const TOO_MANY_VALUES: CommandError = CommandError::Text(
     "ERR TSDB: the series have more than 10000000 values in the range. Use COUNT, AGGREGATION or a narrower filter",
@@ -31,21 +33,21 @@ pub struct Capture {
 }
 
 impl Capture {
-    /// All that a query needs if it [needs only keys](LabelQuery::needs_only_keys).
-    pub fn of_key(key: Arc<[u8]>) -> Self {
-        Self { key, labels: Labels::default(), last: None, samples: Samples::default() }
+    /// All that a query needs if it [needs only the index](LabelQuery::needs_only_index).
+    pub fn of_index(key: Arc<[u8]>, labels: Labels) -> Self {
+        Self { key, labels, last: None, samples: Samples::default() }
     }
 }
 
 impl LabelQuery {
     /// Captures a match. `open` is its open bucket, if the query [shows those](LabelQuery::shows_open_buckets).
     pub fn capture(&self, key: Arc<[u8]>, series: &Series, open: Option<Sample>) -> Capture {
-        let mut capture = Capture::of_key(key);
+        let mut capture = Capture::of_index(key, Labels::default());
         if !matches!(self.shown, ShownLabels::None) || matches!(self.subject, Subject::Range(_, Some(_))) {
             capture.labels = series.labels.clone();
         }
         match &self.subject {
-            Subject::Key => {}
+            Subject::Key | Subject::Labels(_) => {}
             Subject::LastSample { .. } => capture.last = open.or(series.samples.last()),
             Subject::Range(range, _) => capture.samples = range.share(&series.samples, open),
         }
@@ -69,6 +71,9 @@ pub struct Part {
     values_max: Option<usize>,
     #[serde(skip)]
     empty: EmptyCount,
+    /// In a [whole](Part::whole) part: the groups by their label's value. Their matches have no rows.
+    #[serde(skip)]
+    pub(super) groups: Option<BTreeMap<Vec<u8>, Reduction>>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -82,6 +87,16 @@ pub(super) struct Match {
 }
 
 impl Part {
+    /// An empty part that will get all matches in the order of their keys, and is not sent. It reduces groups at once.
+    pub fn whole() -> Self {
+        Self { groups: Some(BTreeMap::new()), ..Self::default() }
+    }
+
+    /// Drops the matches whose keys do not pass.
+    pub fn retain(&mut self, passes: &dyn Fn(&[u8]) -> bool) {
+        self.matches.retain(|found| passes(&found.key));
+    }
+
     /// An empty part that fails with [`TOO_MANY_VALUES`] once it and its merge would take more than about `bytes_max`.
     pub fn within(bytes_max: usize) -> Self {
         Self { values_max: Some((bytes_max / VALUE_BYTES).min(VALUES_MAX)), ..Self::default() }
@@ -102,10 +117,23 @@ impl Part {
         let mut found =
             Match { key: capture.key.to_vec(), labels: capture.labels.as_bytes().to_vec(), ..Match::default() };
         let values_max = self.values_max.unwrap_or(VALUES_MAX);
+        let mut group = None;
+        if let Subject::Range(range, Some(grouping)) = &query.subject {
+            let Some(value) = capture.labels.get(&grouping.label) else {
+                self.matches.push(found);
+                return Ok(());
+            };
+            let new = || Reduction::new(grouping.reducer, range);
+            group = self.groups.as_mut().map(|groups| groups.entry(value.to_vec()).or_insert_with(new));
+        }
         let mut add_row = |time: u64, values: &[f64]| {
-            found.times.push(time);
-            found.values.extend_from_slice(values);
-            self.value_count += values.len();
+            if let Some(group) = &mut group {
+                self.value_count += usize::from(group.add(Sample { time, value: values[0] }));
+            } else {
+                found.times.push(time);
+                found.values.extend_from_slice(values);
+                self.value_count += values.len();
+            }
             self.value_count <= values_max
         };
         if let Subject::Range(range, _) = &query.subject {

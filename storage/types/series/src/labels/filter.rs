@@ -26,6 +26,9 @@ struct Condition {
 }
 
 impl Filter {
+    /// Passes every series that has labels.
+    pub(crate) const ANY: Self = Self { conditions: Vec::new() };
+
     /// Reads `name=value`, `name=(a,b)` and `name=`, and the same with `!=`. One of them must require a value.
     pub fn parse(expressions: &mut dyn Iterator<Item = &[u8]>) -> Result<Self, CommandError> {
         let (mut conditions, mut values) = (Vec::new(), 0);

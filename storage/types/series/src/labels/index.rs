@@ -70,6 +70,9 @@ impl LabelIndex {
     /// The keys that pass, in order. The time grows with the keys of the filter's narrowest condition.
     pub fn matches(&self, filter: &Filter) -> Vec<Arc<[u8]>> {
         let mut lists = Vec::from_iter(filter.required().map(|(name, values)| (self.keys_with(name, values), vec![])));
+        if lists.is_empty() {
+            return self.labels.keys().cloned().collect();
+        }
         // All lists are read in step, until the shortest ends.
         let mut candidates = 'reading: loop {
             for (rest, keys) in &mut lists {

@@ -21,7 +21,7 @@ fn split_word(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     rest.split_at_checked(u32::from_le_bytes(*length) as usize)
 }
 
-fn pairs_in(mut bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> + Clone {
+pub(crate) fn pairs_in(mut bytes: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> + Clone {
     std::iter::from_fn(move || {
         let (name, rest) = split_word(bytes)?;
         let (value, rest) = split_word(rest)?;

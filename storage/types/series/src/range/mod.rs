@@ -4,7 +4,7 @@ mod buckets;
 mod parse;
 mod scan;
 
-pub(crate) use parse::{RangeParser, parse_bounds, skip_unknown};
+pub(crate) use parse::{RangeParser, parse_bounds};
 
 use crate::aggregation::{Aggregator, Grid};
 use crate::sample::{Sample, TIME_MAX};
@@ -65,6 +65,13 @@ impl Aggregation {
 impl RangeQuery {
     pub fn aggregators(&self) -> &[Aggregator] {
         self.aggregation.as_ref().map_or(&[], |aggregation| &aggregation.aggregators)
+    }
+
+    /// Has no effect on a query without AGGREGATION.
+    pub fn set_aggregators(&mut self, aggregators: Vec<Aggregator>) {
+        if let Some(aggregation) = &mut self.aggregation {
+            aggregation.aggregators = aggregators;
+        }
     }
 
     /// The values in a row.

@@ -19,9 +19,18 @@ pub(crate) fn parse_bounds(args: &Args<'_>, at: usize) -> Result<(u64, u64), Com
     Ok((from, to.ok_or(CommandError::Text("ERR TSDB: wrong toTimestamp"))?))
 }
 
-/// Skips an unknown word, as Redis does. An option of a later Redis is refused, because the reply would be wrong without it.
-pub(crate) fn skip_unknown(args: &Args<'_>, at: usize) -> Result<usize, CommandError> {
-    if args.is(at, "EXCLUDEEMPTY") { Err(CommandError::Text("ERR TSDB: EXCLUDEEMPTY is not supported")) } else { Ok(1) }
+/// Reads names with commas between them.
+fn parse_aggregators(names: &[u8]) -> Result<Vec<Aggregator>, CommandError> {
+    let parse = |name: &[u8]| match name {
+        [] => Err(CommandError::Text("ERR TSDB: Empty aggregation type in list")),
+        name => Aggregator::named(name).ok_or(aggregation::UNKNOWN),
+    };
+    let names = names.split(|byte| *byte == b',').take(AGGREGATORS_MAX + 1);
+    let aggregators = names.map(parse).collect::<Result<Vec<_>, _>>()?;
+    if aggregators.len() > AGGREGATORS_MAX {
+        return Err(CommandError::Text("ERR TSDB: Too many aggregation types"));
+    }
+    Ok(aggregators)
 }
 
 fn is_any(word: &[u8], names: [&str; 2]) -> bool {
@@ -65,6 +74,38 @@ impl<'a> RangeParser<'a> {
         parser.finish()
     }
 
+    /// Reads a whole TS.NRANGE or TS.NREVRANGE. Also returns the aggregators of each key.
+    pub fn parse_joined(args: &Args<'a>, is_reverse: bool) -> Result<(RangeQuery, Vec<Vec<Aggregator>>), CommandError> {
+        let command = if is_reverse { "ts.nrevrange" } else { "ts.nrange" };
+        let keys = parse_time(args.at(1)).filter(|count| *count > 0);
+        let keys = keys.ok_or(CommandError::Text("ERR TSDB: numkeys must be a positive integer"))? as usize;
+        let mut at = keys + 4;
+        if at > args.len() {
+            return Err(CommandError::WrongArity(command));
+        }
+        let mut parser = Self::new(args, command, keys + 2, is_reverse)?;
+        let mut lists = vec![Vec::new(); keys];
+        while at < args.len() {
+            at += if args.is(at, "AGGREGATION") { parser.aggregations(at, &mut lists)? } else { parser.option(at)? };
+        }
+        Ok((parser.finish()?, lists))
+    }
+
+    /// Reads the AGGREGATION at `at` into one list for each key, and returns the number of its words.
+    fn aggregations(&mut self, at: usize, lists: &mut [Vec<Aggregator>]) -> Result<usize, CommandError> {
+        const MISCOUNTED: CommandError =
+            CommandError::Text("ERR TSDB: the number of AGGREGATION arguments must be equal to numkeys");
+        for (list, at) in lists.iter_mut().zip(at + 1..) {
+            *list = parse_aggregators(self.args.get(at).filter(|word| parse_i64(word).is_none()).ok_or(MISCOUNTED)?)?;
+        }
+        let duration = self.args.get(at + 1 + lists.len());
+        if lists.len() > 1 && duration.is_some_and(|word| parse_aggregators(word).is_ok()) {
+            return Err(MISCOUNTED);
+        }
+        self.aggregation(self.args.get(at + 1).zip(duration))?;
+        Ok(lists.len() + 2)
+    }
+
     pub fn is_keyword(args: &Args<'_>, at: usize) -> bool {
         KEYWORDS.iter().any(|keyword| args.is(at, keyword))
     }
@@ -85,7 +126,8 @@ impl<'a> RangeParser<'a> {
             Some("AGGREGATION") => return self.aggregation(next.zip(second)).map(|()| 3),
             Some("FILTER_BY_VALUE") => return self.values(next.zip(second)).map(|()| 3),
             Some("FILTER_BY_TS") => return self.times(at + 1).map(|count| 1 + count),
-            Some(_) | None => return skip_unknown(&args, at),
+            // Redis skips an unknown word too.
+            Some(_) | None => {}
         }
         Ok(1)
     }
@@ -107,11 +149,7 @@ impl<'a> RangeParser<'a> {
     fn aggregation(&mut self, words: Option<(&[u8], &[u8])>) -> Result<(), CommandError> {
         let (names, duration) = words.ok_or(aggregation::MALFORMED)?;
         let grid = Grid { duration: parse_duration(duration)?, alignment: 0 };
-        let named = names.split(|byte| *byte == b',').take(AGGREGATORS_MAX + 1).map(Aggregator::named);
-        let aggregators = named.collect::<Option<Vec<_>>>().ok_or(aggregation::UNKNOWN)?;
-        if aggregators.len() > AGGREGATORS_MAX {
-            return Err(CommandError::Text("ERR TSDB: Too many aggregation types"));
-        }
+        let aggregators = parse_aggregators(names)?;
         self.query.aggregation = Some(Aggregation { aggregators, grid, shown_offset: 0, shows_empty: false });
         Ok(())
     }

@@ -15,13 +15,13 @@ use triomphe::Arc;
 
 type Name = Box<[u8]>;
 
-pub(super) fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
+pub(super) fn load(input: &mut dyn ValueInput, version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let input = &mut PieceReader(input);
     let name = read_name(input)?;
-    let (settings, source) = read_settings(input)?;
+    let (settings, source) = read_settings(input, version)?;
     let labels = read_labels(input)?;
-    let rules = (0..input.unsigned()?).map(|_| read_rule(input)).collect::<Result<_, _>>()?;
-    let samples = read_samples(input, &settings)?;
+    let rules = (0..input.unsigned()?).map(|_| read_rule(input, version)).collect::<Result<_, _>>()?;
+    let samples = if version >= 2 { read_samples(input, &settings)? } else { read_plain_samples(input, &settings)? };
     Ok(Box::new(Series { samples, settings, rules, source, labels, name }))
 }
 
@@ -39,16 +39,27 @@ fn read_numbers<const COUNT: usize>(input: &mut PieceReader<'_>) -> Result<[u64;
     Ok(numbers)
 }
 
+/// A number that only some versions store. It is 0 in the others.
+fn read_if(input: &mut PieceReader<'_>, is_stored: bool) -> Result<u64, LoadError> {
+    if is_stored { input.unsigned() } else { Ok(0) }
+}
+
 /// Also returns the source, which stands among the settings.
-fn read_settings(input: &mut PieceReader<'_>) -> Result<(Settings, Option<Name>), LoadError> {
-    let [retention, chunk_bytes, flags, _last_time] = read_numbers(input)?;
-    let _last_value = input.double()?;
-    let [_sample_count, policy, has_source] = read_numbers(input)?;
-    let source = (has_source != 0).then(|| read_name(input)).transpose()?;
-    let (ignored_time, ignored_value) = (input.unsigned()?, input.double()?);
+fn read_settings(input: &mut PieceReader<'_>, version: u16) -> Result<(Settings, Option<Name>), LoadError> {
+    let [retention, chunk_size] = read_numbers(input)?;
+    let flags = if version >= 1 { input.unsigned()? } else { UNCOMPRESSED };
+    if version >= 2 {
+        let _last = Sample { time: input.unsigned()?, value: input.double()? };
+        let _sample_count = input.unsigned()?;
+    }
+    let policy = read_if(input, version >= 3)?;
+    let source = (read_if(input, version >= 2)? != 0).then(|| read_name(input)).transpose()?;
+    let ignored_time = read_if(input, version >= 8)?;
+    let ignored_value = if version >= 8 { input.double()? } else { 0.0 };
     require(retention <= TIME_MAX && ignored_time <= TIME_MAX && ignored_value >= 0.0)?;
-    // Before version 8, Redis stores 0 for a series without a policy of its own. Older versions also took any chunk size.
-    let policy = DuplicatePolicy::ALL.into_iter().find(|known| *known as u64 == policy.max(1));
+    let policy = DuplicatePolicy::ALL.into_iter().chain([DuplicatePolicy::Unset]).find(|known| *known as u64 == policy);
+    let chunk_bytes = if version >= 2 { chunk_size } else { chunk_size.saturating_mul(size_of::<Sample>() as u64) };
+    // Older versions took any chunk size.
     let chunk_bytes = (chunk_bytes as usize).clamp(Settings::CHUNK_BYTES_MIN, Settings::CHUNK_BYTES_MAX) / 8 * 8;
     let encoding = if flags & UNCOMPRESSED == 0 { Encoding::Compressed } else { Encoding::Uncompressed };
     let policy = policy.ok_or(LoadError::Invalid)?;
@@ -61,27 +72,51 @@ fn read_labels(input: &mut PieceReader<'_>) -> Result<Labels, LoadError> {
     Ok(Labels::of_words(&mut words.iter().map(|word| &**word)))
 }
 
-fn read_rule(input: &mut PieceReader<'_>) -> Result<Rule, LoadError> {
+fn read_rule(input: &mut PieceReader<'_>, version: u16) -> Result<Rule, LoadError> {
+    // An older destination does not name its source, so the rule would silently be dead.
+    require(version >= 2)?;
     let destination = read_name(input)?;
-    let [duration, alignment, aggregator, start] = read_numbers(input)?;
+    let duration = input.unsigned()?;
+    let alignment = read_if(input, version >= 6)?;
+    let [aggregator, start] = read_numbers(input)?;
+    let has_samples = version < 9 || input.unsigned()? != 0;
     require((1..=TIME_MAX).contains(&duration) && alignment <= TIME_MAX && (start <= TIME_MAX || start == NO_BUCKET))?;
     let (grid, aggregator) =
         (Grid { duration, alignment }, Aggregator::numbered(aggregator).ok_or(LoadError::Invalid)?);
     let bucket = grid.bucket(start.min(TIME_MAX));
-    let accumulator = Accumulator { aggregator, state: read_state(input, aggregator, bucket)? };
+    let accumulator = Accumulator { aggregator, state: read_state(input, version, aggregator, bucket)? };
     planted!(OpenBucketLost, let start = NO_BUCKET);
-    Ok(Rule { destination, aggregator, grid, open: (start != NO_BUCKET).then_some(OpenBucket { bucket, accumulator }) })
+    Ok(Rule {
+        destination,
+        aggregator,
+        grid,
+        open: (has_samples && start != NO_BUCKET).then_some(OpenBucket { bucket, accumulator }),
+    })
 }
 
-fn read_state(input: &mut PieceReader<'_>, aggregator: Aggregator, bucket: Bucket) -> Result<State, LoadError> {
+fn read_state(
+    input: &mut PieceReader<'_>,
+    version: u16,
+    aggregator: Aggregator,
+    bucket: Bucket,
+) -> Result<State, LoadError> {
     let first = input.double()?;
     Ok(match Accumulator::new(aggregator, bucket, None).state {
-        State::Extremes { .. } => State::Extremes { max: first, min: input.double()? },
-        State::Number(_) => State::Number(first),
-        State::Mean { .. } => {
-            State::Mean { total: first, count: input.double()?, has_overflowed: input.unsigned()? != 0 }
+        State::Extremes { .. } => {
+            let min = input.double()?;
+            if version < 6 {
+                let _is_empty = input.string()?;
+            }
+            State::Extremes { max: first, min }
         }
-        State::First(_) => State::First((input.unsigned()? == 0).then_some(first)),
+        State::Number(_) => {
+            let _is_empty = read_if(input, (3..7).contains(&version))?;
+            State::Number(first)
+        }
+        State::Mean { .. } => {
+            State::Mean { total: first, count: input.double()?, has_overflowed: read_if(input, version >= 4)? != 0 }
+        }
+        State::First(_) => State::First((read_if(input, version >= 3)? == 0).then_some(first)),
         State::Moments { .. } => State::Moments { sum: first, squares: input.double()?, count: input.unsigned()? },
         State::Weighted(_) => {
             let previous = Sample { time: input.unsigned()?, value: input.double()? };
@@ -104,6 +139,16 @@ fn read_samples(input: &mut PieceReader<'_>, settings: &Settings) -> Result<Samp
         }
     }
     samples.apply_retention(settings.retention);
+    Ok(samples)
+}
+
+fn read_plain_samples(input: &mut PieceReader<'_>, settings: &Settings) -> Result<Samples, LoadError> {
+    let mut samples = Samples::default();
+    for _ in 0..input.unsigned()? {
+        let sample = Sample { time: input.unsigned()?, value: input.double()? };
+        require(sample.time <= TIME_MAX && samples.last().is_none_or(|last| last.time <= sample.time))?;
+        samples.put(sample, settings);
+    }
     Ok(samples)
 }
 

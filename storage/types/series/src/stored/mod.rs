@@ -9,6 +9,20 @@
 //!   compressed:   bytes, samples, bits, first value, first time, last time, step, last value, leading, trailing, data
 //!   uncompressed: first time, samples, bytes, data
 //! ```
+//!
+//! These versions are read:
+//!
+//! | version | its change |
+//! | --- | --- |
+//! | 0 | a count and plain samples in place of chunks; the chunk size is in samples |
+//! | 1 | the encoding |
+//! | 2 | chunks, the last sample, the number of samples, the source |
+//! | 3 | the policy; a flag after the state of `sum`, `count`, `first` and `last` |
+//! | 4, 5 | whether `avg` has overflowed |
+//! | 6 | the alignment; no flag after the state of `min`, `max` and `range` |
+//! | 7 | only `first` keeps its flag |
+//! | 8 | the ignored time and value |
+//! | 9 | after the start of an open bucket, whether it has a sample that counts |
 
 mod load;
 mod save;
@@ -20,8 +34,12 @@ use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::data_types;
 
 /// The type of time series.
-pub static SERIES: ExtensionType =
-    ExtensionType { row: data_types::SERIES, encoding: "raw", form: StoredForm::module(8), load: load::load };
+pub static SERIES: ExtensionType = ExtensionType {
+    row: data_types::SERIES,
+    encoding: "raw",
+    form: StoredForm::Module { written: 8, oldest: 0, newest: 9 },
+    load: load::load,
+};
 
 /// The flags of the encodings.
 const UNCOMPRESSED: u64 = 1;

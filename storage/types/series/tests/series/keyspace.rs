@@ -3,7 +3,7 @@
 use simurgh_extension::{ClientLimits, Editor, Extension, FamilyContext, Reader};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, CommandError, Reply};
-use simurgh_series::{Series, SeriesContext, Settings, commands};
+use simurgh_series::{Defaults, Series, SeriesContext, commands};
 use std::any::Any;
 use std::collections::BTreeMap;
 
@@ -54,8 +54,8 @@ impl Keyspace {
 }
 
 impl SeriesContext for Keyspace {
-    fn defaults(&self) -> Settings {
-        Settings::default()
+    fn defaults(&self) -> Defaults {
+        Defaults::default()
     }
 
     fn reach(&mut self, _partners: &[Box<[u8]>]) -> Result<(), CommandError> {

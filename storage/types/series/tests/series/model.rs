@@ -98,7 +98,9 @@ proptest! {
             let (all, query) = (aggregated(&model, aggregator), format!("ALIGN {ALIGNMENT} AGGREGATION {aggregator} {DURATION}"));
             let closed = all.iter().copied().filter(|(start, _)| Some(*start) != open);
             assert_rows(&mut keyspace, &format!("TS.RANGE {aggregator} - +"), closed);
-            assert_rows(&mut keyspace, &format!("TS.RANGE {aggregator} - + LATEST"), all.clone());
+            let is_zero = matches!(aggregator, "sum" | "count") && all.last().map(|row| row.0) != open;
+            let latest = all.iter().copied().chain(open.filter(|_| is_zero).map(|start| (start, 0.0)));
+            assert_rows(&mut keyspace, &format!("TS.RANGE {aggregator} - + LATEST"), latest);
             assert_rows(&mut keyspace, &format!("TS.RANGE k - + {query}"), all.clone());
             assert_rows(&mut keyspace, &format!("TS.REVRANGE k - + COUNT 4 {query}"), all.into_iter().rev().take(4));
         }

@@ -38,7 +38,6 @@ fn empty_buckets_lie_between_the_first_sample_and_the_last_in_both_directions() 
             ("TS.ADD k 9223372036854775807 1", "9223372036854775807"),
             ("TS.REVRANGE k - + COUNT 2 AGGREGATION count 1 EMPTY", "9223372036854775807 1 9223372036854775806 0"),
             ("TS.REVRANGE k 99 + AGGREGATION sum 9223372036854775807 BUCKETTIMESTAMP +", "9223372036854775807 1"),
-            ("TS.RANGE k - + EXCLUDEEMPTY", "EXCLUDEEMPTY is not supported"),
         ],
     );
 }

@@ -1,7 +1,7 @@
 //! The stored form: hostile input, and copies that later changes leave alone.
 
 use crate::keyspace::Keyspace;
-use simurgh_extension::{Extension, Frozen, LoadError, ValueInput, ValueOutput};
+use simurgh_extension::{Extension, Frozen, LoadError, PieceWriter, ValueInput, ValueOutput};
 use simurgh_series::SERIES;
 use std::borrow::Cow;
 
@@ -126,5 +126,57 @@ fn a_damaged_series_is_refused_or_can_be_used() {
             let series = keyspace.value("k");
             assert_eq!(load(&save(series.freeze())).unwrap().digest(), series.digest(), "byte {at}");
         }
+    }
+}
+
+/// Loads pieces that are written as words. `chunk` stands for the uncompressed sample 2.5 at 10.
+fn load_words(version: u16, words: &str) -> Result<Box<dyn Extension>, LoadError> {
+    let mut stored = Output::default();
+    let mut out = PieceWriter(&mut stored);
+    for word in words.split_whitespace() {
+        match (word.parse(), word.parse()) {
+            (Ok(number), _) => out.unsigned(number),
+            (_, Ok(number)) => out.double(number),
+            _ if word == "chunk" => out.string(&[10_u64.to_le_bytes(), 2.5_f64.to_le_bytes()].concat()),
+            _ => out.string(word.as_bytes()),
+        }
+    }
+    (SERIES.load)(&mut Input(&stored.0), version)
+}
+
+/// The layouts are those that RedisTimeSeries 1.12 loads, and that Redis 8.10 writes.
+#[test]
+fn every_version_keeps_samples_and_open_buckets() {
+    let keys = ["sum", "min", "avg", "first"];
+    for (version, settings, rules) in [
+        (2, "0", "sum 50 3 0 2.5  min 50 1 0 0.0 2.5 flag  avg 50 4 0 2.5 1.0  first 50 6 0 2.5"),
+        (3, "1 0", "sum 50 3 0 2.5 0  min 50 1 0 0.0 2.5 flag  avg 50 4 0 2.5 1.0  first 50 6 0 2.5 0"),
+        (5, "1 0", "sum 50 3 0 2.5 0  min 50 1 0 0.0 2.5 flag  avg 50 4 0 2.5 1.0 0  first 50 6 0 2.5 0"),
+        (6, "1 0", "sum 50 0 3 0 2.5 0  min 50 0 1 0 0.0 2.5  avg 50 0 4 0 2.5 1.0 0  first 50 0 6 0 2.5 0"),
+        (7, "1 0", "sum 50 0 3 0 2.5  min 50 0 1 0 0.0 2.5  avg 50 0 4 0 2.5 1.0 0  first 50 0 6 0 2.5 0"),
+        (
+            9,
+            "1 0 0 0.0",
+            "sum 50 0 3 0 1 2.5  min 50 0 1 0 1 0.0 2.5  avg 50 0 4 0 1 2.5 1.0 0  first 50 0 6 0 1 2.5 0",
+        ),
+    ] {
+        let links = keys.map(|key| format!(";TS.CREATE {key};TS.CREATERULE k {key} AGGREGATION last 1"));
+        let mut keyspace = Keyspace::with(&format!("TS.CREATE k{}", links.concat()));
+        let words = format!("k 0 48 1 10 2.5 1 {settings} 0 4 {rules} 1 10 1 16 chunk");
+        keyspace.values.insert(b"k".into(), load_words(version, &words).unwrap());
+        keyspace.ask("TS.MADD k 20 3.5 k 50 1");
+        assert_eq!(keyspace.ask("TS.RANGE k - +"), "10 2.5 20 3.5 50 1");
+        let closed = keys.map(|key| keyspace.ask(&format!("TS.RANGE {key} - +")));
+        assert_eq!(closed, ["0 6", "0 2.5", "0 3", "0 2.5"], "version {version}");
+    }
+}
+
+#[test]
+fn the_first_versions_load_unless_they_have_rules() {
+    for (version, front) in [(0, "k 0 360"), (1, "k 0 256 0")] {
+        let mut keyspace = Keyspace::default();
+        keyspace.values.insert(b"k".into(), load_words(version, &format!("{front} 0 0 2 10 2.5 20 3.5")).unwrap());
+        assert_eq!(keyspace.ask("TS.RANGE k - +"), "10 2.5 20 3.5");
+        assert!(load_words(version, &format!("{front} 0 1 sum 50 3 0 2.5 0")).is_err());
     }
 }
