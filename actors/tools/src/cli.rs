@@ -1,12 +1,15 @@
 //! `simurgh cli`: a client with the options and the output of redis-cli.
 #![allow(clippy::wildcard_enum_match_arm, reason = "most code here looks for one type of reply")]
 
+mod big_keys;
 mod catalog;
+mod cluster_advice;
 mod editor;
 mod format;
 mod handshake;
 mod help;
 mod history;
+mod input;
 mod options;
 mod pipe;
 mod printer;
@@ -16,6 +19,8 @@ mod scan;
 mod screen;
 mod session;
 mod shell;
+mod snapshot;
+mod statistics;
 mod subscriptions;
 mod syntax;
 mod transaction;
@@ -23,9 +28,9 @@ mod transaction;
 pub use options::{CliOrder, arguments};
 
 use crate::connection::{Dialer, Place};
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use handshake::Handshake;
-use options::Task;
+use options::{InputPlace, Task};
 use printer::Printer;
 use runner::{Listening, Runner};
 use screen::{OutputClosed, Screen};
@@ -37,6 +42,9 @@ use std::path::Path;
 
 /// A command and its arguments.
 type Words = Vec<Vec<u8>>;
+
+/// Scripts take the second word for the version of Redis.
+const VERSION: &str = concat!("redis-cli 8.2.3 (Simurgh ", env!("CARGO_PKG_VERSION"), ")");
 
 const PASSWORD_WARNING: &str =
     "Warning: other users of this machine may see a password in -a or -u. Use REDISCLI_AUTH or --askpass.";
@@ -71,9 +79,17 @@ impl CliOrder {
                 runner.help(&self.words[1..]).await.map(|()| true)
             }
             Task::Command => self.repeat(&self.words()?, &mut runner).await,
-            Task::Lines => Shell::new(runner, self.has_cluster_option)?.run().await,
+            Task::Lines => {
+                runner.session.connection().await?;
+                Shell::new(runner, self.has_cluster_option)?.run().await
+            }
             Task::Scan => scan::scan(self, &mut runner).await.map(|()| true),
             Task::Pipe => pipe::pipe(&mut runner, self.pipe_timeout).await,
+            Task::BigKeys(measure) => big_keys::find(self, *measure, &mut runner).await.map(|()| true),
+            Task::Statistics => statistics::watch(&mut runner, self.interval).await.map(|()| true),
+            Task::Snapshot(path) => snapshot::fetch(runner.session, path, runner.printer.screen).await.map(|()| true),
+            Task::Cluster(action) => bail!(cluster_advice::text(action)),
+            Task::Version => runner.printer.screen.print_line(VERSION).map(|()| true),
         }
     }
 
@@ -88,17 +104,21 @@ impl CliOrder {
         Ok(Session::new(Dialer { url, tls, timeout: self.connect_timeout }, handshake, place))
     }
 
-    /// The command on the command line, with the script of `--eval` or the value of `-x`.
+    /// The command on the command line, with the script of `--eval` or the value of `-x` or `-X`.
     fn words(&self) -> Result<Words> {
         let mut words = match &self.script {
             Some(file) => script_call(file, &self.words)?,
             None => self.words.clone(),
         };
-        if self.reads_last_argument {
-            let mut value = Vec::new();
-            io::stdin().read_to_end(&mut value).context("cannot read standard input")?;
-            words.push(value);
-        }
+        let argument = match &self.input_place {
+            None => return Ok(words),
+            Some(InputPlace::Last) => words.push_mut(Vec::new()),
+            Some(InputPlace::Tag(tag)) => {
+                words.iter_mut().find(|word| *word == tag).context("no argument of the command is the tag of -X")?
+            }
+        };
+        argument.clear();
+        io::stdin().read_to_end(argument).context("cannot read standard input")?;
         Ok(words)
     }
 
@@ -122,6 +142,7 @@ impl CliOrder {
 #[expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 fn script_call(file: &Path, words: &[Vec<u8>]) -> Result<Words> {
     let script = std::fs::read(file).with_context(|| format!("cannot read {}", file.display()))?;
+    let script = input::as_utf8(script)?;
     let script = without_byte_order_mark(&script);
     let key_count = words.iter().position(|word| word == b",").unwrap_or(words.len());
     let mut call = vec![b"EVAL".to_vec(), script.to_vec(), key_count.to_string().into_bytes()];

@@ -1,10 +1,10 @@
 //! The options with which a tool reaches servers over TLS.
 
 use super::folder::shell_word;
-use crate::argument_kinds::{path, path_option, switch};
+use crate::argument_kinds::{option, path, path_option, switch};
 use anyhow::{Context as _, Result, ensure};
 use clap::{Arg, ArgMatches};
-use simurgh_kernel::net::tls::{IdentityFiles, TlsClient, TlsClientSettings};
+use simurgh_kernel::net::tls::{IdentityFiles, ServerCheck, TlsClient, TlsClientSettings};
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -16,6 +16,8 @@ pub struct TlsOptions {
     authority_folder: Option<PathBuf>,
     certificate: Option<PathBuf>,
     key: Option<PathBuf>,
+    server_name: Option<String>,
+    is_insecure: bool,
 }
 
 impl TlsOptions {
@@ -31,6 +33,8 @@ impl TlsOptions {
             path_option("cacertdir", "FOLDER", "A folder of trusted certificates, under hashed names"),
             path_option("cert", "FILE", "The certificate to present").requires("key"),
             path_option("key", "FILE", "Its private key").requires("cert"),
+            option("sni", "NAME", "The name to ask the server for and to check, if it is not the host's"),
+            switch("insecure", "Accept any certificate, also that of an impostor"),
         ]
     }
 
@@ -41,6 +45,8 @@ impl TlsOptions {
             authority_folder: path(matches, "cacertdir"),
             certificate: path(matches, "cert"),
             key: path(matches, "key"),
+            server_name: matches.get_one("sni").cloned(),
+            is_insecure: matches.get_flag("insecure"),
         }
     }
 
@@ -60,12 +66,15 @@ impl TlsOptions {
             identity: identity.map(|(certificate, key)| IdentityFiles { certificate, key, passphrase: Vec::new() }),
             authority_file: self.authority_file.clone(),
             authority_folder: self.authority_folder.clone(),
-            checks_name: false,
+            check: ServerCheck::Authority,
+            server_name: self.server_name.clone(),
         };
-        if settings.authority_file.is_none() && settings.authority_folder.is_none() {
+        if self.is_insecure {
+            settings.check = ServerCheck::Nothing;
+        } else if settings.authority_file.is_none() && settings.authority_folder.is_none() {
             let file = openssl_probe::probe().cert_file;
             settings.authority_file = Some(file.context("this system has no trusted certificates. Add --cacert")?);
-            settings.checks_name = true;
+            settings.check = ServerCheck::AuthorityAndName;
         }
         Ok(TlsClient::load(&settings)?)
     }
@@ -79,6 +88,8 @@ impl TlsOptions {
             ("key", &self.key),
         ];
         let given = options.into_iter().filter_map(|(name, path)| Some((name, path.as_ref()?.to_string_lossy())));
-        given.map(|(name, path)| format!(" --{name} {}", shell_word(&path))).collect()
+        let given = given.chain(self.server_name.iter().map(|name| ("sni", name.into())));
+        let typed: String = given.map(|(name, value)| format!(" --{name} {}", shell_word(&value))).collect();
+        if self.is_insecure { typed + " --insecure" } else { typed }
     }
 }

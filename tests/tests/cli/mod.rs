@@ -3,3 +3,4 @@
 mod interactive;
 mod options;
 mod recorded;
+mod reports;

@@ -1,16 +1,16 @@
 //! The options and the special commands, on a real server.
 
 use simurgh_tests::kit::{ask, assert_has, connect, start, wait_for_info, wait_for_reply};
-use simurgh_tests::server::Server;
+use simurgh_tests::server::{Server, free_address, repository};
 use simurgh_tests::terminal::{Finished, Terminal, our_cli, redis_cli, run_in_pipe, run_on_terminal};
 
 /// Runs a line for the shell in which `CLI` stands for a client of the server.
-fn run(cli: &str, server: &Server, line: &str, input: &str) -> Finished {
+pub(super) fn run(cli: &str, server: &Server, line: &str, input: &str) -> Finished {
     let line = line.replace("CLI", &format!("{cli} -p {}", server.address.port()));
     run_in_pipe(&format!("cd '{}'; {line}", server.folder().display()), input.as_bytes())
 }
 
-fn ours(server: &Server, line: &str, input: &str) -> Finished {
+pub(super) fn ours(server: &Server, line: &str, input: &str) -> Finished {
     run(&our_cli(), server, line, input)
 }
 
@@ -25,6 +25,10 @@ fn options_and_special_commands_print_what_redis_cli_prints() {
         ("CLI set k --help; CLI get k; CLI incrby n -5; CLI quit", ""),
         ("CLI -x set k; CLI get k; CLI --no-raw get k", "two\r\nlines\n"),
         ("CLI -n 3 set k 3; CLI -n 3 get k; CLI get k; CLI -u redis://127.0.0.1/3 -p PORT get k", ""),
+        ("CLI -X tag mset tag tag k tag; CLI mget input k", "input"),
+        ("CLI -X tag ping 2>/dev/null", ""),
+        ("CLI -x -X tag echo tag 2>/dev/null", ""),
+        ("CLI -a unused --no-auth-warning ping", ""),
         ("CLI -s socket ping", ""),
         ("CLI -r 3 incr n; CLI -r 2 -i 0.01 incr n", ""),
         ("CLI rpush l a b; CLI -d , -D ';' lrange l 0 -1", ""),
@@ -74,7 +78,7 @@ fn a_login_comes_from_options_a_url_the_environment_or_auth() {
 #[test]
 fn a_command_is_not_sent_after_a_refused_login_or_database() {
     let server = start(&[]);
-    for (option, reason) in [("-n 99", "DB index is out of range"), ("-a wrong", "refused AUTH")] {
+    for (option, reason) in [("-n 99", "DB index is out of range"), ("--user nobody -a wrong", "refused AUTH")] {
         let done = ours(&server, &format!("CLI {option} set k v"), "");
         assert_eq!(done.code, Some(1));
         assert_has(&done.errors, reason);
@@ -174,4 +178,64 @@ fn a_pipe_sends_nothing_if_its_database_cannot_be_selected() {
     let server = start(&["--requirepass", "secret"]);
     assert_has(&ours(&server, "CLI -n 3 --pipe", "AUTH secret\nSET k v\n").errors, "refused SELECT");
     assert_eq!(ours(&server, "CLI -a secret dbsize", "").output, "0\n");
+}
+
+#[test]
+fn a_password_that_the_server_does_not_need_is_only_a_warning() {
+    let done = ours(&start(&[]), "CLI -a unused ping", "");
+    assert_eq!((done.code, done.output.as_str()), (Some(0), "PONG\n"));
+    assert_has(&done.errors, "AUTH failed");
+}
+
+#[test]
+fn files_in_utf_16_run_whole_or_not_at_all() {
+    let server = start(&[]);
+    for (mark, unit) in
+        [("\u{feff}", u16::to_le_bytes as fn(_) -> _), ("\u{feff}", u16::to_be_bytes), ("", u16::to_le_bytes)]
+    {
+        for (name, text) in [("lines", "append k é\r\nappend k 🐦\r\n"), ("script", "redis.call('append', 'k', 'ж')")]
+        {
+            let bytes: Vec<u8> = format!("{mark}{text}").encode_utf16().flat_map(unit).collect();
+            std::fs::write(server.folder().join(name), bytes).unwrap();
+        }
+        assert_eq!(ours(&server, "CLI -e < lines && CLI --pipe < lines && CLI -e --eval script", "").code, Some(0));
+        assert_eq!(ours(&server, "printf x >> lines; CLI < lines", "").code, Some(1));
+        assert_eq!(ask(&mut connect(&server), "GETDEL k"), "é🐦é🐦ж");
+    }
+}
+
+#[test]
+fn the_version_and_the_advice_on_clusters_need_no_server() {
+    let cli = format!("{} -s /missing", our_cli());
+    assert_has(&run_in_pipe(&format!("{cli} --version"), b"").output, "redis-cli 8.2.3 (Simurgh ");
+    for (words, advice) in [
+        ("create a:1 b:2 --cluster-replicas 1 --cluster-yes", "cluster-groups"),
+        ("check a:1", "simurgh cluster status"),
+        ("", "simurgh cluster rebalance"),
+    ] {
+        let done = run_in_pipe(&format!("{cli} --cluster {words}"), b"");
+        assert_eq!(done.code, Some(1));
+        assert_has(&done.errors, advice);
+    }
+}
+
+#[test]
+#[ignore = "needs the program `openssl`"]
+fn only_insecure_skips_the_certificate_and_sni_is_the_name_that_is_checked() {
+    let server = start(&[]);
+    assert_eq!(ours(&server, &format!("'{}/tests/tls/certificates' tls", repository().display()), "").code, Some(0));
+    let port = free_address().unwrap().port();
+    let files = "tls-ca-cert-file tls/ca.crt tls-cert-file tls/redis.crt tls-key-file tls/redis.key";
+    assert_eq!(ask(&mut connect(&server), &format!("CONFIG SET {files} tls-port {port}")), "OK");
+    for (authority, options, output) in [
+        ("other-ca", "", ""),
+        ("other-ca", "--insecure", "PONG\nPONG\n"),
+        ("ca", "--sni localhost", "PONG\nPONG\n"),
+        ("ca", "--sni other.test", ""),
+    ] {
+        let line =
+            format!("SSL_CERT_FILE=tls/{authority}.crt CLI -p {port} --tls --cert tls/redis.crt --key tls/redis.key");
+        let done = ours(&server, &format!("{line} {options}"), &format!("ping\nconnect 127.0.0.1 {port}\nping\n"));
+        assert_eq!(done.output, output, "{options}: {done:?}");
+    }
 }

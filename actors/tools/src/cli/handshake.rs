@@ -11,6 +11,9 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::resp::decode::Value;
 use std::os::unix::ffi::OsStringExt;
 
+/// The reply to AUTH if the default user needs no password. The connection is then that user's, as was asked for.
+const NO_PASSWORD: &[u8] = b"ERR AUTH <password> called without any password";
+
 pub struct Handshake {
     /// In the form of a URL.
     pub login: Login,
@@ -39,7 +42,8 @@ impl Handshake {
         let mut login = self.login.decoded();
         let is_from_environment = login.password.is_empty();
         if is_from_environment {
-            login.password = std::env::var_os("REDISCLI_AUTH").unwrap_or_default().into_vec();
+            let password = ["REDISCLI_AUTH", "VALKEYCLI_AUTH"].into_iter().find_map(std::env::var_os);
+            login.password = password.unwrap_or_default().into_vec();
         }
         let mut reply = authenticate(connection, &login).await?;
         // The password of a URL may hold a literal `%41`.
@@ -49,6 +53,10 @@ impl Handshake {
         match reply {
             // The variable may be meant for other servers than this one, which has no password.
             Value::Error(text) if is_from_environment && text.starts_with(b"ERR") => Ok(()),
+            Value::Error(text) if text.starts_with(NO_PASSWORD) => {
+                screen::complain([b"AUTH failed: ", text.as_slice()].concat());
+                Ok(())
+            }
             reply => expect_success(&reply, "AUTH", connection.place()),
         }
     }

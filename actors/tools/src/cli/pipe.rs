@@ -1,6 +1,7 @@
 //! `--pipe`: sends standard input without waiting for replies, and counts them.
 
 use super::handshake::expect_success;
+use super::input::CommandFile;
 use super::runner::Runner;
 use super::{screen, without_byte_order_mark};
 use crate::connection::Connection;
@@ -8,7 +9,7 @@ use crate::remote::within;
 use anyhow::{Context as _, Result};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
-use std::io::{self, Read};
+use std::io::Read;
 use std::time::Duration;
 
 const CHUNK_BYTES: usize = 64 << 10;
@@ -61,9 +62,10 @@ pub async fn pipe(runner: &mut Runner<'_>, timeout: Option<Duration>) -> Result<
 async fn transfer(runner: &mut Runner<'_>, timeout: Option<Duration>, tally: &mut Tally) -> Result<()> {
     let place = runner.session.place().clone();
     let connection = runner.session.connection().await?;
+    let CommandFile(mut input) = CommandFile::open()?;
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut is_start = true;
-    while let count @ 1.. = io::stdin().read(&mut chunk).context("cannot read standard input")? {
+    while let count @ 1.. = input.read(&mut chunk).context("cannot read standard input")? {
         let bytes = &chunk[..count];
         connection
             .send_bytes(if std::mem::take(&mut is_start) { without_byte_order_mark(bytes) } else { bytes })

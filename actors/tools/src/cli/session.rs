@@ -10,7 +10,7 @@ use super::transaction::Transaction;
 use super::{is_command, request};
 use crate::connection::{Connection, Dialer, Place};
 use crate::group_view::GroupView;
-use crate::remote::within;
+use crate::remote::{RemoteServer, within};
 use crate::url::Login;
 use anyhow::Result;
 use simurgh_protocol::config::HostPort;
@@ -82,6 +82,12 @@ impl Session {
                 Ok(self.adopt(connection, kind))
             }
         }
+    }
+
+    /// A new connection, for an exchange that is not made of commands and replies.
+    pub async fn into_server(self) -> Result<RemoteServer> {
+        let (connection, _) = self.open(&self.place).await?;
+        Ok(RemoteServer { url: self.dialer.url, connection })
     }
 
     /// Gives up the connection, and what the server kept for it.

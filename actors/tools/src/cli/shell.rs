@@ -2,6 +2,7 @@
 
 use super::catalog::Catalog;
 use super::editor::LineEditor;
+use super::input::CommandFile;
 use super::runner::{Listening, Runner};
 use super::screen::{self, OutputClosed, harmless};
 use super::{Words, help, history, is_command, without_byte_order_mark};
@@ -12,18 +13,16 @@ use simurgh_kernel::signal::Interrupts;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::quoted::split_quoted;
-use std::io::{self, BufRead, BufReader, IsTerminal, Stdin};
+use std::io::{self, BufRead, IsTerminal};
 use std::rc::Rc;
 
-/// Larger than the buffer inside `Stdin`, which is then bypassed. So `has_input` sees all bytes that were read.
-const INPUT_BYTES: usize = 64 << 10;
 /// After these, the server may have other commands, or may tell more about them.
 const CATALOG_CHANGES: [&str; 6] =
     ["auth", "hello", "function load", "function delete", "function flush", "function restore"];
 
 enum Input {
     Terminal(Box<LineEditor>),
-    File(BufReader<Stdin>),
+    File(CommandFile),
 }
 
 /// What a line asks for.
@@ -72,14 +71,13 @@ impl<'a> Shell<'a> {
         let input = if io::stdin().is_terminal() {
             Input::Terminal(Box::new(LineEditor::new()?))
         } else {
-            Input::File(BufReader::with_capacity(INPUT_BYTES, io::stdin()))
+            Input::File(CommandFile::open()?)
         };
         Ok(Self { runner, input, is_catalog_stale: true })
     }
 
     /// Returns false if `-e` has stopped it. A failed connection ends a file, because later lines may depend on the lost one.
     pub async fn run(mut self) -> Result<bool> {
-        self.runner.session.connection().await?;
         while let Some(line) = self.read_line().await? {
             let Some(step) = Step::of(&line) else { continue };
             self.save(&line, &step);
@@ -102,7 +100,7 @@ impl<'a> Shell<'a> {
         let prompt = self.prompt();
         match &mut self.input {
             Input::Terminal(editor) => Ok(editor.read_line(&prompt)?.map(String::into_bytes)),
-            Input::File(reader) => {
+            Input::File(CommandFile(reader)) => {
                 let mut line = Vec::new();
                 let count = reader.read_until(b'\n', &mut line).context("cannot read standard input")?;
                 Ok((count > 0).then(|| without_byte_order_mark(&line).to_vec()))
@@ -221,7 +219,7 @@ impl<'a> Shell<'a> {
 fn has_input(input: &Input) -> bool {
     let stdin = io::stdin();
     let is_buffered = match input {
-        Input::File(reader) => !reader.buffer().is_empty(),
+        Input::File(file) => file.is_buffered(),
         Input::Terminal(editor) => !editor.pasted.is_empty(),
     };
     is_buffered

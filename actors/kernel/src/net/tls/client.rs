@@ -5,10 +5,11 @@ use super::context::{client_config, connect, provider};
 use super::files::{LoadedIdentity, read_authorities};
 use super::identity::Identity;
 use super::trust::TrustStore;
-use super::verifier::ServerVerifier;
+use super::verifier::{ServerCheck, ServerVerifier};
 use super::{IdentityFiles, TlsError};
 use crate::net::NetStream;
 use rustls::ClientConfig;
+use rustls::client::Resumption;
 use rustls::pki_types::UnixTime;
 use std::io;
 use std::path::PathBuf;
@@ -22,8 +23,10 @@ pub struct TlsClientSettings {
     pub authority_file: Option<PathBuf>,
     /// A folder of such files.
     pub authority_folder: Option<PathBuf>,
-    /// Whether a server's certificate must name the host. Public authorities sign for anyone, so they need this.
-    pub checks_name: bool,
+    /// What a server's certificate must prove.
+    pub check: ServerCheck,
+    /// The name that is sent to the server (SNI) and checked, in place of the host's.
+    pub server_name: Option<String>,
 }
 
 /// Encrypts outgoing connections.
@@ -31,6 +34,7 @@ pub struct TlsClientSettings {
 pub struct TlsClient {
     config: Arc<ClientConfig>,
     trust: Arc<TrustStore>,
+    server_name: Option<String>,
     warnings: Vec<String>,
 }
 
@@ -42,9 +46,14 @@ impl TlsClient {
         let now = UnixTime::now();
         let read = |files| Identity::new(&LoadedIdentity::read(files)?, &trust, now);
         let identity = settings.identity.as_ref().map(read).transpose()?;
-        let verifier = ServerVerifier { trust: trust.clone(), checks_name: settings.checks_name };
+        let verifier = ServerVerifier { trust: trust.clone(), check: settings.check };
         let warnings = identity.iter().flat_map(|own| own.warnings(Purpose::Client, now)).collect();
-        Ok(Self { config: Arc::new(client_config(provider(None), verifier, identity.as_ref())?), trust, warnings })
+        let mut config = client_config(provider(None), verifier, identity.as_ref())?;
+        if settings.check == ServerCheck::Nothing {
+            // The certificate of a resumed session is always verified.
+            config.resumption = Resumption::disabled();
+        }
+        Ok(Self { config: Arc::new(config), trust, server_name: settings.server_name.clone(), warnings })
     }
 
     /// Why servers will refuse the own certificate, as far as that is known.
@@ -54,6 +63,6 @@ impl TlsClient {
 
     /// Performs the handshake on a TCP stream to `host`.
     pub async fn connect(&self, stream: NetStream, host: &str) -> io::Result<NetStream> {
-        connect(self.config.clone(), &self.trust, stream, host).await
+        connect(self.config.clone(), &self.trust, stream, self.server_name.as_deref().unwrap_or(host)).await
     }
 }

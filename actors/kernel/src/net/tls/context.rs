@@ -6,7 +6,7 @@ use super::identity::Identity;
 use super::refusal::explain;
 use super::stream::TlsStream;
 use super::trust::TrustStore;
-use super::verifier::{ClientVerifier, ServerVerifier};
+use super::verifier::{ClientVerifier, ServerCheck, ServerVerifier};
 use super::{CertificateFacts, ClientCertificates, LoadedCertificates, TlsError, TlsSettings, TlsWarnings, ciphers};
 use crate::net::NetStream;
 use crate::time;
@@ -61,7 +61,7 @@ impl TlsContext {
         let server = Identity::new(&files.server, &trust, now)?;
         let client = files.client.as_ref().map(|files| Identity::new(files, &trust, now)).transpose()?;
         let outgoing = client.as_ref().unwrap_or(&server);
-        let verifier = ServerVerifier { trust: trust.clone(), checks_name: false };
+        let verifier = ServerVerifier { trust: trust.clone(), check: ServerCheck::Authority };
         Ok(Self {
             server: Arc::new(server_config(settings, provider.clone(), trust.clone(), &server)?),
             client: Arc::new(client_config(provider, verifier, Some(outgoing))?),

@@ -41,6 +41,8 @@ pub use client::{TlsClient, TlsClientSettings};
 pub use context::TlsContext;
 #[cfg(madsim)]
 pub use simulated::TlsContext;
+#[cfg(not(madsim))]
+pub use verifier::ServerCheck;
 
 /// What a context is made from.
 #[derive(Clone)]

@@ -69,13 +69,23 @@ impl ClientCertVerifier for ClientVerifier {
     handshake_methods!();
 }
 
+/// What a server's certificate must prove.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ServerCheck {
+    /// Any certificate passes. Only a tool's `--insecure` asks for this.
+    Nothing,
+    /// A trusted authority has signed it. Redis accepts such a server under any name, and deployments rely on it: after
+    /// a failover, nodes are told addresses and not names.
+    Authority,
+    /// It also names the host. Public authorities sign for anyone, so they need this.
+    AuthorityAndName,
+}
+
 /// Verifies the server of an outgoing connection.
 #[derive(Debug)]
 pub(super) struct ServerVerifier {
     pub trust: Arc<TrustStore>,
-    /// Redis accepts a trusted server under any name, and deployments rely on it: after a failover, nodes are told
-    /// addresses and not names.
-    pub checks_name: bool,
+    pub check: ServerCheck,
 }
 
 impl ServerCertVerifier for ServerVerifier {
@@ -87,8 +97,10 @@ impl ServerCertVerifier for ServerVerifier {
         _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        self.trust.verify(own, intermediates, Purpose::Server, now)?;
-        if self.checks_name {
+        if self.check != ServerCheck::Nothing {
+            self.trust.verify(own, intermediates, Purpose::Server, now)?;
+        }
+        if self.check == ServerCheck::AuthorityAndName {
             check_name(own, name)?;
         }
         Ok(ServerCertVerified::assertion())
