@@ -69,6 +69,11 @@ pub fn writable_folder(path: &Path) -> io::Result<()> {
     permits(path, libc::W_OK | libc::X_OK)
 }
 
+/// Whether the file system at `path` is mounted read-only.
+pub fn is_read_only(path: &Path) -> bool {
+    rustix::fs::statvfs(path).is_ok_and(|found| found.f_flag.contains(rustix::fs::StatVfsMountFlags::RDONLY))
+}
+
 fn folder_of(path: &Path) -> &Path {
     path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }

@@ -13,14 +13,15 @@ use simurgh_kernel::disk::PlainDisk;
 use simurgh_protocol::config::LineError;
 use simurgh_system::Preflight;
 
-use crate::preflight;
+use crate::{cache, preflight};
 use simurgh_tools::load::{WithoutMeaning, load_all};
 use simurgh_tools::sources::{Sources, shown};
 
 /// Writes the findings; whether a server would start with this configuration.
 pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool> {
     let (mut loaded, mut errors) = load_all(sources);
-    let found = match preflight::enter_and_check(&mut loaded.settings) {
+    let cache_warning = cache::imply(&mut loaded.settings, sources);
+    let found = match preflight::enter_and_check(&mut loaded) {
         Ok((folder, mut found)) => {
             core::run(found.check_data(&PlainDisk::new(folder), &loaded.settings))?;
             found
@@ -36,7 +37,7 @@ pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool>
     for WithoutMeaning { origin, name, reason } in &loaded.without_meaning {
         writeln!(out, "no effect: {origin}: {name}: {reason}")?;
     }
-    for warning in &found.warnings {
+    for warning in cache_warning.iter().chain(&found.warnings) {
         writeln!(out, "warning: {warning}")?;
     }
     for reason in &found.errors {

@@ -48,7 +48,17 @@ pub fn find(settings: &ConfigValues) -> Result<PathBuf, LineError> {
 
 /// The first data file, or folder of append-only files, in `folder`.
 fn data_in(folder: &Path, config: &Config) -> Option<PathBuf> {
-    let is_empty_folder = |path: &Path| path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
-    let names = [&config.names.append_dir_name, &config.names.append_file_name, &config.names.db_file_name];
-    names.into_iter().map(|name| folder.join(name)).find(|path| path.exists() && !is_empty_folder(path))
+    log_in(folder, config).or_else(|| filled(folder, &config.names.db_file_name))
+}
+
+/// The append-only file in `folder`, or the folder of its parts.
+pub fn log_in(folder: &Path, config: &Config) -> Option<PathBuf> {
+    filled(folder, &config.names.append_dir_name).or_else(|| filled(folder, &config.names.append_file_name))
+}
+
+/// The path of a file, or of a folder that is not empty.
+fn filled(folder: &Path, name: &str) -> Option<PathBuf> {
+    let path = folder.join(name);
+    let is_empty_folder = path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
+    (!name.is_empty() && path.exists() && !is_empty_folder).then_some(path)
 }

@@ -2,9 +2,11 @@
 
 mod address_space;
 mod allocator;
+mod cache;
 mod check_config;
 mod data_folder;
 mod engine_export;
+mod exposure;
 mod logging;
 mod memory_room;
 mod open_files;
@@ -62,7 +64,11 @@ fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     match start {
         Start::Help(text) => out.write_all(text.as_bytes())?,
         Start::Version => writeln!(out, "{VERSION}")?,
-        Start::PrintConfig(sources) => print_config::print_config(&load::load(&sources)?.settings, &mut out)?,
+        Start::PrintConfig(sources) => {
+            let mut settings = load::load(&sources)?.settings;
+            cache::imply(&mut settings, &sources);
+            print_config::print_config(&settings, &mut out)?;
+        }
         Start::CheckConfig(sources) => {
             let starts = check_config::check_config(&sources, &mut out)?;
             return Ok(if starts { ExitCode::SUCCESS } else { ExitCode::FAILURE });

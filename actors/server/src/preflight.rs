@@ -2,15 +2,19 @@
 
 use crate::data_folder;
 use simurgh_kernel::{os, probe};
-use simurgh_protocol::config::{Config, ConfigValues, IoBackend, LineError, Supervised};
+use simurgh_protocol::config::{Config, IoBackend, LineError, Supervised};
 use simurgh_system::Preflight;
+use simurgh_tools::load::LoadedConfig;
 use simurgh_tools::sources::path_of;
 use std::path::{Path, PathBuf};
 
 /// Makes the data folder the working folder, as Redis does, and checks the settings from there. No file is changed.
 /// Returns the folder's absolute path and the findings, or the error in `dir`.
-pub fn enter_and_check(settings: &mut ConfigValues) -> Result<(PathBuf, Preflight), LineError> {
-    let (config, mut found) = (settings.config(), Preflight::default());
+pub fn enter_and_check(loaded: &mut LoadedConfig) -> Result<(PathBuf, Preflight), LineError> {
+    let mut found = Preflight::default();
+    found.errors.extend(crate::exposure::refusal(loaded));
+    let settings = &mut loaded.settings;
+    let config = settings.config();
     let folder = data_folder::enter(settings)?;
     settings.resolve_dir(folder.as_os_str().as_encoded_bytes());
     if config.supervised == Supervised::Upstart {
@@ -50,12 +54,15 @@ fn platform_refusals(config: &Config) -> impl Iterator<Item = String> {
 
 /// A server that keeps no append-only file starts in a folder that it may only read.
 fn check_data_folder(folder: &Path, config: &Config, found: &mut Preflight) {
+    if config.names.db_file_name.is_empty() && !config.save_points.is_empty() {
+        found.warnings.push("saving will fail: dbfilename is empty. Set save \"\" too".into());
+    }
     let log_folder = folder.join(&config.names.append_dir_name);
     let written = if config.append_only && log_folder.is_dir() { &log_folder } else { folder };
     let Err(error) = probe::writable_folder(written) else { return };
     let text = format!("cannot write in {}: {error}. Check its owner and permissions, or set dir", written.display());
     if config.append_only {
-        found.errors.push(text);
+        found.errors.push(format!("{text}. A cache needs no disk: set appendonly no and save \"\""));
     } else if !config.save_points.is_empty() {
         found.warnings.push(format!("saving will fail: {text}"));
     }

@@ -8,7 +8,7 @@ use crate::upgrade::preparation::next_upgrade;
 use crate::upgrade::probation::{UpgradeOutcome, hand_over};
 use crate::upgrade::stand_in;
 use crate::upgrade::successor::PredecessorLink;
-use crate::{allocator, logging, preflight};
+use crate::{allocator, cache, exposure, logging, preflight};
 use anyhow::{Context as _, anyhow};
 use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::interruption::unless;
@@ -42,10 +42,11 @@ pub fn serve(sources: &Sources, lifeline: Option<UnixStream>, small_pages: Small
         anyhow!("cannot use the sockets of the service manager: {error}{advice}")
     })?;
     let mut loaded = load(sources)?;
+    let cache_warning = cache::imply(&mut loaded.settings, sources);
     let config = loaded.settings.config();
     service::ignore_harmless_signals();
     // The steps below log their own warnings.
-    let (folder, found) = preflight::enter_and_check(&mut loaded.settings)?;
+    let (folder, found) = preflight::enter_and_check(&mut loaded)?;
     if let Some(reason) = found.errors.first() {
         if logging::is_redirected(&config) && logging::start(&config).is_ok() {
             tracing::error!("{reason}");
@@ -63,6 +64,10 @@ pub fn serve(sources: &Sources, lifeline: Option<UnixStream>, small_pages: Small
     allocator::start_background_thread();
     simurgh_kernel::time::prepare();
     banner(&config, &folder);
+    if let Some(warning) = cache_warning {
+        tracing::warn!("{warning}");
+    }
+    exposure::announce(&loaded.settings);
     for setting in &loaded.without_meaning {
         tracing::warn!("{setting}");
     }

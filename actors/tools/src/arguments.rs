@@ -13,9 +13,9 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-use crate::help;
 use crate::sources::{Sources, path_of};
 use crate::subcommands::{self, RunTool, Subcommand, Work};
+use crate::{help, program_names};
 
 use clap::ArgMatches;
 use simurgh_protocol::config::{ConfigLine, ConfigSource, VARIABLE_PREFIX};
@@ -66,10 +66,13 @@ pub fn parse(
     arguments: impl IntoIterator<Item = OsString>,
     variables: impl IntoIterator<Item = (OsString, OsString)>,
 ) -> Result<Start, ArgumentsError> {
-    let words: Vec<Vec<u8>> = arguments.into_iter().skip(1).map(OsStringExt::into_vec).collect();
+    let command_line: Vec<Vec<u8>> = arguments.into_iter().map(OsStringExt::into_vec).collect();
+    let translated = program_names::translate(&command_line);
+    let is_called_as_redis = translated.is_some();
+    let words = translated.unwrap_or_else(|| command_line.into_iter().skip(1).collect());
     let serve = |task: ConfiguredTask, words| {
         let (asked, sources) = parse_options(words, ours(variables))?;
-        Ok(asked.unwrap_or(task)(sources))
+        Ok(asked.unwrap_or(task)(Sources { is_called_as_redis, ..sources }))
     };
     let Some((first, rest)) = words.split_first() else { return serve(Start::Serve, &words) };
     // A configuration file may be called `help`.

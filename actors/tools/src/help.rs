@@ -10,7 +10,8 @@ const USAGES: [&str; 2] = ["[FILE] [--NAME VALUE...]... [-]", "COMMAND ..."];
 
 const DESCRIPTION: &str = "\
 FILE is a redis.conf. Every directive may also be an option, and every setting an environment variable that begins
-with SIMURGH_. Options override variables, variables override standard input, and that overrides the file.";
+with SIMURGH_. Options override variables, variables override standard input, and that overrides the file.
+Called as redis-server, redis-cli, redis-check-aof or redis-check-rdb, or by Valkey's names, it is that program.";
 
 const EXAMPLES: &[(&str, &str)] = &[
     ("simurgh", "port 6379, data in the working folder"),

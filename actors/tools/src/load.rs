@@ -4,11 +4,14 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use simurgh_protocol::config::{Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, LineError};
+use simurgh_protocol::config::{
+    Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, Given, LineError,
+};
 use simurgh_protocol::glob;
 
 use crate::folder::parent_of;
 use crate::sources::{Sources, path_of, shown};
+use crate::variables::{DEFAULT_PROTECTED_MODE, is_unrelated};
 
 /// How large a configuration file may be.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -50,6 +53,9 @@ pub fn load(sources: &Sources) -> Result<LoadedConfig, LineError> {
 /// Loads the configuration and returns all errors.
 pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
     let mut loading = ConfigLoader::default();
+    if let Some((_, value)) = sources.variables.iter().find(|(name, _)| name == DEFAULT_PROTECTED_MODE) {
+        loading.default_protected_mode(value);
+    }
     let mut read_files = read_included;
     let mut reader = ConfigReader::new(&mut read_files);
     let file = sources.file.as_deref().map(|path| (shown(path), read_file(path)));
@@ -63,9 +69,8 @@ pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
         }
     }
     reader.take_lines().into_iter().for_each(|line| loading.line(line));
-    for (variable, value) in &sources.variables {
-        let applied = loading.settings.apply_variable(variable, value);
-        loading.errors.extend(applied.err());
+    for (variable, value) in sources.variables.iter().filter(|(name, _)| name != DEFAULT_PROTECTED_MODE) {
+        loading.variable(variable, value);
     }
     sources.options.iter().cloned().for_each(|line| reader.option(line));
     reader.take_lines().into_iter().for_each(|line| loading.line(line));
@@ -85,6 +90,26 @@ struct ConfigLoader {
 }
 
 impl ConfigLoader {
+    fn default_protected_mode(&mut self, value: &[u8]) {
+        let origin = ConfigSource::Environment(DEFAULT_PROTECTED_MODE.into());
+        if let Err(error) = self.settings.put(ConfigKey::ProtectedMode, Given::Whole(value), origin.clone()) {
+            self.errors.push(LineError { origin, text: value.to_vec(), reason: error.to_string() });
+        }
+    }
+
+    fn variable(&mut self, name: &str, value: &[u8]) {
+        if is_unrelated(name, value) {
+            let origin = ConfigSource::Environment(name.into());
+            self.without_meaning.push(WithoutMeaning {
+                origin,
+                name: name.into(),
+                reason: "no directive has this name",
+            });
+        } else {
+            self.errors.extend(self.settings.apply_variable(name, value).err());
+        }
+    }
+
     fn line(&mut self, line: Result<ConfigLine, LineError>) {
         match line {
             Ok(line) if line.declares_user() => self.user_lines.push(line),
@@ -229,7 +254,7 @@ mod tests {
         let folder = folder("errors");
         let file = folder.join("a.conf");
         std::fs::write(&file, "foo bar\nport 1\ninclude /nonexistent/x.conf\nport x\n").unwrap();
-        let (loaded, errors) = load_all(&sources(&[&shown(&file), "--hz", "y"], &[("SIMURGH_NOPE", "1")]));
+        let (loaded, errors) = load_all(&sources(&[&shown(&file), "--hz", "y"], &[("SIMURGH_PROT", "1")]));
         assert_eq!(loaded.settings.config().port, 1);
         let reasons: Vec<&str> = errors.iter().map(|error| error.reason.as_str()).collect();
         assert_eq!(

@@ -15,6 +15,8 @@ pub struct Sources {
     pub variables: Vec<(String, Vec<u8>)>,
     /// One line for each option.
     pub options: Vec<ConfigLine>,
+    /// Whether the program was called `redis-server` or `valkey-server`.
+    pub is_called_as_redis: bool,
 }
 
 /// A path from the configuration, byte for byte.

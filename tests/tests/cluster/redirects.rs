@@ -80,6 +80,10 @@ fn simurgh_cli_follows_moved_and_ask() {
     assert_eq!(output(target, "-c", "get b\n"), format!("{notice}\n3\n"));
     assert_eq!(output(target, "-c --scan | sort", ""), "a\nb\nc\n");
     assert_eq!(output(source, "--scan", ""), "b\n");
+    assert!(output(target, "-c --bigkeys", "").contains("3 strings with 3 bytes"));
+    let as_redis_cli = format!("{} -u {}", our_cli().replace("' cli", "' redis-cli"), cluster.address(target));
+    let replies = run_in_pipe(&format!("{as_redis_cli} get b; {as_redis_cli} -c get b"), b"").output;
+    assert_eq!(replies, format!("MOVED {SLOT} {}\n\n3\n", cluster.address(source)));
     let made_up = format!("MOVED {SLOT} {}", cluster.address(target));
     let script = format!("eval \"redis.call('incr', KEYS[1]) return {{err = '{made_up}'}}\" 1 {{b}}runs");
     assert_eq!(output(target, &script, ""), format!("{made_up}\n\n"));

@@ -134,6 +134,10 @@ impl Disk for PlainDisk {
     }
 
     fn length<'a>(&'a self, path: &'a str) -> Operation<'a, u64> {
+        // `dbfilename` may be empty, and then does not stand for the folder.
+        if path.is_empty() {
+            return done(Err(io::ErrorKind::NotFound.into()));
+        }
         self.aside(path, |path| fs::metadata(path).map(|found| found.len()))
     }
 
