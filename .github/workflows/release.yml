@@ -1,4 +1,4 @@
-# For a tag vVERSION: builds the packages and the image, and attaches them to a draft release.
+# For a tag vVERSION: builds the packages and the images, and attaches them to a draft release.
 name: Release
 
 on:
@@ -43,6 +43,15 @@ jobs:
           docker run --rm "simurgh:$version" --version
           docker save --output "target/packages/simurgh-$version-image-$ARCH.tar" "simurgh:$version"
           gzip --no-name "target/packages/simurgh-$version-image-$ARCH.tar"
+      - name: Build the drop-in image
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          image=simurgh:$version-drop-in
+          docker build --file packaging/container/Dockerfile --build-arg FILES=prebuilt --target drop-in --tag "$image" .
+          docker run --rm "$image" --version
+          docker run --rm "$image" redis-cli --version
+          docker save --output "target/packages/simurgh-$version-drop-in-image-$ARCH.tar" "$image"
+          gzip --no-name "target/packages/simurgh-$version-drop-in-image-$ARCH.tar"
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.arch }}
