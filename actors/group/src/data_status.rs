@@ -78,7 +78,6 @@ impl DataWatch {
             is_cache: !config.append_only,
             is_idle: self.last_write.is_some_and(|offset| store.commitment.is_idle(&store.log, offset)),
             is_commit_awaited: store.commitment.is_awaited(&store.log),
-            delays_handover: store.shutdown.departure.is_delayed(),
             link: link_of(&node.store.replication),
             committed: store.commitment.committed(),
             hindrance: self.hindrance(store, config),

@@ -107,6 +107,12 @@ impl Quorum {
         self.is_unanimous
     }
 
+    /// Whether the primary is the only member.
+    #[must_use]
+    pub fn is_alone(&self) -> bool {
+        self.others.is_empty()
+    }
+
     /// Notes a place up to which the stream is being sent.
     pub fn note_sent(&mut self, offset: u64, position: u64) {
         self.checkpoints.push(offset, position);

@@ -70,6 +70,15 @@ fn a_primary_that_stops_acknowledges_no_write_that_its_replicas_lack() {
 }
 
 #[test]
+fn a_primary_waits_for_the_signals_of_its_replicas_before_it_hands_over() {
+    let [a, b, c, _d, _e] = cluster(600_000);
+    let signalled = std::time::Instant::now();
+    a.signal("TERM");
+    wait_until("a replica serves", || [&b, &c].iter().any(|replica| replica.ask("GET k") == "1"));
+    assert!(signalled.elapsed().as_millis() >= 750);
+}
+
+#[test]
 fn a_replica_that_was_paused_keeps_the_writes_that_have_reached_its_machine() {
     let [mut a, mut b, c, _d, _e] = cluster(5000);
     b.server.kill();

@@ -2,7 +2,7 @@
 
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// What a stop and the group's actor tell each other.
@@ -10,8 +10,6 @@ use std::time::Duration;
 pub struct Departure {
     /// The stops that are being prepared, or have been.
     stops: AtomicUsize,
-    /// The primary does not hand over yet.
-    is_delayed: AtomicBool,
     allowed: Notify,
 }
 
@@ -27,14 +25,6 @@ impl Departure {
 
     pub fn is_announced(&self) -> bool {
         self.stops.load(Ordering::Acquire) > 0
-    }
-
-    pub(crate) fn set_delayed(&self, is_delayed: bool) {
-        self.is_delayed.store(is_delayed, Ordering::Release);
-    }
-
-    pub fn is_delayed(&self) -> bool {
-        self.is_delayed.load(Ordering::Acquire)
     }
 
     /// The node has handed over, or has nobody to hand over to. The actor repeats this at each step.

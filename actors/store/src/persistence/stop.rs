@@ -20,8 +20,8 @@ use std::time::Duration;
 const SILENT_SECONDS: u64 = 2;
 /// The time that a disk which refuses writes gets to recover, before the last checkpoint is given up.
 const REFUSAL_PATIENCE: Duration = Duration::from_secs(1);
-/// Signals that stop a whole cluster reach its nodes within this time.
-const SIGNAL_SPREAD: Duration = Duration::from_secs(1);
+/// Signals that stop a whole cluster reach its nodes within this time. Clients with a time-out of a second outlast it.
+const SIGNAL_SPREAD: Duration = Duration::from_millis(750);
 
 /// What a stop waits for before it writes its files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,11 +77,11 @@ impl Store {
         // A handover ends the links of plain replicas, so they come first. The group does not wait for one that is silent.
         let is_awaited =
             |replica: &AttachedReplica| !replica.is_member && seconds_since(replica.heard_ns) < SILENT_SECONDS;
-        let goes_on = !is_primary_of_group || self.drain_to(is_awaited).await;
+        let goes_on =
+            !is_primary_of_group || (self.drain_to(is_awaited).await && self.fence_before_handover(pace).await);
+        self.shutdown.departure.announce();
         if is_primary_of_group && goes_on {
-            self.hand_over(pace).await;
-        } else {
-            self.shutdown.departure.announce();
+            self.hand_over().await;
         }
         let is_left = |replica: &AttachedReplica| replica.is_member || !is_primary_of_group;
         let stops = goes_on && (is_now || self.drain_to(is_left).await) && self.write_last_files(saves, forced).await;
@@ -95,35 +95,31 @@ impl Store {
         stops
     }
 
-    /// The primary of a group announces its stop and finds a successor, so that no client waits for its last snapshot.
-    async fn hand_over(&self, pace: StopPace) {
-        let departure = &self.shutdown.departure;
-        if self.scripting.running.is_busy() || self.log.refuses() {
-            return departure.announce();
+    /// An asynchronous primary takes no further write, because its replicas may be cut off and take over later. Returns false after
+    /// SHUTDOWN ABORT.
+    async fn fence_before_handover(&self, pace: StopPace) -> bool {
+        let live = self.configuration.current();
+        if !FailoverRules::of(&live.config).is_asynchronous || !self.commitment.leads_others() {
+            return true;
         }
-        let rules = FailoverRules::of(&self.configuration.current().config);
-        let has_members = || self.replication.peers().replicas.values().any(|replica| replica.is_member);
-        let may_lose_writes = rules.is_asynchronous && has_members();
-        let is_delayed = may_lose_writes && pace == StopPace::Signalled && !self.pause.is_fenced();
-        if is_delayed {
-            // The replicas may be cut off, and would take over later.
-            self.log.set_quorum(&self.configuration.current().config, true);
+        let wait = self.replication.drain.join(live.config.replication.shutdown_seconds);
+        self.pause.raise_fence(WriteFence::Shutdown);
+        if pace == StopPace::Signalled {
+            self.request_acks(self.stream.head().offset);
+            // A successor that stopped a moment later would have writes that this node lacks, and the group could not start without it.
+            let _ = time::timeout(SIGNAL_SPREAD, self.news.until(Topic::Replicas, || wait.is_aborted())).await;
         }
-        departure.set_delayed(is_delayed);
-        departure.announce();
-        if is_delayed {
-            // A successor that stops a moment later has writes that this node lacks, and the group could not start without it.
-            let _ = time::timeout(SIGNAL_SPREAD, self.news.until(Topic::Replicas, || !has_members())).await;
+        self.replication.drain.finish(&wait)
+    }
+
+    /// The primary of a group finds a successor first, so that no client waits for its last snapshot.
+    async fn hand_over(&self) {
+        if !self.scripting.running.is_busy() && !self.log.refuses() {
+            let patience =
+                Duration::from_millis(HANDOVER_TIMEOUTS * self.configuration.current().config.group_timeout_ms);
+            self.shutdown.departure.until_allowed(&self.commitment.changed, patience).await;
         }
-        if may_lose_writes {
-            // A handover that fails lifts its own fence, and only this node would have the writes that follow.
-            self.pause.raise_fence(WriteFence::Shutdown);
-            self.log.set_group_durability(&self.configuration.current().config);
-        }
-        departure.set_delayed(false);
-        let patience = Duration::from_millis(HANDOVER_TIMEOUTS * rules.timeout_ms);
-        departure.until_allowed(&self.commitment.changed, patience).await;
-        if may_lose_writes && self.commitment.led().is_none() {
+        if self.commitment.led().is_none() {
             // The writes that have waited are redirected.
             self.pause.lift_fence(WriteFence::Shutdown);
         }

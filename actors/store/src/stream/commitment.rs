@@ -142,6 +142,11 @@ impl Commitment {
         self.leadership.lock().as_ref().map(|leadership| leadership.start)
     }
 
+    /// Whether this node leads an epoch that has other members.
+    pub fn leads_others(&self) -> bool {
+        self.leadership.lock().as_ref().is_some_and(|leadership| !leadership.quorum.is_alone())
+    }
+
     /// Whether this node is the primary that the member means.
     pub fn leads(&self, claim: MemberClaim) -> bool {
         self.led().is_some_and(|start| (start.group, start.epoch) == (claim.group, claim.epoch))

@@ -202,7 +202,10 @@ impl Duties {
 
 /// If time runs out, a primary goes on, unless the cause is its own disk or script.
 fn continue_handover(local: &LocalNode, fitness: &Fitness, handover: Handover) -> Option<Handover> {
-    let is_successor_fit = local.peers.heard.get(&handover.successor).is_some_and(|peer| peer.beacon.can_copy());
+    // A stop has no time to wait for a silent successor, and tries another.
+    let is_given_up = fitness.hindrance() == Some(Hindrance::Stopping) && local.is_down(handover.successor);
+    let is_successor_fit =
+        !is_given_up && local.peers.heard.get(&handover.successor).is_some_and(|peer| peer.beacon.can_copy());
     if local.now_ms < handover.until_ms {
         return (handover.is_ready || is_successor_fit).then_some(handover);
     }

@@ -68,8 +68,6 @@ pub struct DataStatus {
     pub is_idle: bool,
     /// On a primary: a client or a task waits for a commit, or the epoch for its first.
     pub is_commit_awaited: bool,
-    /// On a primary that stops: it waits to see whether its replicas stop too.
-    pub delays_handover: bool,
     /// On a member.
     pub link: Option<LinkReport>,
     /// On a primary: its epoch, and the committed offset.

@@ -108,8 +108,7 @@ impl Fitness {
         let known_ms = local.now_ms - self.since_ms;
         let is_recent = |seen_ms: u64| seen_ms + UNSTEADY_TIMEOUTS * rules.timeout_ms >= self.since_ms;
         self.hindrance.filter(|hindrance| match hindrance {
-            Hindrance::LogFails => true,
-            Hindrance::Stopping => !local.data.delays_handover,
+            Hindrance::LogFails | Hindrance::Stopping => true,
             Hindrance::LogHangs => rules.sync_ms() + known_ms >= rules.give_up_ms(),
             Hindrance::Script => {
                 stall_ms(rules.timeout_ms) + known_ms >= rules.script_ms(self.script_seen_ms.is_some_and(is_recent))

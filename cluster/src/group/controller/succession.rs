@@ -21,9 +21,7 @@ impl GroupController {
     pub fn may_stop(&self) -> bool {
         let is_under_way =
             matches!(self.duties.duty(&self.local), Duty::Lead { successor: Some(_), .. } | Duty::Promise { .. });
-        self.fitness.hindrance() == Some(Hindrance::Stopping)
-            && !self.local.data.delays_handover
-            && !(is_under_way && self.local.has_majority())
+        self.fitness.hindrance() == Some(Hindrance::Stopping) && !(is_under_way && self.local.has_majority())
     }
 
     pub(super) fn review_leading(&mut self) {

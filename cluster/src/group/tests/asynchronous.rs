@@ -43,22 +43,6 @@ fn the_last_replica_waits_once_a_commit_may_have_done_without_it() {
 }
 
 #[test]
-fn a_primary_that_delays_its_handover_keeps_its_role_if_its_replica_stops_too() {
-    for does_replica_stop in [false, true] {
-        let mut cluster = TestGroup::cluster(3);
-        cluster.nodes[0].data.hindrance = Some(Hindrance::Stopping);
-        cluster.nodes[0].data.delays_handover = true;
-        cluster.run(500);
-        cluster.nodes[1].data.hindrance = does_replica_stop.then_some(Hindrance::Stopping);
-        cluster.run(500);
-        assert!(!cluster.nodes[0].controller.as_ref().unwrap().may_stop());
-        cluster.nodes[0].data.delays_handover = false;
-        cluster.run(500);
-        assert_eq!([0, 1].map(|node| cluster.leads(node)), [does_replica_stop, !does_replica_stop]);
-    }
-}
-
-#[test]
 fn a_primary_that_is_cut_off_with_one_of_two_replicas_steps_down() {
     let mut cluster = with_two_replicas(false);
     cluster.cuts = (2..8).flat_map(|other| [[0, other], [1, other]]).collect();

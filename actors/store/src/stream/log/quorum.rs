@@ -18,11 +18,7 @@ impl AofLog {
 
     /// Follows `group-durability`: whether replies wait for a quorum unless their client chooses less.
     pub fn set_group_durability(&self, config: &Config) {
-        self.set_quorum(config, config.waits_for_quorum);
-    }
-
-    /// The same, whatever `group-durability` says.
-    pub(crate) fn set_quorum(&self, config: &Config, is_on: bool) {
+        let is_on = config.waits_for_quorum;
         self.has_promised_quorum.fetch_or(is_on, AcqRel);
         self.promise_bits.update(AcqRel, Acquire, |bits| if is_on { bits | QUORUM_BIT } else { bits & !QUORUM_BIT });
         if self.mode() != FsyncMode::Off {
