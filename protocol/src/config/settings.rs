@@ -88,6 +88,8 @@ pub enum Given<'a> {
 impl Given<'_> {
     fn words(self, kind: ConfigKind) -> Vec<Vec<u8>> {
         match self {
+            // A list of arguments in YAML passes the quotes of `--save ""` themselves.
+            Given::Words([only]) if kind.takes_words() && matches!(&only[..], b"\"\"" | b"''") => Vec::new(),
             Given::Words(words) if kind.takes_words() => split_single(words),
             Given::Words(words) => words.to_vec(),
             Given::Whole([]) if kind.takes_words() => Vec::new(),
