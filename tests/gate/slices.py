@@ -145,6 +145,8 @@ def comparisons(plan: Plan) -> Iterator[Stage]:
     servers = " ".join(f"{TOOLS}/{oracle}" for oracle in oracles)
     for kind in "snapshot", "aof":
         yield with_harness(f"{kind}-exchange", f"tests/{kind}_exchange.py {servers}", about=f"{FILES} exchange")
+    moves = f"target/debug/moves --seed {plan.seed} --seeds {plan.amount(8, 400)}"
+    yield with_harness("moves", moves, about=f"{FILES} storage/types/ /verdict/ /import /follow /convert /moves/")
     compare = f"target/debug/differential --seed {plan.seed} --commands {plan.amount(30_000, 5_000_000)} --dialect"
     for dialect in "valkey-9.1", "redis-8.8", "redis-8.2-on-8.8", "redis-bloom-2.8", "redis-stack":
         yield with_harness(f"differential-{dialect}", f"{compare} {dialect}", about=f"{COMMANDS} storage/types/")

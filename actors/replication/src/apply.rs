@@ -4,6 +4,7 @@
 
 use super::LinkError;
 use super::engine_batch::EngineBatch;
+use super::foreign_primary::ForeignPrimary;
 use super::parse_ahead::BatchLookups;
 use super::undo::Undoing;
 use crate::primary_link::check_epoch;
@@ -16,9 +17,10 @@ use simurgh_node::execution::prefetch::PREFETCHED_TOGETHER;
 use simurgh_node::execution::primary::PrimarySession;
 use simurgh_node::execution::primary_run::PrimaryCommand;
 use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::command::Categories;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{planted, rarely, sometimes};
-use simurgh_storage::rdb::missing::MissingKey;
+use simurgh_storage::json::Author;
 use simurgh_store::facts::DiskFact;
 use simurgh_store::indexes::IndexWait;
 use simurgh_store::news::Topic;
@@ -26,6 +28,7 @@ use simurgh_store::shard::AllShards;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::log::AofStage;
 use simurgh_store::stream::role_messages::RoleMessage;
+use simurgh_store::verdict::{Accepted, DefaultsFamily, LossKind, Verdict};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -36,6 +39,10 @@ pub(super) struct StreamApplier {
     node: Arc<Node>,
     session: PrimarySession,
     epoch: u64,
+    /// The commands whose defaults have been compared with those of the primary.
+    compared: Categories,
+    /// Known from the first JSON command on.
+    json_author: Option<Author>,
     /// An acknowledgement is due at once: after the sync, and after GETACK.
     is_asked: bool,
     /// The offset of the last such request. WAITAOF may wait for it, so its sync is reported at once too.
@@ -52,14 +59,6 @@ fn too_few_databases() -> LinkError {
 
 fn not_exact() -> LinkError {
     LinkError::Refused("one of its commands has failed here, so this member makes a full sync".to_owned())
-}
-
-/// The whole batch is refused, so that the data stays at an offset from which the stream can go on.
-fn missing_type(key: &MissingKey) -> LinkError {
-    LinkError::Refused(format!(
-        "in the primary's stream, {key}. Either delete such keys there and make a full sync, or set \
-         `skip-missing-types yes` to follow without them"
-    ))
 }
 
 /// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
@@ -92,6 +91,8 @@ impl StreamApplier {
             node: node.clone(),
             session: PrimarySession::new(node.clone(), entry, dispatch, database),
             epoch,
+            compared: Categories::empty(),
+            json_author: None,
             is_asked: true,
             asked_offset: 0,
             is_withheld: false,
@@ -103,7 +104,40 @@ impl StreamApplier {
     /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
     /// takes no more. With a storage engine or in a group, it may apply only the first commands.
     pub async fn apply(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Result<usize, LinkError> {
-        self.apply_or_undo(commands, lookups, None).await
+        if self.node.store.commitment.is_in_group() {
+            return self.apply_or_undo(commands, lookups, None).await;
+        }
+        for family in &DefaultsFamily::ALL {
+            if lookups.categories.difference(self.compared).contains(family.commands) {
+                self.primary().judge_settings(family.prefix).await?;
+                self.compared |= family.commands;
+            }
+        }
+        let marked = self.mark_json(commands, lookups).await;
+        let mut commands = commands;
+        commands.bytes = marked.as_deref().unwrap_or(commands.bytes);
+        let applied = self.apply_or_undo(commands, lookups, None).await?;
+        if !self.session.dropped.is_whole() {
+            let dropped = std::mem::take(&mut self.session.dropped);
+            self.primary().judge_writes(dropped).await?;
+        }
+        Ok(applied)
+    }
+
+    /// The bytes of a batch with the author in its JSON commands, if it needs that. The log and our replicas get them too.
+    async fn mark_json(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Option<Vec<u8>> {
+        if !lookups.categories.contains(Categories::JSON) {
+            return None;
+        }
+        if self.json_author.is_none() {
+            self.json_author = Some(self.primary().json_author().await);
+        }
+        let author = self.json_author.filter(|author| *author != Author::Simurgh)?;
+        Some(author.mark_all(commands.iter().map(|(_, raw)| raw)))
+    }
+
+    fn primary(&self) -> ForeignPrimary<'_> {
+        ForeignPrimary { node: &self.node, epoch: self.epoch }
     }
 
     /// The same. With `undoing`, the commands are one transaction that is no part of the stream.
@@ -115,8 +149,11 @@ impl StreamApplier {
     ) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
         session.begin_batch();
-        if let Some(key) = lookups.missing_key.as_ref().filter(|_| !session.live().config.skips_missing_types) {
-            return Err(missing_type(key));
+        // The whole batch is refused, so that the data stays at an offset from which the stream can go on.
+        if let Some(key) = &lookups.missing_key {
+            let mut verdict = Verdict::default();
+            verdict.add(LossKind::MissingType, &key.to_string());
+            verdict.check(Accepted::by(&session.live().settings))?;
         }
         let mut engine_batch = None;
         if let Some(engine) = &node.store.engine {

@@ -2,6 +2,7 @@
 
 use super::LinkError;
 use super::cut_back::load_member;
+use super::foreign_primary::ForeignPrimary;
 use super::lag_probe::measure_lag;
 use super::primary_link::{Detour, LinkOrder, PrimaryLink, patience_of};
 use super::undo::UndoAttempts;
@@ -9,7 +10,9 @@ use crate::role::duty::doubt_open_writes;
 use simurgh_cluster::replication::PeerError;
 use simurgh_kernel::interruption::unless;
 use simurgh_kernel::time;
+use simurgh_store::persistence::loading::RecoveryError;
 use simurgh_store::stream::peers::seconds_since;
+use simurgh_store::verdict::Verdict;
 use std::time::Duration;
 
 /// The pause before a new attempt doubles from the first to the second, and starts over after progress.
@@ -39,6 +42,8 @@ async fn follow(order: &LinkOrder) {
                 logged.clear();
             }
             upstream.pending = 0;
+            let is_loss = matches!(error, LinkError::Loss(_) | LinkError::Load(RecoveryError::Loss { .. }));
+            upstream.refusal = if is_loss { error.to_string() } else { String::new() };
         });
         if order.member.is_some() {
             doubt_open_writes(&node.store);
@@ -51,8 +56,13 @@ async fn follow(order: &LinkOrder) {
             tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
         }
         pause = if was_in_full_sync
-            || matches!(error, LinkError::Load(_) | LinkError::Refused(_) | LinkError::Peer(PeerError::Malformed(_)))
-        {
+            || matches!(
+                error,
+                LinkError::Load(_)
+                    | LinkError::Loss(_)
+                    | LinkError::Refused(_)
+                    | LinkError::Peer(PeerError::Malformed(_))
+            ) {
             RETRY.1
         } else if node.store.stream.head().offset == offset {
             (pause * 2).min(pause_max)
@@ -65,6 +75,7 @@ async fn follow(order: &LinkOrder) {
 
 /// One link, and the detour that it ends with. `may_reload` becomes false once the files have proved unfit for a cut.
 async fn attempt(order: &LinkOrder, may_reload: &mut bool, undo_attempts: &mut UndoAttempts) -> Result<(), LinkError> {
+    ForeignPrimary { node: &order.node, epoch: order.epoch }.judge_writes(Verdict::default()).await?;
     let detour = match PrimaryLink::run(order, *may_reload, undo_attempts).await {
         // It may have to replace a primary that it no longer hears.
         Err(_) if order.node.store.is_unloaded() && is_silent(order) => Detour::Load,

@@ -15,6 +15,7 @@
 //! | `undo`, `cut_back` | how a member drops the end of its log: key by key, or by loading its files again |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
+//! | `foreign_primary` | the verdict on the stream of Redis or Valkey |
 //! | `parse_ahead` | another core prepares the next batches |
 //! | `engine_batch` | where such a batch ends with a storage engine |
 //! | `switchover` | a FAILOVER before a promotion by Sentinel |
@@ -32,6 +33,7 @@ mod cut_back;
 mod engine_batch;
 mod file_backlog;
 mod following;
+mod foreign_primary;
 mod lag_probe;
 mod link_pace;
 mod member_feed;
@@ -76,6 +78,8 @@ enum LinkError {
     Timeout,
     #[error("{0}")]
     Refused(String),
+    #[error("{}. Mend that, or set `{}` to follow all the same", .0, .0.directive())]
+    Loss(#[from] simurgh_store::verdict::MoveRefused),
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error(transparent)]

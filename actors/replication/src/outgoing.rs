@@ -10,6 +10,7 @@ use simurgh_protocol::acl::{AclUsers, DEFAULT_USER, PEER_LOGIN};
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -17,6 +18,7 @@ use std::task::{Poll, ready};
 use std::time::Duration;
 
 const READ_BYTES: usize = 4096;
+const VALUE_BYTES_MAX: usize = 64 << 10;
 /// The pause before a peer that is not ready is asked again.
 const RETRY: Duration = Duration::from_millis(10);
 const UNKNOWN_COMMAND: &[u8] = b"-ERR unknown command";
@@ -259,6 +261,20 @@ impl<'a> PeerExchange<'a> {
         }
         self.input.truncate(length);
         Ok(Ok(std::mem::take(&mut self.input)))
+    }
+
+    /// The next reply, which must be short.
+    pub async fn value(&mut self) -> Result<Value, LinkError> {
+        loop {
+            match decode(&self.input) {
+                Ok(Some((value, length))) => {
+                    self.input.drain(..length);
+                    return Ok(value);
+                }
+                Ok(None) if self.input.len() < VALUE_BYTES_MAX => self.progress().await?,
+                Ok(None) | Err(_) => return Err(PeerError::Malformed("a reply is invalid or too long").into()),
+            }
+        }
     }
 
     async fn progress(&mut self) -> Result<(), LinkError> {

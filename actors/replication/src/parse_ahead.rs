@@ -8,6 +8,7 @@ use simurgh_kernel::core;
 use simurgh_kernel::sync::mpsc;
 use simurgh_node::Node;
 use simurgh_node::execution::primary_run::CommandLookup;
+use simurgh_protocol::command::{Categories, Lookup};
 use simurgh_storage::rdb::missing::MissingKey;
 use std::sync::Arc;
 
@@ -21,19 +22,25 @@ pub(super) struct BatchLookups {
     pub commands: Vec<CommandLookup>,
     /// The first key of a type that this server lacks.
     pub missing_key: Option<MissingKey>,
+    /// Those of all its commands.
+    pub categories: Categories,
 }
 
 impl BatchLookups {
     pub fn of(node: &Node, commands: StreamCommands<'_>) -> Self {
         let mut missing_key = None;
+        let mut categories = Categories::empty();
         let commands = commands.iter().map(|(args, _)| {
             let lookup = CommandLookup::new(node, &args);
             if missing_key.is_none() {
                 missing_key = MissingKey::of_command(&args);
             }
+            if let Lookup::Found(command) = lookup.found {
+                categories |= command.spec().categories;
+            }
             lookup
         });
-        Self { commands: commands.collect(), missing_key }
+        Self { commands: commands.collect(), missing_key, categories }
     }
 }
 

@@ -324,6 +324,7 @@ impl<'a> PrimaryLink<'a> {
                 upstream.pending = self.input.len() as u64;
                 if !awaits_files && !self.is_killed() {
                     upstream.stage = UpstreamStage::Connected;
+                    upstream.refusal.clear();
                 }
             });
             if let Some(ack) = applier.acknowledgement(seconds_since(self.sent_ns) >= 1).await

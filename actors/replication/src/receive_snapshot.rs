@@ -5,6 +5,7 @@
 
 use super::LinkError;
 use super::cut_back::unload_member;
+use super::foreign_primary::ForeignPrimary;
 use super::primary_link::{PrimaryLink, check_epoch};
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
@@ -72,6 +73,12 @@ impl PrimaryLink<'_> {
         }
         tracing::info!("Loading the primary's snapshot");
         let loaded = self.load(frame).await?;
+        let is_ours = loaded.origin.is_replicated.then_some(true);
+        store.replication.update_upstream(self.epoch, |upstream| upstream.is_ours = is_ours);
+        if loaded.origin.has_module_values && self.member.is_none() {
+            // A stored series may leave this one setting to its server.
+            ForeignPrimary { node, epoch: self.epoch }.judge_settings("ts-duplicate-policy").await?;
+        }
         self.awaits_save = store.has_unrenewed_snapshot().await;
         let origin = DataOrigin { id, offset, ancestry: &self.ancestry, is_own: false };
         replace_data(node, self.epoch, loaded, Some(origin)).await?;

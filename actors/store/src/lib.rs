@@ -11,6 +11,7 @@
 //! | `scripting`, `indexes` | script cache, function libraries, engines; search indexes and their feed |
 //! | `memory`, `stream` | the estimate of the memory in use; the stream of changes |
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
+//! | `verdict` | what a move of data would lose, and whether it may go on |
 //! | `services`, `news` | the supervision tree; waits for what actors publish |
 
 #![allow(missing_docs, reason = "items are public only for the layers above")]
@@ -31,3 +32,4 @@ pub mod services;
 pub mod shard;
 pub mod stats;
 pub mod stream;
+pub mod verdict;

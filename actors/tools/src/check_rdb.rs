@@ -52,7 +52,7 @@ impl IndexScan {
         }
         report.aux.retain(|(name, _)| name.as_bytes() != CATALOG_FIELD);
         report.modules.retain(|module| !SourceCatalog::reads_module(module));
-        self.catalog.warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?;
+        self.catalog.losses.losses().iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?;
         let definitions = self.catalog.definitions();
         if definitions.is_empty() { Ok(()) } else { writeln!(out, "{}", definitions.summary()) }
     }
@@ -63,7 +63,7 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
 }
 
 /// Prints a report. Returns whether the file is intact.
-pub fn check_rdb(path: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
+fn check_rdb(path: &Path, out: &mut dyn Write) -> anyhow::Result<bool> {
     let mut check = RdbCheck::new(time::wall_ms());
     let mut indexes = IndexScan::default();
     read_pieces(path, |piece| {

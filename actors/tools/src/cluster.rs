@@ -61,7 +61,8 @@ pub fn arguments() -> Vec<Arg> {
         switch("yes", "With rebalance: move the slots without asking"),
         switch(
             "accept-loss",
-            "With recover: carry the plan out. With rebalance: move slots that do not fit their target",
+            "With recover: carry the plan out. With rebalance: move slots that do not fit their target. \
+             With restore: leave out what the cluster cannot take",
         ),
         option("slots", "RANGES", "With restore: only these slots, as in 0-99,105. Keys that exist stay"),
         option("group", "NODE", "With restore: only the slots of this node's group. Keys that exist stay")
@@ -91,7 +92,9 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
             "restart" => restart::restart(access, text(matches, "command"), out).await?,
             "finish-upgrade" => finish_upgrade(access, out).await?,
             "backup" => return backup::back_up(access, &folder, out).await,
-            "restore" => restore::restore(access, &folder, selection(matches)?, out).await?,
+            "restore" => {
+                restore::restore(access, &folder, selection(matches)?, crate::moving::accepted(matches), out).await?
+            }
             other => bail!("'{other}' is no action. See `simurgh help cluster`"),
         }
         Ok(true)
@@ -109,8 +112,8 @@ fn check_options(matches: &ArgMatches, action: &str) -> Result<()> {
     ];
     check_owners(matches, "cluster", &owners)?;
     ensure!(
-        !matches.get_flag("accept-loss") || matches!(action, "rebalance" | "recover"),
-        "only `cluster rebalance` and `cluster recover` take --accept-loss"
+        !matches.get_flag("accept-loss") || matches!(action, "rebalance" | "recover" | "restore"),
+        "only `cluster rebalance`, `cluster restore` and `cluster recover` take --accept-loss"
     );
     ensure!(!matches.contains_id("watch") || text(matches, "by") == Some("load"), "--watch needs --by load");
     Ok(())

@@ -9,6 +9,8 @@ use crate::check_aof::{Condition, Repair, check_files};
 use crate::check_engine::tell_losses;
 use crate::engines::opener;
 use crate::folder::{AofFolder, DEFAULT_PREFIX, PIECE_BYTES, cannot, name_of, parent_of, shell_word, write_durably};
+use crate::import::source::is_single_log;
+use crate::moving;
 use crate::permissions::{PrivateFolder, file_mode_like, narrow_like};
 use crate::usage::warn_if_outdated;
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -19,11 +21,14 @@ use simurgh_kernel::{core, random, time};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Shard;
-use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
+use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::value::{kind_of, version_of};
 use simurgh_storage::rdb::write::{Access, RdbOrigin, RdbWriter};
-use simurgh_store::persistence::offline::{OfflineData, OnDamage, export_engine, load_log, load_snapshot};
+use simurgh_store::persistence::offline::{
+    OfflineData, OnDamage, RecoveryError, export_engine, load_log, load_snapshot,
+};
+use simurgh_store::verdict::{Accepted, ModuleSettings, Verdict};
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -39,32 +44,51 @@ pub fn arguments() -> Vec<Arg> {
         path_argument("TARGET", "The path to create"),
         option("rdb-version", "VERSION", "Write a snapshot that Redis 5 and 6 can load").value_parser(["9"]),
         switch("skip-damaged", "Leave out the damaged keys of a storage engine, and list them"),
+        moving::loss_argument(),
+        moving::config_argument(),
     ]
 }
 
+/// How the data is converted.
+#[derive(Default)]
+pub struct Conversion {
+    pub is_version_9: bool,
+    pub skips_damage: bool,
+    pub accepted: Accepted,
+    /// The defaults with which another server's commands are replayed.
+    pub modules: ModuleSettings,
+}
+
+impl Conversion {
+    fn judge(&self, verdict: &Verdict, warnings: &[String], out: &mut dyn Write) -> anyhow::Result<()> {
+        moving::judge(verdict, self.accepted)?.iter().try_for_each(|line| writeln!(out, "{line}"))?;
+        Ok(warnings.iter().try_for_each(|warning| writeln!(out, "warning: {warning}"))?)
+    }
+}
+
 pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> anyhow::Result<bool> {
-    let is_version_9 = matches.contains_id("rdb-version");
-    let on_damage = if matches.get_flag("skip-damaged") { OnDamage::Skip } else { OnDamage::Fail };
-    convert(&required_path(matches, "SOURCE"), &required_path(matches, "TARGET"), is_version_9, on_damage, out)?;
+    let conversion = Conversion {
+        is_version_9: matches.contains_id("rdb-version"),
+        skips_damage: matches.get_flag("skip-damaged"),
+        accepted: moving::accepted(matches),
+        modules: moving::source_settings(matches)?.unwrap_or_default(),
+    };
+    convert(&required_path(matches, "SOURCE"), &required_path(matches, "TARGET"), &conversion, out)?;
     Ok(true)
 }
 
-pub fn convert(
-    source: &Path,
-    target: &Path,
-    is_version_9: bool,
-    on_damage: OnDamage,
-    out: &mut dyn Write,
-) -> anyhow::Result<()> {
+fn convert(source: &Path, target: &Path, conversion: &Conversion, out: &mut dyn Write) -> anyhow::Result<()> {
+    let is_version_9 = conversion.is_version_9;
+    let settings = moving::replay_settings(&conversion.modules)?;
     ensure!(!target.exists(), "{} is there already. Name a target that does not exist yet", target.display());
     let is_log = source.is_dir() || name_of(source).ends_with(".manifest");
     let has_engine = || AofFolder::find(source).and_then(|folder| folder.engine(&folder.manifest()?));
     ensure!(
-        on_damage == OnDamage::Fail || (is_log && has_engine()?.is_some()),
+        !conversion.skips_damage || (is_log && has_engine()?.is_some()),
         "--skip-damaged is for the folder of a storage engine. `simurgh check-aof --fix` mends an append-only file"
     );
     if !is_log && !is_version_9 {
-        return to_log(source, target, out);
+        return convert_to_log(source, target, conversion, out)?.tell_how_to_start(out);
     }
     let mut original = source.to_owned();
     let loaded = if is_log {
@@ -75,25 +99,45 @@ pub fn convert(
                 !is_version_9,
                 "first convert the storage engine's data without --rdb-version, and then that file with it"
             );
-            return from_engine(&folder, engine, target, on_damage, out);
+            return from_engine(&folder, engine, target, conversion, out);
         }
         warn_if_outdated(&folder, &manifest, out)?;
         original =
             manifest.data_files().last().map_or_else(|| folder.manifest_path(), |last| folder.path.join(&last.name));
-        core::run(load_log(ConfigValues::default(), Arc::new(PlainDisk::new(&folder.path)), ".", &manifest))?
+        core::run(load_log(settings, Arc::new(PlainDisk::new(&folder.path)), ".", &manifest))?
     } else {
-        core::run(load_snapshot(
-            ConfigValues::default(),
-            Arc::new(PlainDisk::new(parent_of(source))),
-            &name_of(source),
-        ))?
+        load_file(source, settings)?
     };
-    to_rdb(&loaded.with_context(|| cannot("load", source))?, target, file_mode_like(&original), is_version_9, out)
+    let held = loaded.with_context(|| cannot("load", source))?;
+    conversion.judge(&held.verdict, &held.warnings, out)?;
+    to_rdb(&held, target, file_mode_like(&original), is_version_9, out)
 }
 
-fn to_log(source: &Path, target: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
-    if !crate::check_rdb::check_rdb(source, out)? {
-        bail!("{} is not a good RDB file", source.display());
+/// Loads a snapshot, or the single append-only file of an old server.
+fn load_file(source: &Path, settings: ConfigValues) -> anyhow::Result<Result<OfflineData, RecoveryError>> {
+    let disk = Arc::new(PlainDisk::new(parent_of(source)));
+    if !is_single_log(source) {
+        return Ok(core::run(load_snapshot(settings, disk, &name_of(source)))?);
+    }
+    ensure!(!name_of(source).ends_with(".incr.aof"), "{} is one part of a log. Name its folder", source.display());
+    let mut manifest = Manifest::default();
+    manifest.replace_base(ManifestFile::first_base(&name_of(source)), 0)?;
+    Ok(core::run(load_log(settings, disk, ".", &manifest))?)
+}
+
+/// Makes a file the base of a new append-only file.
+pub fn convert_to_log(
+    source: &Path,
+    target: &Path,
+    conversion: &Conversion,
+    out: &mut dyn Write,
+) -> anyhow::Result<AofFolder> {
+    match load_file(source, moving::replay_settings(&conversion.modules)?)? {
+        Ok(held) => conversion.judge(&held.verdict, &held.warnings, out)?,
+        Err(RecoveryError::Databases { databases, .. }) => {
+            writeln!(out, "warning: it needs more than {databases} databases, so only its structure was checked")?;
+        }
+        Err(error) => bail!("{} is not a good RDB file: {error}", source.display()),
     }
     let mut manifest = Manifest::default();
     manifest.replace_base(manifest.next_base(DEFAULT_PREFIX, BaseFormat::Rdb), 0)?;
@@ -119,7 +163,7 @@ fn to_log(source: &Path, target: &Path, out: &mut dyn Write) -> anyhow::Result<(
     }
     folder.install(&manifest)?;
     private.open_like(None)?;
-    folder.tell_how_to_start(out)
+    Ok(folder)
 }
 
 fn to_rdb(held: &OfflineData, target: &Path, mode: u32, is_version_9: bool, out: &mut dyn Write) -> anyhow::Result<()> {
@@ -127,9 +171,6 @@ fn to_rdb(held: &OfflineData, target: &Path, mode: u32, is_version_9: bool, out:
         !is_version_9 || held.libraries.is_empty(),
         "RDB version 9 cannot hold functions. Run FUNCTION FLUSH first"
     );
-    for warning in &held.warnings {
-        writeln!(out, "warning: {warning}")?;
-    }
     create_rdb(target, mode, out, |file, _| {
         write_rdb(held, file, is_version_9).with_context(|| cannot("write", target))
     })
@@ -140,16 +181,19 @@ fn from_engine(
     folder: &AofFolder,
     engine: EngineKind,
     target: &Path,
-    on_damage: OnDamage,
+    conversion: &Conversion,
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
+    let on_damage = if conversion.skips_damage { OnDamage::Skip } else { OnDamage::Fail };
+    let settings = moving::replay_settings(&conversion.modules)?;
     create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file, out| {
         let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
         let mut has_write_failed = false;
         let write = |piece: &[u8]| file.write_all(piece).inspect_err(|_| has_write_failed = true);
-        let exported = core::run(export_engine(Default::default(), disk, &folder.prefix, engine, on_damage, write))?
+        let exported = core::run(export_engine(settings, disk, &folder.prefix, engine, on_damage, write))?
             .with_context(|| if has_write_failed { cannot("write", target) } else { cannot("load", &folder.path) })?;
         file.sync_all().with_context(|| cannot("write", target))?;
+        conversion.judge(&exported.verdict, &exported.warnings, out)?;
         tell_losses(&exported, out)?;
         Ok(usize::try_from(exported.keys)?)
     })

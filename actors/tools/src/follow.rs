@@ -17,6 +17,7 @@ mod users;
 use super::argument_kinds::{option, text};
 use super::connect_options::{self, ConnectOptions};
 use super::folder::shell_word;
+use super::moving;
 use super::remote::RemoteServer;
 use super::tls_options::TlsOptions;
 use super::url::ServerUrl;
@@ -29,6 +30,7 @@ use pair::ServerPair;
 use profile::ServerProfile;
 use sentinel_switch::SentinelSwitch;
 use simurgh_kernel::core;
+use simurgh_store::verdict::Accepted;
 use std::cell::RefCell;
 use std::io::Write;
 use std::time::Duration;
@@ -38,6 +40,7 @@ pub fn arguments() -> Vec<Arg> {
         Arg::new("SOURCE").required(true).help("The primary that has the data"),
         Arg::new("TARGET").required(true).help("The empty server that becomes its replica"),
         option("switch-by", "SENTINEL", "Also switch, by a failover of the Sentinels. Name one of them, with its port"),
+        moving::loss_argument(),
     ];
     [own, connect_options::login_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
 }
@@ -53,6 +56,7 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let sentinel = sentinel.transpose().context("cannot read the Sentinel's address")?;
     let uses_tls = [&source, &target].into_iter().chain(&sentinel).any(|url| url.is_tls);
     let tls = connect.tls.client(uses_tls, out)?;
+    let accepted = moving::accepted(matches);
     core::run(async {
         let mut source = RemoteServer::connect(source, tls.as_ref()).await?;
         let mut target = RemoteServer::connect(target, tls.as_ref()).await?;
@@ -61,36 +65,38 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
             // A closed terminal must not end a copy that has taken hours.
             let out = RefCell::new(out);
             let print = |line: &str| drop(writeln!(out.borrow_mut(), "{line}"));
-            let planned = ClusterMove::plan(source, target, (tls.as_ref(), &connect.tls), &print).await?;
+            let planned = ClusterMove::plan(source, target, (tls.as_ref(), &connect.tls), accepted, &print).await?;
             return planned.run().await.map(|()| true);
         }
-        follow(ServerPair::new(source, target, tls), sentinel, &connect.tls, out).await
+        follow(ServerPair::new(source, target, tls), sentinel, accepted, &connect.tls, out).await
     })?
 }
 
 async fn follow(
     mut pair: ServerPair,
     sentinel: Option<ServerUrl>,
+    accepted: Accepted,
     tls: &TlsOptions,
     out: &mut dyn Write,
 ) -> Result<bool> {
     let (source, target) = (pair.source.url.address.clone(), pair.target.url.address.clone());
-    pair.attach().await?;
+    pair.attach(accepted).await?;
     writeln!(out, "{target} is a replica of {source}, with all databases. It stays one if you stop this command.")?;
     // The second round covers the writes during the full sync and the builds.
     pair.catch_up().await?;
     progress::await_builds(&mut pair.target).await?;
     pair.catch_up().await?;
     let keys = draw(std::slice::from_mut(&mut pair.source), SAMPLES).await?;
-    let sampled = compare_keys(&mut pair, &keys, Duration::MAX).await?;
-    pair.compare_counts().await?;
+    let mut sampled = compare_keys(&mut pair, &keys, Duration::MAX, accepted).await?;
+    pair.compare_counts(&mut sampled.losses).await?;
     let original = ServerProfile::read(&mut pair.source).await?;
     let copy = ServerProfile::read(&mut pair.target).await?;
     writeln!(out, "Keys: {} on {source}, {} on {target}.", original.info.keys(), copy.info.keys())?;
     writeln!(out, "{}", sampled.summary())?;
 
     let mut differences = Differences::default();
-    differences.compare(&original, &copy);
+    differences.add_losses(&sampled.losses, accepted);
+    differences.compare(&original, &copy, accepted);
     differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
     if obstacle_to_failover(&pair, &original).is_none() {
         differences.add_failover_needs(&original, &copy);

@@ -17,6 +17,7 @@ mod room;
 pub mod sender;
 pub mod source;
 pub mod tally;
+mod ties;
 mod watch;
 
 use crate::argument_kinds::{
@@ -28,6 +29,7 @@ use crate::connect_options::{self, ConnectOptions};
 use crate::folder::cannot;
 use crate::group::access::GroupAccess;
 use crate::indexes::{Definitions, IndexPlan};
+use crate::moving;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use checks::CheckedPrimary;
 use clap::{Arg, ArgAction, ArgMatches};
@@ -42,6 +44,7 @@ use simurgh_kernel::signal::Signals;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::SlotSet;
 use simurgh_storage::rdb::read::RawItem;
+use simurgh_store::verdict::{Accepted, DefaultsFamily, LossKind};
 use source::Source;
 use std::ffi::OsString;
 use std::io::Write;
@@ -57,7 +60,10 @@ It will report the keys of this run as existing";
 
 pub fn arguments() -> Vec<Arg> {
     let own = vec![
-        path_argument("FILE", "An RDB file, or a folder that `backup` or `cluster backup` has made"),
+        path_argument(
+            "FILE",
+            "An RDB file, an append-only file, or a folder that `backup` or `cluster backup` has made",
+        ),
         Arg::new("ADDRESS").help("Any node of the target. Leave it out after -h, -p or -u"),
         bytes_option("pattern", "GLOB", "Import only the keys that match. It may be repeated")
             .action(ArgAction::Append),
@@ -67,6 +73,8 @@ pub fn arguments() -> Vec<Arg> {
         switch("skip-functions", "Leave out the function libraries"),
         switch("skip-indexes", "Leave out the search indexes, with their aliases and the dictionaries"),
         switch("skip-room-check", "Import although the estimate says that the target has no room"),
+        moving::loss_argument(),
+        moving::config_argument(),
         option("timeout", "SECONDS", "How long to wait for a primary after a failure. Default: 60")
             .value_parser(|text: &str| seconds(text, 0.1)),
     ];
@@ -83,6 +91,7 @@ pub struct ImportRules {
     skips_functions: bool,
     skips_indexes: bool,
     skips_room_check: bool,
+    accepted: Accepted,
 }
 
 impl ImportRules {
@@ -96,12 +105,16 @@ impl ImportRules {
             skips_functions: matches.get_flag("skip-functions"),
             skips_indexes: matches.get_flag("skip-indexes"),
             skips_room_check: matches.get_flag("skip-room-check"),
+            accepted: match moving::accepted(matches) {
+                Accepted::Nothing if matches.get_flag("skip-indexes") => Accepted::Only(LossKind::Index),
+                accepted => accepted,
+            },
         }
     }
 
     /// A restore has no option to overrule the estimate of room, so only a real shortage stops it.
-    pub fn of_restore(purpose: Purpose) -> Self {
-        Self { purpose, skips_room_check: true, ..Self::default() }
+    pub fn of_restore(purpose: Purpose, accepted: Accepted) -> Self {
+        Self { purpose, accepted, skips_room_check: true, ..Self::default() }
     }
 }
 
@@ -146,8 +159,16 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let tls = connect.tls.client(url.is_tls, out)?;
     let access = GroupAccess::new(url, tls, matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT));
     // A wrong address should not show only after a large file was read.
-    core::run(TargetLayout::discover(&access))?.context(REFUSED)?;
-    let source = Source::open(&file, out).context(REFUSED)?;
+    let target_settings = core::run(async {
+        let layout = TargetLayout::discover(&access).await?;
+        let (address, _) = layout.chart.primaries().next().context("the target has no primary")?;
+        moving::settings_of(&mut link::connect_durably(&access, address).await?.0).await
+    })?;
+    let target_settings = target_settings.context(REFUSED)?;
+    let source_settings = moving::source_settings(matches).context(REFUSED)?;
+    let modules = source_settings.as_ref().unwrap_or(&target_settings);
+    let mut source = Source::open(&file, modules, out).context(REFUSED)?;
+    DefaultsFamily::ALL.iter().for_each(|family| modules.judge(&target_settings, family.prefix, &mut source.losses));
     let import = Import { rules: &rules, access: &access, source };
     core::run(carry_out(&import, existing_list.as_deref(), &mut Progress::new(out)))?.map(|()| true)
 }
@@ -188,26 +209,24 @@ impl Import<'_> {
         let contents = Contents::read(&self.source, &KeyFilter::new(&self.rules.patterns), progress).await?;
         progress.say(&contents.summary());
         let sources = if self.rules.skips_functions { &[][..] } else { &contents.libraries };
-        let mut warn = |text: String| progress.say(&format!("warning: {text}."));
-        let libraries = FileLibraries::compile(sources, self.rules, &mut warn)?;
+        let mut verdict = self.source.losses.clone();
+        verdict.merge(&contents.losses);
+        verdict.merge(&contents.catalog.losses);
+        let libraries = FileLibraries::compile(sources, self.rules, &mut verdict)?;
         // Reading may have taken long.
         let layout = TargetLayout::discover(self.access).await?;
         let mut primaries = checks::check_target(self.access, &layout, &contents, &self.rules.purpose).await?;
-        let new_libraries = libraries.check(&mut primaries, &mut warn).await?;
-        let indexes = indexes::plan(self.definitions(&contents, progress), self.rules, &mut primaries).await?;
+        let new_libraries = libraries.check(&mut primaries, &mut verdict).await?;
+        let definitions =
+            if self.rules.skips_indexes { Definitions::default() } else { contents.catalog.definitions() };
+        let indexes = indexes::plan(definitions, self.rules, &mut primaries, &mut verdict).await?;
+        ties::judge(&contents.ties, self.rules, &mut primaries, &mut verdict).await?;
+        moving::judge(&verdict, self.rules.accepted)?.iter().for_each(|line| progress.say(line));
         let plan = Plan { contents, layout, primaries, libraries, new_libraries, indexes };
         if !self.rules.is_dry_run {
             self.check_keys(&plan, progress).await?;
         }
         Ok(plan)
-    }
-
-    fn definitions(&self, contents: &Contents, progress: &mut Progress<'_>) -> Definitions {
-        if self.rules.skips_indexes {
-            return Definitions::default();
-        }
-        contents.catalog.warnings.iter().for_each(|warning| progress.say(&format!("warning: {warning}.")));
-        contents.catalog.definitions()
     }
 
     /// Checks the rights to the keys and the room for them. A rehearsal costs a pass, so it runs only if it can tell more.
@@ -261,14 +280,14 @@ impl Import<'_> {
         let builds_all = mode == SendMode::Rehearse || plan.contents.has_empty_values;
         let send = async |item: RawItem<'_>| {
             let now_ms = time::wall_ms();
-            match filter.sort(item, now_ms)? {
+            match filter.sort(item, now_ms) {
                 Sorting::Chosen(key) => match codec.prepare(&key, builds_all, now_ms)? {
                     Some(value) => sender.add(&key, value).await?,
                     None => sender.tally.expired += 1,
                 },
                 Sorting::Expired => sender.tally.expired += 1,
                 Sorting::Unmatched => sender.tally.unmatched += 1,
-                Sorting::Library(_) | Sorting::Other => {}
+                Sorting::Missing(..) | Sorting::Library(_) | Sorting::Other => {}
             }
             Ok(())
         };

@@ -8,6 +8,7 @@ use crate::remote::{Refusal, RemoteServer, text_of};
 use anyhow::{Result, bail};
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
+use simurgh_store::verdict::is_dropped;
 
 /// The room that the queue keeps after a large value.
 const KEPT_BYTES: usize = 1 << 20;
@@ -81,22 +82,25 @@ impl Pipeline {
         Ok(replies)
     }
 
-    /// EXEC has the replies of the commands before it.
     fn check(&self, index: usize, reply: &Value) -> Result<()> {
-        let (first, replies) = match reply {
-            Value::Array(replies) => (index.saturating_sub(replies.len()), &replies[..]),
-            _ => (index, std::slice::from_ref(reply)),
-        };
-        for (place, reply) in replies.iter().enumerate() {
-            if let Value::Error(text) = reply {
-                bail!(Refusal {
-                    address: self.server.url.address.to_string(),
-                    command: self.describe(index.min(first + place)),
-                    reply: text.escape_ascii().to_string(),
-                });
+        match reply {
+            Value::Error(text) if is_dropped(self.name(index), text) => bail!(Refusal {
+                address: self.server.url.address.to_string(),
+                command: self.describe(index),
+                reply: text.escape_ascii().to_string(),
+            }),
+            // EXEC has the replies of the commands before it.
+            Value::Array(replies) if self.name(index) == b"EXEC" => {
+                (0..index).rev().zip(replies.iter().rev()).rev().try_for_each(|(index, reply)| self.check(index, reply))
             }
+            Value::Array(items) => items.iter().try_for_each(|item| self.check(index, item)),
+            _ => Ok(()),
         }
-        Ok(())
+    }
+
+    /// The name of a queued command, which is its third line.
+    fn name(&self, index: usize) -> &[u8] {
+        self.queued[self.starts[index]..].split(|&byte| byte == b'\n').nth(2).unwrap_or_default().trim_ascii_end()
     }
 
     /// The name and the first argument of a queued command.

@@ -4,12 +4,12 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::argument_kinds::{option, path_argument, required_path, text};
-use crate::convert::convert;
+use crate::convert::{Conversion, convert_to_log};
 use crate::copy_log::copy_log;
 use crate::folder::{DEFAULT_FOLDER, cannot, inner, names_in};
+use crate::moving;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Arg, ArgMatches};
-use simurgh_store::persistence::offline::OnDamage;
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
@@ -25,17 +25,25 @@ pub fn arguments() -> Vec<Arg> {
             "NAME",
             "Do nothing unless SIMURGH_GROUP_NODE_NAME is NAME. One node brings a group's data",
         ),
+        moving::loss_argument(),
     ]
 }
 
 /// Succeeds also if there is nothing to do.
 pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let backup = required_path(matches, "BACKUP");
-    seed(&backup, &required_path(matches, "FOLDER"), text(matches, "only-node"), out).map(|()| true)
+    let conversion = Conversion { accepted: moving::accepted(matches), ..Conversion::default() };
+    seed(&backup, &required_path(matches, "FOLDER"), text(matches, "only-node"), &conversion, out).map(|()| true)
 }
 
 /// `only_node` is the only node of a group that brings data.
-fn seed(backup: &Path, folder: &Path, only_node: Option<&str>, out: &mut dyn Write) -> Result<()> {
+fn seed(
+    backup: &Path,
+    folder: &Path,
+    only_node: Option<&str>,
+    conversion: &Conversion,
+    out: &mut dyn Write,
+) -> Result<()> {
     if let Some(wanted) = only_node {
         let own = std::env::var("SIMURGH_GROUP_NODE_NAME").context("--only-node needs SIMURGH_GROUP_NODE_NAME")?;
         if own != wanted {
@@ -56,7 +64,7 @@ fn seed(backup: &Path, folder: &Path, only_node: Option<&str>, out: &mut dyn Wri
         fs::remove_dir_all(&unfinished).with_context(|| cannot("remove", &unfinished))?;
     }
     if backup.is_file() {
-        convert(backup, &unfinished, false, OnDamage::Fail, &mut io::sink())?;
+        convert_to_log(backup, &unfinished, conversion, out)?;
     } else {
         copy_log(&inner(backup), None, &unfinished, None, false, &mut io::sink())?;
     }

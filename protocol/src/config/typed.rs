@@ -143,8 +143,6 @@ pub struct Config {
     pub rdb_key_save_delay: i64,
     /// Read payloads and files of versions that are not known.
     pub rdb_any_version: bool,
-    /// `skip-missing-types`.
-    pub skips_missing_types: bool,
     /// Microseconds for each key that is loaded, or, below 0, keys for each microsecond.
     pub key_load_delay: i64,
     /// Sync a snapshot now and then while it is written.
@@ -267,7 +265,6 @@ impl ConfigValues {
             rdb_compression: self.on(ConfigKey::RdbCompression),
             rdb_checksum: self.on(ConfigKey::RdbChecksum),
             rdb_key_save_delay: self.integer(ConfigKey::RdbKeySaveDelay),
-            skips_missing_types: self.on(ConfigKey::SkipMissingTypes),
             rdb_any_version: self.is_other_than_first(ConfigKey::RdbVersionCheck),
             key_load_delay: self.integer(ConfigKey::KeyLoadDelay),
             rdb_incremental_sync: self.on(ConfigKey::RdbSaveIncrementalFsync),

@@ -19,8 +19,8 @@ pub struct DataType {
     pub command_groups: &'static [&'static str],
     /// What stands before the dot in the names of its commands. Plug-ins may not use it.
     pub command_prefix: Option<&'static str>,
-    /// How `simurgh follow` compares a value on two servers.
-    pub comparison: Comparison,
+    /// How `simurgh follow` compares the contents of a value on two servers. An empty list stops the build.
+    pub comparison: &'static [Comparison],
     /// The command whose names and values the console shows, if it has no view for the type.
     pub summary_command: Option<&'static str>,
 }
@@ -62,14 +62,43 @@ pub struct Module {
     pub version: i64,
 }
 
-/// How to read a value in a form that is equal on every server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+const _: () = {
+    let mut rest = ALL;
+    while let [row, later @ ..] = rest {
+        assert!(!row.comparison.is_empty(), "each type needs a comparison of its contents");
+        rest = later;
+    }
+};
+
+/// How to read a value in a form that is equal on every server. The key is inserted after the first word of a request.
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Comparison {
-    /// The contents are not compared: only the type, and whether the key expires.
-    TypeOnly,
+    /// As a whole: by the digest of the value that DUMP gives, unless the value is large.
+    Stored,
+    /// By some fields of a reply that is a map, or a list of maps.
+    Fields {
+        /// The words before the key.
+        command: &'static str,
+        /// The fields that do not depend on the server.
+        names: &'static [&'static str],
+    },
+    /// By the numbers in some replies.
+    Numbers {
+        /// The requests.
+        reads: &'static [&'static str],
+        /// By which part of the largest number they may differ.
+        tolerance: f64,
+    },
+    /// By elements that the source picks.
+    Picked {
+        /// Asks for the names of elements.
+        pick: &'static str,
+        /// Ask about one element, whose name follows the key.
+        reads: &'static [&'static str],
+    },
     /// As a JSON document.
     Document,
-    /// By the replies to two requests. The key is inserted after the first word of each.
+    /// By the replies to two requests.
     Replies {
         /// Asks for the size.
         measure: &'static str,

@@ -1,6 +1,7 @@
 //! The rows of the data types, and of the modules in which Redis has them.
 
-use super::{Comparison, DataType, Elements, Module, Release};
+use super::Comparison::{Document, Fields, Numbers, Picked, Replies, Stored};
+use super::{DataType, Elements, Module, Release};
 
 /// Declares a constant for each row, and the list of all, so that the list cannot lack a row.
 macro_rules! rows {
@@ -34,7 +35,7 @@ rows! {
         module: None,
         command_groups: &["string", "bitmap", "hyperloglog"],
         command_prefix: None,
-        comparison: Comparison::Replies { measure: "STRLEN", read: "GETRANGE 0 65535", elements: Elements::Ordered },
+        comparison: &[Replies { measure: "STRLEN", read: "GETRANGE 0 65535", elements: Elements::Ordered }, Stored],
         summary_command: None,
     };
 
@@ -45,7 +46,7 @@ rows! {
         module: None,
         command_groups: &["list"],
         command_prefix: None,
-        comparison: Comparison::Replies { measure: "LLEN", read: "LRANGE 0 999", elements: Elements::Ordered },
+        comparison: &[Replies { measure: "LLEN", read: "LRANGE 0 999", elements: Elements::Ordered }, Stored],
         summary_command: None,
     };
 
@@ -56,7 +57,7 @@ rows! {
         module: None,
         command_groups: &["set"],
         command_prefix: None,
-        comparison: Comparison::Replies { measure: "SCARD", read: "SMEMBERS", elements: Elements::Unordered(1) },
+        comparison: &[Replies { measure: "SCARD", read: "SMEMBERS", elements: Elements::Unordered(1) }, Stored],
         summary_command: None,
     };
 
@@ -67,11 +68,10 @@ rows! {
         module: None,
         command_groups: &["sorted-set", "geo"],
         command_prefix: None,
-        comparison: Comparison::Replies {
-            measure: "ZCARD",
-            read: "ZRANGE 0 999 WITHSCORES",
-            elements: Elements::Scored,
-        },
+        comparison: &[
+            Replies { measure: "ZCARD", read: "ZRANGE 0 999 WITHSCORES", elements: Elements::Scored },
+            Stored,
+        ],
         summary_command: None,
     };
 
@@ -82,7 +82,7 @@ rows! {
         module: None,
         command_groups: &["hash"],
         command_prefix: None,
-        comparison: Comparison::Replies { measure: "HLEN", read: "HGETALL", elements: Elements::Unordered(2) },
+        comparison: &[Replies { measure: "HLEN", read: "HGETALL", elements: Elements::Unordered(2) }, Stored],
         summary_command: None,
     };
 
@@ -93,7 +93,12 @@ rows! {
         module: None,
         command_groups: &["stream"],
         command_prefix: None,
-        comparison: Comparison::Replies { measure: "XLEN", read: "XRANGE - + COUNT 1000", elements: Elements::Ordered },
+        comparison: &[
+            Replies { measure: "XLEN", read: "XRANGE - + COUNT 1000", elements: Elements::Ordered },
+            Replies { measure: "XLEN", read: "XREVRANGE + - COUNT 1000", elements: Elements::Ordered },
+            Fields { command: "XINFO STREAM", names: &["last-generated-id"] },
+            Fields { command: "XINFO GROUPS", names: &["name", "pending", "last-delivered-id"] },
+        ],
         summary_command: None,
     };
 
@@ -104,11 +109,10 @@ rows! {
         module: None,
         command_groups: &["array"],
         command_prefix: None,
-        comparison: Comparison::Replies {
-            measure: "ARCOUNT",
-            read: "ARSCAN 0 18446744073709551614 LIMIT 1000",
-            elements: Elements::Ordered,
-        },
+        comparison: &[
+            Replies { measure: "ARCOUNT", read: "ARSCAN 0 18446744073709551614 LIMIT 1000", elements: Elements::Ordered },
+            Stored,
+        ],
         summary_command: Some("ARINFO"),
     };
 
@@ -119,7 +123,7 @@ rows! {
         module: Some(BLOOM_MODULE),
         command_groups: &["bf"],
         command_prefix: Some("bf"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[Fields { command: "BF.INFO", names: &["Capacity", "Number of items inserted"] }, Stored],
         summary_command: Some("BF.INFO"),
     };
 
@@ -130,7 +134,10 @@ rows! {
         module: Some(BLOOM_MODULE),
         command_groups: &["cf"],
         command_prefix: Some("cf"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[
+            Fields { command: "CF.INFO", names: &["Number of buckets", "Number of items inserted"] },
+            Stored,
+        ],
         summary_command: Some("CF.INFO"),
     };
 
@@ -141,7 +148,7 @@ rows! {
         module: Some(BLOOM_MODULE),
         command_groups: &["cms"],
         command_prefix: Some("cms"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[Fields { command: "CMS.INFO", names: &["width", "depth", "count"] }, Stored],
         summary_command: Some("CMS.INFO"),
     };
 
@@ -152,7 +159,11 @@ rows! {
         module: Some(BLOOM_MODULE),
         command_groups: &["topk"],
         command_prefix: Some("topk"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[
+            Fields { command: "TOPK.INFO", names: &["k", "width", "depth"] },
+            // Its stored form also has the state of our random numbers.
+            Replies { measure: "TOPK.INFO", read: "TOPK.LIST WITHCOUNT", elements: Elements::Unordered(2) },
+        ],
         summary_command: Some("TOPK.INFO"),
     };
 
@@ -163,7 +174,12 @@ rows! {
         module: Some(BLOOM_MODULE),
         command_groups: &["tdigest"],
         command_prefix: Some("tdigest"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[
+            Fields { command: "TDIGEST.INFO", names: &["Compression", "Observations"] },
+            Numbers { reads: &["TDIGEST.MIN", "TDIGEST.MAX", "TDIGEST.TRIMMED_MEAN 0 1"], tolerance: 1e-9 },
+            // Each read merges values, so two servers come to different estimates.
+            Numbers { reads: &["TDIGEST.MIN", "TDIGEST.MAX", "TDIGEST.TRIMMED_MEAN 0 0.5"], tolerance: 0.02 },
+        ],
         summary_command: Some("TDIGEST.INFO"),
     };
 
@@ -174,7 +190,7 @@ rows! {
         module: None,
         command_groups: &[],
         command_prefix: Some("plugin"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[Stored],
         summary_command: None,
     };
 
@@ -185,7 +201,7 @@ rows! {
         module: Some(JSON_MODULE),
         command_groups: &["json"],
         command_prefix: Some("json"),
-        comparison: Comparison::Document,
+        comparison: &[Document],
         summary_command: None,
     };
 
@@ -196,7 +212,7 @@ rows! {
         module: Some(SEARCH_MODULE),
         command_groups: &["suggestion", "search"],
         command_prefix: Some("ft"),
-        comparison: Comparison::TypeOnly,
+        comparison: &[Numbers { reads: &["FT.SUGLEN"], tolerance: 0.0 }, Stored],
         summary_command: None,
     };
 
@@ -207,22 +223,27 @@ rows! {
         module: Some(SERIES_MODULE),
         command_groups: &["timeseries"],
         command_prefix: Some("ts"),
-        comparison: Comparison::Replies {
-            measure: "TS.GET",
-            read: "TS.RANGE - + COUNT 1000",
-            elements: Elements::Ordered,
-        },
+        comparison: &[
+            Numbers { reads: &["TS.RANGE - + COUNT 1000", "TS.REVRANGE - + COUNT 1000"], tolerance: 0.0 },
+            Numbers { reads: &["TS.RANGE - + AGGREGATION count 4000000000000000000"], tolerance: 0.0 },
+            Numbers { reads: &["TS.RANGE - + AGGREGATION sum 4000000000000000000"], tolerance: 1e-12 },
+            Fields { command: "TS.INFO", names: &["retentionTime", "labels", "sourceKey", "rules"] },
+        ],
         summary_command: None,
     };
 
-    /// Vector sets. Their elements are not compared, because Redis has VRANGE only since 8.4.
+    /// Vector sets.
     pub const VECTOR_SET = DataType {
         name: "vectorset",
         since: Release::V0_4,
         module: Some(VECTOR_MODULE),
         command_groups: &["vectorset"],
         command_prefix: None,
-        comparison: Comparison::Replies { measure: "VCARD", read: "VDIM", elements: Elements::Ordered },
+        comparison: &[
+            Fields { command: "VINFO", names: &["quant-type", "vector-dim", "size"] },
+            Picked { pick: "VRANDMEMBER 1000", reads: &["VEMB RAW", "VGETATTR"] },
+            Stored,
+        ],
         summary_command: Some("VINFO"),
     };
 }

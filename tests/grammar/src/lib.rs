@@ -34,7 +34,8 @@ mod valkey;
 mod vectors;
 mod vocabulary;
 
-pub use swarm::SwarmGenerator;
+pub use sketches::ITEMS as SKETCH_ITEMS;
+pub use swarm::{SwarmGenerator, search_history};
 
 use crate::damage::is_delicate;
 use crate::random::TestRandom;

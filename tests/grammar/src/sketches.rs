@@ -5,7 +5,8 @@
 use crate::scope::SketchKind;
 use crate::{CommandGenerator, Compare, RequestWords, words};
 
-const ITEMS: &[&str] =
+/// All items that requests add to sketches.
+pub const ITEMS: &[&str] =
     &["a", "b", "c", "d", "e", "f", "g", "h", "i", "j", "1", "22", "four", "a longer item, of 27 bytes."];
 const RATES: &[&str] = &["0.01", "0.01", "0.1", "0.5", "0.99", "0.0001", "1e-9", "0.25", "0", "1", "x"];
 const CAPACITIES: &[&str] = &["1", "2", "4", "4", "8", "8", "20", "100", "0", "-1", "x"];

@@ -93,7 +93,7 @@ fn a_backup_fails_if_slots_move_meanwhile() {
 }
 
 #[test]
-fn libraries_that_clash_are_named_and_keep_no_key_from_being_restored() {
+fn libraries_that_clash_stop_a_restore_until_their_loss_is_accepted() {
     let source = LocalCluster::start_with(2, 2, "");
     let library = |name: &str, number: u16| {
         format!("#!lua name={name}\nredis.register_function('of_{}', function() return {number} end)", &name[..3])
@@ -108,7 +108,9 @@ fn libraries_that_clash_are_named_and_keep_no_key_from_being_restored() {
     source.router().fill(&keys, 2000);
     tool(&["cluster", "backup", &source.address(1), &folder]);
     let target = LocalCluster::start_with(1, 1, "");
-    let output = tool(&["cluster", "restore", &folder, &target.address(1)]);
+    let restore = ["cluster", "restore", &folder, &target.address(1), "--accept-loss"];
+    assert_has(&failing_tool(&restore[..4]), "the library app_2 is left out");
+    let output = tool(&restore);
     assert_has(&output, "the library app_2 is left out");
     assert_has(&output, "20 keys and 2 libraries");
 }

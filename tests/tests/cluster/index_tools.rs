@@ -28,13 +28,14 @@ fn indexes_of_redis_are_imported_and_outlast_a_backup_of_the_cluster() {
     let cluster = LocalCluster::start(2, 2);
     let (address, folder) = (cluster.address(1), cluster.path("backup"));
     cluster.ask(2, "FT.CREATE taken SCHEMA own TAG");
-    let report = tool(&["import", &file, &address]);
+    assert_has(&failing_tool(&["import", &file, &address]), "brief is left out");
+    let report = tool(&["import", &file, &address, "--accept-loss"]);
     for part in ["has the index taken already", "brief is left out", "2 keys, 0 libraries and 1 search index"] {
         assert_has(&report, part);
     }
     assert_defined(|request| cluster.ask(2, request));
     assert_has(&cluster.ask(1, "FT.INFO taken"), "own");
-    assert_has(&tool(&["import", &file, &address, "--replace"]), "2 search indexes");
+    assert_has(&tool(&["import", &file, &address, "--replace", "--accept-loss"]), "2 search indexes");
     assert_eq!(cluster.ask(1, "FT.SEARCH taken @title:{bird} NOCONTENT"), "2 b:1 b:2");
 
     tool(&["cluster", "backup", &address, &folder]);

@@ -67,7 +67,10 @@ fn a_dropped_write_shows_until_the_next_full_sync_which_a_restart_makes() {
         let mut replica = primary.replica(options);
         primary.ask("unknown-here k v");
         replica.wait_for("replica_dropped_writes", "1");
-        replica.ask("CLIENT KILL TYPE master");
+        replica.wait_for("master_link_status", "down");
+        assert!(replica.info("replica_refusal").contains("UNKNOWN-HERE"));
+        assert_eq!(primary.ask("WAIT 1 1"), "0");
+        replica.ask("CONFIG SET accept-loss yes");
         replica.ask("CONFIG RESETSTAT");
         replica.catch_up(&mut primary);
         assert_eq!([replica.info("replica_dropped_writes"), primary.info("sync_full")], ["1", "1"]);

@@ -40,6 +40,55 @@ fn swapped_arguments_delete_nothing_and_a_difference_is_named() {
     assert!(follow("", &old, &new).unwrap_err().contains("the key 'key' in database 0 differs"));
 }
 
+#[test]
+fn a_value_of_any_type_that_differs_only_in_its_contents_is_named() {
+    // `#` is the key. `@` is 1 on the source and 2 on the target.
+    let values = [
+        "SETRANGE # 70000 @",
+        "RPUSH # @",
+        "SADD # @",
+        "ZADD # @ a",
+        "HSETEX # PXAT 400000000000@ FIELDS 1 a 1",
+        "XADD # 5 a 1;XGROUP CREATE # g @",
+        "ARSET # 0 @",
+        "BF.ADD # @",
+        "CF.ADD # @",
+        "CMS.INITBYDIM # 99 2;CMS.INCRBY # @ 1",
+        "TOPK.RESERVE # 3;TOPK.ADD # @",
+        "TDIGEST.CREATE #;TDIGEST.ADD # 0 @ 9",
+        "JSON.SET # $ [@]",
+        "FT.SUGADD # a @",
+        "TS.ADD # 1 @",
+        "TS.CREATE # LABELS a @",
+        "VADD # VALUES 2 1 @ a",
+        "VADD # VALUES 2 1 1 a SETATTR [@]",
+    ];
+    let fill = |peer: &mut Peer, mark| {
+        for (key, requests) in values.iter().enumerate() {
+            run(peer, &format!("DEL #;{requests}").replace('#', &key.to_string()).replace('@', mark));
+        }
+    };
+    let mut old = Peer::ours("");
+    let mut new = Peer::ours("--replica-read-only no");
+    fill(&mut old, "1");
+    follow("", &old, &new).unwrap();
+    fill(&mut new, "2");
+    let refusal = follow("", &old, &new).unwrap_err();
+    let accepted = tool(&["follow", &old.server.address.to_string(), &new.server.address.to_string(), "--accept-loss"]);
+    for text in [refusal, accepted] {
+        (0..values.len()).for_each(|key| assert_has(&text, &format!("the key '{key}' in database 0 differs")));
+    }
+}
+
+#[test]
+fn other_defaults_of_modules_stop_the_copy_before_it_begins() {
+    let mut new = Peer::ours("");
+    let refusal = follow("", &Peer::ours("--ts-duplicate-policy sum --cf-bucket-size 4"), &new).unwrap_err();
+    assert_has(&refusal, "ts-duplicate-policy is 'sum' on the source and 'block' on the target");
+    assert_has(&refusal, "cf-bucket-size");
+    assert_eq!(new.info("role"), "master");
+}
+
 /// Sends requests that are separated by `;`.
 fn run(peer: &mut Peer, requests: &str) {
     for request in requests.split(';').filter(|request| !request.is_empty()) {

@@ -47,7 +47,7 @@ fn assert_refused_until_skipped(mut theirs: Peer, appendonly: &str) {
 
     let ours = start(&[&options[..], &["--skip-missing-types", "yes"]].concat());
     simurgh_tests::kit::wait_for_reply(&mut connect(&ours), "MGET before after odd", "1 2 Nil");
-    assert_has(&ours.log(), "Left out the key 'odd' of database 0");
+    assert_has(&ours.log(), "Accepted loss: in database 0, the key 'odd'");
 }
 
 #[test]

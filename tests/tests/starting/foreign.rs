@@ -51,11 +51,11 @@ fn scripts_that_redis_6_wrote_verbatim_give_the_same_data() {
 
 #[test]
 #[ignore = "needs the oracles"]
-fn commands_that_fail_on_replay_are_skipped_with_one_warning() {
+fn commands_that_fail_on_replay_are_skipped_on_request_with_one_warning() {
     let lines = "SET a text\nPING\nINCR a\nPUBLISH c m\nINCR a\nEVALSHA ffff 0\nMULTI\nMULTI\nINCR b\nEXEC\nINCR b\nEXEC\n\
                  EVAL \"redis.call('incr', 'b') error('late')\" 0";
     let files = one_file("appendonly.aof", &records(lines));
-    let server = started_on("ours", &[], &files);
+    let server = started_on("ours", &["--accept-loss", "yes"], &files);
     assert_eq!(run(&server, "MGET a b"), run(&started_on("redis-6.2", &LOG_ON, &files), "MGET a b"));
     assert_eq!(server.log().matches("failed on replay").count(), 3);
     for text in [server.log(), tool(&["check-aof", &at(&server, "")])] {

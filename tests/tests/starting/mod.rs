@@ -5,6 +5,7 @@ mod folders;
 mod foreign;
 mod formats;
 mod loading;
+mod losses;
 mod moves;
 mod operator;
 mod rdb_files;

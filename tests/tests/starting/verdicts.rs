@@ -169,7 +169,7 @@ fn fix_says_when_whole_writes_that_were_never_synced_are_cut() {
 #[ignore = "needs the oracles"]
 fn follow_remembers_a_dropped_write_after_the_statistics_are_reset() {
     let old = start_program("redis-8.2", &["--rename-command", "SETNX", "unknown-here", "--repl-diskless-sync", "no"]);
-    let new = start_program("ours", &[]);
+    let new = start_program("ours", &["--accept-loss", "yes"]);
     let follow = ["follow", &old.address.to_string(), &new.address.to_string()];
     assert_says(&our_tool(&follow).1, &["Sampled keys"]);
     run(&old, "unknown-here key 1\nDEL key");

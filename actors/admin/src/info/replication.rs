@@ -27,6 +27,9 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
             lines.field("replica_lag_ms", lag_ms.unwrap_or(-1));
         }
         lines.field("replica_dropped_writes", store.stream.dropped_writes());
+        if !upstream.refusal.is_empty() {
+            lines.field("replica_refusal", &upstream.refusal);
+        }
         lines.field("slave_priority", config.priority);
         lines.field("slave_read_only", u8::from(config.is_read_only));
         lines.field("replica_announced", u8::from(config.is_announced));

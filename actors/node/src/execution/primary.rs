@@ -16,6 +16,7 @@ use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, TableError, 
 use simurgh_store::configuration::Live;
 use simurgh_store::shard::AllShards;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
+use simurgh_store::verdict::{Verdict, is_dropped};
 use std::sync::Arc;
 
 /// The session of a replica's primary.
@@ -24,6 +25,8 @@ use std::sync::Arc;
 /// MONITOR, SLOWLOG and the statistics show them, and because they wake blocked readers.
 pub struct PrimarySession {
     pub(super) client: Box<Client>,
+    /// The commands that have failed since the link last took them.
+    pub dropped: Verdict,
 }
 
 impl PrimarySession {
@@ -31,7 +34,7 @@ impl PrimarySession {
     pub fn new(node: Arc<Node>, shared: Arc<ClientShared>, dispatch: Dispatch, database: usize) -> Self {
         let mut client = Box::new(Client::with_rules(node, shared, dispatch, Rules::PRIMARY));
         client.session.database = database;
-        Self { client }
+        Self { client, dropped: Verdict::default() }
     }
 
     /// The configuration in force for this batch.
@@ -89,9 +92,11 @@ impl PrimarySession {
 
     /// Drops the reply of the command that has just run, and returns whether it succeeded.
     pub(super) fn end_command(&mut self, held: &mut ShardHold<'_>, done: &PrimaryCommand<'_>) -> bool {
-        let has_failed = self.client.reply.bytes().starts_with(b"-");
+        let reply = self.client.reply.bytes();
+        let has_failed = reply.starts_with(b"-") && is_dropped(done.args.at(0), reply);
         if has_failed {
             self.report_divergence(done.args.at(0));
+            self.dropped.add_write(self.client.session.database as u32, &done.args, self.client.reply.bytes());
         }
         self.client.reply.truncate(0);
         self.client.end_request(done.lookup.found, None);

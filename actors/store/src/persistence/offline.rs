@@ -11,6 +11,7 @@ pub use export::{Exported, OnDamage, export_engine};
 use crate::persistence::loading::{Loader, disk_error};
 use crate::persistence::recovery::Strays;
 use crate::persistence::{AofLocation, Store};
+use crate::verdict::Verdict;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
 use simurgh_protocol::config::{Config, ConfigValues};
@@ -32,6 +33,8 @@ pub struct OfflineData {
     pub catalog: Vec<Vec<Vec<u8>>>,
     /// The warnings about skipped commands and keys.
     pub warnings: Vec<String>,
+    /// The losses that the settings have accepted.
+    pub verdict: Verdict,
 }
 
 /// Loads the files that `manifest` names in `folder`.
@@ -89,5 +92,5 @@ fn idle_store(settings: ConfigValues, disk: Arc<dyn Disk>) -> Result<Arc<Store>,
 async fn finish(loader: Loader<'_>) -> Result<OfflineData, RecoveryError> {
     let loaded = loader.finish().await?;
     let (libraries, catalog) = (loaded.definitions.sources(), loaded.definitions.catalog().commands());
-    Ok(OfflineData { shards: loaded.shards, libraries, catalog, warnings: loaded.warnings })
+    Ok(OfflineData { shards: loaded.shards, libraries, catalog, warnings: loaded.warnings, verdict: loaded.verdict })
 }

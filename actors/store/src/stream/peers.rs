@@ -4,6 +4,7 @@ use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
 use super::old_data::SharedOldData;
 use super::role_messages::RoleMessage;
+use crate::verdict::Verdict;
 use simurgh_cluster::group::{GroupView, LogEnd};
 use simurgh_cluster::replication::{MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
@@ -104,6 +105,12 @@ pub struct Upstream {
     pub pending: u64,
     /// Connections tried since the link was last lost, and since REPLICAOF.
     pub attempts: (u64, u64),
+    /// Whether the primary is a server of ours, once that is known.
+    pub is_ours: Option<bool>,
+    /// The primary's writes that have failed here, until they are accepted.
+    pub dropped: Verdict,
+    /// Why this node takes no more of the primary's data. Empty if it does.
+    pub refusal: String,
 }
 
 impl Upstream {
@@ -395,6 +402,9 @@ impl Replication {
         peers.upstream = primary.map(|address| Upstream {
             address,
             stage: UpstreamStage::Down,
+            is_ours: None,
+            dropped: Verdict::default(),
+            refusal: String::new(),
             heard_ns: now_ns,
             fed_ns: now_ns,
             in_step_ns: now_ns,

@@ -11,6 +11,7 @@ use crate::import::tally::{Tally, brought};
 use crate::import::{Import, ImportRules, Purpose};
 use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_protocol::SlotSet;
+use simurgh_store::verdict::Accepted;
 use std::io::Write;
 use std::path::Path;
 
@@ -49,7 +50,13 @@ impl Selection<'_> {
     }
 }
 
-pub async fn restore(access: &GroupAccess, folder: &Path, selection: Selection<'_>, out: &mut dyn Write) -> Result<()> {
+pub async fn restore(
+    access: &GroupAccess,
+    folder: &Path,
+    selection: Selection<'_>,
+    accepted: Accepted,
+    out: &mut dyn Write,
+) -> Result<()> {
     let mut manifest = BackupManifest::read(folder)?;
     let survey = Survey::take(access).await.context(REFUSED)?;
     let purpose = selection.narrow(&mut manifest, &survey)?;
@@ -60,7 +67,7 @@ pub async fn restore(access: &GroupAccess, folder: &Path, selection: Selection<'
     let mut progress = Progress::new(out);
     progress.say(&format!("Checking {}.", counted(manifest.0.len(), "snapshot")));
     let source = Source::of_cluster(folder, &manifest).context(REFUSED)?;
-    let import = Import { rules: &ImportRules::of_restore(purpose), access, source };
+    let import = Import { rules: &ImportRules::of_restore(purpose, accepted), access, source };
     let plan = import.plan(&mut progress).await.context(REFUSED)?;
     // Reading may have taken long.
     let survey = Survey::take_when_settled(access).await.context(REFUSED)?;

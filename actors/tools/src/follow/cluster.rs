@@ -19,6 +19,8 @@ mod target;
 mod writer;
 
 use super::comparison::Divergence;
+use super::differences::differing_defaults;
+use crate::moving::{judge, settings_of};
 use crate::remote::RemoteServer;
 use crate::tls_options::TlsOptions;
 use crate::together::{Task, first_of};
@@ -26,6 +28,7 @@ use anyhow::{Result, bail};
 use shard::ShardCopy;
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::signal::Signals;
+use simurgh_store::verdict::{Accepted, Verdict};
 use source::{SourceCluster, SourceWatch};
 use target::TargetCluster;
 
@@ -35,6 +38,7 @@ pub struct ClusterMove<'a> {
     target: TargetCluster,
     tls: Option<&'a TlsClient>,
     tls_options: &'a TlsOptions,
+    accepted: Accepted,
     print: &'a dyn Fn(&str),
 }
 
@@ -44,11 +48,13 @@ impl<'a> ClusterMove<'a> {
         mut source: RemoteServer,
         mut target: RemoteServer,
         (tls, tls_options): (Option<&'a TlsClient>, &'a TlsOptions),
+        accepted: Accepted,
         print: &'a dyn Fn(&str),
     ) -> Result<Self> {
+        judge(&differing_defaults(&settings_of(&mut source).await?, &settings_of(&mut target).await?), accepted)?;
         let source = SourceCluster::discover(&mut source).await?;
         let target = TargetCluster::discover(&mut target).await?;
-        let planned = Self { source, target, tls, tls_options, print };
+        let planned = Self { source, target, tls, tls_options, accepted, print };
         SourceWatch::new(&planned).survey().await?;
         for warning in planned.target.check(&planned.source, tls).await? {
             planned.say(&format!("warning: {warning}."));
@@ -88,6 +94,13 @@ impl<'a> ClusterMove<'a> {
             tasks.push(Box::pin(async move { ShardCopy::new(self, shard).await?.run().await }));
         }
         first_of(tasks).await
+    }
+
+    /// Ends the move at losses, unless they are accepted.
+    fn judge(&self, verdict: &Verdict) -> Result<()> {
+        let lines = judge(verdict, self.accepted).map_err(|error| Divergence(format!("Do not switch: {error}")))?;
+        lines.iter().for_each(|line| self.say(line));
+        Ok(())
     }
 
     /// Prints a line, which may quote a server.

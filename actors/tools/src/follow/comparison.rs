@@ -2,14 +2,18 @@
 
 use super::progress::{bar, show_progress};
 use super::sample::KeySample;
+use crate::import::payload::EXPIRING_MS;
+use crate::moving;
 use crate::pipeline::shown;
-use crate::remote::{RemoteInfo, RemoteServer};
+use crate::remote::{RemoteInfo, RemoteServer, text_of};
+use crate::reply_fields::items_of;
 use crate::together::together;
 use crate::waiting::time_since;
-use anyhow::{Result, bail};
+use anyhow::Result;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::crc64::crc64;
+use simurgh_store::verdict::{Accepted, LossKind, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -17,8 +21,6 @@ use std::time::Duration;
 pub const SAMPLES: u64 = 1000;
 /// So many keys are compared however long it takes.
 const SAMPLES_MIN: usize = 20;
-/// A key this close to its expiry may be gone on one side only, since each side has its own clock.
-const EXPIRING_MS: i64 = 5000;
 
 /// An error that ends the move although it arose in a comparison, which can otherwise be repeated.
 #[derive(Debug, thiserror::Error)]
@@ -48,6 +50,8 @@ pub struct DrawnKey {
 pub struct SampledKeys {
     pub equal: usize,
     changing: usize,
+    /// The keys that differ.
+    pub losses: Verdict,
 }
 
 impl SampledKeys {
@@ -56,7 +60,7 @@ impl SampledKeys {
     }
 }
 
-/// About `count` random keys, shared among shards and databases by their sizes.
+/// About `count` random keys, shared among shards and databases by their sizes. A source with no more gives all.
 pub async fn draw(sources: &mut [RemoteServer], count: u64) -> Result<BTreeSet<DrawnKey>> {
     let infos = together(sources.iter_mut().map(RemoteServer::info)).await?;
     let total = infos.iter().map(RemoteInfo::keys).sum::<u64>().max(1);
@@ -64,8 +68,13 @@ pub async fn draw(sources: &mut [RemoteServer], count: u64) -> Result<BTreeSet<D
         let mut drawn = Vec::new();
         for (database, keys) in info.databases() {
             server.ask(&["SELECT", database]).await?;
-            for _ in 0..count.saturating_mul(keys).div_ceil(total) {
-                let Value::Bulk(key) = server.ask(&["RANDOMKEY"]).await? else { break };
+            let keys = if total <= count {
+                all_keys(server, count).await?
+            } else {
+                random_keys(server, count.saturating_mul(keys).div_ceil(total)).await?
+            };
+            for key in keys {
+                let Value::Bulk(key) = key else { break };
                 drawn.push(DrawnKey { rank: crc64(0, &key), shard, database: database.to_owned(), key });
             }
         }
@@ -74,11 +83,36 @@ pub async fn draw(sources: &mut [RemoteServer], count: u64) -> Result<BTreeSet<D
     Ok(together(draws).await?.into_iter().flatten().collect())
 }
 
-/// Fails if a key differs. Each key takes several round trips, so on a slow network it leaves keys out after `limit`.
+async fn random_keys(server: &mut RemoteServer, count: u64) -> Result<Vec<Value>> {
+    let mut keys = Vec::new();
+    for _ in 0..count {
+        keys.push(server.ask(&["RANDOMKEY"]).await?);
+    }
+    Ok(keys)
+}
+
+/// Ends early if the database has grown beyond `count` keys.
+async fn all_keys(server: &mut RemoteServer, count: u64) -> Result<Vec<Value>> {
+    let mut keys = Vec::new();
+    let mut cursor = "0".to_owned();
+    loop {
+        let reply = server.exchange(&["SCAN", &cursor, "COUNT", "1000"]).await?;
+        let [next, found] = items_of(&reply) else { return random_keys(server, count).await };
+        keys.extend_from_slice(items_of(found));
+        cursor = text_of(next);
+        if cursor == "0" || keys.len() as u64 > count {
+            return Ok(keys);
+        }
+    }
+}
+
+/// Fails if a key differs, unless that is accepted.
+/// Each key takes several round trips, so on a slow network it leaves keys out after `limit`.
 pub async fn compare_keys(
     servers: &mut impl ComparedServers,
     keys: &BTreeSet<DrawnKey>,
     limit: Duration,
+    accepted: Accepted,
 ) -> Result<SampledKeys> {
     let mut sampled = SampledKeys::default();
     let mut selected = BTreeMap::new();
@@ -102,30 +136,31 @@ pub async fn compare_keys(
                 let has_evicted = target.info().await.is_ok_and(|info| info.number("evicted_keys") > 0);
                 let cause = if has_evicted { ". The target has evicted keys: raise its maxmemory" } else { "" };
                 let key = shown(key);
-                bail!(Divergence(format!("Do not switch: the key {key} in database {database} differs{cause}")))
+                sampled.losses.add(LossKind::Data, &format!("the key {key} in database {database} differs{cause}"));
             }
         }
     }
     show_progress("");
+    moving::judge(&sampled.losses, accepted).map_err(|error| Divergence(format!("Do not switch: {error}")))?;
     Ok(sampled)
 }
 
 /// Whether the key is equal on both, or nothing if it changed meanwhile.
 async fn compare_key(servers: &mut impl ComparedServers, shard: usize, key: &[u8]) -> Result<Option<bool>> {
     let (source, target) = servers.holders(shard, key);
-    let samples = together([KeySample::read(source, key), KeySample::read(target, key)]).await?;
-    if samples[0] == samples[1] {
+    let picked = &mut None;
+    if KeySample::read(source, key, picked).await? == KeySample::read(target, key, picked).await? {
         return Ok(Some(true));
     }
     source.ask(&[b"WATCH", key]).await?;
     let is_expiring = matches!(source.ask(&[b"PTTL", key]).await?, Value::Integer(0..EXPIRING_MS));
-    let before = KeySample::read(source, key).await?;
+    let before = KeySample::read(source, key, picked).await?;
     servers.catch_up_with(shard).await?;
     let (source, target) = servers.holders(shard, key);
-    let is_equal = KeySample::read(target, key).await? == before;
+    let is_equal = KeySample::read(target, key, picked).await? == before;
     let has_expired_there = is_expiring && target.ask(&[b"EXISTS", key]).await? == Value::Integer(0);
     // WATCH does not see a field of a hash expire.
-    let is_steady = !has_expired_there && KeySample::read(source, key).await? == before;
+    let is_steady = !has_expired_there && KeySample::read(source, key, picked).await? == before;
     source.ask(&["MULTI"]).await?;
     Ok((source.ask(&["EXEC"]).await? != Value::Null && is_steady).then_some(is_equal))
 }

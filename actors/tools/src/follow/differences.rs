@@ -2,6 +2,7 @@
 
 use super::profile::ServerProfile;
 use super::users::UserRules;
+use simurgh_store::verdict::{Accepted, DefaultsFamily, LossKind, ModuleSettings, Verdict};
 
 pub const NOTES_HEADING: &str = "These differ, and may be meant to:";
 pub const STEPS_HEADING: &str = "Still to do:";
@@ -38,22 +39,42 @@ pub enum Severity {
 #[derive(Default)]
 pub struct Differences(Vec<(Severity, String)>);
 
+/// The settings of modules with which the target would make other data of the source's commands.
+pub fn differing_defaults(source: &ModuleSettings, target: &ModuleSettings) -> Verdict {
+    let mut verdict = Verdict::default();
+    DefaultsFamily::ALL.iter().for_each(|family| source.judge(target, family.prefix, &mut verdict));
+    source.untranslated.keys().for_each(|module| source.judge_arguments(target, module, &mut verdict));
+    verdict
+}
+
 impl Differences {
     /// Adds the findings about two servers.
-    pub fn compare(&mut self, source: &ServerProfile, target: &ServerProfile) {
+    pub fn compare(&mut self, source: &ServerProfile, target: &ServerProfile, accepted: Accepted) {
+        let mut verdict = differing_defaults(&source.modules, &target.modules);
         // Only Simurgh has the second count, which outlasts CONFIG RESETSTAT.
         let failed = target.info.number("unexpected_error_replies").max(target.info.number("replica_dropped_writes"));
         if failed > 0 {
-            self.add(
-                Severity::Danger,
-                format!("{failed} commands of the source failed on the target. Its log names them."),
-            );
+            let loss = format!("{failed} commands of the source failed on the target. Its log names them");
+            verdict.add(LossKind::Data, &loss);
         }
         self.compare_memory(source, target);
         self.compare_settings(source, target);
         self.compare_users(source, target);
         self.compare_scripts(source, target);
-        self.compare_indexes(source, target);
+        self.compare_indexes(source, target, &mut verdict);
+        self.add_losses(&verdict, accepted);
+    }
+
+    /// A loss forbids the switch, unless it is accepted.
+    pub fn add_losses(&mut self, verdict: &Verdict, accepted: Accepted) {
+        let is_accepted = verdict.check(accepted).is_ok();
+        for loss in verdict.losses() {
+            if is_accepted {
+                self.add(Severity::Step, format!("Check this accepted loss: {loss}."));
+            } else {
+                self.add(Severity::Danger, format!("{loss}. --accept-loss accepts that."));
+            }
+        }
     }
 
     /// The nodes of a cluster are mostly alike, so a finding is kept once.
@@ -132,6 +153,12 @@ impl Differences {
         if let Some(silent) = [source, target].into_iter().find(|server| server.settings.is_none()) {
             let address = &silent.url.address;
             return self.add(Severity::Step, format!("Compare the settings yourself: {address} refuses CONFIG GET."));
+        }
+        for module in &source.modules.untold {
+            self.add(
+                Severity::Step,
+                format!("Compare the arguments of the module {module} yourself: the source hides them."),
+            );
         }
         let name = if target.info.is_in_cluster() { "cluster-databases" } else { "databases" };
         if let Some((old, new)) = source.number(name).zip(target.number(name))
@@ -244,17 +271,23 @@ impl Differences {
         }
     }
 
-    fn compare_indexes(&mut self, source: &ServerProfile, target: &ServerProfile) {
+    fn compare_indexes(&mut self, source: &ServerProfile, target: &ServerProfile, verdict: &mut Verdict) {
         let (Some(originals), Some(copies)) = (&source.indexes, &target.indexes) else {
             return self.add(Severity::Step, "Compare the search indexes yourself: a server refuses FT._LIST.");
         };
         for name in originals.difference(copies) {
             let advice =
                 "Drop it on the source, without DD. If you then create it there again, it is copied as a command";
-            self.add(
-                Severity::Danger,
-                format!("The search index {} is missing on the target. {advice}.", name.escape_ascii()),
-            );
+            let loss = format!("The search index {} is missing on the target. {advice}", name.escape_ascii());
+            verdict.add(LossKind::Index, &loss);
+        }
+        // The dialect and the scorer change what a query answers. The other settings are limits.
+        for difference in source.modules.differences(&target.modules, "search-") {
+            if difference.starts_with("search-default-") && !originals.is_empty() {
+                verdict.add(LossKind::Setting, &difference);
+            } else {
+                self.add(Severity::Note, format!("{difference}."));
+            }
         }
     }
 

@@ -1,12 +1,11 @@
 //! Compares JSON documents by their meaning. Older versions of Redis reorder members, and may change the last digit of a float.
 
+use super::sample::WHOLE_BYTES_MAX;
 use crate::remote::RemoteServer;
 use anyhow::Result;
 use serde_json::Value as Json;
 use simurgh_protocol::resp::decode::Value;
 
-/// A document that takes more memory is not read.
-const READ_BYTES_MAX: i64 = 1 << 20;
 /// The relative error of a float that has been read from text a few times.
 const FLOAT_TOLERANCE: f64 = 1e-14;
 
@@ -22,7 +21,7 @@ impl DocumentSample {
     pub async fn read(server: &mut RemoteServer, key: &[u8]) -> Result<Self> {
         let root_type = server.exchange(&[&b"JSON.TYPE"[..], key]).await?;
         let bytes = server.exchange(&[&b"JSON.DEBUG"[..], b"MEMORY", key]).await?;
-        if matches!(bytes, Value::Integer(bytes) if bytes > READ_BYTES_MAX) {
+        if matches!(bytes, Value::Integer(bytes) if bytes > WHOLE_BYTES_MAX) {
             return Ok(Self { root_type, contents: None });
         }
         let text = server.exchange(&[&b"JSON.GET"[..], key]).await?;

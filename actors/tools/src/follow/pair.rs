@@ -1,13 +1,16 @@
 //! The two servers: starts replication, waits for it, and compares the numbers of keys.
 
 use super::comparison::ComparedServers;
+use super::differences::differing_defaults;
 use super::progress::{bar, show_progress};
 use crate::group_view::GroupView;
+use crate::moving::{judge, settings_of};
 use crate::remote::{RemoteInfo, RemoteServer, text_of};
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::{random, time};
 use simurgh_protocol::resp::decode::Value;
+use simurgh_store::verdict::{Accepted, LossKind, Verdict};
 use std::net::IpAddr;
 use std::time::Duration;
 
@@ -17,6 +20,8 @@ const DOWN_MAX: Duration = Duration::from_secs(10);
 /// The same if the target counts its attempts, and has made more than [`ATTEMPTS_MAX`].
 const DOWN_WITH_ATTEMPTS_MAX: Duration = Duration::from_secs(2);
 const ATTEMPTS_MAX: u64 = 3;
+/// A replica that has refused its primary's data tries again within this time, so an earlier refusal may have been mended.
+const REFUSAL_AGE_MAX: Duration = Duration::from_secs(5);
 /// How often a marker is published, one second apart.
 const MARKERS_MAX: usize = 60;
 
@@ -34,7 +39,7 @@ impl ServerPair {
     }
 
     /// A full sync deletes the target's data, so swapped arguments must not start one.
-    pub async fn attach(&mut self) -> Result<()> {
+    pub async fn attach(&mut self, accepted: Accepted) -> Result<()> {
         let (original, copy) = (self.source.info().await?, self.target.info().await?);
         let (url, target) = (self.source.url.clone(), self.target.url.address.clone());
         let (host, port) = (url.address.host.as_str(), url.address.port.to_string());
@@ -59,6 +64,11 @@ impl ServerPair {
         }
         self.check_databases(&original).await?;
         self.check_permission().await?;
+        let defaults = differing_defaults(&settings_of(&mut self.source).await?, &settings_of(&mut self.target).await?);
+        judge(&defaults, accepted).context("Do not switch")?;
+        if accepted == Accepted::All && self.target.setting("accept-loss").await?.is_some() {
+            self.target.ask(&["CONFIG", "SET", "accept-loss", "yes"]).await?;
+        }
         self.choose_transport().await?;
         if !url.login.password.is_empty() {
             self.target.ask(&[&b"CONFIG"[..], b"SET", b"masteruser", &url.login.user]).await?;
@@ -120,6 +130,7 @@ impl ServerPair {
             let (copy, original) = (self.target.info().await?, self.source.info().await?);
             let offset = copy.number("master_repl_offset");
             let attempts = copy.growth_since(&first_copy, "master_total_sync_attempts");
+            let refusal = copy.text("replica_refusal");
             let snapshots = original.growth_since(&first_original, "sync_full");
             if copy.text("master_link_status") == "up" {
                 if copy.text("master_replid") != original.text("master_replid") {
@@ -130,6 +141,13 @@ impl ServerPair {
                     return Ok(());
                 }
                 show_progress(&format!("catching up: {} bytes behind", wanted - offset));
+            } else if !refusal.is_empty() && (refusal != first_copy.text("replica_refusal") || down >= REFUSAL_AGE_MAX)
+            {
+                show_progress("");
+                let target = &self.target.url.address;
+                bail!(
+                    "Do not switch: {target} has stopped, because {refusal}. --accept-loss does that. REPLICAOF NO ONE ends the attempts"
+                );
             } else if copy.number("master_sync_in_progress") == 1 {
                 show_progress(&transfer_progress(&copy));
             } else if snapshots > ATTEMPTS_MAX
@@ -170,7 +188,9 @@ impl ServerPair {
     /// `snapshots` is the number of full syncs that the source has begun meanwhile.
     fn explain_failure(&self, snapshots: u64, original: &RemoteInfo, copy: &RemoteInfo) -> String {
         let (source, target) = (&self.source.url.address, &self.target.url.address);
-        let cause = if snapshots > 0 {
+        let cause = if !copy.text("replica_refusal").is_empty() {
+            copy.text("replica_refusal").to_owned()
+        } else if snapshots > 0 {
             let (newer, older) = (original.text("redis_version"), copy.text("redis_version"));
             format!(
                 "the full sync begins and fails. Check that version {older} reads the data of version {newer}, and the \
@@ -190,7 +210,7 @@ impl ServerPair {
     }
 
     /// Finds missing and surplus keys that the sample has passed by. It can tell only while nothing is written.
-    pub async fn compare_counts(&mut self) -> Result<()> {
+    pub async fn compare_counts(&mut self, verdict: &mut Verdict) -> Result<()> {
         let before = self.source.info().await?;
         self.catch_up().await?;
         let (copy, after) = (self.target.info().await?, self.source.info().await?);
@@ -200,12 +220,10 @@ impl ServerPair {
             let counts = info.lasting_keys().into_iter().map(|(database, keys)| format!("db{database}={keys}"));
             counts.collect::<Vec<_>>().join(" ")
         };
-        ensure!(
-            !is_quiet || after.lasting_keys() == copy.lasting_keys(),
-            "Do not switch: the numbers of keys without an expiry differ: [{}] on the source, [{}] on the target",
-            listed(&after),
-            listed(&copy)
-        );
+        if is_quiet && after.lasting_keys() != copy.lasting_keys() {
+            let counts = format!("[{}] on the source, [{}] on the target", listed(&after), listed(&copy));
+            verdict.add(LossKind::Data, &format!("the numbers of keys without an expiry differ: {counts}"));
+        }
         Ok(())
     }
 }

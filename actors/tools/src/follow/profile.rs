@@ -2,10 +2,12 @@
 
 use super::users::UserRules;
 use crate::indexes::index_names;
+use crate::moving::settings_of;
 use crate::remote::{RemoteInfo, RemoteServer, fields_of, text_of};
 use crate::url::ServerUrl;
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
+use simurgh_store::verdict::ModuleSettings;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Replicas, Sentinel and operators send these. Applications do not miss them.
@@ -18,6 +20,7 @@ pub struct ServerProfile {
     pub url: ServerUrl,
     pub info: RemoteInfo,
     pub settings: Option<BTreeMap<String, String>>,
+    pub modules: ModuleSettings,
     pub users: Option<BTreeMap<String, UserRules>>,
     /// The code of each library of functions.
     pub libraries: Option<BTreeMap<String, String>>,
@@ -40,9 +43,10 @@ impl ServerProfile {
         let mut used_commands = server.report(&["INFO", "commandstats"]).await?.used_commands();
         used_commands.retain(|name| !NOT_FOR_APPLICATIONS.contains(&name.as_str()));
         used_commands.retain(|name| !INTERNAL_PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
+        let modules = settings_of(server).await?;
         let indexes = index_names(server).await?;
         let settings = settings.filter(|settings| !settings.is_empty());
-        Ok(Self { url: server.url.clone(), info, settings, users, libraries, indexes, used_commands })
+        Ok(Self { url: server.url.clone(), info, settings, modules, users, libraries, indexes, used_commands })
     }
 
     pub fn setting(&self, name: &str) -> Option<&str> {

@@ -6,12 +6,14 @@ use super::source::Source;
 use crate::cluster::figures::{counted, size_text};
 use crate::cluster::progress::Progress;
 use crate::indexes::SourceCatalog;
-use anyhow::{Result, bail};
+use anyhow::Result;
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::glob::Glob;
 use simurgh_storage::rdb::TYPE_STRING;
+use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem};
+use simurgh_store::verdict::{Ties, Verdict};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,6 +22,8 @@ pub enum Sorting<'a> {
     Chosen(RawKey<'a>),
     Expired,
     Unmatched,
+    /// A chosen key in this database, whose type Simurgh cannot read.
+    Missing(u32, MissingKey),
     Library(Cow<'a, [u8]>),
     Other,
 }
@@ -32,14 +36,13 @@ impl KeyFilter {
         Self(patterns.iter().map(|pattern| Glob::new(pattern)).collect())
     }
 
-    fn matches(&self, key: &[u8]) -> bool {
+    pub fn matches(&self, key: &[u8]) -> bool {
         self.0.is_empty() || self.0.iter().any(|pattern| pattern.matches(key))
     }
 
-    /// Fails at a chosen key whose type Simurgh cannot read.
-    pub fn sort<'a>(&self, item: RawItem<'a>, now_ms: i64) -> Result<Sorting<'a>> {
+    pub fn sort<'a>(&self, item: RawItem<'a>, now_ms: i64) -> Sorting<'a> {
         let has_passed = |expiry: Option<i64>| expiry.is_some_and(|at_ms| at_ms <= now_ms);
-        Ok(match item {
+        match item {
             RawItem::Key(key) if !self.matches(&key.key) => Sorting::Unmatched,
             RawItem::Key(key) if has_passed(key.expire_at_ms) => Sorting::Expired,
             RawItem::Key(key) => Sorting::Chosen(key),
@@ -47,15 +50,10 @@ impl KeyFilter {
                 Sorting::Unmatched
             }
             RawItem::Missing { expire_at_ms, .. } if has_passed(expire_at_ms) => Sorting::Expired,
-            RawItem::Missing { key, .. } => bail!(
-                "the key '{}' has the type {}, which Simurgh lacks. Choose the other keys with \
-                 `simurgh import --pattern`",
-                key.key,
-                key.type_name
-            ),
+            RawItem::Missing { database, key, .. } => Sorting::Missing(database, key),
             RawItem::Other(RdbItem::Library { source }) => Sorting::Library(source),
             RawItem::Other(_) => Sorting::Other,
-        })
+        }
     }
 }
 
@@ -85,6 +83,9 @@ pub struct Contents {
     /// Each text once.
     pub libraries: Vec<Vec<u8>>,
     pub catalog: SourceCatalog,
+    pub ties: Ties,
+    /// The keys that cannot be read.
+    pub losses: Verdict,
 }
 
 impl Contents {
@@ -95,7 +96,8 @@ impl Contents {
             if let RawItem::Other(other) = &item {
                 contents.catalog.take(other);
             }
-            match filter.sort(item, now_ms)? {
+            match filter.sort(item, now_ms) {
+                Sorting::Missing(database, key) => contents.losses.add_missing_key(database, &key),
                 Sorting::Chosen(key) => contents.add(&key, &codec, now_ms)?,
                 Sorting::Library(text) if !contents.libraries.iter().any(|known| **known == *text) => {
                     contents.libraries.push(text.into_owned());
@@ -114,6 +116,7 @@ impl Contents {
             return Ok(());
         };
         self.keys += 1;
+        self.ties.merge(value.ties);
         self.databases.insert(key.database);
         self.demand.add(HashSlot::of_key(&key.key), value.footprint);
         self.first_key.get_or_insert_with(|| key.key.to_vec());

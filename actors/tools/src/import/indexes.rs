@@ -8,6 +8,7 @@ use crate::cluster::chart::Chart;
 use crate::group::access::GroupAccess;
 use crate::indexes::{Definitions, IndexPlan, IndexRefusal, check_right, index_names};
 use anyhow::{Context as _, Result, anyhow};
+use simurgh_store::verdict::Verdict;
 use std::collections::BTreeSet;
 
 const WAY_OUT: &str = "`simurgh import --skip-indexes` leaves the indexes out";
@@ -17,6 +18,7 @@ pub async fn plan(
     definitions: Definitions,
     rules: &ImportRules,
     primaries: &mut [CheckedPrimary],
+    verdict: &mut Verdict,
 ) -> Result<IndexPlan> {
     let mut existing = BTreeSet::new();
     for CheckedPrimary { server, .. } in primaries.iter_mut().filter(|_| !definitions.is_empty()) {
@@ -28,7 +30,7 @@ pub async fn plan(
     }
     Ok(match rules.purpose {
         Purpose::Restore => definitions.plan(&existing, true),
-        Purpose::Import | Purpose::Refill(_) => definitions.plan_beside_keys(&existing, rules.replaces),
+        Purpose::Import | Purpose::Refill(_) => definitions.plan_beside_keys(&existing, rules.replaces, verdict),
     })
 }
 

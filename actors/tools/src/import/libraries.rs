@@ -13,6 +13,7 @@ use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::functions;
 use simurgh_store::scripting::Scripting;
 use simurgh_store::scripting::functions::{Collision, Libraries, LibraryError, LoadRules, LoadTimeLimit};
+use simurgh_store::verdict::{LossKind, Verdict};
 use std::collections::BTreeSet;
 
 const WAY_OUT: &str = "`simurgh import --skip-functions` leaves the libraries out";
@@ -32,7 +33,7 @@ pub struct FileLibraries {
 
 impl FileLibraries {
     /// Runs each text as a server would, to learn the names of its functions.
-    pub fn compile(sources: &[Vec<u8>], rules: &ImportRules, warn: &mut dyn FnMut(String)) -> Result<Self> {
+    pub fn compile(sources: &[Vec<u8>], rules: &ImportRules, verdict: &mut Verdict) -> Result<Self> {
         let (scripting, mut loaded) = (Scripting::new(0), Libraries::default());
         let loading = LoadRules { patience: LoadTimeLimit::Usual, may_declare: true };
         for source in sources {
@@ -40,10 +41,16 @@ impl FileLibraries {
             let reason = printable(error.to_string().as_bytes());
             match error {
                 LibraryError::Exists(name) if rules.purpose != Purpose::Import => {
-                    warn(format!("the groups had different versions of the library {name}. All get that of the first"));
+                    verdict.add(
+                        LossKind::Data,
+                        &format!("the groups had different versions of the library {name}. All get that of the first"),
+                    );
                 }
                 LibraryError::FunctionExists(_) if rules.purpose != Purpose::Import => {
-                    warn(format!("the library {} is left out: {reason}", name_of(source).escape_ascii()));
+                    verdict.add(
+                        LossKind::Data,
+                        &format!("the library {} is left out: {reason}", name_of(source).escape_ascii()),
+                    );
                 }
                 _ => bail!("the function libraries of the file do not load together: {reason}. {WAY_OUT}"),
             }
@@ -59,7 +66,7 @@ impl FileLibraries {
     }
 
     /// An import fails at a conflict. Returns how many libraries some primary lacks.
-    pub async fn check(&self, primaries: &mut [CheckedPrimary], warn: &mut dyn FnMut(String)) -> Result<usize> {
+    pub async fn check(&self, primaries: &mut [CheckedPrimary], verdict: &mut Verdict) -> Result<usize> {
         let mut names = BTreeSet::new();
         for primary in primaries.iter_mut().filter(|_| !self.libraries.is_empty()) {
             let listed = list(&mut primary.server).await?;
@@ -68,9 +75,10 @@ impl FileLibraries {
                 if let Err(error) = self.check_conflicts(library, &listed) {
                     match self.purpose {
                         Purpose::Import => bail!("{address} {error}. {WAY_OUT}"),
-                        Purpose::Restore => {
-                            warn(format!("the library {} is left out: {address} {error}", library.name))
-                        }
+                        Purpose::Restore => verdict.add(
+                            LossKind::Data,
+                            &format!("the library {} is left out: {address} {error}", library.name),
+                        ),
                         // A group that is in use keeps its own versions.
                         Purpose::Refill(_) => {}
                     }

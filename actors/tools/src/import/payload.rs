@@ -3,7 +3,7 @@
 use super::room::Footprint;
 use anyhow::{Context as _, Result};
 use sha2::{Digest, Sha256};
-use simurgh_kernel::random;
+use simurgh_kernel::{random, time};
 use simurgh_protocol::config::{ConfigValues, Packing};
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::rdb::crc64::crc64;
@@ -13,8 +13,8 @@ use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
 use simurgh_storage::rdb::{REDIS_VERSION_MAX, VALKEY_VERSIONS, VERSION_WRITTEN};
 use simurgh_storage::{Collection, KeyHasher, LENGTH_MAX};
+use simurgh_store::verdict::{TYPE_MODULE, Ties};
 
-const TYPE_MODULE: u8 = 7;
 /// The last type byte of Redis 7.0.
 const TYPE_CLASSIC_MAX: u8 = 19;
 /// The type byte of a hash with expiring fields. The payload's version tells Valkey's form from an early one of Redis.
@@ -23,6 +23,8 @@ const AMBIGUOUS_KIND: u8 = 22;
 const EARLY_REDIS_KIND: u8 = 122;
 /// What a RESTORE takes at most beside its key and its payload.
 const FRAMING_BYTES: usize = 192;
+/// A key or a field this close to its expiry may be gone on one server only, since each has its own clock.
+pub const EXPIRING_MS: i64 = 5000;
 
 /// Whether every server from Redis 7.0 on reads values with this type byte.
 pub fn is_classic(kind: u8) -> bool {
@@ -72,6 +74,8 @@ pub struct PreparedValue {
     pub footprint: Footprint,
     /// Empty unless the value was built.
     pub type_name: &'static str,
+    /// Empty unless the value was built.
+    pub ties: Ties,
 }
 
 pub struct ValueCodec {
@@ -98,6 +102,7 @@ impl ValueCodec {
                 payload: payload_of(key),
                 footprint: Footprint::default(),
                 type_name: "",
+                ties: Ties::default(),
             }));
         }
         let value = match build_value(key.kind, key.value, key.offset, &self.loading()) {
@@ -112,8 +117,10 @@ impl ValueCodec {
             dump(&mut payload, entry.view());
             payload
         });
+        let mut ties = Ties::default();
+        ties.note(key.database, entry.view());
         entry.free();
-        Ok(Some(PreparedValue { payload: rewritten.unwrap_or_else(|| payload_of(key)), footprint, type_name }))
+        Ok(Some(PreparedValue { payload: rewritten.unwrap_or_else(|| payload_of(key)), footprint, type_name, ties }))
     }
 
     /// Whether two payloads hold the same value. Their bytes may differ in compression, encoding and order.
@@ -122,17 +129,39 @@ impl ValueCodec {
     }
 
     fn digest(&self, payload: &[u8]) -> Option<(&'static str, u128)> {
-        let collection = match restore(payload, &self.loading()).ok()? {
-            LoadedValue::String(text) => return Some(("string", digest_of(0, &[&text]))),
-            LoadedValue::Collection(collection) => collection,
-        };
-        let (is_list, mut place, mut sum) = (matches!(collection, Collection::List(_)), 0, 0_u128);
-        collection.for_each(&mut |parts| {
-            place += u64::from(is_list);
-            sum = sum.wrapping_add(digest_of(place, parts));
-        });
-        Some((collection.type_name(), sum))
+        restore(payload, &self.loading()).ok().map(digest_of_value)
     }
+
+    /// `None` for a value that two servers may store differently although they have run the same commands.
+    pub fn digest_between_servers(&self, payload: &[u8]) -> Option<u128> {
+        let value = restore(payload, &self.loading()).ok()?;
+        let may_differ = match &value {
+            LoadedValue::String(text) => text.starts_with(b"HYLL"),
+            LoadedValue::Collection(collection) => {
+                collection.next_field_expiry().is_some_and(|at_ms| at_ms < time::wall_ms() + EXPIRING_MS)
+            }
+        };
+        (!may_differ).then(|| digest_of_value(value).1)
+    }
+}
+
+fn digest_of_value(value: LoadedValue<'_>) -> (&'static str, u128) {
+    let collection = match value {
+        LoadedValue::String(text) => return ("string", digest_of(0, &[&text])),
+        LoadedValue::Collection(collection) => collection,
+    };
+    let mut place = 0;
+    let mut sum = 0_u128;
+    collection.for_each(&mut |parts| {
+        place += u64::from(matches!(collection, Collection::List(_)));
+        let digest = match (&collection, parts) {
+            // Some encodings drop the sign of zero.
+            (Collection::SortedSet(_), [member, b"-0"]) => digest_of(place, &[member, b"0"]),
+            _ => digest_of(place, parts),
+        };
+        sum = sum.wrapping_add(digest);
+    });
+    (collection.type_name(), sum)
 }
 
 fn digest_of(place: u64, parts: &[&[u8]]) -> u128 {

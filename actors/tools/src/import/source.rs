@@ -4,12 +4,13 @@
 use super::replay::snapshot_of_log;
 use crate::cluster::manifest::{BackupManifest, BackupPart, MANIFEST_FILE, sum_text};
 use crate::cluster::progress::Progress;
-use crate::folder::{cannot, name_of, parent_of};
+use crate::folder::{cannot, name_of, parent_of, read_front};
 use crate::snapshot_reader::SnapshotReader;
 use anyhow::{Context as _, Result, bail, ensure};
 use sha2::{Digest, Sha256};
 use simurgh_protocol::HashSlot;
 use simurgh_storage::rdb::read::{RawItem, compressor, is_rdb};
+use simurgh_store::verdict::{ModuleSettings, Verdict};
 use std::fs::File;
 use std::io::{Read, Seek, Write};
 use std::path::{Path, PathBuf};
@@ -65,7 +66,9 @@ impl Snapshot {
             reader.feed(&piece[..count], count == 0, &mut take_counted).await?;
             tell(reader.rdb.offset());
             if reader.rdb.is_ended() && !reader.rdb.rest().is_empty() {
-                bail!("{name} is damaged, or is an append-only file: it has bytes after its end");
+                bail!(
+                    "{name} is damaged: it has bytes after its end. The name of an append-only file must contain .aof"
+                );
             }
             if count == 0 {
                 let is_as_listed = sum.map(sum_text).as_ref() == self.part.as_ref().map(|part| &part.sha256);
@@ -94,26 +97,39 @@ fn describe(front: &[u8]) -> String {
     let description = match front {
         [] => "is empty",
         _ if is_tar => "is a tar archive. Unpack it first",
-        _ if matches!(front, [b'*', b'0'..=b'9', ..] | [b'#', b'A'..=b'Z', b'A'..=b'Z', ..]) => {
-            "holds commands, as an append-only file does. Name the folder that has its manifest, or send the commands \
-             with `simurgh cli --pipe`"
-        }
         _ if is_text => "is text, not an RDB file",
         _ => "is not an RDB file: it begins with neither REDIS nor VALKEY",
     };
     description.to_owned()
 }
 
-pub struct Source(Vec<Snapshot>);
+/// Whether it is the single append-only file of Redis before 7.0: commands, perhaps after a snapshot.
+pub fn is_single_log(path: &Path) -> bool {
+    let name = name_of(path);
+    let front = if path.is_file() { read_front(path, FRONT_BYTES).unwrap_or_default() } else { Vec::new() };
+    if is_rdb(&front) {
+        let is_preamble = memchr::memmem::find(&front, b"aof-preamble\xc0\x01").is_some();
+        return is_preamble || (name.contains(".aof") && !name.ends_with(".rdb"));
+    }
+    matches!(front[..], [b'*', b'0'..=b'9', ..] | [b'#', b'A'..=b'Z', b'A'..=b'Z', ..])
+}
+
+pub struct Source {
+    snapshots: Vec<Snapshot>,
+    /// What the snapshots lack already.
+    pub losses: Verdict,
+}
 
 impl Source {
-    pub fn open(path: &Path, out: &mut dyn Write) -> Result<Self> {
+    /// A log is replayed with the defaults of `modules`.
+    pub fn open(path: &Path, modules: &ModuleSettings, out: &mut dyn Write) -> Result<Self> {
         if name_of(path) == MANIFEST_FILE {
             Self::of_cluster(parent_of(path), &BackupManifest::read(parent_of(path))?)
         } else if path.join(MANIFEST_FILE).exists() {
             Self::of_cluster(path, &BackupManifest::read(path)?)
-        } else if path.is_dir() || name_of(path).ends_with(".manifest") {
-            Ok(Self(vec![snapshot_of_log(path, out)?]))
+        } else if path.is_dir() || name_of(path).ends_with(".manifest") || is_single_log(path) {
+            let (snapshot, losses) = snapshot_of_log(path, modules, out)?;
+            Ok(Self { snapshots: vec![snapshot], losses })
         } else {
             if name_of(path).ends_with(".base.rdb") {
                 writeln!(
@@ -121,12 +137,13 @@ impl Source {
                     "warning: the writes after this base are in the files beside it. To get them, name the folder."
                 )?;
             }
-            Ok(Self(vec![Snapshot::open(path)?]))
+            Ok(Self { snapshots: vec![Snapshot::open(path)?], losses: Verdict::default() })
         }
     }
 
     pub fn of_cluster(folder: &Path, manifest: &BackupManifest) -> Result<Self> {
-        manifest.0.iter().map(|part| Snapshot::of_backup(folder, part)).collect::<Result<_>>().map(Self)
+        let snapshots = manifest.0.iter().map(|part| Snapshot::of_backup(folder, part)).collect::<Result<_>>()?;
+        Ok(Self { snapshots, losses: Verdict::default() })
     }
 
     /// Passes all items to `take`. They are known to be sound only once this has succeeded.
@@ -136,9 +153,9 @@ impl Source {
         progress: &mut Progress<'_>,
         mut take: impl AsyncFnMut(RawItem<'_>) -> Result<()>,
     ) -> Result<()> {
-        let total_bytes: u64 = self.0.iter().map(|snapshot| snapshot.bytes).sum();
+        let total_bytes: u64 = self.snapshots.iter().map(|snapshot| snapshot.bytes).sum();
         let (mut done_bytes, mut shown_percent) = (0, 0);
-        for snapshot in &self.0 {
+        for snapshot in &self.snapshots {
             let tell = |read_bytes: u64| {
                 let percent = (done_bytes + read_bytes) * 100 / total_bytes;
                 if percent > shown_percent {

@@ -6,6 +6,7 @@ use simurgh_search::{Catalog, DICTIONARIES_AUX, INDEXES_AUX, Loaded};
 use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::read::RdbItem;
 use simurgh_store::indexes::{decode_catalog, load_module_data};
+use simurgh_store::verdict::{LossKind, Verdict};
 
 /// What the names of the commands that change a catalog begin with, after `FT.` or `FT._`.
 const CHANGES: [&str; 9] =
@@ -15,7 +16,7 @@ const CHANGES: [&str; 9] =
 pub struct SourceCatalog {
     catalog: Catalog,
     /// What is left out, and why.
-    pub warnings: Vec<String>,
+    pub losses: Verdict,
     /// In a stream: the source is a cluster of ours, where the flush of one group drops no index.
     outlasts_flush: bool,
 }
@@ -40,13 +41,14 @@ impl SourceCatalog {
             self.outlasts_flush = true;
             match decode_catalog(self.catalog.clone(), value) {
                 Ok(catalog) => self.catalog = catalog,
-                Err(error) => self.warnings.push(format!("index definitions are left out: {error}")),
+                Err(error) => self.losses.add(LossKind::Index, &format!("index definitions are left out: {error}")),
             }
-        } else if let RdbItem::ModuleAux(data) = item
-            && let Some(Loaded { catalog, warnings }) = load_module_data(&self.catalog, data)
-        {
+        } else if let RdbItem::ModuleAux(data) = item {
+            let Some(Loaded { catalog, warnings }) = load_module_data(&self.catalog, data) else {
+                return self.losses.add_module_data(&data.module.to_string());
+            };
             self.catalog = catalog;
-            self.warnings.extend(warnings.iter().map(|warning| warning.replace(char::is_control, "?")));
+            warnings.iter().for_each(|warning| self.losses.add(LossKind::Index, warning));
         }
     }
 
@@ -65,7 +67,7 @@ impl SourceCatalog {
         match followed {
             Ok(catalog) => self.catalog = catalog,
             Err(error) => {
-                self.warnings.push(format!("{} is left out: {error}", name.escape_ascii()));
+                self.losses.add_write(0, args, error.to_string().as_bytes());
                 if let Ok(change) = self.catalog.apply(&[b"FT.DROPINDEX", subject]) {
                     self.catalog = change.catalog;
                 }

@@ -1,6 +1,7 @@
 //! A catalog as commands, sorted by what they define. Each command may be repeated, so a tool can begin again after a failure.
 
 use simurgh_search::Catalog;
+use simurgh_store::verdict::{LossKind, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub type Words = Vec<Vec<u8>>;
@@ -118,13 +119,18 @@ impl Definitions {
     }
 
     /// For a target that may have keys of its own, and the indexes `existing`. Those stay, unless it `replaces` them.
-    pub fn plan_beside_keys(mut self, existing: &BTreeSet<Vec<u8>>, replaces: bool) -> IndexPlan {
-        let temporary = self.take_temporary();
-        let mut plan = self.plan(existing, replaces);
-        plan.notes.extend(temporary.iter().map(|name| {
-            format!("The index {} is left out: it is TEMPORARY, so its end would delete keys.", name.escape_ascii())
-        }));
-        plan
+    pub fn plan_beside_keys(
+        mut self,
+        existing: &BTreeSet<Vec<u8>>,
+        replaces: bool,
+        verdict: &mut Verdict,
+    ) -> IndexPlan {
+        for name in self.take_temporary().difference(existing) {
+            let name = name.escape_ascii();
+            let loss = format!("the index {name} is left out: it is TEMPORARY, so its end would delete keys");
+            verdict.add(LossKind::Index, &loss);
+        }
+        self.plan(existing, replaces)
     }
 
     /// For a target with the indexes `existing`. If it `replaces` them, it also takes over their aliases.

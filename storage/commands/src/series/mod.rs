@@ -29,10 +29,17 @@ macro_rules! series_handlers {
     };
 }
 
-series_handlers!(
-    add, alter, create, createrule, decrby, del, deleterule, get, incrby, info, madd, nrange, nrevrange, range,
-    revrange
-);
+series_handlers!(add, alter, create, createrule, decrby, del, deleterule, get, incrby, info, madd, range, revrange);
+
+/// TS.NRANGE. Its first argument is no key.
+pub fn nrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    simurgh_series::commands::nrange(&mut Adapter::without_key(cx), args)
+}
+
+/// TS.NREVRANGE.
+pub fn nrevrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    simurgh_series::commands::nrevrange(&mut Adapter::without_key(cx), args)
+}
 
 /// What the directives `ts-*` give a new series.
 #[must_use]

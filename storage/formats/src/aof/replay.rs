@@ -58,6 +58,8 @@ pub struct AofRecord<'a> {
     pub database: u32,
     /// Whether it stood between MULTI and EXEC.
     pub in_transaction: bool,
+    /// Another server has written it: no start line of ours precedes it in its file.
+    pub is_foreign: bool,
     /// Where it begins in the file.
     pub offset: u64,
 }
@@ -112,6 +114,7 @@ struct HeldRecord {
     ranges: std::ops::Range<usize>,
     database: u32,
     in_transaction: bool,
+    is_foreign: bool,
 }
 
 /// Where our own part of the file stands.
@@ -210,14 +213,19 @@ impl Replay {
         self.held.count += 1;
         let start = (held.offset - self.buffer_offset) as usize;
         let arguments = Args::new(&self.buffer[start..], &self.held.ranges[held.ranges.clone()]);
-        let HeldRecord { offset, database, in_transaction, .. } = *held;
-        Ok(Some(AofRecord { arguments, database, in_transaction, offset }))
+        let HeldRecord { offset, database, in_transaction, is_foreign, .. } = *held;
+        Ok(Some(AofRecord { arguments, database, in_transaction, is_foreign, offset }))
     }
 
     /// The length covered by valid seals so far, and their number.
     pub fn sealed(&self) -> (u64, u64) {
         let end = self.seals.as_ref().filter(|_| self.seal_count > 0).map_or(0, |sealed| sealed.end);
         (end, self.seal_count)
+    }
+
+    /// Where the last seal or start line ends. A server of ours has run on all that comes before.
+    pub fn own_end(&self) -> Option<u64> {
+        self.seals.as_ref().map(|sealed| sealed.end)
     }
 
     /// Where the change stream stood at the last seal that says so.
@@ -290,7 +298,13 @@ impl Replay {
             RecordRole::Command => {
                 let ranges = ranges_before..self.held.ranges.len();
                 let in_transaction = self.transaction.is_some();
-                self.held.records.push(HeldRecord { offset, ranges, database: self.database, in_transaction });
+                self.held.records.push(HeldRecord {
+                    is_foreign: self.seals.is_none(),
+                    offset,
+                    ranges,
+                    database: self.database,
+                    in_transaction,
+                });
             }
         }
         self.close_unit();

@@ -188,6 +188,18 @@ impl SwarmGenerator {
     }
 }
 
+/// Writes to indexes, their documents and dictionaries of suggestions. Nothing of that expires.
+pub fn search_history(seed: u64, length: usize) -> Vec<RequestWords> {
+    let mut random = TestRandom::new(seed);
+    let scope = draw_scope([KeyKind::Hash, KeyKind::Json, KeyKind::Suggestions].repeat(2), &mut random);
+    let mut rules = CommandGenerator::new(random, Dialect::Redis82, Some(scope));
+    let requests = std::iter::repeat_with(|| {
+        rules.choose_subject(Subject::AnyKey);
+        rules.search_write()
+    });
+    requests.filter(|request| !request.iter().any(|word| word == b"TEMPORARY")).take(length).collect()
+}
+
 /// The kind of each key: of few kinds in some seeds, and of all in others.
 fn draw_kinds(random: &mut TestRandom) -> Vec<KeyKind> {
     use KeyKind::{Array, Hash, HyperLogLog, Json, List, Series, Set, SortedSet, Stream, String, VectorSet};

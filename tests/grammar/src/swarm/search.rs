@@ -106,6 +106,15 @@ impl CommandGenerator {
         }
     }
 
+    pub(super) fn search_write(&mut self) -> RequestWords {
+        match self.random.below(4) {
+            _ if self.scope().subject == KeyKind::Suggestions => self.swarm_suggestion(),
+            0 => self.index_creation(),
+            1 | 2 => self.definition_change(),
+            _ => self.searchable_document(),
+        }
+    }
+
     fn is_about_json(&self) -> bool {
         self.scope().subject == KeyKind::Json
     }

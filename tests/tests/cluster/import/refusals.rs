@@ -28,7 +28,7 @@ fn a_damaged_or_wrong_file_is_named() {
         (&sound[..sound.len() - 20], "ends early"),
         (&[&sound[..], b"*1\r\n$4\r\nPING\r\n"].concat(), "bytes after its end"),
         (b"\x1f\x8b\x08\0\0\0\0\0\0\x03", "compressed with gzip"),
-        (b"*1\r\n$4\r\nPING\r\n", "holds commands"),
+        (b"*1\r\n$4\r\nPI", "damaged or truncated"),
         (b"name,value\n", "is text"),
         (b"REDIS0099\xff", "version 99"),
         (b"", "is empty"),

@@ -1,10 +1,12 @@
 //! The function libraries and the index definitions of files, until loading has succeeded.
 
 use super::RecoveryError;
+use super::skipped::SkippedItems;
 use crate::indexes::{self, decode_catalog, load_module_data};
 use crate::persistence::Store;
 use crate::scripting::functions::{Collision, Libraries, LoadRules};
 use crate::scripting::replay::replay_function;
+use crate::verdict::LossKind;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_search::{Catalog, Loaded};
@@ -64,11 +66,13 @@ impl PendingDefinitions {
     }
 
     /// Takes the indexes and dictionaries of Redis's query engine.
-    pub(super) fn take_module_data(&mut self, data: &ModuleData<'_>, path: &str) {
+    pub(super) fn take_module_data(&mut self, data: &ModuleData<'_>, path: &str, skipped: &SkippedItems) {
         let Some(Loaded { catalog, warnings }) = load_module_data(&self.catalog, data) else {
-            return tracing::warn!(file = path, module = %data.module, "a module's auxiliary data was skipped");
+            return skipped.failure(path, 0, &mut |verdict| verdict.add_module_data(&data.module.to_string()));
         };
-        warnings.iter().for_each(|warning| tracing::warn!("{path}: {warning}"));
+        for warning in &warnings {
+            skipped.failure(path, 0, &mut |verdict| verdict.add(LossKind::Index, warning));
+        }
         self.catalog = catalog;
     }
 

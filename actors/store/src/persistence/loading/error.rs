@@ -1,15 +1,12 @@
 //! Why data does not load. Each text names the file, the cause and the next step.
 
+use crate::verdict::MoveRefused;
 use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::ManifestError;
 use simurgh_storage::aof::replay::{DamageReason, ReplayError};
 use simurgh_storage::aof::whole::FileChecksum;
-use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::ReadError;
 use std::io;
-
-const MISSING_TYPE_ADVICE: &str = "Either delete or convert such keys on the server that has them and copy its data again, \
-                                   or set `skip-missing-types yes` to load the rest without them";
 
 /// Why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -76,11 +73,15 @@ pub enum RecoveryError {
     Base { path: String, error: ReadError },
     #[error(
         "{path}: the command '{name}' at byte {offset} is not one that this server can replay. Run BGREWRITEAOF on the server \
-         that wrote the file, and use the result"
+         that wrote the file, and use the result. `accept-loss yes` skips such commands"
     )]
     UnknownCommand { path: String, name: String, offset: u64 },
-    #[error("{path}: at byte {offset}, {key}. {MISSING_TYPE_ADVICE}")]
-    MissingType { path: String, key: MissingKey, offset: u64 },
+    #[error(
+        "{path}: {refusal}. Mend that on the server that has the data, and copy it again: after BGREWRITEAOF there, no write needs a replay. \
+         Or set `{}` to load the rest",
+        refusal.directive()
+    )]
+    Loss { path: String, refusal: MoveRefused },
     #[error(
         "{path}: a library of functions does not load: {error}. Delete it on the server that wrote the file, and save again"
     )]

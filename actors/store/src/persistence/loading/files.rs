@@ -3,17 +3,19 @@
 use super::attachment::attach_root;
 use super::definitions::PendingDefinitions;
 use super::delay::LoadDelay;
-use super::left_out::LeftOutKeys;
 use super::origin::StreamOrigin;
 use super::pool::slice_sizes;
 use super::scripts::ReplayedScripts;
+use super::skipped::RecordPlace;
 use super::{LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
 use crate::memory::transient::CopyGuard;
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
+use crate::verdict::{Accepted, SnapshotAuthor, TYPE_MODULE, Verdict};
 use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{core, time};
-use simurgh_protocol::command::{Command, Lookup, check_arity};
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Categories, Command, Lookup, check_arity};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
@@ -49,7 +51,9 @@ pub struct LoadedData {
     pub whole: FileChecksum,
     /// The warnings about skipped commands and keys.
     pub warnings: Vec<String>,
-    /// How many values and commands `skip-missing-types` has left out.
+    /// The losses that the settings have accepted.
+    pub verdict: Verdict,
+    /// How many values of missing types are among them.
     pub left_out: u64,
     /// Comes last, so that it outlives the shards.
     _copy: CopyGuard,
@@ -80,7 +84,7 @@ pub struct Loader<'a> {
     /// The libraries and index definitions loaded so far.
     pub definitions: PendingDefinitions,
     delay: LoadDelay,
-    left_out: LeftOutKeys,
+    author: SnapshotAuthor,
     /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
     unspilled_bytes: Option<usize>,
 }
@@ -109,7 +113,7 @@ impl<'a> Loader<'a> {
             origin: StreamOrigin::default(),
             definitions: PendingDefinitions::of(store),
             delay: LoadDelay::default(),
-            left_out: LeftOutKeys::default(),
+            author: SnapshotAuthor::default(),
             unspilled_bytes: store.engine.as_ref().map(|_| 0),
         })
     }
@@ -117,8 +121,9 @@ impl<'a> Loader<'a> {
     /// Waits for the workers and returns the result.
     pub async fn finish(mut self) -> Result<LoadedData, RecoveryError> {
         let shards = self.pool.gather().await?;
+        let verdict = self.context.skipped.judge(Accepted::by(&self.context.live.settings))?;
         self.context.copy.complete();
-        let warnings = self.warnings();
+        let warnings = self.context.skipped.warnings();
         warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
         Ok(LoadedData {
             shards,
@@ -128,7 +133,8 @@ impl<'a> Loader<'a> {
             origin: self.origin,
             whole: self.read,
             warnings,
-            left_out: self.left_out.count(),
+            verdict,
+            left_out: self.context.skipped.missing_count(),
             _copy: self.context.copy.clone(),
         })
     }
@@ -166,6 +172,7 @@ impl<'a> Loader<'a> {
         let length = length.min(self.file_end);
         tracing::info!(file = %path, bytes = length, "reading");
         self.read = FileChecksum::default();
+        self.context.skipped.begin_file(&path);
         let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
         if EngineMarker::begins(&front) {
             return self.load_engine(&path).await;
@@ -175,6 +182,9 @@ impl<'a> Loader<'a> {
         let is_misnamed = file.name.ends_with(".rdb") && !matches!(front.first(), Some(b'*' | b'#'));
         if is_rdb(&front) || is_misnamed || compressor(&front).is_some() {
             offset = self.load_rdb(&path, length).await?;
+        }
+        if file.kind != FileKind::Increment && !file.name.contains(".base.") {
+            self.author.note_single_file();
         }
         if offset < length || file.kind == FileKind::Increment {
             self.load_records(&path, file, offset..length, is_last).await?;
@@ -273,6 +283,7 @@ impl<'a> Loader<'a> {
                         expired += u64::from(is_new_key);
                         continue;
                     }
+                    self.origin.has_module_values |= raw.kind == TYPE_MODULE;
                     let bytes = raw.key.len().saturating_add(raw.unpacked_bytes);
                     if let Some(huge) = self.pool.insert(raw, path).await? {
                         self.pool.insert_huge(huge, reader.take_read_bytes(), path).await?;
@@ -284,7 +295,7 @@ impl<'a> Loader<'a> {
                     }
                 }
                 RawItem::Missing { expire_at_ms, .. } if self.is_expired(expire_at_ms) => expired += 1,
-                RawItem::Missing { database, key, offset, .. } => self.leave_out(database, key, path, offset)?,
+                RawItem::Missing { database, key, .. } => self.context.skipped.missing_key(path, database, &key),
                 RawItem::Other(item) => self.take(&item, path, length).await?,
             }
         }
@@ -300,6 +311,7 @@ impl<'a> Loader<'a> {
 
     /// Handles an item that is not a key.
     async fn take(&mut self, item: &RdbItem<'_>, path: &str, length: u64) -> Result<(), RecoveryError> {
+        self.author.note(item);
         match item {
             RdbItem::Resize { database, keys, .. } => {
                 let (database, keys) = (*database as usize, (*keys).min(length / KEY_BYTES_MIN));
@@ -308,7 +320,7 @@ impl<'a> Loader<'a> {
                 }
             }
             RdbItem::Library { source } => self.definitions.take_library(source, path)?,
-            RdbItem::ModuleAux(data) => self.definitions.take_module_data(data, path),
+            RdbItem::ModuleAux(data) => self.definitions.take_module_data(data, path, &self.context.skipped),
             RdbItem::Aux { name, value } => match name.as_ref() {
                 // A script that does not load is reported by the EVALSHA that needs it.
                 b"lua" => drop(self.scripts.load(value)),
@@ -365,6 +377,7 @@ impl<'a> Loader<'a> {
             self.index_increment(file, &replay);
             self.progress(read).await?;
         }
+        replay.own_end().into_iter().for_each(|offset| self.context.skipped.note_own_end(offset));
         let end = replay.finish().map_err(failed)?;
         while let Some(record) = replay.next_record().map_err(failed)? {
             self.run(&record, &shared).await?;
@@ -393,20 +406,7 @@ impl<'a> Loader<'a> {
     pub async fn settle(&mut self) -> Result<Vec<String>, RecoveryError> {
         self.pool.all_shards().await?;
         self.pool.resume().await?;
-        Ok(self.warnings())
-    }
-
-    fn warnings(&self) -> Vec<String> {
-        self.context.skipped.warnings().into_iter().chain(self.left_out.warnings()).collect()
-    }
-
-    /// Leaves out a key of a missing type, if the configuration allows it.
-    fn leave_out(&mut self, database: u32, key: MissingKey, path: &str, offset: u64) -> Result<(), RecoveryError> {
-        if !self.context.live.config.skips_missing_types {
-            return Err(RecoveryError::MissingType { path: path.to_owned(), key, offset });
-        }
-        self.left_out.note(database, key);
-        Ok(())
+        Ok(self.context.skipped.warnings())
     }
 
     /// Applies one command.
@@ -417,18 +417,23 @@ impl<'a> Loader<'a> {
             return Ok(());
         }
         if let Some(key) = MissingKey::of_command(args) {
-            return self.leave_out(record.database, key, path, offset);
+            self.context.skipped.missing_key(path, record.database, &key);
+            return Ok(());
         }
         let Lookup::Found(command) = self.store.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
-            return Err(unknown(record, path));
+            return self.context.skip_unknown(record, path);
         };
         let databases = self.context.layout.databases;
         if record.database as usize >= databases {
             return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
         }
+        let is_foreign_json = record.is_foreign && command.spec().categories.contains(Categories::JSON);
+        let marked = is_foreign_json.then(|| self.author.mark(args));
+        let args = &marked.as_ref().map_or(*args, |(bytes, ranges)| Args::new(bytes, ranges));
         let failure = if check_arity(command.spec(), args.len()).is_err() {
             Some("ERR wrong number of arguments".to_owned())
         } else if let Command::Data(command) = command {
+            self.context.skipped.note_categories(command.spec().categories);
             self.definitions.note_data_command(command, record.database);
             self.pool.run(command, args, record.database, offset, path).await?;
             self.spill_after(args.from(0).map(<[u8]>::len).sum()).await?;
@@ -437,7 +442,8 @@ impl<'a> Loader<'a> {
             self.run_here(command, record, path).await?
         };
         if let Some(error) = failure {
-            self.context.skipped.command(command.spec().name, path, offset, error.as_bytes());
+            let place = RecordPlace { path, offset, database: record.database };
+            self.context.skipped.command(command.spec().name, args, place, error.as_bytes());
         }
         self.delay.linger(self.store).await;
         Ok(())
@@ -463,7 +469,7 @@ impl<'a> Loader<'a> {
             }
             "ping" | "publish" | "spublish" => None,
             // No server writes these, and skipping one could lose its changes.
-            "fcall" | "debug" | "migrate" => return Err(unknown(record, path)),
+            "fcall" | "debug" | "migrate" => self.context.skip_unknown(record, path).map(|()| None)?,
             _ => Some("ERR this command needs a client".to_owned()),
         })
     }
@@ -484,10 +490,4 @@ impl<'a> Loader<'a> {
         }
         Ok(())
     }
-}
-
-fn unknown(record: &AofRecord<'_>, path: &str) -> RecoveryError {
-    let name = record.arguments.at(0);
-    let name = name[..name.len().min(128)].escape_ascii().to_string();
-    RecoveryError::UnknownCommand { path: path.to_owned(), name, offset: record.offset }
 }

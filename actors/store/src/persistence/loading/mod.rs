@@ -17,7 +17,7 @@
 //! | `definitions` | holds function libraries and index definitions until loading has succeeded |
 //! | `progress` | how far loading has come, for INFO |
 //! | `delay` | `key-load-delay` |
-//! | `skipped` | counts commands that failed and keys that were empty |
+//! | `skipped` | what is left out, and the verdict on it |
 //! | `error` | why data does not load |
 //!
 //! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
@@ -29,7 +29,6 @@ mod definitions;
 mod delay;
 mod error;
 mod files;
-mod left_out;
 mod origin;
 mod pool;
 mod progress;
@@ -48,8 +47,11 @@ pub use progress::{LoadFigures, LoadProgress};
 
 use crate::configuration::Live;
 use crate::memory::transient::CopyGuard;
+use crate::verdict::Accepted;
 use simurgh_storage::Layout;
+use simurgh_storage::aof::replay::AofRecord;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// What the reader and the workers share.
 #[derive(Debug)]
@@ -74,13 +76,25 @@ impl LoadContext {
         let storage =
             simurgh_storage::HandlerSettings { bulk_max: simurgh_storage::LENGTH_MAX as u64, ..live.storage.clone() };
         let copy = store.memory.transient.add_copy();
+        let is_first_start = store.loading.is_loading() && !store.loading.is_member.load(Relaxed);
         Arc::new(Self {
             layout: store.layout.clone(),
             live,
             seed: store.shards.context.seed,
             storage,
-            skipped: Default::default(),
+            skipped: skipped::SkippedItems::new(is_first_start && store.layout.hasher.is_for_cluster()),
             copy,
         })
+    }
+
+    /// Leaves out a command that cannot be replayed, if all losses are accepted.
+    fn skip_unknown(&self, record: &AofRecord<'_>, path: &str) -> Result<(), RecoveryError> {
+        if Accepted::by(&self.live.settings) == Accepted::All {
+            self.skipped.unknown_command(record.database, &record.arguments);
+            return Ok(());
+        }
+        let name = record.arguments.at(0);
+        let name = name[..name.len().min(128)].escape_ascii().to_string();
+        Err(RecoveryError::UnknownCommand { path: path.to_owned(), name, offset: record.offset })
     }
 }

@@ -18,6 +18,8 @@ pub struct StreamOrigin {
     pub offset: Option<u64>,
     pub database: u32,
     pub is_replicated: bool,
+    /// The snapshot has values of modules, which may leave settings to their server.
+    pub has_module_values: bool,
     sealed: Option<SealedMark>,
     /// A file has records but no offset, and no later file has one.
     has_unmarked_records: bool,

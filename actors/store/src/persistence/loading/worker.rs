@@ -2,7 +2,9 @@
 
 use super::cache::LoadCache;
 use super::pool::WorkerFailure;
+use super::skipped::RecordPlace;
 use super::{LoadContext, RecoveryError};
+use crate::verdict::TYPE_MODULE;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{DataCommand, Origin};
@@ -227,7 +229,11 @@ impl LoadWorker {
         }
         let access = access_field(&self.context, entry.access, now_ms);
         let codec = self.context.live.storage.packing.string_codec;
-        database.insert_entry(&key, value.into_entry(key.bytes, entry.expire_at_ms, access).compressed(codec));
+        let built = value.into_entry(key.bytes, entry.expire_at_ms, access).compressed(codec);
+        if let Some(ties) = self.context.skipped.ties.as_ref().filter(|_| entry.kind == TYPE_MODULE) {
+            ties.lock().note(entry.database, built.view());
+        }
+        database.insert_entry(&key, built);
         Ok(())
     }
 
@@ -264,7 +270,8 @@ impl LoadWorker {
             if let Some(error) = self.effects.failed_load.take() {
                 return Err(RecoveryError::ColdKey { path: path.to_owned(), offset: record.offset, error: *error });
             }
-            self.context.skipped.command(record.command.spec().name, path, record.offset, reply.bytes());
+            let place = RecordPlace { path, offset: record.offset, database: record.database };
+            self.context.skipped.command(record.command.spec().name, args, place, reply.bytes());
         }
         reply.truncate(0);
         self.reply = reply;

@@ -2,11 +2,13 @@
 
 use super::{DATABASES, RecoveryError};
 use crate::persistence::engine::{EngineOpener, open_engine};
-use crate::persistence::recovery::load_checkpoint;
+use crate::persistence::loading::{LoadedData, Loader};
+use crate::persistence::recovery::read_manifest;
 use crate::persistence::snapshotter::cut::PendingSnapshot;
 use crate::persistence::snapshotter::{SnapshotJob, SnapshotTarget, SyncTransfer, writing};
 use crate::persistence::{AofLocation, Store};
 use crate::shard::ShardMessage;
+use crate::verdict::Verdict;
 use simurgh_engines::EngineKind;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
@@ -38,6 +40,10 @@ pub struct Exported {
     pub losses: Vec<Loss>,
     /// The engine's list of labels is damaged. The snapshot does not need it.
     pub lacks_labels: bool,
+    /// The warnings about skipped commands and keys.
+    pub warnings: Vec<String>,
+    /// The losses of the replay that the settings have accepted.
+    pub verdict: Verdict,
 }
 
 /// Passes the pieces of a snapshot to `write`: the engine's last checkpoint, with the increments behind it. The disk's root is the
@@ -65,8 +71,11 @@ pub async fn export_engine(
         Store::new(settings, &config, disk, None, core::available_cores()).map_err(RecoveryError::Thread)?;
     store.set_engine(opened);
     let store = Arc::new(store);
-    let mut shards = Shard::all(&store.layout);
-    load_checkpoint(&store, &place, &mut shards).await?.definitions.install();
+    let manifest = read_manifest(store.disk.as_ref(), &place).await?;
+    let mut loader = Loader::start(&store, Shard::all(&store.layout)).await?;
+    loader.load_all(&manifest, |name| place.path(name)).await?;
+    let LoadedData { shards, definitions, warnings, verdict, .. } = loader.finish().await?;
+    definitions.install();
     let lacks_labels = (0..store.layout.databases).any(|number| shards[0].database(number).lacks_labels());
 
     let (sender, mut pieces) = mpsc::channel(2);
@@ -91,5 +100,7 @@ pub async fn export_engine(
         keys: plan.keys(),
         missing_keys: (all_keys as u64).saturating_sub(plan.keys()),
         losses,
+        warnings,
+        verdict,
     })
 }

@@ -1,6 +1,6 @@
 //! Waits for the copy to catch up, and compares the two clusters.
 
-use super::super::comparison::{ComparedServers, Divergence};
+use super::super::comparison::ComparedServers;
 use super::super::differences::{Differences, Severity};
 use super::super::profile::ServerProfile;
 use super::super::progress::show_progress;
@@ -9,11 +9,12 @@ use super::indexes::Stage;
 use super::source::SourceShard;
 use crate::remote::RemoteServer;
 use crate::together::together;
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::rdb::functions;
+use simurgh_store::verdict::{LossKind, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -79,8 +80,14 @@ impl<'a> ClusterPair<'a> {
     pub async fn compare_counts(&mut self) -> Result<u64> {
         let (original, copy) = self.count().await?;
         let (old, new) = (original.listed(), copy.listed());
-        let text = format!("Do not switch: the numbers of keys differ: [{old}] on the source, [{new}] on the target");
-        ensure!(original == copy, Divergence(text));
+        let mut verdict = Verdict::default();
+        if original != copy {
+            verdict.add(
+                LossKind::Data,
+                &format!("the numbers of keys differ: [{old}] on the source, [{new}] on the target"),
+            );
+        }
+        self.whole.judge(&verdict)?;
         Ok(original.total())
     }
 
@@ -128,7 +135,7 @@ impl<'a> ClusterPair<'a> {
         for (group, target) in self.whole.target.primaries.iter().zip(&mut self.targets) {
             let copy = ServerProfile::read(target).await?;
             for (_, original) in originals.iter().filter(|(slots, _)| !slots.intersection(&group.slots).is_empty()) {
-                found.compare(original, &copy);
+                found.compare(original, &copy, self.whole.accepted);
             }
             found.add_unknown_commands(&copy, target.unknown_among(&used).await?.as_deref());
         }

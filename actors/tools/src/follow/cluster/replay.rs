@@ -8,8 +8,11 @@ use crate::pipeline::shown;
 use anyhow::{Context as _, Result, bail};
 use simurgh_cluster::replication::StreamCommands;
 use simurgh_protocol::command::{Lookup, check_arity, each_key, lookup};
+use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::{Args, HashSlot, SlotSet};
+use simurgh_storage::json::Author;
 use simurgh_storage::rdb::missing::MissingKey;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// These change no key. Libraries are copied with each comparison, since every shard has its own and the stream never calls one.
@@ -72,13 +75,36 @@ fn slot_of(args: &Args<'_>) -> Option<HashSlot> {
     first.map(|index| HashSlot::of_key(args.at(index)))
 }
 
+/// Redis records an approximate trim of a stream as an exact one, but keeps its LIMIT. No server takes that from a client.
+fn without_trim_limit(args: &Args<'_>) -> Option<Vec<u8>> {
+    if !args.is(0, "XADD") && !args.is(0, "XTRIM") {
+        return None;
+    }
+    let mut place = 2;
+    loop {
+        place += match args.get(place)?.to_ascii_uppercase().as_slice() {
+            b"LIMIT" => break,
+            b"NOMKSTREAM" | b"KEEPREF" | b"DELREF" | b"ACKED" => 1,
+            b"IDMPAUTO" => 2,
+            b"IDMP" => 3,
+            b"MAXLEN" | b"MINID" if args.get(place + 1)? == b"=" => 3,
+            _ => return None,
+        };
+    }
+    let words: Vec<_> = args.from(0).take(place).chain(args.from(place).skip(2)).collect();
+    let mut bytes = Vec::new();
+    encode_command(&mut bytes, words.into_iter());
+    Some(bytes)
+}
+
 /// The commands of an open transaction by their slot, each with its database.
-type Transaction<'a> = BTreeMap<HashSlot, Vec<(u32, &'a [u8])>>;
+type Transaction<'a> = BTreeMap<HashSlot, Vec<(u32, Cow<'a, [u8]>)>>;
 
 /// Where a shard's stream stands between two batches.
 #[derive(Default)]
 pub struct StreamReplay {
     pub database: u32,
+    pub json_author: Author,
     /// The source waits for an acknowledgement.
     pub is_asked: bool,
 }
@@ -91,6 +117,9 @@ impl StreamReplay {
         shard: &SourceShard,
         writer: &mut TargetWriter<'_>,
     ) -> Result<()> {
+        let marked = self.json_author.mark_all(batch.iter().map(|(_, bytes)| bytes));
+        let mut batch = batch;
+        batch.bytes = &marked;
         let mut open: Option<Transaction<'_>> = None;
         for (args, bytes) in batch.iter() {
             let step = Step::of(&args).with_context(|| format!("cannot copy the stream of {}", shard.url().address))?;
@@ -100,6 +129,7 @@ impl StreamReplay {
             if step == Step::FlushAll || (step == Step::FlushDatabase && self.database == 0) {
                 shard.catalog.borrow_mut().follow_flush();
             }
+            let bytes = without_trim_limit(&args).map_or(Cow::Borrowed(bytes), Cow::Owned);
             match step {
                 Step::Define => shard.catalog.borrow_mut().follow(&args),
                 Step::Nothing => {}
@@ -115,7 +145,7 @@ impl StreamReplay {
                 }
                 Step::Write(slot) => match &mut open {
                     Some(transaction) => transaction.entry(slot).or_default().push((self.database, bytes)),
-                    None => writer.select(slot, self.database).push_with(|out| out.extend_from_slice(bytes)),
+                    None => writer.select(slot, self.database).push_with(|out| out.extend_from_slice(&bytes)),
                 },
                 Step::FlushAll => writer.clear(&shard.slots, None).await?,
                 Step::FlushDatabase => writer.clear(&shard.slots, Some(self.database)).await?,
@@ -134,7 +164,7 @@ fn commit(transaction: Transaction<'_>, writer: &mut TargetWriter<'_>) {
     for (slot, commands) in transaction {
         writer.select(slot, commands[0].0).push(&[b"MULTI"]);
         for (database, bytes) in commands {
-            writer.select(slot, database).push_with(|out| out.extend_from_slice(bytes));
+            writer.select(slot, database).push_with(|out| out.extend_from_slice(&bytes));
         }
         writer.pipeline(slot).push(&[b"EXEC"]);
     }

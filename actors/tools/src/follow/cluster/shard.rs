@@ -10,12 +10,12 @@ use crate::indexes::SourceCatalog;
 use crate::pipeline::shown;
 use crate::snapshot_reader::SnapshotReader;
 use crate::waiting::time_since;
-use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_cluster::replication::{CommandSplitter, PayloadFrame};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem};
-use std::collections::BTreeSet;
+use simurgh_store::verdict::SnapshotAuthor;
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -30,9 +30,8 @@ const STEADY: Duration = Duration::from_secs(600);
 struct SnapshotNotes {
     /// The database in which the stream goes on.
     stream_database: u32,
-    /// The modules whose data beside the keys is left out.
-    modules: BTreeSet<String>,
     catalog: SourceCatalog,
+    author: SnapshotAuthor,
 }
 
 pub struct ShardCopy<'a> {
@@ -110,12 +109,10 @@ impl<'a> ShardCopy<'a> {
             self.wait(link).await?;
         }
         self.writer.flush().await?;
-        for module in &notes.modules {
-            self.whole.say(&format!("What the module {module} keeps beside the keys of {address} is not copied."));
-        }
         self.shard.catalog.replace(notes.catalog);
-        self.tell_warnings();
+        self.judge_losses()?;
         self.replay.database = notes.stream_database;
+        self.replay.json_author = notes.author.get();
         self.shard.applied.replace(Some(position));
         link.acknowledge().await
     }
@@ -123,15 +120,15 @@ impl<'a> ShardCopy<'a> {
     async fn copy_item(&mut self, item: RawItem<'_>, notes: &mut SnapshotNotes) -> Result<()> {
         match item {
             RawItem::Key(key) => self.restore(&key)?,
-            RawItem::Missing { key, .. } => bail!("cannot read the snapshot of {}: {key}", self.shard.url().address),
+            RawItem::Missing { database, key, .. } => notes.catalog.losses.add_missing_key(database, &key),
             RawItem::Other(RdbItem::Aux { name, value }) if *name == *b"repl-stream-db" => {
                 notes.stream_database = String::from_utf8_lossy(&value).parse().unwrap_or(0);
             }
-            RawItem::Other(RdbItem::ModuleAux(data)) if !SourceCatalog::reads_module(&data.module.to_string()) => {
-                notes.modules.insert(data.module.to_string());
-            }
             // Libraries are copied with each comparison.
-            RawItem::Other(other) => notes.catalog.take(&other),
+            RawItem::Other(other) => {
+                notes.author.note(&other);
+                notes.catalog.take(&other);
+            }
         }
         self.writer.flush_if_full().await
     }
@@ -157,10 +154,8 @@ impl<'a> ShardCopy<'a> {
         Ok(())
     }
 
-    fn tell_warnings(&self) {
-        for warning in self.shard.catalog.borrow_mut().warnings.drain(..) {
-            self.whole.say(&format!("warning: {}: {warning}.", self.shard.url().address));
-        }
+    fn judge_losses(&self) -> Result<()> {
+        self.whole.judge(&std::mem::take(&mut self.shard.catalog.borrow_mut().losses))
     }
 
     /// A later snapshot replaces what the target has of the shard.
@@ -194,7 +189,7 @@ impl<'a> ShardCopy<'a> {
                 consumed += batch.bytes.len();
             }
             input.drain(..consumed);
-            self.tell_warnings();
+            self.judge_losses()?;
             self.writer.flush().await?;
             if let Some(applied) = self.shard.applied.borrow_mut().as_mut() {
                 applied.offset += consumed as u64;

@@ -82,7 +82,8 @@ impl ClusterMove<'_> {
         pair.catch_up().await?;
         let (original, copy) = pair.count().await?;
         let keys = draw(&mut pair.sources, SAMPLES).await?;
-        let sampled = compare_keys(&mut pair, &keys, SAMPLING).await?;
+        let sampled = compare_keys(&mut pair, &keys, SAMPLING, self.accepted).await?;
+        self.judge(&sampled.losses)?;
         let differences = pair.compare_servers().await?;
         self.say(&format!("Keys: {} on the source, {} on the target.", original.total(), copy.total()));
         self.say(&sampled.summary());
@@ -110,14 +111,15 @@ impl ClusterMove<'_> {
             self.source.pause(&mut pair.sources, SWITCH_PAUSE).await?;
             self.settle(&mut pair).await?;
             let count = pair.compare_counts().await?;
-            let equal = compare_keys(&mut pair, &keys, PAUSED_SAMPLING).await?.equal;
+            let sampled = compare_keys(&mut pair, &keys, PAUSED_SAMPLING, self.accepted).await?;
+            self.judge(&sampled.losses)?;
             let obstacle = pair.copy_functions().await?;
             if let Some(obstacle) = obstacle.or(self.copy_indexes(&mut pair.targets, Stage::Switch).await?) {
                 bail!("{}", obstacle.trim_end_matches('.'));
             }
             self.source.pause(&mut pair.sources, Duration::from_secs(FINAL_PAUSE_HOURS * 3600)).await?;
             self.settle(&mut pair).await?;
-            Ok((count, equal))
+            Ok((count, sampled.equal))
         };
         let result = time::timeout(SWITCH_TIMEOUT, paused).await;
         let (count, equal) = result.map_err(|_| anyhow!("it has taken more than {SWITCH_TIMEOUT:?}"))??;

@@ -1,0 +1,105 @@
+//! A replica of Redis or Valkey is a move, so it stops where it would come to differ from its primary.
+//!
+//! The stream tells neither what kind of server the primary is, nor the defaults of its modules. A second connection asks, once
+//! the answer matters.
+
+use super::LinkError;
+use super::outgoing::{PeerExchange, sign_in};
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_protocol::config::HostPort;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_storage::json::Author;
+use simurgh_store::stream::peers::Upstream;
+use simurgh_store::verdict::{Accepted, ModuleSettings, Verdict};
+use std::time::Duration;
+
+const TIMEOUT: Duration = Duration::from_secs(5);
+/// A user may lack the right to INFO, so a directive of ours tells the kind of server too.
+const QUESTIONS: &[u8] = b"INFO server\r\nHELLO 2\r\nCONFIG GET ts-* bf-* cf-* skip-missing-types\r\n";
+
+/// The primary of a link outside a group.
+#[derive(Clone, Copy)]
+pub(super) struct ForeignPrimary<'a> {
+    pub node: &'a Node,
+    pub epoch: u64,
+}
+
+impl ForeignPrimary<'_> {
+    /// Fails if the primary has other values of the directives with this prefix.
+    pub async fn judge_settings(self, prefix: &str) -> Result<(), LinkError> {
+        let Some(theirs) = self.probe().await else { return Ok(()) };
+        let live = self.node.configuration.current();
+        let mut verdict = Verdict::default();
+        theirs.judge(&ModuleSettings::of(&live.settings), prefix, &mut verdict);
+        verdict.check(Accepted::by(&live.settings))?;
+        verdict.losses().iter().for_each(|loss| tracing::warn!("Accepted loss: {loss}"));
+        if let Some(module) = theirs.untold.first() {
+            tracing::warn!("The primary does not tell the defaults of its module {module}. Give this server the same");
+        }
+        Ok(())
+    }
+
+    /// Whose rules the JSON commands of its stream follow.
+    pub async fn json_author(self) -> Author {
+        let settings = self.probe().await;
+        if settings.is_none() && self.is_ours() != Some(true) {
+            tracing::warn!("The primary has not told its modules, so its JSON commands run by this server's rules");
+        }
+        settings.unwrap_or_default().json_author
+    }
+
+    /// Fails if these writes, or earlier ones, have failed here. The link then stays down until that is accepted.
+    pub async fn judge_writes(self, mut dropped: Verdict) -> Result<(), LinkError> {
+        self.with_upstream(|upstream| dropped.merge(&std::mem::take(&mut upstream.dropped)));
+        let live = self.node.configuration.current();
+        let Err(refusal) = dropped.check(Accepted::by(&live.settings)) else { return Ok(()) };
+        // A writable replica is meant to differ.
+        if !live.config.replication.is_read_only {
+            return Ok(());
+        }
+        if self.is_ours() != Some(true) {
+            self.with_upstream(|upstream| upstream.dropped = dropped);
+        }
+        if self.is_ours().is_none() {
+            self.probe().await;
+        }
+        if self.is_ours() == Some(true) { Ok(()) } else { Err(refusal.into()) }
+    }
+
+    fn with_upstream(self, update: impl FnOnce(&mut Upstream)) {
+        self.node.store.replication.update_upstream(self.epoch, update);
+    }
+
+    fn is_ours(self) -> Option<bool> {
+        self.node.store.replication.peers().upstream.as_ref()?.is_ours
+    }
+
+    /// `None` for a primary of ours, whose stream depends on no setting, and for one that does not answer.
+    async fn probe(self) -> Option<ModuleSettings> {
+        let address = self.node.store.replication.peers().upstream.as_ref()?.address.clone();
+        if self.is_ours() == Some(true) {
+            return None;
+        }
+        let asked = time::timeout(TIMEOUT, Box::pin(self.ask(&address))).await.unwrap_or(Err(LinkError::Closed));
+        asked.inspect_err(|error| tracing::warn!("The modules of the primary are not compared: {error}")).ok()?
+    }
+
+    async fn ask(self, address: &HostPort) -> Result<Option<ModuleSettings>, LinkError> {
+        let mut socket = sign_in(self.node, address).await?;
+        let mut exchange = PeerExchange::new(&mut socket, QUESTIONS, TIMEOUT);
+        let info = exchange.value().await?;
+        let hello = exchange.value().await?;
+        let config = exchange.value().await?;
+        let is_ours = mentions(&info, "simurgh_version:") || mentions(&config, "skip-missing-types");
+        if is_ours || matches!(info, Value::Bulk(_)) {
+            self.with_upstream(|upstream| upstream.is_ours = Some(is_ours));
+        }
+        Ok((!is_ours).then(|| ModuleSettings::from_replies(&hello, &config)))
+    }
+}
+
+fn mentions(reply: &Value, word: &str) -> bool {
+    matches!(reply, Value::Bulk(text) if String::from_utf8_lossy(text).contains(word))
+        || matches!(reply, Value::Array(items) if items.iter().any(|item| mentions(item, word)))
+}
