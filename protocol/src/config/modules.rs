@@ -109,7 +109,7 @@ const MODULES: &[BundledModule] = &[
     BundledModule {
         names: "timeseries redistimeseries.so",
         keys: SERIES_ARGUMENTS,
-        tuning: "NUM_THREADS ts-num-threads OSS_GLOBAL_PASSWORD",
+        tuning: "NUM_THREADS ts-num-threads OSS_GLOBAL_PASSWORD DONT_ASSERT_ON_FAILIURE",
         ..BUILT_IN
     },
     BundledModule {
@@ -182,6 +182,10 @@ impl BundledModule {
 
     fn translate(&self, arguments: &[Vec<u8>]) -> Result<Vec<(ConfigKey, Vec<u8>)>, String> {
         let mut settings = Vec::new();
+        // A start script with an empty variable gives this, and Redis then has no policy.
+        if matches!(arguments, [name] if is_same(name, "COMPACTION_POLICY")) {
+            return Ok(settings);
+        }
         let mut words = arguments.iter();
         while let Some(name) = words.find(|word| !is_among(word, self.tuning_flags)) {
             let refusal = |reason: String| format!("the module's argument {} {reason}", name.escape_ascii());

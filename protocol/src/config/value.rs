@@ -252,9 +252,7 @@ fn check_text(name: &'static str, rule: TextRule, word: &[u8]) -> Result<(), Val
         TextRule::ChunkBytes => Err(ValueError::Other("argument must be a multiple of 8 between 48 and 1048576")),
         TextRule::OptionalFileName if word.is_empty() => Ok(()),
         TextRule::CompactionPolicy if super::CompactionRule::parse_all(word).is_some() => Ok(()),
-        TextRule::CompactionPolicy => Err(ValueError::Other(
-            "argument must be up to 1024 rules aggregator:bucket:retention[:alignment], as in max:1M:1h;avg:1h:30d",
-        )),
+        TextRule::CompactionPolicy => Err(ValueError::Other("Invalid compaction policy; try max:1M:1h;avg:1h:0")),
         TextRule::FileName | TextRule::OptionalFileName => check_name(name, "filename", word),
         TextRule::FolderName => check_name(name, "dirname", word),
         TextRule::HostName if word.iter().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(byte)) => Ok(()),

@@ -44,7 +44,7 @@ impl<'r, 'c> Adapter<'r, 'c> {
         Self { cx, first: args.get(1) }
     }
 
-    /// For a command that does not name its keys.
+    /// For a command whose first argument is no key.
     pub fn without_key(cx: &'r mut Context<'c>) -> Self {
         Self { cx, first: None }
     }

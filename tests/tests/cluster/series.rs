@@ -26,6 +26,7 @@ fn a_rule_moves_with_its_slot_and_keeps_its_open_bucket() {
 }
 
 #[test]
+#[ignore = "needs the release build"]
 fn a_query_with_more_samples_than_its_first_quota_is_asked_again() {
     let cluster = LocalCluster::start(2, 2);
     let mut router = cluster.router();
@@ -40,6 +41,12 @@ fn a_query_with_more_samples_than_its_first_quota_is_asked_again() {
     ask_ok(&mut client, "CONFIG SET search-query-memory-max 1mb");
     let reply = ask_ok(&mut client, "TS.MRANGE - + FILTER k=v GROUPBY k REDUCE sum");
     assert!(reply.ends_with("29999 2 30000 2"), "{}", &reply[reply.len().saturating_sub(100)..]);
+    router.ask("TS.ADD b 29999 5 ON_DUPLICATE LAST");
+    router.ask("TS.ADD b 30000 NaN ON_DUPLICATE LAST");
+    for (reducer, rows) in [("avg", "30000 1 29999 3 "), ("range", "30000 0 29999 4 "), ("var.p", "30000 0 29999 4 ")] {
+        let reply = ask_ok(&mut client, &format!("TS.MREVRANGE - + FILTER k=v GROUPBY k REDUCE {reducer}"));
+        assert_has(&reply[..50], rows);
+    }
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn a_compaction_policy_reaches_replicas_and_replays_that_have_another() {
     write(&mut primary, "SET a_STD.P_1000_5 taken,TS.ADD a 1 2 LABELS k v,MULTI,TS.INCRBY b 3 TIMESTAMP 1,EXEC");
     ask_ok(&mut primary.client, &["EVAL", "return redis.call('TS.ADD', KEYS[1], 1, 4)", "1", "c"]);
     write(&mut primary, "TS.MADD a 10 0 b 10 0 c 10 0,DEBUG AUDIT");
-    assert_eq!(primary.ask("TS.NRANGE 3 a_SUM_10 b_SUM_10 c_SUM_10 - +"), "0 2 3 4");
+    assert_eq!(primary.ask("TS.NRANGE 3 a_SUM_10 b_SUM_10 c_SUM_10 - + LATEST"), "0 2 3 4 10 0 0 0");
     assert_eq!(primary.ask("TS.QUERYINDEX k=v aggregation=SUM time_bucket=10"), "a_SUM_10");
     assert_eq!([primary.ask("GET a_STD.P_1000_5"), primary.ask("DBSIZE")], ["taken", "11"]);
     replica.assert_copy_of(&mut primary);

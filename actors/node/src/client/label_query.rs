@@ -105,6 +105,6 @@ impl ReadCheck {
 }
 
 fn answer(query: &LabelQuery, selection: Selection, reply: &mut Reply) -> Result<(), CommandError> {
-    query.merge(vec![selection.compute(query, Part::whole())?], reply);
+    query.merge(vec![selection.compute(query, Part::default().reducing())?], reply);
     Ok(())
 }

@@ -19,7 +19,12 @@ use simurgh_node::readers::ReadWork;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::series::{LabelQuery, NOT_READABLE, Part, Selection, TOO_MANY_VALUES};
 use simurgh_storage::{Shards, effort};
+use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// The option, right after the range, that lets a group reduce its samples. An older node skips it, and sends them all.
+const REDUCED: &[u8] = b"_REDUCED";
+const REDUCED_AT: usize = 3;
 
 /// The slots, the number of the database, the client's choice, and the memory that the part is offered.
 type Question = (Share, usize, Choice, Option<usize>);
@@ -41,7 +46,7 @@ struct Coordinator {
 }
 
 impl Coordinator {
-    async fn gather(&self, bytes_max: Option<usize>) -> Result<Vec<Part>, Failure> {
+    async fn gather(&self, bytes_max: Option<usize>, reduces: bool) -> Result<Vec<Part>, Failure> {
         let node = &self.node;
         let routes = node.slots.routes().filter(|routes| !routes.assignment.is_cluster_down);
         let routes = routes.ok_or(CommandError::ClusterDown)?;
@@ -50,7 +55,11 @@ impl Coordinator {
             let offered_bytes = bytes_max.map(|bytes| offer(bytes, groups));
             Box::pin(async move {
                 let question = wire::encode(&(&share, self.database, self.choice, offered_bytes));
-                let words = [vec![&question[..]], self.words.to_vec()].concat();
+                let mut words = self.words.to_vec();
+                if reduces {
+                    words.insert(REDUCED_AT, REDUCED);
+                }
+                words.insert(0, &question);
                 match ask_primary(node, Some(self.core), group, ("TS._PART", &words)).await {
                     // A release without the command has no series either.
                     Err(reason) if reason.contains("ERR unknown command") && node.store.replication.has_old_peers() => {
@@ -63,16 +72,27 @@ impl Coordinator {
         Ok(gather(node, slots, false, &ask).await?.ok_or(CommandError::ClusterDown)?)
     }
 
-    /// Writes the answer, and returns its keys too. A query that has the whole pool is limited only by its count of values.
-    async fn answer(&self, query: LabelQuery, mut quota: Quota, mut reply: Reply) -> Result<Merged, Failure> {
-        let mut parts = loop {
-            match self.gather(quota.can_grow().then(|| quota.bytes())).await {
+    /// Asks until the parts fit. A query that has the whole pool is limited only by its count of values.
+    ///
+    /// Groups reduce their own samples only if those do not fit at first, because a sum is then rounded otherwise than on one node.
+    async fn gather_within(&self, mut quota: Quota, mut may_reduce: bool) -> Result<(Vec<Part>, Quota), Failure> {
+        let mut reduces = false;
+        loop {
+            match self.gather((may_reduce || quota.can_grow()).then(|| quota.bytes()), reduces).await {
+                Err(Failure::OutOfMemory) if may_reduce => reduces = std::mem::take(&mut may_reduce),
                 Err(Failure::OutOfMemory) if quota.can_grow() => {
                     quota = quota.grown(self.node.store.indexes.coordinators_pool.clone()).await;
                 }
-                parts => break parts?,
+                // A series that has just moved would count twice.
+                Ok(parts) if reduces && share_a_key(&parts) => reduces = false,
+                parts => return Ok((parts?, quota)),
             }
-        };
+        }
+    }
+
+    /// Writes the answer, and returns its keys too.
+    async fn answer(&self, query: LabelQuery, quota: Quota, mut reply: Reply) -> Result<Merged, Failure> {
+        let (mut parts, _quota) = self.gather_within(quota, query.is_grouped()).await?;
         if query.lists_labels() {
             parts.iter_mut().for_each(|part| part.retain(&|key| self.check.allows(&self.words.args(), key)));
         }
@@ -88,6 +108,11 @@ impl Coordinator {
         let turn = self.node.readers.turn(ReadWork::Steps(steps)).await;
         Ok(blocking::compute(move || (merge(), turn).0).await)
     }
+}
+
+fn share_a_key(parts: &[Part]) -> bool {
+    let mut seen = BTreeSet::new();
+    parts.iter().flat_map(Part::keys).any(|key| !seen.insert(key))
 }
 
 /// A reply, and the keys that the user must be allowed to read for it.
@@ -153,8 +178,11 @@ pub fn series_part(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
         Selection::take(cx, &query, Some(&slots), &|_| true)
     });
     let node = client.node.clone();
+    let reduces = args.skip(2).get(REDUCED_AT) == Some(REDUCED);
     let compute = move |selection: Selection| {
-        let part = selection.compute(&query, offered_bytes.map_or_else(Part::default, Part::within))?;
+        let empty = offered_bytes.map_or_else(Part::default, Part::within);
+        let mut part = selection.compute(&query, if reduces { empty.reducing() } else { empty })?;
+        part.pack(&query);
         Ok(wire::encode(&Response::Served(Slots(slots), Some(part))))
     };
     DeferredRead::start(client, async move {

@@ -2,7 +2,7 @@
 //!
 //! The bucket of the latest sample is *open*, and exists only here. A sample in a later bucket closes it.
 
-use crate::aggregation::{Accumulator, Aggregator, Bucket, Grid, State};
+use crate::aggregation::{Accumulator, Aggregator, Bucket, Grid, State, Weighted};
 use crate::sample::{Sample, TIME_MAX};
 use crate::samples::Samples;
 
@@ -34,9 +34,15 @@ impl OpenBucket {
         Sample { time: self.bucket.start, value: self.accumulator.value(after) }
     }
 
+    /// Redis Stack stores a bucket as open after TS.DEL has removed all its samples. It then has no mean.
+    fn is_emptied(&self) -> bool {
+        matches!(self.accumulator.state, State::Mean { count: 0.0, .. } | State::Weighted(Weighted { count: 0, .. }))
+    }
+
     /// The sample that `twa` carries into the next bucket.
     fn carried(&self) -> Option<Sample> {
-        if let State::Weighted(weighted) = self.accumulator.state { Some(weighted.previous) } else { None }
+        let State::Weighted(weighted) = self.accumulator.state else { return None };
+        (weighted.count > 0 || weighted.has_before).then_some(weighted.previous)
     }
 }
 
@@ -44,7 +50,7 @@ impl Rule {
     /// The open bucket as LATEST shows it. A sum or a count is 0 if it has taken none of the bucket's samples.
     pub fn open_sample(&self, samples: &Samples) -> Option<Sample> {
         if let Some(open) = &self.open {
-            return Some(open.sample(None));
+            return (!open.is_emptied()).then(|| open.sample(None));
         }
         let begins_at_zero = self.aggregator.is_count() || self.aggregator == Aggregator::Sum;
         let last = samples.last().filter(|last| begins_at_zero && !self.aggregator.takes(*last))?;
@@ -82,7 +88,7 @@ impl Rule {
             });
             open.accumulator.add(sample);
         }
-        closed.map(|closed| closed.sample(Some(sample)))
+        closed.filter(|closed| !closed.is_emptied()).map(|closed| closed.sample(Some(sample)))
     }
 
     /// Computes a bucket anew, because one of its samples has changed.

@@ -1,8 +1,9 @@
 //! TS.CREATERULE and TS.DELETERULE.
 
-use crate::aggregation::{self, Aggregator, Grid, parse_duration};
+use crate::aggregation::{Grid, parse_duration};
 use crate::context::SeriesContext;
 use crate::links::{Links, edit, reach_all};
+use crate::range::parse_aggregators;
 use crate::rule::Rule;
 use crate::sample::parse_time;
 use simurgh_protocol::{Args, CommandError};
@@ -19,7 +20,9 @@ fn parse_rule(args: &Args<'_>) -> Result<Rule, CommandError> {
         return Err(CommandError::WrongArity("ts.createrule"));
     }
     let duration = parse_duration(args.at(5))?;
-    let aggregator = Aggregator::named(args.at(4)).ok_or(aggregation::UNKNOWN)?;
+    let [aggregator] = parse_aggregators(args.at(4))?[..] else {
+        return Err(CommandError::Text("ERR TSDB: CREATERULE requires exactly one aggregation type"));
+    };
     let alignment = args.get(6).map_or(Some(0), parse_time);
     let alignment = alignment.ok_or(CommandError::Text("ERR TSDB: Couldn't parse alignTimestamp"))?;
     Ok(Rule { destination: args.at(2).into(), aggregator, grid: Grid { duration, alignment }, open: None })

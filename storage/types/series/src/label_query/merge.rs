@@ -1,7 +1,7 @@
 //! Makes the reply from the parts of all slots. Series and groups come in the order of their names.
 
 use super::part::{Match, Part};
-use super::reduction::Reduction;
+use super::reduction::{ROW_NUMBERS, Reduction};
 use super::{Grouping, LabelQuery, ShownLabels, Subject};
 use crate::labels::{Labels, pairs_in, reply_pairs};
 use crate::range::RangeQuery;
@@ -40,8 +40,16 @@ fn reply_detail(reply: &mut Reply, name: &str, words: &mut dyn ExactSizeIterator
 }
 
 impl Match {
-    fn labels(&self) -> Labels {
+    pub(super) fn labels(&self) -> Labels {
         Labels::from_bytes(&self.labels).unwrap_or_default()
+    }
+
+    fn add_to(&self, group: &mut Reduction) {
+        if self.values.len() == ROW_NUMBERS * self.times.len() {
+            group.import(&self.times, &self.values);
+        } else {
+            self.samples().for_each(|sample| _ = group.add(sample));
+        }
     }
 
     fn samples(&self) -> impl Iterator<Item = Sample> {
@@ -122,7 +130,7 @@ impl LabelQuery {
             reply_detail(reply, "reducers", &mut [grouping.reducer.name().as_bytes()].into_iter());
             reply_detail(reply, "sources", &mut members.iter().map(|member| &*member.key));
             let mut rows = reduced.remove(value).unwrap_or_else(|| Reduction::new(grouping.reducer, range));
-            members.iter().flat_map(|member| member.samples()).for_each(|sample| _ = rows.add(sample));
+            members.iter().for_each(|member| member.add_to(&mut rows));
             rows.reply(reply);
         }
     }

@@ -69,6 +69,11 @@ impl LabelQuery {
         matches!(self.subject, Subject::Labels(_))
     }
 
+    /// Whether it has GROUPBY.
+    pub fn is_grouped(&self) -> bool {
+        matches!(self.subject, Subject::Range(_, Some(_)))
+    }
+
     /// Whether a capture needs the [open bucket](crate::links::open_sample) of its series.
     pub fn shows_open_buckets(&self) -> bool {
         match &self.subject {

@@ -60,7 +60,7 @@ impl LabelQuery {
     }
 }
 
-/// The matches of some slots, before any grouping. Another node can send it.
+/// The matches of some slots. Another node can send it.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Part {
     pub(super) matches: Vec<Match>,
@@ -71,7 +71,7 @@ pub struct Part {
     values_max: Option<usize>,
     #[serde(skip)]
     empty: EmptyCount,
-    /// In a [whole](Part::whole) part: the groups by their label's value. Their matches have no rows.
+    /// In a [reducing](Part::reducing) part: the groups by their label's value. Their matches have no rows.
     #[serde(skip)]
     pub(super) groups: Option<BTreeMap<Vec<u8>, Reduction>>,
 }
@@ -82,14 +82,27 @@ pub(super) struct Match {
     /// As [`Labels::as_bytes`] gives them. Empty unless the reply needs them.
     pub labels: Vec<u8>,
     pub times: Vec<u64>,
-    /// For each time, one value for each aggregator.
+    /// For each time, one value for each aggregator, or the numbers of a [packed](Part::pack) row.
     pub values: Vec<f64>,
 }
 
 impl Part {
-    /// An empty part that will get all matches in the order of their keys, and is not sent. It reduces groups at once.
-    pub fn whole() -> Self {
-        Self { groups: Some(BTreeMap::new()), ..Self::default() }
+    /// Lets an empty part reduce groups while it reads. It must get its matches in the order of their keys.
+    #[must_use]
+    pub fn reducing(self) -> Self {
+        Self { groups: Some(BTreeMap::new()), ..self }
+    }
+
+    /// Prepares it for sending: the reduced rows of each group go into the group's first match.
+    pub fn pack(&mut self, query: &LabelQuery) {
+        let (Some(mut groups), Subject::Range(_, Some(grouping))) = (self.groups.take(), &query.subject) else {
+            return;
+        };
+        for found in &mut self.matches {
+            if let Some(group) = found.labels().get(&grouping.label).and_then(|value| groups.remove(value)) {
+                (found.times, found.values) = group.export();
+            }
+        }
     }
 
     /// Drops the matches whose keys do not pass.

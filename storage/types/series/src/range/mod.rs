@@ -4,7 +4,7 @@ mod buckets;
 mod parse;
 mod scan;
 
-pub(crate) use parse::{RangeParser, parse_bounds};
+pub(crate) use parse::{RangeParser, parse_aggregators, parse_bounds};
 
 use crate::aggregation::{Aggregator, Grid};
 use crate::sample::{Sample, TIME_MAX};

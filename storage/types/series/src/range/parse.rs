@@ -20,7 +20,7 @@ pub(crate) fn parse_bounds(args: &Args<'_>, at: usize) -> Result<(u64, u64), Com
 }
 
 /// Reads names with commas between them.
-fn parse_aggregators(names: &[u8]) -> Result<Vec<Aggregator>, CommandError> {
+pub(crate) fn parse_aggregators(names: &[u8]) -> Result<Vec<Aggregator>, CommandError> {
     let parse = |name: &[u8]| match name {
         [] => Err(CommandError::Text("ERR TSDB: Empty aggregation type in list")),
         name => Aggregator::named(name).ok_or(aggregation::UNKNOWN),

@@ -85,12 +85,14 @@ fn read_rule(input: &mut PieceReader<'_>, version: u16) -> Result<Rule, LoadErro
         (Grid { duration, alignment }, Aggregator::numbered(aggregator).ok_or(LoadError::Invalid)?);
     let bucket = grid.bucket(start.min(TIME_MAX));
     let accumulator = Accumulator { aggregator, state: read_state(input, version, aggregator, bucket)? };
+    // An empty bucket of `twa` still has the sample before it.
+    let is_kept = has_samples || matches!(accumulator.state, State::Weighted(Weighted { count: 0, .. }));
     planted!(OpenBucketLost, let start = NO_BUCKET);
     Ok(Rule {
         destination,
         aggregator,
         grid,
-        open: (has_samples && start != NO_BUCKET).then_some(OpenBucket { bucket, accumulator }),
+        open: (is_kept && start != NO_BUCKET).then_some(OpenBucket { bucket, accumulator }),
     })
 }
 

@@ -180,3 +180,14 @@ fn the_first_versions_load_unless_they_have_rules() {
         assert!(load_words(version, &format!("{front} 0 1 sum 50 3 0 2.5 0")).is_err());
     }
 }
+
+#[test]
+fn a_stored_bucket_without_samples_gives_its_destination_nothing() {
+    for (version, rule) in [(8, "4 0 0.0 0.0 0"), (9, "3 0 0 0.0"), (9, "13 0 0 0.0 0 0.0 0 50 0 0 1 0 0")] {
+        let mut keyspace = Keyspace::with("TS.CREATE k;TS.CREATE d;TS.CREATERULE k d AGGREGATION last 1");
+        let words = format!("k 0 48 1 0 0.0 0 1 0 0 0.0 0 1 d 50 0 {rule} 0");
+        keyspace.values.insert(b"k".into(), load_words(version, &words).unwrap());
+        keyspace.ask("TS.MADD k 60 7 k 100 7");
+        assert_eq!(keyspace.ask("TS.RANGE d - +"), "50 7", "{rule}");
+    }
+}
