@@ -20,7 +20,9 @@ fuzz_target!(|file: &[u8]| {
     reader.feed(file);
     while let Ok(Some(item)) = reader.next_item(&loading) {
         let loaded = match item {
-            RdbItem::ModuleAux(data) if data.is_of(INDEXES_AUX) => data.read(|input| catalog.load_redis_indexes(input)),
+            RdbItem::ModuleAux(data) if data.is_of(INDEXES_AUX) => {
+                data.read(|input| catalog.load_redis_indexes(input, data.module.version()))
+            }
             RdbItem::ModuleAux(data) if data.is_of(DICTIONARIES_AUX) => {
                 data.read(|input| catalog.load_redis_dictionaries(input))
             }

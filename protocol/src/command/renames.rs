@@ -95,7 +95,14 @@ impl Renames {
     #[inline]
     pub fn lookup_recorded(&self, name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
         let found = lookup(name, subcommand);
-        if matches!(found, Lookup::UnknownCommand) { self.lookup(name, subcommand) } else { found }
+        if !matches!(found, Lookup::UnknownCommand) {
+            return found;
+        }
+        // Redis 8 records a change of its indexes under an internal name, such as `_FT.SYNUPDATE`.
+        if name.get(..4).is_some_and(|front| front.eq_ignore_ascii_case(b"_FT.")) {
+            return lookup(&name[1..], subcommand);
+        }
+        self.lookup(name, subcommand)
     }
 
     /// [`lookup_full_name`] by the names in force.

@@ -1,5 +1,7 @@
 //! The commands of JSON documents. Their handlers are in `storage/types/json`.
 
+pub use simurgh_json::Author;
+
 crate::family_handlers!(
     simurgh_json::commands:
     arrappend, arrindex, arrinsert, arrlen, arrpop, arrtrim, clear, debug, del, get, merge, mget, mset, numincrby,

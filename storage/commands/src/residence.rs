@@ -255,9 +255,11 @@ fn run_journaled(
     if cx.effects.is_recorded() && !cx.effects.is_replaced() {
         records.push(args.from(0).map(<[u8]>::to_vec).collect());
     }
-    // The client may have used a name that `rename-command` has given.
+    // The client may have used a name that `rename-command` has given. The letter case of a JSON command names its author.
     let name = command.spec().name.split('|').next().unwrap_or_default();
-    records.iter_mut().filter(|words| words[0] == args.at(0)).for_each(|words| words[0] = name.into());
+    if !args.is(0, name) {
+        records.iter_mut().filter(|words| words[0] == args.at(0)).for_each(|words| words[0] = name.into());
+    }
     let now_ms = cx.now_ms;
     cx.database_of(key).cold.iter_mut().for_each(|cold| cold.end_journal(key, now_ms, &records, steps));
     result

@@ -26,7 +26,7 @@ const LONG_TEXT_BYTES: usize = 4200;
 impl CommandGenerator {
     pub(super) fn json(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("json");
-        let all = match self.random.below(40) {
+        let mut all = match self.random.below(40) {
             0..6 => self.json_document(&key),
             6..13 => self.json_store(&key),
             13..20 => self.json_array_change(&key),
@@ -36,6 +36,10 @@ impl CommandGenerator {
             29 => words(&[b"JSON.DEBUG", b"MEMORY", &key, if self.swarm.is_some() { b"$.*" } else { b"$.none" }]),
             _ => self.json_read(&key),
         };
+        // These spellings run a command by the rules of another server.
+        if self.swarm.is_some() && all[0].starts_with(b"JSON") && self.random.one_in(8) {
+            all[0][..4].copy_from_slice(&self.from(&["jsoN", "JsoN", "JSoN", "jSOn"]));
+        }
         (all, Compare::Bytes)
     }
 

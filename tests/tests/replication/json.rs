@@ -120,6 +120,29 @@ fn follow_compares_the_contents_of_documents() {
 }
 
 #[test]
+#[ignore = "needs the oracles"]
+fn the_rules_of_a_foreign_primary_hold_on_further_replicas_and_after_a_restart() {
+    for options in ["--appendonly yes", "--appendonly yes --storage-engine fjall"] {
+        let mut redis = Peer::of(REDIS, "");
+        create(&mut redis);
+        let mut replica = Peer::ours(options);
+        replica.follow(redis.port());
+        replica.catch_up(&mut redis);
+        let mut second = replica.replica("");
+        run(&mut redis, "JSON.SET large $[-5000] 0; JSON.SET emptied $ [1]; JSON.DEL emptied $[0]");
+        replica.catch_up(&mut redis);
+        run_background_job(&mut replica.client, "BGREWRITEAOF");
+        run(&mut redis, "JSON.ARRAPPEND emptied $ 2; JSON.DEL emptied $[0]; JSON.NUMPOWBY number $ 40");
+        replica.catch_up(&mut redis);
+        second.catch_up(&mut redis);
+        assert_same(&mut redis, &mut second);
+        assert!(replica.server.terminate().unwrap().success());
+        replica.launch();
+        assert_same(&mut redis, &mut replica);
+    }
+}
+
+#[test]
 fn mset_and_mget_span_shards() {
     let mut ours = Peer::ours("--threads 2");
     let keys: Vec<_> = (0..40).map(|number| format!("k{number}")).collect();

@@ -17,6 +17,7 @@ mod keeping_up;
 mod key_access;
 mod migrate;
 mod missing_types;
+mod other_servers;
 mod peers;
 mod primary;
 mod proxy;

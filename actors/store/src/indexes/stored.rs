@@ -33,16 +33,15 @@ pub fn decode_catalog(mut catalog: Catalog, mut bytes: &[u8]) -> Result<Catalog,
     Ok(catalog)
 }
 
-/// Adds the indexes or dictionaries of Redis's query engine. Returns `None` for the data of another module.
-///
-/// Indexes are derived data, so a failure is only a warning.
+/// Adds the indexes or dictionaries of Redis's query engine. Returns `None` for another module's data, unless that is empty.
 pub fn load_module_data(catalog: &Catalog, data: &ModuleData<'_>) -> Option<Loaded> {
     let (module, unchanged) = (data.module, |warnings| Loaded { catalog: catalog.clone(), warnings });
-    let loaded = if data.is_of(INDEXES_AUX) {
-        data.read(|input| catalog.load_redis_indexes(input))
+    let loaded = if data.is_empty() {
+        Some(unchanged(Vec::new()))
+    } else if data.is_of(INDEXES_AUX) {
+        data.read(|input| catalog.load_redis_indexes(input, module.version()))
     } else if data.is_of(DICTIONARIES_AUX) {
-        // The one before the keys has no pieces.
-        data.read(|_| Ok(unchanged(Vec::new()))).or_else(|| data.read(|input| catalog.load_redis_dictionaries(input)))
+        data.read(|input| catalog.load_redis_dictionaries(input))
     } else if [INDEXES_AUX.0, DICTIONARIES_AUX.0].contains(&module.to_string().as_str()) {
         None
     } else {

@@ -90,9 +90,14 @@ pub struct ModuleData<'a> {
 }
 
 impl ModuleData<'_> {
-    /// Whether it has this name and version.
-    pub fn is_of(&self, (name, version): (&str, u16)) -> bool {
-        self.module == ModuleType::new(name, version)
+    /// Whether it has this name and one of these versions.
+    pub fn is_of(&self, (name, versions): (&str, RangeInclusive<u16>)) -> bool {
+        self.module.is_of(name, versions)
+    }
+
+    /// Whether it has no pieces, or only counts of zero. Many modules write that into every file.
+    pub fn is_empty(&self) -> bool {
+        self.pieces.chunks_exact(2).all(|piece| piece == [UNSIGNED as u8, 0])
     }
 
     /// Gives the pieces to `read`. Returns `None` if that fails, or leaves some unread.

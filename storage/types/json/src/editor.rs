@@ -28,6 +28,12 @@ pub(crate) struct Editor<'a> {
     dropped_weight: usize,
 }
 
+#[derive(Clone, Copy)]
+pub(crate) enum Overlap {
+    Repeated,
+    Nested,
+}
+
 /// What a successful edit leaves to its caller.
 pub(crate) struct Edited {
     pub has_changed: bool,
@@ -64,6 +70,11 @@ impl<'a> Editor<'a> {
         self.document.root()
     }
 
+    /// Whether the command has run before, here or on another node.
+    pub fn is_repeating(&self) -> bool {
+        self.limits.is_none()
+    }
+
     /// Must precede the first of several changes.
     fn keep_original(&mut self) {
         self.original.get_or_insert_with(|| self.document.clone());
@@ -94,7 +105,36 @@ impl<'a> Editor<'a> {
         Ok(locations)
     }
 
-    /// The same without repetitions, and without matches inside other matches.
+    /// The locations of the objects that lack the member in which a path ends.
+    pub fn locate_lacking(&mut self, path: &Path, name: &[u8]) -> Result<Vec<Vec<usize>>, JsonError> {
+        let mut parents = path.locate_parents(self.document.root(), self.work)?;
+        parents.retain(|parent| self.root().at(parent).object().is_some_and(|object| object.find(name).is_none()));
+        Ok(parents)
+    }
+
+    /// Refuses another server's write if two of the matches that count overlap in this way.
+    ///
+    /// Other servers change such matches in orders that differ between their releases.
+    pub fn check_overlaps(
+        &mut self,
+        path: &Path,
+        counts: fn(Value<'_>) -> bool,
+        clash: Overlap,
+    ) -> Result<(), JsonError> {
+        if !path.author.is_foreign() || path.is_singular() {
+            return Ok(());
+        }
+        let mut locations = self.locate(path)?;
+        locations.retain(|location| counts(self.root().at(location)));
+        locations.sort_unstable();
+        let clashes = |pair: &[Vec<usize>]| match clash {
+            Overlap::Repeated => pair[0] == pair[1],
+            Overlap::Nested => pair[0] != pair[1] && pair[1].starts_with(&pair[0]),
+        };
+        if locations.windows(2).any(clashes) { Err(JsonError::UncertainResult) } else { Ok(()) }
+    }
+
+    /// The locations of a path's matches without repetitions, and without matches inside other matches.
     pub fn locate_outermost(&mut self, path: &Path) -> Result<Vec<Vec<usize>>, JsonError> {
         let mut locations = self.locate(path)?;
         locations.sort_unstable();

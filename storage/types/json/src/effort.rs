@@ -72,11 +72,12 @@ fn steps_of_one_match(document: &Json, command: DataCommand, text: &[u8]) -> Opt
 }
 
 /// Each descent, each further query from the root and each counted repetition in a pattern may repeat a pass over the document for
-/// every value. Each further selector in brackets may double the work.
+/// every value. Each further selector in brackets may double the work, and each further condition adds a pass.
 fn steps_of_search(root: Value<'_>, text: &[u8]) -> usize {
     let count = |signs: &[u8]| text.iter().skip(1).filter(|byte| signs.contains(byte)).count();
     let passes = (descents(text).max(1) + count(b"${")).min(64) as u32;
     let pass = (root.weight() / WEIGHT_PER_STEP).max(2);
     let steps = pass.saturating_pow(passes).saturating_mul(1 << count(b",").min(32));
+    let steps = steps.saturating_mul(1 + count(b"|&") / 2);
     steps.min(Work::for_document(root).steps_left())
 }

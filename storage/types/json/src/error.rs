@@ -26,8 +26,8 @@ pub enum JsonError {
     ComputedPath,
     #[error("ERR the regular expression is too large")]
     PatternTooLarge,
-    #[error("ERR Unicode classes such as \\p{{L}} are not supported in regular expressions")]
-    UnicodeClass,
+    #[error("ERR this write might have another result here than on the server that first ran it")]
+    UncertainResult,
     #[error("ERR recursion limit exceeded")]
     DocumentTooDeep,
     #[error("ERR the document would exceed its maximum size (256 MiB, proto-max-bulk-len or maxmemory)")]

@@ -8,6 +8,7 @@
 //!            └─ text ─── value   packed bytes; above 4 KiB, a tree of shared parts
 //! ```
 
+mod author;
 pub mod commands;
 mod document;
 mod editor;
@@ -21,6 +22,7 @@ mod stored;
 mod text;
 mod value;
 
+pub use author::Author;
 pub use document::Json;
 pub use error::JsonError;
 pub use number::Number;

@@ -19,12 +19,25 @@ impl Precision {
     pub fn reduce(self, number: f64) -> Result<f64, JsonError> {
         let name = ["F16", "BF16", "F32", "F64"][self as usize];
         let rounded = self.round(number).ok_or(JsonError::FloatOutOfRange(name))?;
-        if self == Self::Double || rounded == 0.0 {
+        // Redis shows all digits of a whole number of 16 bits.
+        let is_whole = self != Self::Single && rounded.fract() == 0.0;
+        if self == Self::Double || rounded == 0.0 || is_whole {
             return Ok(rounded);
         }
         let fewest_places = -libm::log10(rounded.abs()).floor() as i32;
-        let mut decimals = (fewest_places..fewest_places + 9).map(|places| round_to_places(rounded, places));
+        let round = if self == Self::Single { f64::round_ties_even } else { f64::round };
+        let mut decimals = (fewest_places..fewest_places + 9).map(|places| round_to_places(rounded, places, round));
         Ok(decimals.find(|decimal| self.round(*decimal) == Some(rounded)).unwrap_or(rounded))
+    }
+
+    /// The number that these bits stand for. It may be no finite one.
+    pub fn decode(self, bits: u64) -> f64 {
+        match self {
+            Self::Half => decode_half(bits as u16),
+            Self::Brain => f32::from_bits((bits as u32) << 16).into(),
+            Self::Single => f32::from_bits(bits as u32).into(),
+            Self::Double => f64::from_bits(bits),
+        }
     }
 
     /// The nearest value of this precision, or `None` beyond its range.
@@ -39,6 +52,16 @@ impl Precision {
     }
 }
 
+fn decode_half(bits: u16) -> f64 {
+    let fraction = f64::from(bits & 0x3ff);
+    let magnitude = match i32::from(bits >> 10 & 31) {
+        0 => libm::ldexp(fraction, -24),
+        31 => f64::INFINITY,
+        exponent => libm::ldexp(fraction + 1024.0, exponent - 25),
+    };
+    if bits >> 15 == 0 { magnitude } else { -magnitude }
+}
+
 fn round_to_bits(number: f64, fraction_bits: i64, exponent_min: i64) -> f64 {
     let exponent = ((number.to_bits() >> 52 & 0x7ff) as i64 - 1023).max(exponent_min);
     let unit = f64::from_bits(((exponent - fraction_bits + 1023) as u64) << 52);
@@ -46,11 +69,11 @@ fn round_to_bits(number: f64, fraction_bits: i64, exponent_min: i64) -> f64 {
 }
 
 /// Only an exact power of ten gives the decimal's nearest float. Other decimals go through their text.
-fn round_to_places(number: f64, places: i32) -> f64 {
+fn round_to_places(number: f64, places: i32, round: fn(f64) -> f64) -> f64 {
     if let Some(power) = usize::try_from(places).ok().and_then(|places| POWERS_OF_TEN.get(places)) {
-        return (number * power).round_ties_even() / power;
+        return round(number * power) / power;
     }
-    let digits = (number * libm::pow(10.0, places.into())).round_ties_even();
+    let digits = round(number * libm::pow(10.0, places.into()));
     format!("{digits}e{}", -places).parse().expect("it is a number")
 }
 

@@ -1,6 +1,6 @@
 //! The stored form, which is Redis's `trietype0` in version 1: the count, then each entry's text, score and payload.
 //!
-//! Both strings end in a zero byte, and a score is a double.
+//! Both strings end in a zero byte, and a score is a double. Version 2 adds a number to each entry, which is 0 for a suggestion.
 
 use crate::dictionary::Dictionary;
 use crate::entry::Entry;
@@ -10,8 +10,12 @@ use simurgh_extension::{
 use simurgh_protocol::data_types;
 
 /// The type of dictionaries of suggestions.
-pub static SUGGESTIONS: ExtensionType =
-    ExtensionType { row: data_types::SUGGESTIONS, encoding: "raw", form: StoredForm::module(1), load };
+pub static SUGGESTIONS: ExtensionType = ExtensionType {
+    row: data_types::SUGGESTIONS,
+    encoding: "raw",
+    form: StoredForm::Module { written: 1, oldest: 1, newest: 2 },
+    load,
+};
 
 /// A step ends once it has written this much. A longer payload is written in parts of this size.
 const STEP_BYTES: usize = 30 * 1024;
@@ -19,7 +23,7 @@ const STEP_BYTES: usize = 30 * 1024;
 const FRAME_BYTES: usize = 32;
 
 /// Nothing is allocated for the count, so the input bounds the memory.
-fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>, LoadError> {
+fn load(input: &mut dyn ValueInput, version: u16) -> Result<Box<dyn Extension>, LoadError> {
     let (mut input, mut dictionary) = (PieceReader(input), Dictionary::default());
     for _ in 0..input.unsigned()? {
         let text = input.string()?.strip_suffix(&[0]).ok_or(LoadError::Invalid)?.to_vec();
@@ -29,6 +33,9 @@ fn load(input: &mut dyn ValueInput, _version: u16) -> Result<Box<dyn Extension>,
         // Redis means to end a payload with a zero too, but writes whatever byte follows it in memory.
         let (_, payload) = payload.split_last().ok_or(LoadError::Invalid)?;
         dictionary.put(Entry::new(&text, score, payload).ok_or(LoadError::Invalid)?);
+        if version >= 2 {
+            input.unsigned()?;
+        }
     }
     Ok(Box::new(dictionary))
 }

@@ -105,8 +105,13 @@ impl<'a> Standby<'a> {
                     database =
                         arguments.get(1).and_then(|word| parse_i64(word)?.try_into().ok()).ok_or_else(malformed)?;
                 } else if !arguments.is(0, "MULTI") && !arguments.is(0, "EXEC") {
-                    let record =
-                        AofRecord { arguments, database, in_transaction: false, offset: self.image.stream.offset };
+                    let record = AofRecord {
+                        arguments,
+                        database,
+                        in_transaction: false,
+                        is_foreign: false,
+                        offset: self.image.stream.offset,
+                    };
                     self.loader.run(&record, &self.source).await?;
                     self.image.unsaved_changes += 1;
                 }

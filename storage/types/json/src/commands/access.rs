@@ -12,7 +12,6 @@ pub(super) type Context<'a> = dyn FamilyContext + 'a;
 
 pub(super) const NO_KEY: CommandError =
     CommandError::Text("ERR could not perform this operation on a key that doesn't exist");
-pub(super) const NO_FORMAT: CommandError = CommandError::Text("ERR the FORMAT option is not supported");
 
 /// A path, with the text that errors repeat.
 pub(super) struct PathArgument<'a> {
@@ -22,15 +21,15 @@ pub(super) struct PathArgument<'a> {
 
 impl<'a> PathArgument<'a> {
     /// Without the argument it is the root as a legacy path.
-    pub fn parse(text: Option<&'a [u8]>) -> Result<Self, JsonError> {
+    pub fn parse(args: &Args<'_>, text: Option<&'a [u8]>) -> Result<Self, JsonError> {
         let text = text.unwrap_or(b".");
-        Ok(Self { path: Path::parse(text)?, text })
+        Ok(Self { path: Path::of_request(args, text)?, text })
     }
 
     /// The path after the key, of a command that takes at most `count_max` words.
     pub fn after_key(args: &Args<'a>, count_max: usize, command: &'static str) -> Result<Self, CommandError> {
         at_most(args, count_max, command)?;
-        Ok(Self::parse(args.get(2))?)
+        Ok(Self::parse(args, args.get(2))?)
     }
 
     /// See [`missing_path`].

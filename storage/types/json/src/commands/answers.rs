@@ -1,7 +1,7 @@
 //! The replies that follow from a path's dialect, and the limit of their size.
 
 use super::access::{Context, NO_KEY, PathArgument, edit};
-use crate::editor::Planned;
+use crate::editor::{Overlap, Planned};
 use crate::error::JsonError;
 use crate::value::Value;
 use simurgh_protocol::resp::Protocol;
@@ -61,6 +61,21 @@ impl Update<'_> {
             editor.change_each(&locations, plan)
         });
         answers?.ok_or(NO_KEY)
+    }
+
+    /// The same for a command that moves elements, and with them the matches inside an array.
+    pub fn shift<'c, T>(
+        &self,
+        cx: &mut Context<'_>,
+        plan: impl FnMut(Value<'_>) -> Planned<'c, Option<T>>,
+    ) -> Result<Vec<Option<T>>, CommandError> {
+        if self.path.path.author.is_foreign() {
+            let is_array = |value: Value<'_>| value.array().is_some();
+            edit(cx, self.key, self.event, |editor| {
+                Ok(editor.check_overlaps(&self.path.path, is_array, Overlap::Nested)?)
+            })?;
+        }
+        self.run(cx, plan)
     }
 
     /// A JSONPath gets every answer. A legacy path gets the last one of the right type, or else the error.

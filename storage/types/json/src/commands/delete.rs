@@ -1,8 +1,10 @@
 //! The commands that remove and empty values.
 
 use super::access::{Context, NO_KEY, PathArgument, edit, in_own_words};
+use crate::author::Author;
 use crate::document::Json;
-use crate::editor::Editor;
+use crate::editor::{Editor, Overlap};
+use crate::error::JsonError;
 use crate::number::Number;
 use crate::path::Path;
 use crate::value::{Change, Container, Kind, Node, Value};
@@ -30,16 +32,24 @@ pub fn del(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Returns their number, and whether that has left nothing.
+/// Returns their number, and whether the key must go.
 fn remove_matches(editor: &mut Editor<'_>, path: &Path) -> Result<(usize, bool), CommandError> {
+    editor.check_overlaps(path, |_| true, Overlap::Repeated)?;
     let mut locations = editor.locate_outermost(path)?;
     // A filter can match a scalar root, which nothing contains.
     locations.retain(|location| !location.is_empty());
+    let at_top = locations.iter().filter(|location| location.len() == 1).count();
+    let empties_root = at_top > 0 && editor.root().container().map(Container::len) == Some(at_top);
+    let removes_key = match path.author {
+        Author::Simurgh | Author::Redis8 => empties_root,
+        Author::SomeRedis if empties_root => return Err(JsonError::UncertainResult.into()),
+        Author::RedisStack | Author::SomeRedis | Author::Valkey => false,
+    };
     editor.each(&locations, |editor, location| {
         let (position, parent) = location.split_last().expect("it is not the root");
         Ok(editor.apply(parent, &Change::Remove(*position..position + 1))?)
     })?;
-    Ok((locations.len(), !locations.is_empty() && editor.root().container().is_some_and(Container::is_empty)))
+    Ok((locations.len(), removes_key))
 }
 
 /// `JSON.CLEAR key [path]`: empties arrays and objects, sets numbers to 0, and counts those that this changes.
@@ -48,7 +58,7 @@ pub fn clear(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let changed = edit(cx, args.at(1), "json.clear", |editor| {
         let locations = editor.locate_outermost(&path)?;
         editor.change_each(&locations, |value| {
-            let empty = cleared(value);
+            let empty = if path.author == Author::Valkey { cleared_by_valkey(value) } else { cleared(value) };
             let count = usize::from(empty.is_some());
             Ok((empty.map(Change::Replace), count))
         })
@@ -64,5 +74,14 @@ fn cleared(value: Value<'_>) -> Option<Node> {
         Value::Object(object) => (!object.is_empty()).then(|| Node::empty(Kind::Object)),
         Value::Number(number) => (number.to_f64() != 0.0).then(|| Node::of(Value::Number(Number::Integer(0)))),
         Value::Null | Value::Boolean(_) | Value::String(_) => None,
+    }
+}
+
+fn cleared_by_valkey(value: Value<'_>) -> Option<Node> {
+    match value {
+        Value::Boolean(_) => Some(Node::of(Value::Boolean(false))),
+        Value::String(_) => Some(Node::of(Value::String(b""))),
+        Value::Number(Number::Float(_)) => Some(Node::of(Value::Number(Number::Float(0.0)))),
+        Value::Null | Value::Number(_) | Value::Array(_) | Value::Object(_) => cleared(value),
     }
 }

@@ -1,7 +1,8 @@
 //! The commands that answer whole values.
 
-use super::access::{Context, NO_FORMAT, at_most, look, missing_path};
-use super::answers::{check_reply_size, reply_bytes_max};
+use super::access::{Context, at_most, look, missing_path};
+use super::answers::{check_reply_size, is_resp3, reply_bytes_max};
+use super::format::Format;
 use crate::document::Json;
 use crate::error::JsonError;
 use crate::number::Number;
@@ -14,14 +15,18 @@ use std::collections::BTreeSet;
 /// A path as the client wrote it, and parsed.
 type NamedPath<'a> = (&'a [u8], Projection);
 
-/// `JSON.GET key [INDENT text] [NEWLINE text] [SPACE text] [path ...]`: the matches as text. Several paths give an object.
+/// `JSON.GET key [INDENT text] [NEWLINE text] [SPACE text] [FORMAT format] [path ...]`: the matches as text.
+/// Several paths give an object.
 pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (layout, paths) = get_arguments(args)?;
+    let (layout, format, paths) = get_arguments(args, cx.reply())?;
     look(cx, args.at(1), |document, reply| {
         let Some(root) = document.map(Json::root) else {
             reply.null();
             return Ok(());
         };
+        if format != Format::Text {
+            return Ok(answer_in_format(root, &paths, format, layout, reply)?);
+        }
         let text = match &paths[..] {
             [] => write(root, layout, reply, root.weight(), |writer| writer.value(root))?,
             [(text, path)] => text_of_one(root, path, layout, reply, &mut Work::for_request())?
@@ -33,8 +38,9 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     })
 }
 
-fn get_arguments<'a>(args: &Args<'a>) -> Result<(Layout<'a>, Vec<NamedPath<'a>>), CommandError> {
+fn get_arguments<'a>(args: &Args<'a>, reply: &Reply) -> Result<(Layout<'a>, Format, Vec<NamedPath<'a>>), CommandError> {
     let (mut layout, mut paths) = (Layout::default(), Vec::new());
+    let mut format = Format::Text;
     let mut words = args.from(2);
     while let Some(word) = words.next() {
         let is = |option: &str| word.eq_ignore_ascii_case(option.as_bytes());
@@ -43,17 +49,50 @@ fn get_arguments<'a>(args: &Args<'a>) -> Result<(Layout<'a>, Vec<NamedPath<'a>>)
             _ if is("INDENT") => layout.indent = operand()?,
             _ if is("NEWLINE") => layout.newline = operand()?,
             _ if is("SPACE") => layout.space = operand()?,
-            _ if is("FORMAT") => return Err(NO_FORMAT),
+            // After a path, Redis lets the option pass in RESP2, and answers text.
+            _ if is("FORMAT") && !paths.is_empty() && !is_resp3(reply) => _ = operand()?,
+            _ if is("FORMAT") => format = Format::named(operand()?, "STRING", reply)?,
             // It asks that characters beyond ASCII stay as they are, which they always do.
             _ if is("NOESCAPE") => {}
             _ => paths.push((word, Projection::parse(word)?)),
         }
     }
-    Ok((layout, paths))
+    if paths.is_empty() && format != Format::Text {
+        paths.push((b"$", Projection::parse(b"$")?));
+    }
+    Ok((layout, format, paths))
+}
+
+/// An array of matches for each path, in either dialect.
+fn answer_in_format(
+    root: Value<'_>,
+    paths: &[NamedPath<'_>],
+    format: Format,
+    layout: Layout<'_>,
+    reply: &mut Reply,
+) -> Result<(), JsonError> {
+    let mut work = Work::for_document(root);
+    let matches = paths.iter().map(|(_, path)| path.terms(root, &mut work)).collect::<Result<Vec<_>, _>>()?;
+    check_reply_size(root, matches.iter().flatten().map(Term::value))?;
+    let end = reply.len() + reply_bytes_max(root);
+    reply.array(matches.len());
+    for terms in &matches {
+        reply.array(terms.len());
+        for term in terms {
+            if reply.is_stopped() {
+                return Ok(());
+            }
+            if reply.len() > end {
+                return Err(JsonError::ReplyTooLarge);
+            }
+            format.answer(reply, term.value(), layout)?;
+        }
+    }
+    Ok(())
 }
 
 /// The text stops where the reply would, so that it never takes much more memory than the client may have.
-fn write(
+pub(super) fn write(
     root: Value<'_>,
     layout: Layout<'_>,
     reply: &mut Reply,
@@ -112,31 +151,42 @@ fn text_of_one(
     write(root, layout, reply, weight_of(&terms), |writer| write_matches(writer, &terms, is_legacy)).map(Some)
 }
 
-/// One JSONPath among the paths gives all of them its form of reply.
+/// One JSONPath among the paths gives all of them its form of reply. A computed value has that form by itself.
 fn text_of_several(
     root: Value<'_>,
     paths: &[NamedPath<'_>],
     layout: Layout<'_>,
     reply: &mut Reply,
 ) -> Result<Vec<u8>, CommandError> {
-    let is_legacy = paths.iter().all(|(_, path)| path.is_legacy());
+    let has_json_path = paths.iter().any(|(text, path)| !path.is_legacy() && text.contains(&b'$'));
     let mut work = Work::for_document(root);
     let (mut seen, mut members) = (BTreeSet::new(), Vec::new());
     for (text, path) in paths.iter().filter(|(text, _)| seen.insert(*text)) {
+        let is_legacy = path.is_legacy() && !has_json_path;
         let terms = shown_terms(root, path, is_legacy, &mut work)?;
-        members.push((*text, terms.ok_or_else(|| CommandError::repeats("ERR Path '", text, "' does not exist"))?));
+        let terms = terms.ok_or_else(|| CommandError::repeats("ERR Path '", text, "' does not exist"))?;
+        members.push((*text, (terms, is_legacy)));
     }
-    let weight = members.iter().map(|(_, terms)| weight_of(terms)).sum();
+    let weight = members.iter().map(|(_, (terms, _))| weight_of(terms)).sum();
     Ok(write(root, layout, reply, weight, |writer| {
-        writer.container(Kind::Object, members.into_iter(), |writer, terms| write_matches(writer, &terms, is_legacy));
+        writer.container(Kind::Object, members.into_iter(), |writer, (terms, is_legacy)| {
+            write_matches(writer, &terms, is_legacy)
+        });
     })?)
 }
 
 /// `JSON.MGET key [key ...] path`: the matches in each key as text. A null stands for a key without a document.
 pub fn mget(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let path = Projection::parse(args.at(args.len() - 1))?;
     let keys = args.from(1).take(args.len() - 2);
     cx.reply().array(keys.len());
+    let path = match Projection::parse(args.at(args.len() - 1)) {
+        // As in Redis, a malformed path matches in no key.
+        Err(JsonError::Path { .. }) => {
+            keys.for_each(|_| cx.reply().null());
+            return Ok(());
+        }
+        path => path?,
+    };
     let mut work = Work::for_request();
     for key in keys {
         let text = cx.look(key, |document: Option<&Json>, reply| match document.filter(|_| !reply.is_stopped()) {

@@ -160,7 +160,7 @@ pub fn debug(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 fn memory(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     at_most(args, 4, "json.debug")?;
     let key = args.get(2).ok_or(CommandError::WrongArity("json.debug"))?;
-    let path = PathArgument::parse(args.get(3))?;
+    let path = PathArgument::parse(args, args.get(3))?;
     look(cx, key, |document, reply| {
         let sizes: Vec<usize> = match document {
             Some(document) if path.path.is_root() => vec![document.bytes()],

@@ -4,8 +4,10 @@ mod access;
 mod answers;
 mod arrays;
 mod delete;
+mod format;
 mod get;
 mod inspect;
+mod mset;
 mod scalars;
 mod set;
 
@@ -13,5 +15,6 @@ pub use arrays::{arrappend, arrindex, arrinsert, arrpop, arrtrim};
 pub use delete::{clear, del};
 pub use get::{get, mget, resp};
 pub use inspect::{arrlen, debug, objkeys, objlen, strlen, type_of};
+pub use mset::mset;
 pub use scalars::{numincrby, nummultby, numpowby, strappend, toggle};
-pub use set::{merge, mset, set};
+pub use set::{merge, set};

@@ -1,8 +1,11 @@
 //! The commands that change numbers, strings and booleans.
 
-use super::access::{Context, PathArgument, at_most, with_code, wrong_value};
+use super::access::{Context, NO_KEY, PathArgument, at_most, edit, with_code, wrong_value};
 use super::answers::{Update, answer_each, is_resp3};
 use super::get::write_resp;
+use crate::author::Author;
+use crate::editor::Editor;
+use crate::error::JsonError;
 use crate::number::{Arithmetic, Number};
 use crate::text::{self, TextWriter};
 use crate::value::{Change, Node, Value};
@@ -31,12 +34,51 @@ fn calculate(
 ) -> Result<(), CommandError> {
     let path = PathArgument::after_key(args, 4, name)?;
     let operand = text::parse(args.at(3)).map_err(with_code)?;
-    let results = Update { key: args.at(1), path: &path, event: name }.run(cx, |value| {
-        let Some(number) = value.number() else { return Ok((None, None)) };
-        let result = operator.apply(number, operand.value().number().ok_or(CommandError::Text("bad input number"))?)?;
-        Ok((Some(Change::Replace(Node::of(Value::Number(result)))), Some(result)))
-    })?;
-    answer_numbers(cx.reply(), &path, results)
+    let results = edit(cx, args.at(1), name, |editor| {
+        let locations = editor.locate(&path.path)?;
+        editor.each(&locations, |editor, location| {
+            let Some(number) = editor.root().at(location).number() else { return Ok(None) };
+            let operand = operand.value().number().ok_or(CommandError::Text("bad input number"))?;
+            let result = result_at(editor, location, path.path.author, operator, [number, operand])?;
+            editor.apply(location, &Change::Replace(Node::of(Value::Number(result))))?;
+            Ok(Some(result))
+        })
+    });
+    answer_numbers(cx.reply(), &path, results?.ok_or(NO_KEY)?)
+}
+
+/// At the ends of the ranges, Redis 8 has other rules for an array that holds only integers or only floats.
+fn result_at(
+    editor: &mut Editor<'_>,
+    location: &[usize],
+    author: Author,
+    operator: Arithmetic,
+    [number, operand]: [Number; 2],
+) -> Result<Number, JsonError> {
+    let are_integers = !number.is_float() && !operand.is_float();
+    let is_in_range = operator.apply(number, operand).is_ok_and(|result| result.is_float() != are_integers);
+    if is_in_range
+        || !matches!(author, Author::Simurgh | Author::Redis8)
+        || !is_among_its_kind(editor, location, number)?
+    {
+        return operator.apply_as(author, number, operand);
+    }
+    match are_integers.then(|| operator.widening(number, operand)).flatten() {
+        Some(result) => Ok(result),
+        // A release without these rules has run the command, and it must not fail now.
+        None if author.is_foreign() || editor.is_repeating() => operator.apply_as(author, number, operand),
+        None if operand.is_float() && !number.is_float() => Err(JsonError::NotFinite),
+        None => Err(JsonError::IntegerOverflow),
+    }
+}
+
+fn is_among_its_kind(editor: &mut Editor<'_>, location: &[usize], number: Number) -> Result<bool, JsonError> {
+    let Some(array) = location.split_last().and_then(|(_, parent)| editor.root().at(parent).array()) else {
+        return Ok(false);
+    };
+    let is_uniform = array.values().all(|value| value.number().map(Number::is_float) == Some(number.is_float()));
+    let steps = array.len() / 4;
+    editor.spend(steps).map(|()| is_uniform)
 }
 
 /// RESP3 has an array for either dialect, and RESP2 has JSON text.
@@ -63,7 +105,7 @@ fn answer_numbers(
 /// `JSON.STRAPPEND key [path] string`: extends each string, and answers the new lengths in bytes.
 pub fn strappend(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     at_most(args, 4, "json.strappend")?;
-    let path = PathArgument::parse(args.get(2).filter(|_| args.len() == 4))?;
+    let path = PathArgument::parse(args, args.get(2).filter(|_| args.len() == 4))?;
     let operand = text::parse(args.at(args.len() - 1)).map_err(with_code)?;
     let not_a_string = || wrong_value("string", &String::from_utf8_lossy(&operand.value().to_text()));
     let update = Update { key: args.at(1), path: &path, event: "json.strappend" };

@@ -1,21 +1,22 @@
-//! The commands that store values: JSON.SET, JSON.MSET and JSON.MERGE.
+//! The commands that store values: JSON.SET and JSON.MERGE.
 
-use super::access::{Context, NO_FORMAT, edit, in_own_words};
+use super::access::{Context, edit};
 use super::arrays::OUT_OF_BOUNDS;
+use crate::author::Author;
 use crate::document::Json;
-use crate::editor::{Editor, work_within};
+use crate::editor::{Editor, Overlap};
+use crate::error::JsonError;
 use crate::merge::merge_at;
-use crate::path::{LastStep, Path, Work};
+use crate::path::{LastStep, Path};
 use crate::precision::Precision;
 use crate::text;
-use crate::value::{Change, Node};
+use crate::value::{Change, DEPTH_MAX, Node};
 use simurgh_protocol::{Args, CommandError};
-use std::collections::BTreeMap;
 
-const NOT_AT_ROOT: CommandError = CommandError::Text("ERR new objects must be created at the root");
+pub(super) const NOT_AT_ROOT: CommandError = CommandError::Text("ERR new objects must be created at the root");
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Condition {
+pub(super) enum Condition {
     Always,
     /// NX.
     IfAbsent,
@@ -26,7 +27,7 @@ enum Condition {
 /// `JSON.SET key path value [NX | XX] [FPHA type]`: replaces each match, or adds a member. It answers a null if it does neither.
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (condition, precision) = set_options(args)?;
-    let (key, path) = (args.at(1), Path::parse(args.at(2))?);
+    let (key, path) = (args.at(1), Path::of_request(args, args.at(2))?);
     let value = text::parse_with_precision(args.at(3), precision)?;
     let is_set = match edit(cx, key, "json.set", |editor| set_matches(editor, &path, &value, condition))? {
         Some(is_set) => is_set,
@@ -46,11 +47,24 @@ fn set_options(args: &Args<'_>) -> Result<(Condition, Option<Precision>), Comman
                 at += 1;
                 precision = Some(named_precision(args.get(at).ok_or(CommandError::WrongArity("json.set"))?)?);
             }
-            _ => return Err(if args.is(at, "FORMAT") { NO_FORMAT } else { CommandError::Syntax }),
+            _ => {
+                check_format(args, at)?;
+                at += 1;
+            }
         }
         at += 1;
     }
     Ok((condition, precision))
+}
+
+/// Both formats that are supported mean JSON text.
+fn check_format(args: &Args<'_>, at: usize) -> Result<(), CommandError> {
+    match args.get(at + 1).filter(|_| args.is(at, "FORMAT")) {
+        Some(b"JSON" | b"STRING") => Ok(()),
+        Some(b"BSON") => Err(CommandError::Text("ERR FORMAT BSON is not supported")),
+        Some(_) => Err(CommandError::Text("ERR wrong format")),
+        None => Err(CommandError::Syntax),
+    }
 }
 
 fn named_precision(word: &[u8]) -> Result<Precision, CommandError> {
@@ -58,7 +72,7 @@ fn named_precision(word: &[u8]) -> Result<Precision, CommandError> {
     named.map(|(_, precision)| precision).ok_or(CommandError::Text("ERR invalid FPHA type"))
 }
 
-fn answer(cx: &mut Context<'_>, is_set: bool) -> Result<(), CommandError> {
+pub(super) fn answer(cx: &mut Context<'_>, is_set: bool) -> Result<(), CommandError> {
     if is_set {
         cx.reply().ok();
     } else {
@@ -82,38 +96,96 @@ fn create(
     Ok(true)
 }
 
-/// Returns whether it has set anything.
-fn set_matches(editor: &mut Editor<'_>, path: &Path, value: &Node, condition: Condition) -> Result<bool, CommandError> {
+/// Returns whether it has set something, and passed over nothing.
+pub(super) fn set_matches(
+    editor: &mut Editor<'_>,
+    path: &Path,
+    value: &Node,
+    condition: Condition,
+) -> Result<bool, CommandError> {
+    if path.author != Author::Redis8 && value.value().container().is_some() {
+        editor.check_overlaps(path, |_| true, Overlap::Nested)?;
+    }
     let locations = editor.locate_outermost(path)?;
     match (locations.is_empty(), condition) {
+        // Valkey logs a command only if its condition has held.
+        _ if path.author == Author::Valkey && !path.is_singular() => set_as_valkey(editor, path, locations, value),
         (true, Condition::IfPresent) | (false, Condition::IfAbsent) => Ok(false),
         (true, _) => add_member(editor, path, value),
-        (false, _) => {
-            editor.check_copies(locations.len(), value)?;
-            let change = Change::Replace(value.clone());
-            editor.each(&locations, |editor, location| Ok(editor.apply(location, &change)?)).map(|_| true)
+        (false, _) => replace_each(editor, path, locations, value),
+    }
+}
+
+/// Passes over the places at which the value would lie too deep. For another server that is an error, because it may have no limit.
+pub(super) fn replace_each(
+    editor: &mut Editor<'_>,
+    path: &Path,
+    mut locations: Vec<Vec<usize>>,
+    value: &Node,
+) -> Result<bool, CommandError> {
+    let matches = locations.len();
+    if !path.is_root() && !path.author.is_foreign() {
+        let depth = value.value().depth();
+        locations.retain(|location| location.len() + depth <= DEPTH_MAX);
+    }
+    editor.check_copies(locations.len(), value)?;
+    let change = Change::Replace(value.clone());
+    editor.each(&locations, |editor, location| Ok(editor.apply(location, &change)?))?;
+    Ok(matches > 0 && locations.len() == matches)
+}
+
+/// With a path such as `$[*].name`, Valkey also adds the member to each object that lacks it.
+fn set_as_valkey(
+    editor: &mut Editor<'_>,
+    path: &Path,
+    locations: Vec<Vec<usize>>,
+    value: &Node,
+) -> Result<bool, CommandError> {
+    editor.begin_changes();
+    if let Some(name) = path.last_name() {
+        let parents = editor.locate_lacking(path, name)?;
+        // After a single replacement, Valkey's module 1.0 adds the old value in place of the new one.
+        if locations.len() == 1 && !parents.is_empty() {
+            return Err(JsonError::UncertainResult.into());
+        }
+        for parent in parents {
+            add_to(editor, path, &parent, name, value)?;
         }
     }
+    replace_each(editor, path, locations, value).map(|_| true)
 }
 
 /// For a path without a match: adds the member that it names, if the object exists.
 fn add_member(editor: &mut Editor<'_>, path: &Path, value: &Node) -> Result<bool, CommandError> {
     match path.split_last(editor.root()).ok_or(CommandError::Text("ERR wrong static path"))? {
+        (LastStep::Index, _) if path.author == Author::Valkey => Ok(false),
         (LastStep::Index, _) => Err(OUT_OF_BOUNDS),
-        (LastStep::Name(name), Some(parent)) if editor.root().at(&parent).object().is_some() => {
-            editor.apply(&parent, &Change::Add { name, value: value.clone() })?;
-            Ok(true)
-        }
-        (LastStep::Name(_), _) => Ok(false),
+        (LastStep::Name(name), Some(parent)) => add_to(editor, path, &parent, name, value),
+        (LastStep::Name(_), None) => Ok(false),
+    }
+}
+
+/// The parent has no member of this name.
+pub(super) fn add_to(
+    editor: &mut Editor<'_>,
+    path: &Path,
+    parent: &[usize],
+    name: &[u8],
+    value: &Node,
+) -> Result<bool, CommandError> {
+    if editor.root().at(parent).object().is_none() {
+        return Ok(false);
+    }
+    match editor.apply(parent, &Change::Add { name, value: value.clone() }) {
+        Err(JsonError::DocumentTooDeep) if !path.author.is_foreign() => Ok(false),
+        added => Ok(added.map(|()| true)?),
     }
 }
 
 /// `JSON.MERGE key path patch`: applies a merge patch to each match. Without a match, it stores the patch as JSON.SET would.
 pub fn merge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    if args.len() > 4 {
-        return Err(if args.is(4, "FORMAT") { NO_FORMAT } else { CommandError::Syntax });
-    }
-    let (key, path, patch) = (args.at(1), Path::parse(args.at(2))?, text::parse(args.at(3))?);
+    (4..args.len()).step_by(2).try_for_each(|at| check_format(args, at))?;
+    let (key, path, patch) = (args.at(1), Path::of_request(args, args.at(2))?, text::parse(args.at(3))?);
     let is_merged = match edit(cx, key, "json.merge", |editor| merge_matches(editor, &path, &patch))? {
         Some(is_merged) => is_merged,
         None => create(cx, key, &path, patch, "json.merge")?,
@@ -129,70 +201,14 @@ fn merge_matches(editor: &mut Editor<'_>, path: &Path, patch: &Node) -> Result<b
     if locations.is_empty() {
         return add_member(editor, path, patch);
     }
+    let depth = patch.value().depth();
+    if locations.iter().any(|location| location.len() + depth > DEPTH_MAX) {
+        return if path.author.is_foreign() { Err(JsonError::DocumentTooDeep.into()) } else { Ok(false) };
+    }
+    editor.check_overlaps(path, |_| true, Overlap::Nested)?;
     editor.check_copies(locations.len(), patch)?;
     editor.allow_for(patch.value());
     editor.begin_changes();
     editor.each(&locations, |editor, location| Ok(merge_at(editor, &mut location.to_vec(), patch.value())?))?;
     Ok(true)
-}
-
-/// `JSON.MSET key path value [key path value ...]`: several JSON.SET in their order, all or none.
-pub fn mset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    if args.len() % 3 != 1 {
-        return Err(CommandError::WrongArity("json.mset"));
-    }
-    let (mut drafts, mut changed_keys) = (BTreeMap::new(), Vec::new());
-    let mut work = work_within(cx.client_limits());
-    for at in (1..args.len()).step_by(3) {
-        let (key, path, value) = (args.at(at), Path::parse(args.at(at + 1))?, text::parse(args.at(at + 2))?);
-        if set_in_draft(cx, &mut drafts, &mut work, key, &path, value)? {
-            changed_keys.push(key);
-        } else if cx.client_limits().is_some() {
-            // A Redis that has run this request skipped the path, so only a client is refused.
-            return Err(CommandError::repeats("ERR Path '", args.at(at + 1), "' does not exist"));
-        }
-    }
-    for key in changed_keys {
-        if let Some(draft) = drafts.remove(key) {
-            replace(cx, key, draft)?;
-        }
-        cx.notify("json.mset", key);
-    }
-    answer(cx, true)
-}
-
-/// Sets a value in a copy of the key's document. Returns whether the path allowed that.
-fn set_in_draft<'a>(
-    cx: &mut Context<'_>,
-    drafts: &mut BTreeMap<&'a [u8], Json>,
-    work: &mut Work,
-    key: &'a [u8],
-    path: &Path,
-    value: Node,
-) -> Result<bool, CommandError> {
-    let stored = cx.edit(key, |document: Option<&mut Json>, _| Ok(document.cloned())).map_err(in_own_words)?;
-    let (draft, is_set) = match drafts.remove(key).or(stored) {
-        _ if path.is_root() => (Json { root: value }, true),
-        None => return Err(NOT_AT_ROOT),
-        Some(mut draft) => {
-            let set = |editor: &mut Editor<'_>| set_matches(editor, path, &value, Condition::Always);
-            let (is_set, _) = Editor::run(&mut draft, cx.client_limits(), work, set)?;
-            (draft, is_set)
-        }
-    };
-    drafts.insert(key, draft);
-    Ok(is_set)
-}
-
-/// A key that exists keeps its expiry.
-fn replace(cx: &mut Context<'_>, key: &[u8], mut draft: Json) -> Result<(), CommandError> {
-    let mut swap =
-        |document: Option<&mut Json>| document.map(|document| std::mem::swap(document, &mut draft)).is_some();
-    if cx.edit(key, |document, _| Ok(swap(document)))? {
-        cx.changed(key);
-        cx.discard(Box::new(draft));
-    } else {
-        cx.store(key, Box::new(draft));
-    }
-    Ok(())
 }

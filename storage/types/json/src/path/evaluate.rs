@@ -4,6 +4,7 @@ use super::pattern::Extent;
 use super::select::{MATCH_STEPS, Selection};
 use super::syntax::{Expression, Function, Query, Relation};
 use super::terms::{Term, Terms};
+use crate::author::Author;
 use crate::error::JsonError;
 use crate::number::Arithmetic;
 use crate::value::Value;
@@ -77,6 +78,8 @@ impl<'a> Selection<'a, '_> {
         let is_missing = left.as_slice().is_empty() || right.as_slice().is_empty();
         match relation {
             Relation::Equal => self.any_pair(left, right, &mut Self::equal),
+            // Valkey compares only values of one type.
+            Relation::NotEqual if self.author == Author::Valkey => self.any_in_order(left, right, Ordering::is_ne),
             Relation::NotEqual => {
                 Ok(is_missing || self.any_pair(left, right, &mut |this, a, b| Ok(!this.equal(a, b)?))?)
             }
@@ -84,7 +87,7 @@ impl<'a> Selection<'a, '_> {
             Relation::LessOrEqual => self.any_in_order(left, right, Ordering::is_le),
             Relation::Greater => self.any_in_order(left, right, Ordering::is_gt),
             Relation::GreaterOrEqual => self.any_in_order(left, right, Ordering::is_ge),
-            Relation::Contains => self.any_match(left, right, Extent::Anywhere),
+            Relation::Contains => self.any_match(left, right, Extent::Operator),
             Relation::In | Relation::NotIn => {
                 let members = self.elements(right)?.map_or(Terms::Nothing, Terms::List);
                 Ok(self.any_pair(left, &members, &mut Self::equal)? == (relation == Relation::In))

@@ -92,7 +92,7 @@ impl Parser<'_> {
         }
         if self.is_in_filter && self.eat("@") {
             let has_name = self.rest().first().is_some_and(u8::is_ascii_alphabetic);
-            let first = has_name.then(|| self.segment_after_dots(false)).transpose()?;
+            let first = (has_name || self.is_at_wildcard()).then(|| self.segment_after_dots(false)).transpose()?;
             return self.query(first).map(Expression::FromCurrent);
         }
         if self.eat("(") {
@@ -103,6 +103,13 @@ impl Parser<'_> {
             Some(literal) => Ok(Expression::Literal(literal)),
             None => self.call(Vec::new()),
         }
+    }
+
+    /// Tells `@* == 1` from the product in `@*2 == 1`.
+    fn is_at_wildcard(&self) -> bool {
+        let Some(rest) = self.rest().strip_prefix(b"*").map(<[u8]>::trim_ascii_start) else { return false };
+        rest.first().is_some_and(|next| b".[])&|,".contains(next))
+            || RELATIONS.iter().any(|(sign, _)| rest.starts_with(sign.as_bytes()))
     }
 
     fn literal(&mut self) -> Result<Option<Node>, JsonError> {
@@ -136,7 +143,12 @@ impl Parser<'_> {
     fn call(&mut self, mut arguments: Vec<Expression>) -> Parsed {
         let unknown = self.expected("a path, a literal or a function");
         let name = self.take_while(|byte| byte.is_ascii_lowercase());
-        let (_, function) = FUNCTIONS.iter().find(|(known, _)| known.as_bytes() == name).ok_or(unknown)?;
+        let function = match FUNCTIONS.iter().find(|(known, _)| known.as_bytes() == name) {
+            Some((_, function)) => function,
+            // In a filter it stays an error, because a negation would make a write reach every item.
+            None if !arguments.is_empty() && !self.is_in_filter => &Function::Unknown,
+            None => return Err(unknown),
+        };
         self.expect("(")?;
         let mut has_more = self.peek() != Some(b')');
         while has_more {

@@ -103,18 +103,19 @@ impl NumberFunction {
 
 impl Aggregate {
     fn apply(self, terms: &[Term<'_>]) -> Option<Number> {
-        let numbers: Vec<Number> = terms.iter().map(|term| term.value().number()).collect::<Option<_>>()?;
-        let (first, rest) = numbers.split_first()?;
-        let mean = |of: &dyn Fn(f64) -> f64| {
-            numbers.iter().map(|number| of(number.to_f64())).sum::<f64>() / numbers.len() as f64
+        let numbers: Vec<f64> =
+            terms.iter().map(|term| Some(term.value().number()?.to_f64())).collect::<Option<_>>()?;
+        let reduce = |combine: fn(f64, f64) -> f64| numbers.iter().copied().reduce(combine);
+        let sum = reduce(|sum, number| sum + number)?;
+        let average = sum / numbers.len() as f64;
+        let squares = numbers.iter().map(|number| (number - average) * (number - average));
+        let result = match self {
+            Self::Min => reduce(f64::min)?,
+            Self::Max => reduce(f64::max)?,
+            Self::Sum => sum,
+            Self::Average => average,
+            Self::Deviation => (squares.sum::<f64>() / numbers.len() as f64).sqrt(),
         };
-        let average = mean(&|number| number);
-        match self {
-            Self::Min => numbers.iter().copied().min_by(|left, right| left.compare(*right)),
-            Self::Max => numbers.iter().copied().max_by(|left, right| left.compare(*right)),
-            Self::Sum => rest.iter().try_fold(*first, |sum, number| Arithmetic::Add.apply(sum, *number).ok()),
-            Self::Average => Number::finite(average).ok(),
-            Self::Deviation => Number::finite(mean(&|number| (number - average) * (number - average)).sqrt()).ok(),
-        }
+        Number::finite(result).ok()
     }
 }

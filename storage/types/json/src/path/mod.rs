@@ -17,10 +17,12 @@ mod tokens;
 pub(crate) use select::{Work, from_start};
 pub(crate) use terms::Term;
 
+use crate::author::Author;
 use crate::error::JsonError;
 use crate::value::Value;
 use parser::Parser;
 use select::{Selection, keep};
+use simurgh_protocol::Args;
 use syntax::{Expression, Query, Selector};
 
 /// A parsed path. An index can keep it, and apply it to many documents.
@@ -28,6 +30,10 @@ use syntax::{Expression, Query, Selector};
 pub struct Path {
     query: Query,
     is_legacy: bool,
+    /// Whose rules find the matches of a write.
+    pub(crate) author: Author,
+    /// Redis logs its command even if that changes nothing.
+    is_always_logged: bool,
 }
 
 /// The last step of a path that names one place.
@@ -37,12 +43,22 @@ pub(crate) enum LastStep<'a> {
 }
 
 impl Path {
+    fn new(query: Query, is_legacy: bool) -> Self {
+        Self { query, is_legacy, author: Author::Simurgh, is_always_logged: false }
+    }
+
     /// Reads a path of either dialect.
     pub fn parse(text: &[u8]) -> Result<Self, JsonError> {
         match Projection::parse(text)? {
             Projection::Path(path) => Ok(path),
             Projection::Computed(_) => Err(JsonError::ComputedPath),
         }
+    }
+
+    /// Reads a path of this request.
+    pub(crate) fn of_request(args: &Args<'_>, text: &[u8]) -> Result<Self, JsonError> {
+        let is_always_logged = args.is(0, "JSON.MSET") || args.is(0, "JSON.ARRPOP");
+        Ok(Self { author: Author::of(args), is_always_logged, ..Self::parse(text)? })
     }
 
     /// Whether it is written without `$`.
@@ -69,7 +85,7 @@ impl Path {
 
     /// The locations of the same matches.
     pub(crate) fn locate(&self, root: Value<'_>, work: &mut Work) -> Result<Vec<Vec<usize>>, JsonError> {
-        locate(&self.query.segments, root, work)
+        locate(&self.query.segments, root, work, self)
     }
 
     /// For a singular path below the root: its last step, and the location of what the earlier steps match.
@@ -77,13 +93,49 @@ impl Path {
         let (last, earlier) = self.query.segments.split_last().filter(|_| self.is_singular())?;
         let step =
             if let [Selector::Name(name)] = &last.selectors[..] { LastStep::Name(name) } else { LastStep::Index };
-        Some((step, locate(earlier, root, &mut Work::unlimited()).ok()?.pop()))
+        Some((step, locate(earlier, root, &mut Work::unlimited(), self).ok()?.pop()))
+    }
+
+    /// The name in its last step, if that selects one member and no step descends.
+    pub(crate) fn last_name(&self) -> Option<&[u8]> {
+        let segments = &self.query.segments;
+        let last = segments.last().filter(|_| segments.iter().all(|segment| !segment.descends))?;
+        if let [Selector::Name(name)] = &last.selectors[..] { Some(name) } else { None }
+    }
+
+    /// The locations that all steps but the last match.
+    pub(crate) fn locate_parents(&self, root: Value<'_>, work: &mut Work) -> Result<Vec<Vec<usize>>, JsonError> {
+        let earlier = self.query.segments.split_last().map_or(&[][..], |(_, earlier)| earlier);
+        locate(earlier, root, work, self)
     }
 }
 
-fn locate(segments: &[syntax::Segment], root: Value<'_>, work: &mut Work) -> Result<Vec<Vec<usize>>, JsonError> {
+fn locate(
+    segments: &[syntax::Segment],
+    root: Value<'_>,
+    work: &mut Work,
+    path: &Path,
+) -> Result<Vec<Vec<usize>>, JsonError> {
     let mut locations = Vec::new();
-    Selection::new(root, work).visit(segments, root, &mut |_, location| keep(&mut locations, location.to_vec()))?;
+    let mut selection = Selection::new(root, work);
+    selection.author = path.author;
+    selection.visit(segments, root, &mut |_, location| keep(&mut locations, location.to_vec()))?;
+    // If Redis has changed something and all matches are doubtful, its release takes them.
+    let doubtful = selection.doubtful_matches;
+    if doubtful > 0 && (doubtful < locations.len() || path.is_always_logged) {
+        return Err(JsonError::UncertainResult);
+    }
+    if path.author == Author::Valkey {
+        // Valkey may read a wildcard and a filter as one step.
+        let is_one_step = |pair: &[syntax::Segment]| {
+            matches!((&pair[0].selectors[..], &pair[1].selectors[..]), ([Selector::Wildcard], [Selector::Filter(_)]))
+        };
+        if segments.windows(2).any(is_one_step) {
+            return Err(JsonError::UncertainResult);
+        }
+        locations.sort_unstable();
+        locations.dedup();
+    }
     Ok(locations)
 }
 
@@ -100,15 +152,21 @@ impl Projection {
             return parser.whole_expression().map(Self::of);
         }
         match parser.clone().whole_legacy_path() {
-            Ok(query) => Ok(Self::Path(Path { query, is_legacy: true })),
-            Err(error) if !text.contains(&b'$') => Err(error),
+            Ok(query) => Ok(Self::Path(Path::new(query, true))),
+            Err(error) if !text.contains(&b'$') => Self::computed_from_legacy(text).ok_or(error),
             Err(error) => parser.whole_expression().map(Self::of).map_err(|_| error),
         }
     }
 
+    /// An expression may begin with a legacy path, as `price * 2` does.
+    fn computed_from_legacy(text: &[u8]) -> Option<Self> {
+        let rooted = [b"$.", text.strip_prefix(b".").unwrap_or(text)].concat();
+        Parser::new(&rooted).and_then(Parser::whole_expression).map(Self::of).ok()
+    }
+
     fn of(expression: Expression) -> Self {
         if let Expression::FromRoot(query) = expression {
-            return Self::Path(Path { query, is_legacy: false });
+            return Self::Path(Path::new(query, false));
         }
         Self::Computed(expression)
     }

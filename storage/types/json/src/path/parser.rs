@@ -1,6 +1,6 @@
 //! Reads the segments and selectors of a path.
 
-use super::syntax::{Expression, Query, Segment, Selector, Slice};
+use super::syntax::{Expression, Filter, Query, Segment, Selector, Slice};
 use crate::error::JsonError;
 
 const PATH_BYTES_MAX: usize = 64 * 1024;
@@ -49,7 +49,11 @@ impl<'a> Parser<'a> {
     }
 
     fn end<T>(mut self, parsed: T) -> Result<T, JsonError> {
-        if self.peek().is_none() { Ok(parsed) } else { Err(self.expected("the end of the path")) }
+        if self.peek().is_none() {
+            Ok(parsed)
+        } else {
+            Err(self.expected("one of the following: ., [, the end of the path"))
+        }
     }
 
     pub fn deepen(&mut self) -> Result<(), JsonError> {
@@ -110,9 +114,10 @@ impl<'a> Parser<'a> {
 
     fn filter(&mut self) -> Result<Selector, JsonError> {
         let was_in_filter = std::mem::replace(&mut self.is_in_filter, true);
+        let start = self.at;
         let condition = self.nested(Self::condition)?;
         self.is_in_filter = was_in_filter;
-        Ok(Selector::Filter(Box::new(condition)))
+        Ok(Selector::Filter(Box::new(Filter { condition, text_bytes: self.at - start })))
     }
 
     fn index_or_slice(&mut self) -> Result<Selector, JsonError> {

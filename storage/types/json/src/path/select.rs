@@ -1,8 +1,9 @@
 //! Applies segments to a document, within a limit of work.
 
 use super::pattern::Patterns;
-use super::syntax::{Expression, Segment, Selector, Slice};
+use super::syntax::{Expression, Filter, Segment, Selector, Slice};
 use super::terms::Term;
+use crate::author::Author;
 use crate::error::JsonError;
 use crate::value::{Container, Value};
 use simurgh_protocol::meter::Meter;
@@ -13,6 +14,12 @@ const STEPS_BASE: usize = 1 << 20;
 const STEPS_PER_WEIGHT: usize = 32;
 /// What each of several documents in a request adds. It is enough to compile a usual pattern.
 const STEPS_PER_DOCUMENT: usize = 4096;
+/// A long filter, such as a list of ids, earns steps for each item that it tests: so many for each byte of its text.
+const STEPS_PER_FILTER_BYTE: usize = 2;
+/// The usual steps cover a filter up to this length.
+const SHORT_FILTER_BYTES: usize = 32;
+/// The most that the filters of a request can earn.
+const FILTER_STEPS_MAX: usize = 1 << 26;
 /// The most values in a list of matches. Each takes about 50 bytes while the request runs, and may stand for one byte of the document.
 const MATCHES_MAX: usize = 1 << 22;
 /// What a match costs, since it is kept in memory.
@@ -24,12 +31,14 @@ const RECURSION_MAX: usize = 384;
 pub(crate) struct Work {
     steps: Meter,
     matches_max: usize,
+    /// What long filters can still earn.
+    filter_steps: usize,
 }
 
 impl Work {
     /// For a request that adds its documents as it reaches them. Naming a key again must not earn it the whole base again.
     pub fn for_request() -> Self {
-        Self { steps: Meter::new(STEPS_BASE), matches_max: MATCHES_MAX }
+        Self { steps: Meter::new(STEPS_BASE), matches_max: MATCHES_MAX, filter_steps: FILTER_STEPS_MAX }
     }
 
     pub fn for_document(root: Value<'_>) -> Self {
@@ -39,7 +48,7 @@ impl Work {
     }
 
     pub fn unlimited() -> Self {
-        Self { steps: Meter::UNLIMITED, matches_max: usize::MAX }
+        Self { steps: Meter::UNLIMITED, matches_max: usize::MAX, filter_steps: 0 }
     }
 
     pub fn steps_left(&self) -> usize {
@@ -52,6 +61,13 @@ impl Work {
 
     pub fn allow_for(&mut self, value: Value<'_>) {
         self.steps.raise(STEPS_PER_DOCUMENT + STEPS_PER_WEIGHT * value.weight());
+    }
+
+    fn allow_for_filter(&mut self, filter: &Filter, items: usize) {
+        let steps_per_item = STEPS_PER_FILTER_BYTE * filter.text_bytes.saturating_sub(SHORT_FILTER_BYTES);
+        let earned = items.saturating_mul(steps_per_item).min(self.filter_steps);
+        self.filter_steps -= earned;
+        self.steps.raise(earned);
     }
 
     #[inline]
@@ -74,13 +90,23 @@ pub(super) struct Selection<'a, 'w> {
     pub root: Value<'a>,
     pub work: &'w mut Work,
     pub patterns: Patterns,
+    pub author: Author,
+    /// The matches that only some releases of the author have.
+    pub doubtful_matches: usize,
     /// The positions on the way to the present value. A filter's query continues it.
     trail: Vec<usize>,
 }
 
 impl<'a, 'w> Selection<'a, 'w> {
     pub fn new(root: Value<'a>, work: &'w mut Work) -> Self {
-        Self { root, work, patterns: Patterns::default(), trail: Vec::new() }
+        Self {
+            root,
+            work,
+            patterns: Patterns::default(),
+            author: Author::Simurgh,
+            doubtful_matches: 0,
+            trail: Vec::new(),
+        }
     }
 
     pub fn collect(&mut self, segments: &'a [Segment], start: Value<'a>) -> Result<Vec<Term<'a>>, JsonError> {
@@ -124,12 +150,17 @@ impl<'a, 'w> Selection<'a, 'w> {
         found: Found<'_, 'a>,
     ) -> Result<(), JsonError> {
         while let [Segment { descends: false, selectors }, rest @ ..] = segments
-            && let [Selector::Filter(condition)] = &selectors[..]
-            && self.test(condition, value)?
+            && let [Selector::Filter(filter)] = &selectors[..]
+            && self.test(&filter.condition, value)?
         {
             segments = rest;
         }
-        if segments.is_empty() { self.visit(segments, value, found) } else { Ok(()) }
+        if !segments.is_empty() {
+            return Ok(());
+        }
+        // Redis 8.10 no longer does so.
+        self.doubtful_matches += usize::from(matches!(self.author, Author::Redis8 | Author::SomeRedis));
+        self.visit(segments, value, found)
     }
 
     fn enter(
@@ -166,10 +197,50 @@ impl<'a, 'w> Selection<'a, 'w> {
                 None => Ok(()),
             },
             Selector::Wildcard => self.select_where(None, container, rest, found),
-            Selector::Filter(condition) => self.select_where(Some(condition), container, rest, found),
+            Selector::Filter(filter) => self.filter(filter, value, container, rest, found),
             Selector::Slice(slice) if value.array().is_some() => self.select_slice(*slice, container, rest, found),
             Selector::Slice(_) => Ok(()),
         }
+    }
+
+    fn filter(
+        &mut self,
+        filter: &'a Filter,
+        value: Value<'a>,
+        container: Container<'a>,
+        rest: &'a [Segment],
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        self.work.allow_for_filter(filter, container.len());
+        match (self.author, value) {
+            // Valkey tests an object itself, and not its members.
+            (Author::Valkey, Value::Object(_)) => self.visit_if(&filter.condition, value, rest, found),
+            // In RedisJSON 2.8.3, a write misses the members that a filter selects.
+            (Author::RedisStack | Author::SomeRedis, Value::Object(_)) => {
+                let mut doubtful = self.doubtful_matches;
+                self.select_where(Some(&filter.condition), container, rest, &mut |value, location| {
+                    doubtful += 1;
+                    found(value, location)
+                })?;
+                self.doubtful_matches = doubtful;
+                Ok(())
+            }
+            _ => self.select_where(Some(&filter.condition), container, rest, found),
+        }
+    }
+
+    fn visit_if(
+        &mut self,
+        condition: &'a Expression,
+        value: Value<'a>,
+        rest: &'a [Segment],
+        found: Found<'_, 'a>,
+    ) -> Result<(), JsonError> {
+        // This step adds nothing to the trail, which bounds the stack for all others.
+        if rest.len() > RECURSION_MAX / 16 {
+            return Err(JsonError::PathTooDeep);
+        }
+        if self.test(condition, value)? { self.visit(rest, value, found) } else { Ok(()) }
     }
 
     fn child(&mut self, selector: &Selector, value: Value<'a>) -> Result<Option<(usize, Value<'a>)>, JsonError> {
@@ -180,7 +251,10 @@ impl<'a, 'w> Selection<'a, 'w> {
                 object.find(name)
             }
             (Selector::Index(index), Value::Array(array)) => {
-                usize::try_from(from_start(*index, array.len())).ok().and_then(|at| Some((at, array.get(at)?)))
+                let lowest = if self.author.is_redis() { 0 } else { i64::MIN };
+                usize::try_from(from_start(*index, array.len()).max(lowest))
+                    .ok()
+                    .and_then(|at| Some((at, array.get(at)?)))
             }
             _ => None,
         })

@@ -33,7 +33,13 @@ pub(super) enum Selector {
     Index(i64),
     Wildcard,
     Slice(Slice),
-    Filter(Box<Expression>),
+    Filter(Box<Filter>),
+}
+
+#[derive(Debug)]
+pub(super) struct Filter {
+    pub condition: Expression,
+    pub text_bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -111,6 +117,8 @@ pub(crate) enum Function {
     Append,
     OfNumber(NumberFunction),
     OfNumbers(Aggregate),
+    /// It has no result.
+    Unknown,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -71,7 +71,7 @@ impl<'de> Visitor<'de> for &mut Parser {
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<(), E> {
-        self.scalar(Value::Number(i64::try_from(number).map_or(Number::Unsigned(number), Number::Integer)))
+        self.scalar(Value::Number(Number::of_unsigned(number)))
     }
 
     fn visit_f64<E>(self, number: f64) -> Result<(), E> {

@@ -35,11 +35,29 @@ fn a_failure_at_one_match_undoes_the_others() {
 #[test]
 fn mset_sees_its_earlier_parts_and_fails_as_a_whole() {
     check("{}", "JSON.MSET k $.a {} k $.a.b 1", "+OK", r#"{"a":{"b":1}}"#);
-    refused("{}", "JSON.MSET k $.a 1 k $.b.c 1", "-ERR Path '$.b.c' does not exist");
-    let mut replica = Keyspace::with("{}");
-    replica.limits = None;
-    assert_eq!(replica.ask(&["JSON.MSET", "k", "$.a", "1", "k", "$.b.c", "1"]), "+OK");
-    assert_eq!(replica.get("."), r#"{"a":1}"#);
+    refused("{}", "JSON.MSET k $.a 1 k $..c 1", "-ERR wrong static path");
+}
+
+#[test]
+fn mset_passes_over_a_path_without_a_parent() {
+    check("{}", "JSON.MSET k $.b.c 1 k $.a 1", "nil", r#"{"a":1}"#);
+    check("[[1]]", "JSON.MSET k $[0] 2 k $[0][0] 3", "nil", "[2]");
+}
+
+#[test]
+fn a_foreign_write_with_an_uncertain_result_is_refused() {
+    const UNCERTAIN: &str = "-ERR this write might have another result here than on the server that first ran it";
+    refused("[1]", "JSoN.DEL k $[0]", UNCERTAIN);
+    refused("[1,2,3]", "JsoN.DEL k $[0,0]", UNCERTAIN);
+    refused("[[[1]]]", "jsoN.ARRINSERT k $..* 0 0", UNCERTAIN);
+    refused(r#"[{"a":2},[2]]"#, "jsoN.DEL k $.*[?(@>1)]", UNCERTAIN);
+    refused("[[2]]", "jSOn.DEL k $[*][?(@>1)]", UNCERTAIN);
+}
+
+#[test]
+fn an_array_of_integers_has_the_unsigned_range_too() {
+    check("[9223372036854775807]", "JSON.NUMINCRBY k [0] 1", "\"9223372036854775808\"", "[9223372036854775808]");
+    refused("[18446744073709551615]", "JSON.NUMINCRBY k [0] 1", "-ERR numeric overflow");
 }
 
 #[test]
@@ -76,8 +94,8 @@ fn nothing_in_a_request_is_ignored() {
     refused("[1]", "JSON.SET k $ [1]2", "-trailing characters at line 1 column 4");
     refused("[1]", "JSON.DEL k $ more", "-ERR wrong number of arguments for 'json.del' command");
     refused("[1]", "JSON.ARRPOP k $ x", "-Couldn't parse as integer");
-    refused("[1]", "JSON.GET k FORMAT EXPAND $", "-ERR the FORMAT option is not supported");
-    refused("[1]", "JSON.MGET k a[0", "-Error occurred on position 3, expected ]");
+    refused("[1]", "JSON.SET k $ 1 FORMAT BSON", "-ERR FORMAT BSON is not supported");
+    refused("[1]", "JSON.DEL k a[0", "-Error occurred on position 3, expected ]");
 }
 
 #[test]

@@ -25,12 +25,16 @@ fn no_change_makes_a_document_too_deep_to_load() {
     assert_eq!(keyspace.ask(&["JSON.SET", "k", "$", &nested(128)]), "-recursion limit exceeded at line 1 column 128");
     keyspace.limits = None;
     let innermost = format!("${}", "[0]".repeat(126));
-    for (command, value) in [("JSON.SET", "[[]]"), ("JSON.MERGE", r#"{"a":{}}"#), ("JSON.ARRAPPEND", "[]")] {
+    for (command, value) in [("JSON.SET", "[[]]"), ("JSON.MERGE", r#"{"a":{}}"#)] {
+        assert_eq!(keyspace.ask(&[command, "k", &innermost, value]), "nil");
+    }
+    // Redis Stack has no such limit, so its write must not be passed over.
+    for (command, value) in [("jsoN.SET", "[[]]"), ("jsoN.MERGE", r#"{"a":{}}"#), ("JSON.ARRAPPEND", "[]")] {
         assert_eq!(keyspace.ask(&[command, "k", &innermost, value]), "-ERR recursion limit exceeded");
     }
     assert_eq!(keyspace.ask(&["JSON.ARRAPPEND", "k", &innermost, "1"]), "[:1]");
     assert_eq!(keyspace.ask(&["JSON.SET", "k", &innermost, "{}"]), "+OK");
-    assert_eq!(keyspace.ask(&["JSON.MERGE", "k", &innermost, r#"{"a":1,"b":[]}"#]), "-ERR recursion limit exceeded");
+    assert_eq!(keyspace.ask(&["JSON.MERGE", "k", &innermost, r#"{"a":1,"b":[]}"#]), "nil");
     assert_eq!(keyspace.get(&innermost), "[{}]");
 }
 
@@ -57,6 +61,7 @@ fn a_path_that_multiplies_its_matches_is_refused() {
     assert_eq!(keyspace.ask(&["JSON.ARRAPPEND", "k", &format!("${}", "[0,0]".repeat(13)), "1"]), TOO_MUCH_WORK);
     let mut keyspace = Keyspace::with(&array(&string(100_000), 2));
     assert_eq!(keyspace.get("$[?@=~'(x{30}){30}y']"), TOO_MUCH_WORK);
+    assert_eq!(keyspace.get(&format!("$[?@=~'(?i){}']", r"\\p{Any}".repeat(200))), TOO_MUCH_WORK);
     assert_eq!(keyspace.get("$[?@=~'(x{999}){999}']"), "-ERR the regular expression is too large");
 }
 
@@ -144,4 +149,11 @@ fn only_a_large_part_is_freed_in_the_background() {
     assert_eq!(keyspace.discarded, 0);
     keyspace.run(&["JSON.DEL", "k", "a"]);
     assert_eq!(keyspace.discarded, 1);
+}
+
+#[test]
+fn a_long_filter_earns_its_work() {
+    let mut keyspace = Keyspace::with(&array("500", 4000));
+    let conditions: Vec<_> = (0..100).map(|id| format!("@=={id}")).collect();
+    assert_eq!(keyspace.get(&format!("$[?({})]", conditions.join("||"))), "[]");
 }

@@ -74,6 +74,10 @@ fn a_path_can_compute_a_value() {
         ("$.n.min() * $.n.max() + sum($.n)", "[1.0]"),
         ("$.o[0].q.append(avg([1,2]), stddev([1,3]), $.o[*].p)", "[1,2,1.5,1.0,[1,2]]"),
         ("$.s.sum()", "[]"),
+        ("$.n.bogus()", "[]"),
+        ("n[0] * 2", "[8]"),
+        ("$.n[?@*2==8]", "[4]"),
+        ("$.o[0].q.min()", "[1.0]"),
         ("length($.n, 1)", "[]"),
     ]);
     let refusal = Keyspace::with(DOCUMENT).ask(&["JSON.DEL", "k", "$.n.first()"]);
@@ -101,7 +105,15 @@ fn a_bad_path_is_refused_with_its_position() {
     ] {
         assert!(keyspace.get(path).starts_with("-Error occurred on position "), "{path}");
     }
-    assert!(keyspace.get(r"$.s[?@=~'\\p{L}']").starts_with("-ERR Unicode classes"));
+}
+
+#[test]
+fn a_pattern_knows_unicode() {
+    let mut keyspace = Keyspace::with(r#"["Émile","Zoë","Al","7","a\rb"]"#);
+    assert_eq!(keyspace.get("$[?@=~'(?i)^émile']"), r#"["Émile"]"#);
+    assert_eq!(keyspace.get(r"$[?@=~'^\\w{3,40}$']"), r#"["Émile","Zoë"]"#);
+    assert_eq!(keyspace.get(r"$[?@=~'^\\p{Lu}']"), r#"["Émile","Zoë","Al"]"#);
+    assert_eq!(keyspace.get("$[?@=~'a.b']"), r#"["a\rb"]"#);
 }
 
 const TOKENS: &str = r#"$ $ @ . . .. * [ [ ] ] [? [?@ ( ) , : ~ ! - + / % == < =~ && || n o p é 0 1 -1 1e

@@ -76,8 +76,12 @@ pub fn save(mut frozen: Box<dyn Frozen>) -> Vec<u8> {
 
 /// The text of the loaded document.
 pub fn load(stored: &[u8]) -> Result<String, LoadError> {
+    load_version(stored, 3)
+}
+
+fn load_version(stored: &[u8], version: u16) -> Result<String, LoadError> {
     let mut input = Input(stored);
-    let document: Box<dyn Any> = (JSON.load)(&mut input, 3)?;
+    let document: Box<dyn Any> = (JSON.load)(&mut input, version)?;
     Ok(String::from_utf8(document.downcast_ref::<Json>().unwrap().root().to_text()).unwrap())
 }
 
@@ -93,6 +97,32 @@ fn the_bytes_are_those_of_redis() {
     let dumped = b"\x05\x0f{\"a\":[1.5,\"x\"]}";
     assert_eq!(save(freeze(&Keyspace::with(r#"{"a": [1.5, "x"]}"#))), dumped);
     assert_eq!(load(dumped).unwrap(), r#"{"a":[1.5,"x"]}"#);
+}
+
+#[test]
+fn the_older_versions_load() {
+    let nodes = b"\x02\x20\x02\x01\x02\x81\0\0\0\0\0\0\0\x80\x05\x01a\x02\x10\x05\x011";
+    assert_eq!(load_version(nodes, 0).unwrap(), r#"{"a":true}"#);
+    assert_eq!(load_version(b"\x05\x03[1]\x02\x00", 2).unwrap(), "[1]");
+    assert_eq!(load_version(b"\x05\x03[1]\x02\x01\x05\x01i", 2), Err(LoadError::Input));
+}
+
+#[test]
+fn cbor_that_is_no_document_is_refused() {
+    let nested = |depth| [vec![0x81; depth], vec![0]].concat();
+    assert!(load_version(&stored(&nested(127)), 4).is_ok());
+    for (fault, cbor) in [
+        ("too deep", &nested(128)[..]),
+        ("two values", b"\x01\x01"),
+        ("a false count", b"\x9b\xff\xff\xff\xff\xff\xff\xff\xff\x01"),
+        ("a name that is no text", b"\xa1\x01\x01"),
+        ("no UTF-8", b"\x61\xff"),
+        ("infinity", b"\xf9\x7c\x00"),
+        ("NaN in a typed array", b"\xd8\x55\x44\xff\xff\xff\xff"),
+        ("half an element", b"\xd8\x4d\x41\x00"),
+    ] {
+        assert_eq!(load_version(&stored(cbor), 4), Err(LoadError::Invalid), "{fault}");
+    }
 }
 
 #[test]

@@ -7,16 +7,27 @@
 //! | rule | kind, count of prefixes, prefixes; filter and the three special fields, each after a flag; score, language |
 //!
 //! Most strings end in a zero byte.
+//!
+//! | version | changes |
+//! | --- | --- |
+//! | 18 | a field may have a path |
+//! | 21 | a vector field says whether a document has several vectors |
+//! | 22 | a graph is a tiered index |
+//! | 23 | a shape field has its kind of coordinates |
+//! | 24 | the rule ends with INDEXALL |
+//! | 25 | a vector field has no capacity and no block size; a graph has its epsilon; SVS-VAMANA |
+//! | 27 | an HNSW field has one more number, which is 0 for an index in memory |
 
 use super::Catalog;
 use crate::error::{SearchError, shown};
 use crate::text::Language;
 use simurgh_extension::{LoadError, PieceReader, ValueInput};
+use std::ops::{RangeBounds, RangeInclusive};
 
-/// The name and the version of the module data with the indexes.
-pub const INDEXES_AUX: (&str, u16) = ("ft_index0", 23);
-/// The same for the dictionaries. Redis writes it before the keys without pieces, and after them with the dictionaries.
-pub const DICTIONARIES_AUX: (&str, u16) = ("scdtype00", 1);
+/// The name and the versions of the module data with the indexes.
+pub const INDEXES_AUX: (&str, RangeInclusive<u16>) = ("ft_index0", 17..=27);
+/// The same for the dictionaries. Redis Stack writes it before the keys without pieces, and after them with the dictionaries.
+pub const DICTIONARIES_AUX: (&str, RangeInclusive<u16>) = ("scdtype00", 1..=1);
 
 /// Each flag is set unless FT.CREATE had the option.
 const STORED_PARTS: [(u64, &str); 4] = [(0x1, "NOOFFSETS"), (0x2, "NOFIELDS"), (0x10, "NOFREQS"), (0x40, "NOHL")];
@@ -38,6 +49,11 @@ const LAST_OPTIONS: [(u64, &str); 6] = [
 const IS_DYNAMIC: u64 = 0x10;
 const IS_CASE_SENSITIVE: u64 = 0x1;
 
+const FLAT: u64 = 0;
+const HNSW: u64 = 1;
+const TIERED: u64 = 2;
+const SVS: u64 = 3;
+
 type Loading<T> = Result<T, LoadError>;
 
 /// A catalog with what a file of Redis held.
@@ -45,27 +61,28 @@ type Loading<T> = Result<T, LoadError>;
 pub struct Loaded {
     /// The catalog with the additions.
     pub catalog: Catalog,
-    /// For the log: what was well-formed, but refused.
+    /// Each names a definition that is lost.
     pub warnings: Vec<String>,
 }
 
 impl Catalog {
     /// Adds the indexes of [`INDEXES_AUX`]. It reads the pieces after the one that says when they were saved, but not their end.
-    pub fn load_redis_indexes(&self, input: &mut dyn ValueInput) -> Loading<Loaded> {
-        self.load(input, Reader::index)
+    pub fn load_redis_indexes(&self, input: &mut dyn ValueInput, version: u16) -> Loading<Loaded> {
+        self.load(input, version, Reader::index)
     }
 
     /// The same for the [`DICTIONARIES_AUX`] that follows the keys.
     pub fn load_redis_dictionaries(&self, input: &mut dyn ValueInput) -> Loading<Loaded> {
-        self.load(input, Reader::dictionary)
+        self.load(input, 1, Reader::dictionary)
     }
 
     fn load<'a>(
         &self,
         input: &'a mut dyn ValueInput,
+        version: u16,
         read: fn(&mut Reader<'a>) -> Loading<Vec<Words>>,
     ) -> Loading<Loaded> {
-        let mut reader = Reader(PieceReader(input));
+        let mut reader = Reader { pieces: PieceReader(input), version };
         let mut loaded = Loaded { catalog: self.clone(), warnings: Vec::new() };
         for _ in 0..reader.number()? {
             let commands = read(&mut reader)?;
@@ -102,19 +119,27 @@ impl Words {
     }
 }
 
-struct Reader<'a>(PieceReader<'a>);
+struct Reader<'a> {
+    pieces: PieceReader<'a>,
+    version: u16,
+}
 
 impl Reader<'_> {
     fn number(&mut self) -> Loading<u64> {
-        self.0.unsigned()
+        self.pieces.unsigned()
+    }
+
+    /// A number that only these versions have.
+    fn number_in(&mut self, versions: impl RangeBounds<u16>) -> Loading<Option<u64>> {
+        versions.contains(&self.version).then(|| self.number()).transpose()
     }
 
     fn bytes(&mut self) -> Loading<Vec<u8>> {
-        Ok(self.0.string()?.into_owned())
+        Ok(self.pieces.string()?.into_owned())
     }
 
     fn string(&mut self) -> Loading<Vec<u8>> {
-        Ok(self.0.string()?.strip_suffix(b"\0").ok_or(LoadError::Invalid)?.to_vec())
+        Ok(self.pieces.string()?.strip_suffix(b"\0").ok_or(LoadError::Invalid)?.to_vec())
     }
 
     fn optional_string(&mut self) -> Loading<Option<Vec<u8>>> {
@@ -132,7 +157,7 @@ impl Reader<'_> {
 
     fn dictionary(&mut self) -> Loading<Vec<Words>> {
         let mut words = Words::begin("FT.DICTADD", &self.string()?);
-        let terms = self.list(|reader| reader.string().and_then(|term| reader.0.double().map(|_score| term)))?;
+        let terms = self.list(|reader| reader.string().and_then(|term| reader.pieces.double().map(|_score| term)))?;
         let is_empty = terms.is_empty();
         words.0.extend(terms);
         Ok(if is_empty { Vec::new() } else { vec![words] })
@@ -167,9 +192,13 @@ impl Reader<'_> {
                 words.0.extend([option.into(), text]);
             }
         }
-        let score = self.0.double()?;
-        let language = Language::numbered(self.number()?).ok_or(LoadError::Invalid)?;
-        words.say(&format!("SCORE {score} LANGUAGE {}", language.name()));
+        let score = self.pieces.double()?;
+        // FT.CREATE refuses an unknown language, so only this index is lost.
+        let language = Language::numbered(self.number()?).map_or("unknown", Language::name);
+        words.say(&format!("SCORE {score} LANGUAGE {language}"));
+        if self.number_in(24..)? == Some(1) {
+            words.say("INDEXALL ENABLE");
+        }
         Ok(())
     }
 
@@ -186,12 +215,13 @@ impl Reader<'_> {
 
     fn field(&mut self) -> Loading<Words> {
         let name = self.string()?;
-        let mut words = Words(vec![self.optional_string()?.unwrap_or_else(|| name.clone()), "AS".into(), name]);
+        let path = if self.version >= 18 { self.optional_string()? } else { None };
+        let mut words = Words(vec![path.unwrap_or_else(|| name.clone()), "AS".into(), name]);
         let (kind, options, _sortable_place) = (self.number()?, self.number()?, self.number()?);
         match kind {
             _ if options & IS_DYNAMIC != 0 => return Err(LoadError::Invalid),
             0x1 => {
-                let (_ordinal, weight) = (self.number()?, self.0.double()?);
+                let (_ordinal, weight) = (self.number()?, self.pieces.double()?);
                 words.say(&format!("TEXT WEIGHT {weight}"));
                 words.say_options(options, &TEXT_OPTIONS);
             }
@@ -199,6 +229,7 @@ impl Reader<'_> {
             0x4 => words.say("GEO"),
             0x8 => self.tag(&mut words)?,
             0x10 => self.vector(&mut words)?,
+            0x20 if self.version < 23 => words.say("GEOSHAPE FLAT"),
             0x20 => words.say(self.choice(&["GEOSHAPE FLAT", "GEOSHAPE SPHERICAL"])?),
             _ => return Err(LoadError::Invalid),
         }
@@ -219,21 +250,60 @@ impl Reader<'_> {
     /// A graph is saved as a tiered index: a number that says so, the inner algorithm, and a threshold.
     fn vector(&mut self, words: &mut Words) -> Loading<()> {
         let _blob_bytes = self.number()?;
-        let is_graph = match self.number()? {
-            0 => false,
-            2 if self.number()? == 1 => self.number().map(|_threshold| true)?,
-            _ => return Err(LoadError::Invalid),
+        let mut algorithm = self.number()?;
+        if algorithm == TIERED {
+            algorithm = self.number()?;
+            let _threshold = self.number()?;
+        }
+        let element = self.choice(&["FLOAT32", "FLOAT64", "BFLOAT16", "FLOAT16", "INT8", "UINT8"])?;
+        let dimension = self.number()?;
+        let metric = self.choice(&["L2", "IP", "COSINE"])?;
+        let _is_multiple = self.number_in(21..)?;
+        let _capacity = self.number_in(..25)?;
+        let mut parameters = Words::default();
+        parameters.say(&format!("TYPE {element} DIM {dimension} DISTANCE_METRIC {metric}"));
+        let name = match algorithm {
+            FLAT => self.number_in(..25).map(|_block_size| "VECTOR FLAT"),
+            HNSW => self.hnsw(&mut parameters).map(|()| "VECTOR HNSW"),
+            SVS => self.svs(&mut parameters).map(|()| "VECTOR SVS-VAMANA"),
+            _ => Err(LoadError::Invalid),
         };
-        let element = self.choice(&["FLOAT32", "FLOAT64", "BFLOAT16", "FLOAT16"])?;
-        let (dimension, metric) = (self.number()?, self.choice(&["L2", "IP", "COSINE"])?);
-        let (_is_multiple, _capacity) = (self.number()?, self.number()?);
-        let shared = format!("TYPE {element} DIM {dimension} DISTANCE_METRIC {metric}");
-        if is_graph {
-            let (m, construction, runtime) = (self.number()?, self.number()?, self.number()?);
-            words.say(&format!("VECTOR HNSW 12 {shared} M {m} EF_CONSTRUCTION {construction} EF_RUNTIME {runtime}"));
-        } else {
-            let _block_size = self.number()?;
-            words.say(&format!("VECTOR FLAT 6 {shared}"));
+        words.say_list(name?, parameters.0);
+        Ok(())
+    }
+
+    fn hnsw(&mut self, words: &mut Words) -> Loading<()> {
+        for name in ["M", "EF_CONSTRUCTION", "EF_RUNTIME"] {
+            self.parameter(name, words)?;
+        }
+        if self.version >= 25 {
+            self.epsilon(words)?;
+        }
+        self.number_in(27..).map(drop)
+    }
+
+    fn svs(&mut self, words: &mut Words) -> Loading<()> {
+        let _compression = self.number()?;
+        self.parameter("GRAPH_MAX_DEGREE", words)?;
+        self.parameter("CONSTRUCTION_WINDOW_SIZE", words)?;
+        let _reduced_dimension = self.number()?;
+        self.parameter("SEARCH_WINDOW_SIZE", words)?;
+        self.epsilon(words)
+    }
+
+    /// Zero stands for the default.
+    fn parameter(&mut self, name: &str, words: &mut Words) -> Loading<()> {
+        let value = self.number()?;
+        if value != 0 {
+            words.say(&format!("{name} {value}"));
+        }
+        Ok(())
+    }
+
+    fn epsilon(&mut self, words: &mut Words) -> Loading<()> {
+        let epsilon = self.pieces.double()?;
+        if epsilon != 0.0 {
+            words.say(&format!("EPSILON {epsilon}"));
         }
         Ok(())
     }

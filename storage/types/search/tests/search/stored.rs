@@ -97,7 +97,7 @@ fn node_with(catalog: Catalog) -> Node {
 #[test]
 fn the_indexes_of_redis_load() {
     let mut pieces = Pieces::of(PIECES);
-    let loaded = Catalog::default().load_redis_indexes(&mut pieces).unwrap();
+    let loaded = Catalog::default().load_redis_indexes(&mut pieces, 23).unwrap();
     assert_eq!((pieces.remaining(), loaded.warnings), (0, Vec::new()));
     assert_eq!(loaded.catalog.resolve(b"al").unwrap().temporary_seconds(), Some(1000));
     let (mut loaded, mut created) = (node_with(loaded.catalog), Node::after(COMMANDS));
@@ -121,7 +121,7 @@ fn a_file_without_one_of_its_pieces_is_refused() {
     for missing in 0..Pieces::of(PIECES).remaining() {
         let mut pieces = Pieces::of(PIECES);
         pieces.rest.remove(missing);
-        refused += usize::from(Catalog::default().load_redis_indexes(&mut pieces).is_err());
+        refused += usize::from(Catalog::default().load_redis_indexes(&mut pieces, 23).is_err());
     }
     assert_eq!(refused, Pieces::of(PIECES).remaining());
 }

@@ -1,0 +1,67 @@
+//! Which server has first run a write. Servers log JSON commands as their clients sent them, but give some of them different results.
+//!
+//! The letter case of `JSON` in a command's name says whose rules apply. So the answer stays with the command in our log, a journal
+//! or a migration, no offset of a stream moves, and every other server still reads the command.
+
+use simurgh_protocol::Args;
+
+/// The server by whose rules a write runs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Author {
+    /// This server.
+    #[default]
+    Simurgh,
+    /// RedisJSON before version 8.
+    RedisStack,
+    /// Redis from 8.0 on.
+    Redis8,
+    /// One of those two. A write on which they differ is refused.
+    SomeRedis,
+    /// Valkey's JSON module.
+    Valkey,
+}
+
+/// Stored logs have these spellings, so they never change.
+const MARKS: [(Author, &[u8; 5]); 4] = [
+    (Author::RedisStack, b"jsoN."),
+    (Author::Redis8, b"JsoN."),
+    (Author::SomeRedis, b"JSoN."),
+    (Author::Valkey, b"jSOn."),
+];
+
+impl Author {
+    pub(crate) fn of(args: &Args<'_>) -> Self {
+        MARKS.iter().find(|(_, mark)| args.at(0).starts_with(*mark)).map_or(Self::Simurgh, |(author, _)| *author)
+    }
+
+    /// Spells the name of a JSON command so that it runs by this author's rules. Any other name stays as it is.
+    pub fn mark(self, name: &mut [u8]) {
+        if let Some((_, mark)) = MARKS.iter().find(|(author, _)| *author == self)
+            && let Some(front) = name.first_chunk_mut::<5>()
+            && front.eq_ignore_ascii_case(*mark)
+        {
+            *front = **mark;
+        }
+    }
+
+    /// Joins commands in RESP, each with its name marked.
+    pub fn mark_all<'a>(self, commands: impl Iterator<Item = &'a [u8]>) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        for command in commands {
+            let start = bytes.len();
+            bytes.extend_from_slice(command);
+            if let Some(name) = bytes[start..].split_mut(|byte| *byte == b'\n').nth(2) {
+                self.mark(name);
+            }
+        }
+        bytes
+    }
+
+    pub(crate) fn is_foreign(self) -> bool {
+        self != Self::Simurgh
+    }
+
+    pub(crate) fn is_redis(self) -> bool {
+        matches!(self, Self::RedisStack | Self::Redis8 | Self::SomeRedis)
+    }
+}
