@@ -138,6 +138,15 @@ fn arrays_and_sketches_count_their_contents() {
 }
 
 #[test]
+fn series_count_the_samples_that_they_answer() {
+    check(
+        &format!("TS.CREATE k; TS.MADD {}", many(|time| format!("k {time} 1"))),
+        "TS.READ k -; TS.NRANGE 2 k k - +; TS.NREVRANGE 1 k - +",
+        "TS.READ k - MAX_COUNT 10; TS.READ k $ BLOCK 1 1; TS.NRANGE 2 k k 50000 + AGGREGATION min max 10",
+    );
+}
+
+#[test]
 fn vector_sets_count_their_searches() {
     let wide = "aaaa".repeat(2048);
     let add = |number| format!("VADD k VALUES 2 {number} 9 e{number} EF 1 SETATTR {{\"n\":{number}}};");

@@ -7,6 +7,9 @@ use crate::range::{EmptyCount, RangeParser, RangeQuery};
 use crate::sample::{TIME_MAX, reply_value};
 use simurgh_protocol::{Args, CommandError, Reply};
 
+/// The shortest value in a reply.
+const VALUE_BYTES_MIN: usize = 4;
+
 /// The rows of one key.
 #[derive(Default)]
 struct Column {
@@ -35,7 +38,8 @@ fn join(cx: &mut dyn SeriesContext, args: &Args<'_>, is_reverse: bool) -> Result
     }
     let mut columns = Vec::new();
     let mut empty = EmptyCount::default();
-    let mut room = VALUES_MAX;
+    let values_max = VALUES_MAX.min(cx.reply().end() / VALUE_BYTES_MIN);
+    let mut room = values_max;
     for (key, aggregators) in args.from(2).zip(lists) {
         query.set_aggregators(aggregators);
         let open = if query.shows_open_bucket { open_sample(cx, key)? } else { None };
@@ -46,6 +50,10 @@ fn join(cx: &mut dyn SeriesContext, args: &Args<'_>, is_reverse: bool) -> Result
             column.values.extend_from_slice(values);
             column.values.len() <= room
         })?;
+        if column.values.len() > room && values_max < VALUES_MAX {
+            cx.reply().stop();
+            return Ok(());
+        }
         room = room.checked_sub(column.values.len()).ok_or(TOO_MANY_VALUES)?;
         columns.push(column);
     }
