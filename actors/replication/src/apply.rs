@@ -113,7 +113,8 @@ impl StreamApplier {
                 self.compared |= family.commands;
             }
         }
-        let marked = self.mark_json(commands, lookups).await;
+        self.primary().check_flushes(commands, lookups.categories).await?;
+        let marked = self.mark_author(commands, lookups).await;
         let mut commands = commands;
         commands.bytes = marked.as_deref().unwrap_or(commands.bytes);
         let applied = self.apply_or_undo(commands, lookups, None).await?;
@@ -124,9 +125,9 @@ impl StreamApplier {
         Ok(applied)
     }
 
-    /// The bytes of a batch with the author in its JSON commands, if it needs that. The log and our replicas get them too.
-    async fn mark_json(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Option<Vec<u8>> {
-        if !lookups.categories.contains(Categories::JSON) {
+    /// The bytes of a batch with the author in its commands, if it needs that. The log and our replicas get them too.
+    async fn mark_author(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Option<Vec<u8>> {
+        if !Author::matters_to(lookups.categories) {
             return None;
         }
         if self.json_author.is_none() {

@@ -5,8 +5,11 @@
 
 use super::LinkError;
 use super::outgoing::{PeerExchange, sign_in};
+use super::primary_link::check_epoch;
+use simurgh_cluster::replication::StreamCommands;
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_protocol::command::Categories;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::json::Author;
@@ -65,6 +68,29 @@ impl ForeignPrimary<'_> {
             self.probe().await;
         }
         if self.is_ours() == Some(true) { Ok(()) } else { Err(refusal.into()) }
+    }
+
+    /// RediSearch drops its indexes with the keys of any database, and this server only with those of database 0. Our log could not
+    /// tell the two apart, so a full sync takes the place of such a batch.
+    pub async fn check_flushes(self, commands: StreamCommands<'_>, categories: Categories) -> Result<(), LinkError> {
+        if !categories.contains(Categories::KEYSPACE | Categories::DANGEROUS) {
+            return Ok(());
+        }
+        let store = &self.node.store;
+        let mut is_indexed = store.stream.head().database == 0;
+        let flushes_another = commands.iter().any(|(args, _)| {
+            is_indexed = if args.is(0, "SELECT") { args.get(1) == Some(b"0") } else { is_indexed };
+            args.is(0, "FLUSHDB") && !is_indexed
+        });
+        let has_indexes = store.indexes.roster().catalog.definitions().next().is_some();
+        if !flushes_another || !(has_indexes || categories.contains(Categories::SEARCH)) || self.probe().await.is_none()
+        {
+            return Ok(());
+        }
+        let _held = store.shards.suspend().await;
+        check_epoch(self.node, self.epoch)?;
+        store.stream.forget_history();
+        Err(LinkError::Refused("FLUSHDB may have dropped its search indexes, so a full sync follows".to_owned()))
     }
 
     fn with_upstream(self, update: impl FnOnce(&mut Upstream)) {

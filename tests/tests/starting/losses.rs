@@ -1,7 +1,7 @@
 //! A move is whole, or refused with the names of what it would lose. `tests/src/bin/moves` does the same with random histories.
 
 use super::operator::*;
-use simurgh_tests::kit::{failing_tool, start, tool};
+use simurgh_tests::kit::{connect, failing_tool, start, start_program, tool, wait_for_reply};
 use simurgh_tests::server::free_address;
 
 const FAILING: &str = "SET a text\nINCR a\nSET b 2";
@@ -43,6 +43,21 @@ fn each_tool_names_a_failing_write_and_writes_nothing_unless_that_is_accepted() 
         assert_says(&tool(&[name, &file, &to, "--accept-loss"]), &[LOSS]);
     }
     assert_eq!(run(&target, "MGET a b c"), "text 2 3");
+}
+
+#[test]
+#[ignore = "needs the oracles"]
+fn an_index_that_redis_drops_with_another_database_does_not_stay_in_silence() {
+    let mut redis = start_program("redis-stack", &["--appendonly", "yes", "--repl-diskless-sync-delay", "0"]);
+    run(&redis, "FT.CREATE old SCHEMA a TAG");
+    let replica = start(&["--replicaof", "127.0.0.1", &redis.address.port().to_string()]);
+    wait_for_reply(&mut connect(&replica), "FT._LIST", "old");
+    assert_eq!(run(&redis, "SELECT 1\nFLUSHDB\nSELECT 0\nSET end 1\nFT._LIST"), "");
+    wait_for_reply(&mut connect(&replica), "GET end", "1");
+    assert_eq!(run(&replica, "FT._LIST"), "");
+    redis.terminate().unwrap();
+    let mut server = prepared("ours", &LOG_ON, &files_in(redis.folder()));
+    assert_says(&refusal(&mut server), &["the index old outlasts a FLUSHDB of database 1"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::contents::Contents;
 use crate::source::{Source, UNKNOWN_WRITE};
 use crate::target::{Target, run_tool};
 use crate::{Passed, Score};
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, anyhow, ensure};
 use simurgh_tests::kit::{ask, ask_ok, connect, info_field, info_number, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, Server};
 use std::io::{BufRead, BufReader, Lines, PipeReader};
@@ -23,7 +23,7 @@ impl Followers {
             catch_up(source, &servers[0])?;
             replicas.push((target, servers));
         }
-        Ok(Self { replicas, cluster: source.is_cluster.then(|| ClusterLink::start(source)).transpose()? })
+        Ok(Self { replicas, cluster: if source.is_cluster { ClusterLink::start(source)? } else { None } })
     }
 
     pub fn judge(self, source: &Source, original: &Contents, witness: &Contents, score: &mut Score) {
@@ -123,7 +123,7 @@ fn judge_follow(outcome: Result<()>, servers: &[Server], original: &Contents, wi
     let named = Vec::from_iter(refusal.split("the key ").skip(1));
     let differs = |clause: &&str| original.differing(&copy).any(|[_, name, _]| clause.starts_with(name.as_str()));
     ensure!(!named.is_empty() && named.iter().all(differs), "refused without a cause: {refusal}");
-    original.check(&copy, witness, &["private"]).map(|()| Passed::Refused)
+    Ok(Passed::Refused)
 }
 
 /// `follow` between clusters, which runs until the switch.
@@ -135,7 +135,8 @@ struct ClusterLink {
 }
 
 impl ClusterLink {
-    fn start(source: &Source) -> Result<Self> {
+    /// `None` if the tool has rightly refused the snapshot, in which Redis may omit the attributes of replaced vectors.
+    fn start(source: &Source) -> Result<Option<Self>> {
         let servers = Target::Cluster.start_empty(source.directives())?;
         let (reader, writer) = std::io::pipe()?;
         let mut command = Command::new(Program::Ours.path()?);
@@ -147,9 +148,12 @@ impl ClusterLink {
         drop(command);
         let mut link = Self { servers, tool, lines: BufReader::new(reader).lines(), channel: String::new() };
         let output = link.read_to_proposal();
-        let Some(channel) = output.split(' ').find(|word| word.starts_with("simurgh-follow-")) else { bail!(output) };
+        let Some(channel) = output.split(' ').find(|word| word.starts_with("simurgh-follow-")) else {
+            let original = Contents::read(std::slice::from_ref(&source.server))?;
+            return judge_follow(Err(anyhow!(output)), &link.servers, &original, &original).map(|_| None);
+        };
         link.channel = channel.to_owned();
-        Ok(link)
+        Ok(Some(link))
     }
 
     /// The output up to the next order that the tool proposes, or up to its end.

@@ -10,6 +10,7 @@ use crate::verdict::LossKind;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_search::{Catalog, Loaded};
+use simurgh_storage::aof::replay::AofRecord;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_storage::rdb::module::ModuleData;
 use std::sync::Arc;
@@ -77,11 +78,25 @@ impl PendingDefinitions {
     }
 
     /// Follows a logged data command. A flush drops the indexes.
-    pub(super) fn note_data_command(&mut self, command: DataCommand, database: u32) {
+    pub(super) fn note_data_command(
+        &mut self,
+        command: DataCommand,
+        record: &AofRecord<'_>,
+        path: &str,
+        skipped: &SkippedItems,
+    ) {
+        let database = record.database;
         if command == DataCommand::Flushall
             || (command == DataCommand::Flushdb && database as usize == INDEXED_DATABASE)
         {
             self.catalog = self.store.indexes.after_flush(&self.catalog);
+        } else if command == DataCommand::Flushdb && record.is_foreign {
+            for definition in self.catalog.definitions() {
+                let name = definition.name().escape_ascii();
+                let loss =
+                    format!("the index {name} outlasts a FLUSHDB of database {database}, which drops it in RediSearch");
+                skipped.failure(path, record.offset, &mut |verdict| verdict.add(LossKind::Index, &loss));
+            }
         }
     }
 

@@ -15,8 +15,9 @@ use crate::verdict::{Accepted, SnapshotAuthor, TYPE_MODULE, Verdict};
 use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Categories, Command, Lookup, check_arity};
+use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::knobs::Knob;
+use simurgh_storage::json::Author;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
@@ -427,14 +428,14 @@ impl<'a> Loader<'a> {
         if record.database as usize >= databases {
             return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
         }
-        let is_foreign_json = record.is_foreign && command.spec().categories.contains(Categories::JSON);
-        let marked = is_foreign_json.then(|| self.author.mark(args));
+        let needs_mark = record.is_foreign && Author::matters_to(command.spec().categories);
+        let marked = needs_mark.then(|| self.author.mark(args));
         let args = &marked.as_ref().map_or(*args, |(bytes, ranges)| Args::new(bytes, ranges));
         let failure = if check_arity(command.spec(), args.len()).is_err() {
             Some("ERR wrong number of arguments".to_owned())
         } else if let Command::Data(command) = command {
             self.context.skipped.note_categories(command.spec().categories);
-            self.definitions.note_data_command(command, record.database);
+            self.definitions.note_data_command(command, record, path, &self.context.skipped);
             self.pool.run(command, args, record.database, offset, path).await?;
             self.spill_after(args.from(0).map(<[u8]>::len).sum()).await?;
             None
