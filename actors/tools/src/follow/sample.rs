@@ -35,9 +35,19 @@ impl KeySample {
         let mut readings = Vec::new();
         for comparison in DataType::named(text_of(&kind).as_bytes()).unwrap_or(PLUGIN).comparison {
             readings.push(Reading::take(server, key, *comparison, picked).await?);
+            // Nothing is left to compare, and the DUMP of Redis may lack the attributes of vectors.
+            if has_picked_all(*comparison, picked) {
+                break;
+            }
         }
         Ok(Self { kind, expires, readings })
     }
+}
+
+/// Whether the source has named fewer elements than the last word of the request asks for.
+fn has_picked_all(comparison: Comparison, picked: &PickedElements) -> bool {
+    let (Comparison::Picked { pick, .. }, Some(Value::Array(names))) = (comparison, picked) else { return false };
+    pick.rsplit(' ').next().and_then(|count| count.parse().ok()).is_some_and(|count: usize| names.len() < count)
 }
 
 #[derive(Debug)]

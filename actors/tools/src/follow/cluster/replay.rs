@@ -75,26 +75,35 @@ fn slot_of(args: &Args<'_>) -> Option<HashSlot> {
     first.map(|index| HashSlot::of_key(args.at(index)))
 }
 
-/// Redis records an approximate trim of a stream as an exact one, but keeps its LIMIT. No server takes that from a client.
-fn without_trim_limit(args: &Args<'_>) -> Option<Vec<u8>> {
+/// What a client must send for the effect of a recorded command, if that has one.
+///
+/// Redis records an approximate trim of a stream as an exact one, but keeps its LIMIT, which no server takes from a client.
+/// It leaves the id `*` only in an XADD that it has skipped as a duplicate.
+fn as_request<'a>(args: &Args<'_>, recorded: &'a [u8]) -> Option<Cow<'a, [u8]>> {
     if !args.is(0, "XADD") && !args.is(0, "XTRIM") {
-        return None;
+        return Some(recorded.into());
     }
     let mut place = 2;
-    loop {
-        place += match args.get(place)?.to_ascii_uppercase().as_slice() {
-            b"LIMIT" => break,
+    let mut limit = None;
+    while let Some(word) = args.get(place) {
+        place += match word.to_ascii_uppercase().as_slice() {
             b"NOMKSTREAM" | b"KEEPREF" | b"DELREF" | b"ACKED" => 1,
-            b"IDMPAUTO" => 2,
+            b"MAXLEN" | b"MINID" if matches!(args.get(place + 1), Some(b"=" | b"~")) => 3,
+            b"MAXLEN" | b"MINID" | b"IDMPAUTO" => 2,
             b"IDMP" => 3,
-            b"MAXLEN" | b"MINID" if args.get(place + 1)? == b"=" => 3,
-            _ => return None,
+            b"LIMIT" => {
+                limit = Some(place);
+                2
+            }
+            b"*" => return None,
+            _ => break,
         };
     }
-    let words: Vec<_> = args.from(0).take(place).chain(args.from(place).skip(2)).collect();
+    let Some(limit) = limit else { return Some(recorded.into()) };
+    let words: Vec<_> = args.from(0).take(limit).chain(args.from(limit).skip(2)).collect();
     let mut bytes = Vec::new();
     encode_command(&mut bytes, words.into_iter());
-    Some(bytes)
+    Some(bytes.into())
 }
 
 /// The commands of an open transaction by their slot, each with its database.
@@ -129,7 +138,7 @@ impl StreamReplay {
             if step == Step::FlushAll || (step == Step::FlushDatabase && self.database == 0) {
                 shard.catalog.borrow_mut().follow_flush();
             }
-            let bytes = without_trim_limit(&args).map_or(Cow::Borrowed(bytes), Cow::Owned);
+            let Some(bytes) = as_request(&args, bytes) else { continue };
             match step {
                 Step::Define => shard.catalog.borrow_mut().follow(&args),
                 Step::Nothing => {}
@@ -181,6 +190,26 @@ mod tests {
         encode_command(&mut bytes, command.split(' ').map(str::as_bytes).collect::<Vec<_>>().into_iter());
         let (args, _) = splitter.split(&bytes)?.unwrap().iter().next().unwrap();
         Step::of(&args)
+    }
+
+    #[test]
+    fn a_trim_loses_its_limit_and_a_duplicate_is_not_sent() {
+        let encoded = |command: &str| {
+            let mut bytes = Vec::new();
+            encode_command(&mut bytes, command.split(' ').map(str::as_bytes).collect::<Vec<_>>().into_iter());
+            bytes
+        };
+        for (recorded, request) in [
+            ("XADD s MAXLEN = 5 LIMIT 9 1-1 LIMIT *", Some("XADD s MAXLEN = 5 1-1 LIMIT *")),
+            ("XTRIM s MINID = 5 limit 9", Some("XTRIM s MINID = 5")),
+            ("XADD s IDMP * * 1-1 a b", Some("XADD s IDMP * * 1-1 a b")),
+            ("XADD s IDMPAUTO p MAXLEN ~ 5 * a b", None),
+        ] {
+            let bytes = encoded(recorded);
+            let mut splitter = CommandSplitter::default();
+            let (args, _) = splitter.split(&bytes).unwrap().unwrap().iter().next().unwrap();
+            assert_eq!(as_request(&args, &bytes).map(Vec::from), request.map(encoded), "{recorded}");
+        }
     }
 
     #[test]
