@@ -147,6 +147,10 @@ impl Source {
             for word in request.iter_mut().filter(|word| self.has_tags && matches!(word[..], [b't', b's', _])) {
                 word.splice(..2, *b"{ts}");
             }
+            // RedisTimeSeries 1.12 may crash when it deletes from a series with rules.
+            if self.has_module_arguments && request[0].eq_ignore_ascii_case(b"TS.DEL") {
+                continue;
+            }
             if !self.has_unrecorded_writes {
                 let element = request.iter().find(|word| matches!(word[..], [b'e', b'0'..=b'9']));
                 match (request[0].to_ascii_uppercase().as_slice(), element) {
