@@ -10,16 +10,26 @@ case ${1##*/} in
   *) exec "$@" ;;
 esac
 
+# Redis Stack's image reads this file unasked, and it may have the password.
+if [ $# = 1 ] && [ -f /redis-stack.conf ]; then
+  set -- "$1" /redis-stack.conf
+fi
+
 # The images of Redis Stack and Valkey take further options from these variables.
 # shellcheck disable=SC2086
 set -- "$@" ${REDIS_ARGS:-} ${VALKEY_EXTRA_FLAGS:-}
 
-# Bitnami's image is set up by variables. Going on would serve an empty folder without the password.
-if [ $# = 1 ] && [ -d /bitnami ]; then
-  echo "A volume is mounted below /bitnami, but this image does not read Bitnami's variables." \
-    "Mount the data at /data, and write the settings as options, such as --requirepass." >&2
-  exit 1
-fi
+# Bitnami's image is set up by variables. Unless the command leads to its mounts, the server would miss their data or password.
+for folder in /bitnami /opt/bitnami/redis/mounted-etc /opt/bitnami/valkey/mounted-etc; do
+  case "$* ${SIMURGH_DIR:-}" in
+    *"$folder"* | *.conf*) continue ;;
+  esac
+  if [ -d "$folder" ]; then
+    echo "Something is mounted at $folder, but this image does not read Bitnami's folders and variables." \
+      "Mount the data at /data, and write the settings as options, such as --requirepass." >&2
+    exit 1
+  fi
+done
 
 # Docker's default would let every user of the host read the data.
 [ "$(umask)" != 0022 ] || umask 077

@@ -120,8 +120,9 @@ def test_protected_mode_is_off_with_a_warning_unless_a_file_turns_it_on(launch: 
         Service(command=["--hz", "7"], limits=["setpriv", "--bounding-set=-all", "--inh-caps=-all"]),
         Service(environment={"REDIS_ARGS": "--hz 7 --bind *"}),
         Service(environment={"VALKEY_EXTRA_FLAGS": "--hz 7", "SIMURGH_VERSION": "0.4"}),
+        Service(files={"/redis-stack.conf": "hz 7"}),
     ],
-    ids=["no disk", "shell", "own user", "no capabilities", "Redis Stack's variable", "Valkey's variable"],
+    ids=["no disk", "shell", "own user", "no capabilities", "Stack's variable", "Valkey's variable", "Stack's file"],
 )
 def test_other_habits_start_the_server(service: Service, launch: Start) -> None:
     connection = application(launch(service))
@@ -129,10 +130,20 @@ def test_other_habits_start_the_server(service: Service, launch: Start) -> None:
     assert connection.config_get("hz") == {"hz": "7"}
 
 
-def test_a_volume_of_bitnamis_image_is_not_passed_over(launch: Start) -> None:
-    container = launch(Service(volumes={"/data": None, "/bitnami/redis/data": 1001}))
+@pytest.mark.parametrize(
+    ("service", "advice"),
+    [
+        (Service(volumes={"/data": None, "/bitnami/redis/data": 1001}), "Mount the data at /data"),
+        (Service(command=["--hz", "7"], volumes={"/bitnami/redis/data": 1001}), "Mount the data at /data"),
+        (Service(files={"/opt/bitnami/redis/mounted-etc/redis.conf": "requirepass a"}), "settings as options"),
+        (Service(environment={"REDIS_PASSWORD": "a"}), "Set SIMURGH_REQUIREPASS"),
+    ],
+    ids=["volume", "volume and options", "file", "password"],
+)
+def test_the_settings_of_bitnamis_image_are_not_passed_over(service: Service, advice: str, launch: Start) -> None:
+    container = launch(service)
     assert container.process.wait(90) == 1
-    container.wait_for_log("Mount the data at /data")
+    container.wait_for_log(advice)
 
 
 def test_an_upgrade_keeps_the_container_and_its_settings(launch: Start) -> None:

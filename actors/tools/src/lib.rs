@@ -50,5 +50,5 @@ mod torn_tail;
 pub mod upgrade_order;
 mod url;
 mod usage;
-mod variables;
+pub mod variables;
 pub mod waiting;

@@ -117,6 +117,27 @@ fn an_unknown_variable_stops_the_start_only_if_it_seems_meant_for_the_server() {
 }
 
 #[test]
+fn the_image_starts_no_open_server_against_a_variable_of_another_image() {
+    const IMAGE: &str = "SIMURGH_DEFAULT_PROTECTED_MODE=no";
+    let mut site = Site::new("ours");
+    for (name, value) in [
+        ("VALKEY_PASSWORD_FILE", "secret.txt"),
+        ("REDIS_EXTRA_FLAGS", "--requirepass hunter2"),
+        ("REDIS_TLS_ENABLED", "yes"),
+        ("REDIS_ALLOW_REMOTE_CONNECTIONS", "no"),
+        ("REDIS_PASSWORD", "hunter2"),
+    ] {
+        site.wrap(&[IMAGE, &format!("{name}={value}")]);
+        assert_has(&site.refusal(""), &format!("{name} has no effect here"));
+    }
+    assert_has(&ask(&mut site.start("--requirepass hunter2"), "PING"), "NOAUTH");
+    for variables in [&[IMAGE, "REDIS_PASSWORD=", "REDIS_TLS_ENABLED=no"][..], &["REDIS_PASSWORD=hunter2"]] {
+        site.wrap(variables);
+        assert_eq!(ask(&mut site.start(""), "PING"), "PONG");
+    }
+}
+
+#[test]
 fn a_rewritten_file_overrides_the_default_of_protected_mode() {
     let mut site = Site::new("ours");
     site.wrap(&["SIMURGH_DEFAULT_PROTECTED_MODE=no"]);
