@@ -102,6 +102,7 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
         (BaseSource::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
         _ => loader.load_all(&manifest, path_of).await?,
     }
+    manifest.has_foreign_rules = loader.author.has_marked;
     let LoadedData { shards: loaded, sealer, end, definitions, origin, whole, .. } = loader.finish().await?;
     *shards = loaded;
     definitions.install();

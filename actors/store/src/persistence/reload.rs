@@ -86,6 +86,7 @@ async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
     let bytes = store.disk.read(&path).await.map_err(disk_error(&path))?;
     let manifest = Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error })?;
     let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
+    loader.author.note_manifest(&manifest);
     for file in manifest.data_files() {
         // Never cut a tail here: the writer has the file open, and its groups are complete.
         loader.load(format!("{folder}/{}", file.name), file, false).await?;

@@ -138,6 +138,7 @@ pub async fn load_files(store: &Arc<Store>, end: Option<IncrementPlace>) -> Resu
     let bytes = store.files.bytes();
     store.loading.begin(bytes);
     let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
+    loader.author.note_manifest(&manifest);
     for file in manifest.data_files() {
         let end = end.filter(|end| file.kind == FileKind::Increment && file.sequence == end.sequence);
         loader.records_end = end.map_or(u64::MAX, |end| end.byte);

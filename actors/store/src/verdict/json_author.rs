@@ -3,6 +3,7 @@
 use simurgh_protocol::Args;
 use simurgh_protocol::resp::Range;
 use simurgh_search::INDEXES_AUX;
+use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::json::Author;
 use simurgh_storage::rdb::read::RdbItem;
 
@@ -11,37 +12,48 @@ const STACK_INDEXES_VERSION: u16 = 23;
 
 /// What a snapshot says about the author of the commands that follow it.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct SnapshotAuthor(Option<Author>);
+pub struct SnapshotAuthor {
+    author: Option<Author>,
+    keeps_own_rules: bool,
+    /// Whether a command has been given the author's rules.
+    pub(crate) has_marked: bool,
+}
 
 impl SnapshotAuthor {
     /// Later items say more than earlier ones.
     pub fn note(&mut self, item: &RdbItem<'_>) {
         if let RdbItem::Aux { name, value } = item {
-            self.0 = match (&**name, &**value) {
+            self.author = match (&**name, &**value) {
                 (b"valkey-ver", _) => Some(Author::Valkey),
-                (b"redis-ver", [b'1'..=b'7', b'.', ..]) => self.0.or(Some(Author::RedisStack)),
-                (b"redis-ver", _) => self.0.or(Some(Author::Redis8)),
+                (b"redis-ver", [b'1'..=b'7', b'.', ..]) => self.author.or(Some(Author::RedisStack)),
+                (b"redis-ver", _) => self.author.or(Some(Author::Redis8)),
                 _ if name.starts_with(b"simurgh-") => Some(Author::Simurgh),
-                _ => self.0,
+                _ => self.author,
             };
         }
         // A later server can load the modules of Redis Stack, which leave this in every file.
         if matches!(item, RdbItem::ModuleAux(data) if data.is_of((INDEXES_AUX.0, 0..=STACK_INDEXES_VERSION))) {
-            self.0 = Some(Author::RedisStack);
+            self.author = Some(Author::RedisStack);
         }
     }
 
     /// The log is one file, as before Redis 7.
     pub(crate) fn note_single_file(&mut self) {
-        self.0.get_or_insert(Author::RedisStack);
+        self.author.get_or_insert(Author::RedisStack);
+    }
+
+    /// Releases up to 0.4 replay every log by our rules. If one of them has continued the log, its writes build on that result.
+    pub(crate) fn note_manifest(&mut self, manifest: &Manifest) {
+        self.keeps_own_rules = manifest.lineage.is_some() && !manifest.has_foreign_rules;
     }
 
     pub fn get(self) -> Author {
-        self.0.unwrap_or(Author::SomeRedis)
+        if self.keeps_own_rules { Author::Simurgh } else { self.author.unwrap_or(Author::SomeRedis) }
     }
 
     /// A copy of a command with its name marked, in the parts that make an [`Args`].
-    pub(crate) fn mark(self, args: &Args<'_>) -> (Vec<u8>, Vec<Range>) {
+    pub(crate) fn mark(&mut self, args: &Args<'_>) -> (Vec<u8>, Vec<Range>) {
+        self.has_marked = self.get() != Author::Simurgh;
         let mut bytes = Vec::new();
         let mut ranges = Vec::new();
         for word in args.from(0) {

@@ -57,6 +57,7 @@ impl ModuleSettings {
             Some((Value::Integer(..CONFIGURABLE_VERSION), _)) => Author::RedisStack,
             Some((_, [_, ..])) => Author::Redis8,
             None if listed("json").is_some() => Author::Valkey,
+            None if listed("bf").is_some_and(is_of_redis_8) => Author::Redis8,
             _ => Author::Simurgh,
         };
         for known in MODULES {
@@ -135,6 +136,10 @@ impl ModuleSettings {
         }
         Ok(())
     }
+}
+
+fn is_of_redis_8(module: &Value) -> bool {
+    matches!(field(module, "ver"), Value::Integer(CONFIGURABLE_VERSION..)) && !bytes(field(module, "path")).is_empty()
 }
 
 fn items(reply: &Value) -> &[Value] {

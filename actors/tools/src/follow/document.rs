@@ -5,6 +5,7 @@ use crate::remote::RemoteServer;
 use anyhow::Result;
 use serde_json::Value as Json;
 use simurgh_protocol::resp::decode::Value;
+use simurgh_storage::json::shortened_forms;
 
 /// The relative error of a float that has been read from text a few times.
 const FLOAT_TOLERANCE: f64 = 1e-14;
@@ -40,7 +41,7 @@ impl PartialEq for DocumentSample {
 fn is_alike(left: &Json, right: &Json) -> bool {
     match (left, right) {
         (Json::Array(left), Json::Array(right)) => {
-            left.len() == right.len() && left.iter().zip(right).all(|(left, right)| is_alike(left, right))
+            are_alike(left, right) || is_printed_as(left, right) || is_printed_as(right, left)
         }
         (Json::Object(left), Json::Object(right)) => {
             let is_shared = |(name, left): (&String, &Json)| right.get(name).is_some_and(|right| is_alike(left, right));
@@ -54,6 +55,16 @@ fn is_alike(left: &Json, right: &Json) -> bool {
     }
 }
 
+fn are_alike(left: &[Json], right: &[Json]) -> bool {
+    left.len() == right.len() && left.iter().zip(right).all(|(left, right)| is_alike(left, right))
+}
+
+fn is_printed_as(held: &[Json], printed: &[Json]) -> bool {
+    let floats: Option<Vec<_>> = held.iter().map(|item| item.as_f64().filter(|_| item.is_f64())).collect();
+    let Some(floats) = floats else { return false };
+    shortened_forms(&floats).any(|form| are_alike(&Vec::from_iter(form.into_iter().map(Json::from)), printed))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,6 +73,9 @@ mod tests {
     fn only_the_order_of_members_and_a_last_digit_may_differ() {
         let alike = |left, right| is_alike(&serde_json::from_str(left).unwrap(), &serde_json::from_str(right).unwrap());
         assert!(alike(r#"{"a":[96225629.44110137],"b":1}"#, r#"{"b":1,"a":[96225629.44110136]}"#));
+        assert!(alike("[508.3]", "[508.25]"));
+        assert!(!alike("[508.3,0.1]", "[508.25,0.1]"));
+        assert!(!alike("[2049.0]", "[2048.0]"));
         for (left, right) in
             [("[1,2]", "[2,1]"), ("[1]", "[1,1]"), ("1", "1.0"), ("0.5", "0.5001"), ("{}", r#"{"a":1}"#)]
         {

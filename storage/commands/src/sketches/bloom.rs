@@ -4,6 +4,7 @@ use super::filter::{EXISTS, Insertion, Items, NOT_FOUND, UNKNOWN_ARGUMENT, answe
 use super::limits::SizeLimit;
 use super::{create, position_of, reply_counter, require};
 use crate::context::Context;
+use simurgh_json::Author;
 use simurgh_protocol::CommandError::{Text, WrongArity};
 use simurgh_protocol::config::FilterDefaults;
 use simurgh_protocol::number::{format_f64, parse_f64, parse_i64};
@@ -11,6 +12,9 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_sketches::bloom::{Bloom, BloomError, BloomSettings};
 use simurgh_sketches::{Chunk, ChunkError};
+
+/// RedisBloom 8 lowers a higher error rate to this one, and logs the higher. Its files do not tell it from an older module.
+const REDIS_8_RATE_MAX: f64 = 0.25;
 
 fn usual_settings(cx: &Context<'_>) -> BloomSettings {
     let FilterDefaults { bloom_error_rate: error_rate, bloom_capacity: capacity, bloom_expansion, .. } =
@@ -38,7 +42,7 @@ pub fn reserve(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     if cx.edit::<Bloom>(&key)?.is_some() {
         return Err(EXISTS);
     }
-    let filter = make(settings, SizeLimit::of(cx))?;
+    let filter = make(args, settings, SizeLimit::of(cx))?;
     let record = reservation(key.bytes, settings, &filter);
     create(cx, &key, filter);
     log_words(cx, &record);
@@ -68,7 +72,10 @@ fn reserve_settings(args: &Args<'_>, usual: BloomSettings) -> Result<BloomSettin
     Ok(settings)
 }
 
-fn make(settings: BloomSettings, limit: SizeLimit) -> Result<Bloom, CommandError> {
+fn make(args: &Args<'_>, settings: BloomSettings, limit: SizeLimit) -> Result<Bloom, CommandError> {
+    if settings.error_rate > REDIS_8_RATE_MAX && Author::has_bloom_mark(args.at(0)) {
+        return Err(Text("ERR the server that first ran this write may have lowered its error rate to 0.25"));
+    }
     Bloom::new(settings, limit.bytes).map_err(|error| match error {
         BloomError::TooLarge => limit.exceeded(),
         BloomError::Full | BloomError::Degenerate => Text("ERR could not create filter"),
@@ -131,7 +138,7 @@ fn add_items(
     let limit = SizeLimit::of(cx);
     let make = || {
         let settings = settings.ok_or(NOT_FOUND)?;
-        let filter = make(settings, limit)?;
+        let filter = make(args, settings, limit)?;
         let record = reservation(key.bytes, settings, &filter);
         Ok((filter, record))
     };

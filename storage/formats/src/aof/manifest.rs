@@ -32,6 +32,8 @@ const ENGINE_SUFFIX: &str = ".base.engine";
 const ID: &[u8] = b"simurgh-replid";
 /// The key of the stream before it, with the first offset that it has no part in.
 const BEFORE: &[u8] = b"simurgh-replid2";
+/// The key of [`Manifest::has_foreign_rules`]. Earlier releases skip it, so the checksum leaves it out.
+const RULES: &[u8] = b"simurgh-rules";
 /// The key of what all lines sum to.
 const SUM: &[u8] = b"simurgh-manifest";
 
@@ -104,6 +106,8 @@ pub struct Manifest {
     increments: Vec<ManifestFile>,
     /// The change stream's ids, if the offsets belong to it.
     pub lineage: Option<Lineage>,
+    /// Our records build on those of another server, replayed by that server's rules.
+    pub has_foreign_rules: bool,
 }
 
 /// Why a manifest is refused.
@@ -187,6 +191,7 @@ impl Manifest {
             })?;
         }
         manifest.lineage = claimed.id.map(|id| Lineage { id, before: claimed.before });
+        manifest.has_foreign_rules = claimed.has_foreign_rules;
         match (claimed.sum, crc64(0, &manifest.lines())) {
             (Some(expected), found) if expected != found => Err(ManifestError::Sum { expected, found }),
             _ => Ok(manifest),
@@ -209,6 +214,9 @@ impl Manifest {
     /// The manifest file's content.
     pub fn format(&self) -> Vec<u8> {
         let mut out = self.spelled(quote_ascii_only);
+        if self.has_foreign_rules {
+            add_to_first_line(&mut out, " simurgh-rules foreign".to_owned());
+        }
         let sum = format!(" simurgh-manifest {:016x}", crc64(0, &self.lines()));
         add_to_first_line(&mut out, sum);
         out
@@ -348,6 +356,7 @@ struct ManifestClaims {
     before: Option<(ReplicationId, u64)>,
     /// The checksum of all lines.
     sum: Option<u64>,
+    has_foreign_rules: bool,
 }
 
 /// A file; what else the line says goes to `claims`.
@@ -374,6 +383,7 @@ fn parse_line(line: &[u8], claims: &mut ManifestClaims) -> Result<ManifestFile, 
             ID => set_once(&mut claims.id, ReplicationId::parse(value).ok_or(LineFault::Format)?)?,
             BEFORE => set_once(&mut claims.before, Lineage::parse_before(value).ok_or(LineFault::Format)?)?,
             SUM => set_once(&mut claims.sum, take_sum(value).ok_or(LineFault::Format)?)?,
+            RULES => claims.has_foreign_rules = true,
             WHOLE => set_once(&mut whole, FileChecksum::parse(value).ok_or(LineFault::Format)?)?,
             _ => {}
         }

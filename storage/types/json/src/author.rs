@@ -4,6 +4,7 @@
 //! or a migration, no offset of a stream moves, and every other server still reads the command.
 
 use simurgh_protocol::Args;
+use simurgh_protocol::command::Categories;
 
 /// The server by whose rules a write runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,17 +31,34 @@ const MARKS: [(Author, &[u8; 5]); 4] = [
 ];
 
 impl Author {
+    /// Whether Redis 8 may have run this command of a Bloom filter. Its spelling is then like `Bf.rESERVE`, which no client has by habit.
+    #[must_use]
+    pub fn has_bloom_mark(name: &[u8]) -> bool {
+        matches!(name, [b'B', b'f', b'.', b'a'..=b'z', b'A'..=b'Z', ..])
+    }
+
     pub(crate) fn of(args: &Args<'_>) -> Self {
         MARKS.iter().find(|(_, mark)| args.at(0).starts_with(*mark)).map_or(Self::Simurgh, |(author, _)| *author)
     }
 
-    /// Spells the name of a JSON command so that it runs by this author's rules. Any other name stays as it is.
+    /// Whether commands of these categories may need a mark.
+    #[must_use]
+    pub fn matters_to(categories: Categories) -> bool {
+        categories.contains(Categories::JSON) || categories.contains(Categories::BLOOM)
+    }
+
+    /// Spells the name of a JSON or Bloom command so that it runs by this author's rules. Any other name stays as it is.
     pub fn mark(self, name: &mut [u8]) {
         if let Some((_, mark)) = MARKS.iter().find(|(author, _)| *author == self)
             && let Some(front) = name.first_chunk_mut::<5>()
             && front.eq_ignore_ascii_case(*mark)
         {
             *front = **mark;
+        } else if self.may_be_redis_8()
+            && let Some(front) = name.first_chunk_mut::<5>()
+            && front[..3].eq_ignore_ascii_case(b"BF.")
+        {
+            *front = [b'B', b'f', b'.', front[3].to_ascii_lowercase(), front[4].to_ascii_uppercase()];
         }
     }
 
@@ -59,6 +77,10 @@ impl Author {
 
     pub(crate) fn is_foreign(self) -> bool {
         self != Self::Simurgh
+    }
+
+    pub(crate) fn may_be_redis_8(self) -> bool {
+        matches!(self, Self::Redis8 | Self::SomeRedis)
     }
 
     pub(crate) fn is_redis(self) -> bool {

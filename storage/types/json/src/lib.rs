@@ -27,6 +27,7 @@ pub use document::Json;
 pub use error::JsonError;
 pub use number::Number;
 pub use path::Path;
+pub use precision::shortened_forms;
 pub use stored::JSON;
 pub use value::{Container, Items, Value};
 

@@ -1,4 +1,4 @@
-//! The precisions that the option FPHA of JSON.SET can give to arrays of numbers.
+//! The precisions in which Redis 8 keeps an array of floats: the one that FPHA names, or else a narrow one that loses nothing.
 
 use crate::error::JsonError;
 use crate::number::POWERS_OF_TEN;
@@ -11,14 +11,39 @@ pub(crate) enum Precision {
     Double,
 }
 
+/// What the option FPHA of JSON.SET makes of a number.
+#[derive(Clone, Copy)]
+pub(crate) enum Rounding {
+    /// The value that Redis holds.
+    Exact(Precision),
+    /// The decimal that Redis prints within the array.
+    Printed(Precision),
+}
+
+impl Rounding {
+    pub fn apply(self, number: f64) -> Result<f64, JsonError> {
+        match self {
+            Self::Exact(precision) => precision.round_in_range(number),
+            Self::Printed(precision) => precision.reduce(number),
+        }
+    }
+}
+
+/// The ways in which Redis 8 may print an array of these floats with fewer digits. It holds `[508.25]`, and prints `[508.3]`.
+pub fn shortened_forms(floats: &[f64]) -> impl Iterator<Item = Vec<f64>> {
+    Precision::NARROW.into_iter().filter_map(|precision| {
+        floats.iter().map(|&float| precision.reduce(float).ok().filter(|_| precision.holds(float))).collect()
+    })
+}
+
 impl Precision {
+    pub const NARROW: [Self; 3] = [Self::Half, Self::Brain, Self::Single];
     pub const NAMED: [(&str, Self); 4] =
         [("FP16", Self::Half), ("BF16", Self::Brain), ("FP32", Self::Single), ("FP64", Self::Double)];
 
     /// Rounds a number, and returns the shortest decimal that rounds to the same value. Clients read that decimal from Redis too.
-    pub fn reduce(self, number: f64) -> Result<f64, JsonError> {
-        let name = ["F16", "BF16", "F32", "F64"][self as usize];
-        let rounded = self.round(number).ok_or(JsonError::FloatOutOfRange(name))?;
+    fn reduce(self, number: f64) -> Result<f64, JsonError> {
+        let rounded = self.round_in_range(number)?;
         // Redis shows all digits of a whole number of 16 bits.
         let is_whole = self != Self::Single && rounded.fract() == 0.0;
         if self == Self::Double || rounded == 0.0 || is_whole {
@@ -38,6 +63,14 @@ impl Precision {
             Self::Single => f32::from_bits(bits as u32).into(),
             Self::Double => f64::from_bits(bits),
         }
+    }
+
+    pub fn holds(self, number: f64) -> bool {
+        self.round(number) == Some(number)
+    }
+
+    fn round_in_range(self, number: f64) -> Result<f64, JsonError> {
+        self.round(number).ok_or(JsonError::FloatOutOfRange(["F16", "BF16", "F32", "F64"][self as usize]))
     }
 
     /// The nearest value of this precision, or `None` beyond its range.

@@ -17,13 +17,13 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::json::Author;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::cold::EngineMarker;
+use simurgh_storage::json::Author;
 use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
@@ -85,7 +85,7 @@ pub struct Loader<'a> {
     /// The libraries and index definitions loaded so far.
     pub definitions: PendingDefinitions,
     delay: LoadDelay,
-    author: SnapshotAuthor,
+    pub author: SnapshotAuthor,
     /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
     unspilled_bytes: Option<usize>,
 }
@@ -147,6 +147,7 @@ impl<'a> Loader<'a> {
         path_of: impl Fn(&str) -> String,
     ) -> Result<(), RecoveryError> {
         let Some(last) = manifest.data_files().last() else { return Ok(()) };
+        self.author.note_manifest(manifest);
         for file in manifest.data_files() {
             // The single file of an old server may be torn at its end; a base that was written as a whole may not.
             self.load(path_of(&file.name), file, file == last && file.whole.is_none()).await?;

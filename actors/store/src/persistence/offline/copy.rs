@@ -93,6 +93,7 @@ pub async fn copy_log(
     // Without an end the copy gets a replication id of its own at its first start.
     kept.set_end(None);
     kept.lineage = manifest.lineage;
+    kept.has_foreign_rules = manifest.has_foreign_rules;
     Ok(FinishedCopy { manifest: kept, position: plan.position, is_whole: plan.cut.is_none() })
 }
 

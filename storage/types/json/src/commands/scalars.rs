@@ -7,6 +7,7 @@ use crate::author::Author;
 use crate::editor::Editor;
 use crate::error::JsonError;
 use crate::number::{Arithmetic, Number};
+use crate::precision::Precision;
 use crate::text::{self, TextWriter};
 use crate::value::{Change, Node, Value};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -40,6 +41,9 @@ fn calculate(
             let Some(number) = editor.root().at(location).number() else { return Ok(None) };
             let operand = operand.value().number().ok_or(CommandError::Text("bad input number"))?;
             let result = result_at(editor, location, path.path.author, operator, [number, operand])?;
+            if path.path.author.may_be_redis_8() {
+                check_unrounded(editor, location, number, result)?;
+            }
             editor.apply(location, &Change::Replace(Node::of(Value::Number(result))))?;
             Ok(Some(result))
         })
@@ -70,6 +74,22 @@ fn result_at(
         None if operand.is_float() && !number.is_float() => Err(JsonError::NotFinite),
         None => Err(JsonError::IntegerOverflow),
     }
+}
+
+/// Redis 8 rounds a result to the precision of its array. That depends on the release and on the array's past, so the result must
+/// suit every precision that the array may have.
+fn check_unrounded(editor: &mut Editor<'_>, location: &[usize], old: Number, new: Number) -> Result<(), JsonError> {
+    let Some((_, parent)) = location.split_last() else { return Ok(()) };
+    for precision in Precision::NARROW {
+        let fits = |number: Number| number.is_float() && precision.holds(number.to_f64());
+        if !fits(old) || fits(new) {
+            continue;
+        }
+        let Some(array) = editor.root().at(parent).array() else { return Ok(()) };
+        let wider = array.values().position(|value| !value.number().is_some_and(fits));
+        editor.spend(wider.ok_or(JsonError::UncertainResult)?)?;
+    }
+    Ok(())
 }
 
 fn is_among_its_kind(editor: &mut Editor<'_>, location: &[usize], number: Number) -> Result<bool, JsonError> {

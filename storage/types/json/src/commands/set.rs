@@ -8,9 +8,9 @@ use crate::editor::{Editor, Overlap};
 use crate::error::JsonError;
 use crate::merge::merge_at;
 use crate::path::{LastStep, Path};
-use crate::precision::Precision;
+use crate::precision::{Precision, Rounding};
 use crate::text;
-use crate::value::{Change, DEPTH_MAX, Node};
+use crate::value::{Change, DEPTH_MAX, Node, Value};
 use simurgh_protocol::{Args, CommandError};
 
 pub(super) const NOT_AT_ROOT: CommandError = CommandError::Text("ERR new objects must be created at the root");
@@ -28,12 +28,23 @@ pub(super) enum Condition {
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (condition, precision) = set_options(args)?;
     let (key, path) = (args.at(1), Path::of_request(args, args.at(2))?);
-    let value = text::parse_with_precision(args.at(3), precision)?;
+    let rounding = precision.map(if path.author.is_foreign() { Rounding::Exact } else { Rounding::Printed });
+    let value = text::parse_with_precision(args.at(3), rounding)?;
+    if matches!(rounding, Some(Rounding::Exact(_))) && is_rounded_in_part(value.value()) {
+        return Err(JsonError::UncertainResult.into());
+    }
     let is_set = match edit(cx, key, "json.set", |editor| set_matches(editor, &path, &value, condition))? {
         Some(is_set) => is_set,
         None => condition != Condition::IfPresent && create(cx, key, &path, value, "json.set")?,
     };
     answer(cx, is_set)
+}
+
+/// With FPHA, Redis also rounds the numbers at the front of a mixed array.
+fn is_rounded_in_part(value: Value<'_>) -> bool {
+    let is_number = |item: Value<'_>| item.number().is_some();
+    value.array().is_some_and(|array| array.get(0).is_some_and(is_number) && !array.values().all(is_number))
+        || value.container().is_some_and(|container| container.values().any(is_rounded_in_part))
 }
 
 fn set_options(args: &Args<'_>) -> Result<(Condition, Option<Precision>), CommandError> {

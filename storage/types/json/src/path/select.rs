@@ -159,7 +159,7 @@ impl<'a, 'w> Selection<'a, 'w> {
             return Ok(());
         }
         // Redis 8.10 no longer does so.
-        self.doubtful_matches += usize::from(matches!(self.author, Author::Redis8 | Author::SomeRedis));
+        self.doubtful_matches += usize::from(self.author.may_be_redis_8());
         self.visit(segments, value, found)
     }
 

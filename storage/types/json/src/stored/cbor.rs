@@ -118,14 +118,13 @@ impl Element {
         })
     }
 
-    /// A float becomes the decimal that Redis shows for it.
     fn read(self, bytes: &[u8]) -> Loading<Value<'static>> {
         let bits = bytes.iter().rev().fold(0, append_byte);
         let unused = 64 - 8 * bytes.len();
         match self {
             Self::Unsigned => Ok(Value::Number(Number::of_unsigned(bits))),
             Self::Signed => Ok(Value::Number(Number::Integer((bits << unused).cast_signed() >> unused))),
-            Self::Float(precision) => float(precision.reduce(precision.decode(bits)).map_err(|_| Invalid)?),
+            Self::Float(precision) => float(precision.decode(bits)),
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::error::JsonError;
 use crate::number::Number;
-use crate::precision::Precision;
+use crate::precision::Rounding;
 use crate::value::{Builder, Kind, Node, Open, Value};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use std::fmt;
@@ -12,7 +12,7 @@ pub(crate) fn parse(text: &[u8]) -> Result<Node, JsonError> {
 }
 
 /// With a `precision`, every array of numbers is rounded to it.
-pub(crate) fn parse_with_precision(text: &[u8], precision: Option<Precision>) -> Result<Node, JsonError> {
+pub(crate) fn parse_with_precision(text: &[u8], precision: Option<Rounding>) -> Result<Node, JsonError> {
     let text = std::str::from_utf8(text).map_err(|_| JsonError::NotUtf8)?;
     let mut parser = Parser { builder: Builder::with_capacity(text.len().min(1 << 16) + 16), precision };
     let mut input = serde_json::Deserializer::from_str(text);
@@ -32,7 +32,7 @@ pub(crate) fn parse_prefix(text: &[u8]) -> Option<(Node, usize)> {
 
 struct Parser {
     builder: Builder,
-    precision: Option<Precision>,
+    precision: Option<Rounding>,
 }
 
 impl Parser {

@@ -8,7 +8,7 @@ use super::tree::{Content, Part};
 use super::view::{Container, Value};
 use crate::error::JsonError;
 use crate::number::Number;
-use crate::precision::Precision;
+use crate::precision::Rounding;
 use std::ops::Range;
 use triomphe::Arc;
 
@@ -211,8 +211,8 @@ impl Builder {
         members.sort_unstable_by_key(|(name, _)| (name.len(), &bytes[name.clone()], name.start));
     }
 
-    /// If an array holds nothing but numbers, turns each into a float of that precision.
-    pub fn round_numbers(&mut self, open: Open, count: usize, precision: Precision) -> Result<(), JsonError> {
+    /// If an array holds nothing but numbers, turns each into a rounded float.
+    pub fn round_numbers(&mut self, open: Open, count: usize, rounding: Rounding) -> Result<(), JsonError> {
         if self.links.len() > open.links_before {
             return Ok(());
         }
@@ -220,7 +220,7 @@ impl Builder {
         let Some(numbers) = items.map(|(_, value)| value.number()).collect::<Option<Vec<_>>>() else { return Ok(()) };
         self.bytes.truncate(open.body());
         for number in numbers {
-            self.value(Value::Number(Number::Float(precision.reduce(number.to_f64())?)));
+            self.value(Value::Number(Number::Float(rounding.apply(number.to_f64())?)));
         }
         Ok(())
     }

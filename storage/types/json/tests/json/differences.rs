@@ -52,6 +52,20 @@ fn a_foreign_write_with_an_uncertain_result_is_refused() {
     refused("[[[1]]]", "jsoN.ARRINSERT k $..* 0 0", UNCERTAIN);
     refused(r#"[{"a":2},[2]]"#, "jsoN.DEL k $.*[?(@>1)]", UNCERTAIN);
     refused("[[2]]", "jSOn.DEL k $[*][?(@>1)]", UNCERTAIN);
+    refused(r#"["a","b"]"#, r#"jsoN.DEL k $[?(@=~"a|\\w")]"#, UNCERTAIN);
+    refused(r#"["\"","b"]"#, r#"JSoN.DEL k $[?(@!="\"")]"#, UNCERTAIN);
+    refused("[1.5]", "JsoN.NUMINCRBY k $[0] 0.1", UNCERTAIN);
+    refused("[231.25,1322.0]", "JsoN.NUMMULTBY k $[*] 58.40625", UNCERTAIN);
+    refused("[2048.0,1.0]", "JSoN.NUMINCRBY k $[*] 1", UNCERTAIN);
+    refused("0", r#"JsoN.SET k $ {"a":[0.1,"b"]} FPHA FP16"#, UNCERTAIN);
+}
+
+#[test]
+fn a_write_of_redis_8_leaves_the_floats_that_redis_holds() {
+    check("0", "JsoN.SET k $ [0.1,508.25] FPHA FP16", "+OK", "[0.0999755859375,508.25]");
+    check("[1.5]", "JsoN.NUMPOWBY k [0] 2", "\"2.25\"", "[2.25]");
+    check("[1.5,0.1]", "JsoN.NUMINCRBY k [0] 0.1", "\"1.6\"", "[1.6,0.1]");
+    check("[1.5,1]", "JsoN.NUMINCRBY k [0] 0.1", "\"1.6\"", "[1.6,1]");
 }
 
 #[test]
