@@ -32,10 +32,6 @@ const REPLIES: &[(&str, &str)] = &[
     ("TS.QUERYLABELS VALUES room FILTER unit=c", "hall"),
     ("TS.QUERYLABELS LABELS FILTER", "ERR TSDB: FILTER given with no filter expressions"),
     ("TS.MRANGE 26 + WITHLABELS EXCLUDEEMPTY FILTER room=(hall,attic)", "b room attic 30 8"),
-    ("TS.CREATE gaps", "OK"),
-    ("TS.CREATERULE b gaps AGGREGATION countNaN 10", "OK"),
-    ("TS.MADD b 41 1 b 51 nan b 61 1", "41 51 61"),
-    ("TS.RANGE gaps - + LATEST", "50 1 60 0"),
 ];
 
 #[test]

@@ -12,5 +12,6 @@ mod rdb_files;
 mod released;
 mod restore;
 mod seed;
+mod series;
 mod two_sets;
 mod verdicts;

@@ -58,6 +58,7 @@ impl ModuleSettings {
             Some((_, [_, ..])) => Author::Redis8,
             None if listed("json").is_some() => Author::Valkey,
             None if listed("bf").is_some_and(is_of_redis_8) => Author::Redis8,
+            None if listed("timeseries").is_some() => Author::RedisStack,
             _ => Author::Simurgh,
         };
         for known in MODULES {

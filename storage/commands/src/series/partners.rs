@@ -2,6 +2,7 @@
 
 use super::with_series;
 use crate::family::Adapter;
+use simurgh_json::Author;
 use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
 use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
@@ -21,6 +22,10 @@ pub fn may_have_partners(database: &Database, key: &Key<'_>) -> bool {
 impl SeriesContext for Adapter<'_, '_> {
     fn defaults(&self) -> Defaults {
         self.cx.settings.series.clone()
+    }
+
+    fn is_from_redis(&self, name: &[u8]) -> bool {
+        Author::has_series_mark(name)
     }
 
     fn reach(&mut self, partners: &[Box<[u8]>]) -> Result<(), CommandError> {

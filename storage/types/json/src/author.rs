@@ -37,6 +37,12 @@ impl Author {
         matches!(name, [b'B', b'f', b'.', b'a'..=b'z', b'A'..=b'Z', ..])
     }
 
+    /// Whether Redis has run this command of a time series. Its spelling is then like `Ts.aDD`.
+    #[must_use]
+    pub fn has_series_mark(name: &[u8]) -> bool {
+        matches!(name, [b'T', b's', b'.', b'a'..=b'z', b'A'..=b'Z', ..])
+    }
+
     pub(crate) fn of(args: &Args<'_>) -> Self {
         MARKS.iter().find(|(_, mark)| args.at(0).starts_with(*mark)).map_or(Self::Simurgh, |(author, _)| *author)
     }
@@ -44,10 +50,10 @@ impl Author {
     /// Whether commands of these categories may need a mark.
     #[must_use]
     pub fn matters_to(categories: Categories) -> bool {
-        categories.contains(Categories::JSON) || categories.contains(Categories::BLOOM)
+        categories.intersects(Categories::JSON | Categories::BLOOM | Categories::TIMESERIES)
     }
 
-    /// Spells the name of a JSON or Bloom command so that it runs by this author's rules. Any other name stays as it is.
+    /// Spells the name of a JSON, Bloom or series command so that it runs by this author's rules. Any other name stays as it is.
     pub fn mark(self, name: &mut [u8]) {
         if let Some((_, mark)) = MARKS.iter().find(|(author, _)| *author == self)
             && let Some(front) = name.first_chunk_mut::<5>()
@@ -59,6 +65,11 @@ impl Author {
             && front[..3].eq_ignore_ascii_case(b"BF.")
         {
             *front = [b'B', b'f', b'.', front[3].to_ascii_lowercase(), front[4].to_ascii_uppercase()];
+        } else if self.is_foreign()
+            && let Some(front) = name.first_chunk_mut::<5>()
+            && front[..3].eq_ignore_ascii_case(b"TS.")
+        {
+            *front = [b'T', b's', b'.', front[3].to_ascii_lowercase(), front[4].to_ascii_uppercase()];
         }
     }
 

@@ -1,5 +1,7 @@
 //! What the handlers of time series need of the keyspace, beyond what every family gets.
 
+use crate::links::Links;
+use crate::redis_rules::Change;
 use crate::series::Series;
 use crate::settings::Defaults;
 use simurgh_extension::FamilyContext;
@@ -9,6 +11,9 @@ use simurgh_protocol::{CommandError, Reply};
 pub trait SeriesContext: FamilyContext {
     /// What the directives `ts-*` give a new series.
     fn defaults(&self) -> Defaults;
+
+    /// Whether the spelling of a command's name says that Redis has run it first.
+    fn is_from_redis(&self, name: &[u8]) -> bool;
 
     /// Lets the handler use keys that its command does not name.
     ///
@@ -38,6 +43,19 @@ pub(crate) fn with_code(error: CommandError) -> CommandError {
 impl dyn SeriesContext + '_ {
     pub(crate) fn family(&mut self) -> &mut dyn FamilyContext {
         self
+    }
+
+    /// Refuses a request of Redis's whose result is in doubt. For a record it returns the error, to be reported after the change:
+    /// an operator who accepts that loss must keep every sample of the source.
+    pub(crate) fn check_doubt(&mut self, key: &[u8], change: Change) -> Result<Option<CommandError>, CommandError> {
+        if self.peek(key, |series| change.doubt(series, None)).flatten().is_none() {
+            return Ok(None);
+        }
+        let links = Links::of(self, key)?;
+        match self.peek(key, |series| change.doubt(series, Some(&links))).flatten() {
+            Some(error) if self.client_limits().is_some() => Err(error),
+            doubt => Ok(doubt),
+        }
     }
 
     /// `None` if the key has no series.

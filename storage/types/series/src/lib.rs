@@ -19,6 +19,7 @@ mod label_query;
 mod labels;
 pub mod links;
 mod range;
+mod redis_rules;
 mod rule;
 mod sample;
 mod samples;

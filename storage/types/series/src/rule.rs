@@ -47,13 +47,18 @@ impl OpenBucket {
 }
 
 impl Rule {
+    /// Unlike a range, a rule of `countNaN` has a bucket for any sample. Stored logs and the other members of a group rely on that.
+    fn takes(&self, sample: Sample) -> bool {
+        self.aggregator == Aggregator::CountNan || self.aggregator.takes(sample)
+    }
+
     /// The open bucket as LATEST shows it. A sum or a count is 0 if it has taken none of the bucket's samples.
     pub fn open_sample(&self, samples: &Samples) -> Option<Sample> {
         if let Some(open) = &self.open {
             return (!open.is_emptied()).then(|| open.sample(None));
         }
         let begins_at_zero = self.aggregator.is_count() || self.aggregator == Aggregator::Sum;
-        let last = samples.last().filter(|last| begins_at_zero && !self.aggregator.takes(*last))?;
+        let last = samples.last().filter(|last| begins_at_zero && !self.takes(*last))?;
         Some(Sample { time: self.grid.bucket(last.time).start, value: 0.0 })
     }
 
@@ -75,7 +80,7 @@ impl Rule {
 
     /// Returns the bucket that the sample has closed.
     fn append(&mut self, sample: Sample) -> Option<Sample> {
-        let is_taken = self.aggregator.takes(sample);
+        let is_taken = self.takes(sample);
         // A time-weighted average needs a number to end its bucket with.
         if !is_taken && self.aggregator == Aggregator::Twa {
             return None;
@@ -139,7 +144,7 @@ impl Rule {
     }
 
     fn summarize(&self, bucket: Bucket, samples: &Samples) -> Option<OpenBucket> {
-        let is_taken = |sample: &Sample| self.aggregator.takes(*sample);
+        let is_taken = |sample: &Sample| self.takes(*sample);
         let mut taken = samples.forward(bucket.start, bucket.end - 1).filter(is_taken).peekable();
         taken.peek()?;
         let needs_before = self.aggregator == Aggregator::Twa && bucket.start > 0;

@@ -1,7 +1,7 @@
 //! The ways that begin with the source's files.
 
 use crate::contents::Contents;
-use crate::source::{Source, UNKNOWN_WRITE};
+use crate::source::{OTHER_BUCKETS, SERIES_TYPE, Source, UNKNOWN_WRITE};
 use crate::target::{Target, run_tool};
 use crate::{Passed, Score};
 use anyhow::{Result, ensure};
@@ -65,6 +65,10 @@ impl FileMove<'_> {
         if self.source.has_unknown_write && self.file != SNAPSHOT {
             causes.push(UNKNOWN_WRITE);
             lost.push("private");
+        }
+        if refusal.contains(OTHER_BUCKETS) && self.file != SNAPSHOT {
+            causes.push(OTHER_BUCKETS);
+            lost.push(SERIES_TYPE);
         }
         if self.target == Target::Cluster {
             // These series have no hash tag.

@@ -1,7 +1,7 @@
 //! The ways that follow a running source. They get the first half of its history as a snapshot, and the second as a stream.
 
 use crate::contents::Contents;
-use crate::source::{Source, UNKNOWN_WRITE};
+use crate::source::{OTHER_BUCKETS, SERIES_TYPE, Source, UNKNOWN_WRITE};
 use crate::target::{Target, run_tool};
 use crate::{Passed, Score};
 use anyhow::{Result, anyhow, ensure};
@@ -96,18 +96,23 @@ fn expect_refusal(outcome: Result<()>, cause: &str) -> Result<Passed> {
 }
 
 fn judge_replica(source: &Source, servers: &[Server], original: &Contents, witness: &Contents) -> Result<Passed> {
-    if !source.has_unknown_write {
-        catch_up(source, &servers[0])?;
-        return original.check(&Contents::read(servers)?, witness, &[]).map(|()| Passed::Equal);
-    }
     // The replica reaches the offset of the failed write a moment before it refuses, but no later offset.
     let mut client = connect(&servers[0]);
     let _ = catch_up(source, &servers[0]);
     ask_ok(&mut connect(&source.server), "PUBLISH later 1");
-    expect_refusal(catch_up(source, &servers[0]), UNKNOWN_WRITE)?;
+    let outcome = catch_up(source, &servers[0]);
+    let mut lost = Vec::from_iter(source.has_unknown_write.then_some("private"));
+    if outcome.as_ref().is_err_and(|refusal| refusal.to_string().contains(OTHER_BUCKETS)) {
+        lost.push(SERIES_TYPE);
+    } else if source.has_unknown_write {
+        expect_refusal(outcome, UNKNOWN_WRITE)?;
+    } else {
+        outcome?;
+        return original.check(&Contents::read(servers)?, witness, &[]).map(|()| Passed::Equal);
+    }
     ask_ok(&mut client, "CONFIG SET accept-loss yes");
     wait_until("the replica goes on", || catch_up(source, &servers[0]).is_ok());
-    original.check(&Contents::read(servers)?, witness, &["private"]).map(|()| Passed::Refused)
+    original.check(&Contents::read(servers)?, witness, &lost).map(|()| Passed::Refused)
 }
 
 /// `follow` compares the servers itself, so it must also find what the stream of Redis omits, apart from consumers.
@@ -120,6 +125,10 @@ fn judge_follow(outcome: Result<()>, servers: &[Server], original: &Contents, wi
         return Ok(Passed::Equal);
     };
     let refusal = refusal.to_string().replace(['"', '\''], "");
+    let is_in_log = refusal.contains("Its log names them") && servers[0].has_logged(OTHER_BUCKETS);
+    if is_in_log || refusal.contains(OTHER_BUCKETS) {
+        return Ok(Passed::Refused);
+    }
     let named = Vec::from_iter(refusal.split("the key ").skip(1));
     let differs = |clause: &&str| original.differing(&copy).any(|[_, name, _]| clause.starts_with(name.as_str()));
     ensure!(!named.is_empty() && named.iter().all(differs), "refused without a cause: {refusal}");

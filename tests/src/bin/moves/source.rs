@@ -16,6 +16,9 @@ pub const ORACLES: [&str; 8] = [STACK, "redis-6.2", STACK, "redis-7.0", STACK, "
 const OMITTED: [&str; 4] = ["FLUSHALL", "FLUSHDB", "CONFIG", "DEBUG"];
 /// The name of a write that only the source knows.
 pub const UNKNOWN_WRITE: &str = "PRIVATE.WRITE";
+/// What a refusal says if the destination of a rule may differ.
+pub const OTHER_BUCKETS: &str = "Redis may have computed other buckets";
+pub const SERIES_TYPE: &str = "TSDB-TYPE";
 /// Arguments of the modules, and the directives that say the same.
 const SERIES_ARGUMENTS: &str = "DUPLICATE_POLICY LAST COMPACTION_POLICY max:10m:0";
 const BLOOM_ARGUMENTS: &str = "INITIAL_SIZE 7";
@@ -43,6 +46,8 @@ pub struct Source {
     has_tags: bool,
     /// It has writes that Redis does not record: replaced vectors, and chunks of cuckoo filters.
     has_unrecorded_writes: bool,
+    /// Its second half has a rule that may begin with a late sample, and sees deletions.
+    has_revised_buckets: bool,
 }
 
 impl Source {
@@ -86,6 +91,7 @@ impl Source {
             has_rewrite,
             has_tags,
             has_unrecorded_writes: random.one_in(3),
+            has_revised_buckets: random.one_in(2),
         })
     }
 
@@ -120,6 +126,11 @@ impl Source {
             ask_ok(&mut client, &[UNKNOWN_WRITE, "private", "b"]);
         }
         if self.has_modules {
+            if self.has_revised_buckets {
+                for line in revisions(self.seed) {
+                    client.ask(&Vec::from_iter(line.split(' ')))?;
+                }
+            }
             // The versions of RedisJSON disagree on whether this leaves a key.
             ask_ok(&mut client, "JSON.SET cart $ [1]");
             ask_ok(&mut client, "JSON.DEL cart $[0]");
@@ -170,7 +181,28 @@ impl Source {
     }
 }
 
-/// Appends a sample. This avoids a known difference: a new rule of ours also counts a late sample in its first bucket.
+/// Late samples and deletions in a series with a rule, which the grammar leaves out.
+fn revisions(seed: u64) -> Vec<String> {
+    let mut random = TestRandom::new(seed);
+    let aggregator = random.pick(&["sum", "min", "twa"]);
+    let mut lines = vec![
+        "TS.CREATE {revised}".to_owned(),
+        "TS.MADD {revised} 0 1 {revised} 28 1".to_owned(),
+        "TS.CREATE {revised}:rule".to_owned(),
+        format!("TS.CREATERULE {{revised}} {{revised}}:rule AGGREGATION {aggregator} 10"),
+    ];
+    for value in 0..8 {
+        let time = 1 + random.below(50);
+        lines.push(if random.one_in(4) {
+            format!("TS.DEL {{revised}} {time} {}", time + random.below(15))
+        } else {
+            format!("TS.ADD {{revised}} {time} {value}")
+        });
+    }
+    lines
+}
+
+/// Appends a sample, so that the grammar's many rules cause no refusal, and their buckets are compared.
 fn open_bucket(client: &mut TestClient, series: &[u8]) -> Result<()> {
     if let RespValue::Array(last) = client.ask(&[b"TS.GET", series])?
         && let Some(RespValue::Integer(time)) = last.first()

@@ -66,7 +66,7 @@ impl Accumulator {
             }
             State::Number(last) if aggregator == Aggregator::Last => *last = value,
             State::Number(sum) if aggregator == Aggregator::Sum => *sum += value,
-            State::Number(count) => *count += 1.0,
+            State::Number(count) => *count += f64::from(aggregator != Aggregator::CountNan || value.is_nan()),
             State::Mean { total, count, has_overflowed } => add_to_mean(total, count, has_overflowed, value),
             State::First(first) => _ = first.get_or_insert(value),
             State::Moments { sum, squares, count } => {

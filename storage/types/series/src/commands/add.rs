@@ -4,6 +4,7 @@ use super::compaction::create_with_sample;
 use super::options::Options;
 use crate::context::{SeriesContext, with_code};
 use crate::links::{Links, deliver, reach_all};
+use crate::redis_rules::{self, Change};
 use crate::sample::{Sample, parse_time, parse_value};
 use crate::series::{Delivery, Series};
 use crate::settings::DuplicatePolicy;
@@ -12,6 +13,7 @@ use simurgh_protocol::{Args, CommandError};
 
 const NO_SERIES: CommandError = CommandError::Text("ERR TSDB: the key is not a TSDB key");
 const INVALID_TIME: CommandError = CommandError::Text("ERR TSDB: invalid timestamp");
+const TIME_UNKNOWN: CommandError = CommandError::Text("ERR TSDB: Redis has not recorded the time of this sample");
 
 /// A sample that a request adds.
 #[derive(Clone, Copy)]
@@ -21,6 +23,7 @@ struct Write {
     is_increment: bool,
     /// In place of the series' own.
     policy: Option<DuplicatePolicy>,
+    is_from_redis: bool,
 }
 
 /// What a write has done.
@@ -65,7 +68,8 @@ impl Write {
             return unchanged(sample.time);
         };
         links.into_iter().for_each(|links| links.prune(series));
-        Ok(Attempt::Done(Written { time: sample.time, is_stored: true }, series.put(resolved)))
+        let deliveries = if self.is_from_redis { redis_rules::put(series, resolved) } else { series.put(resolved) };
+        Ok(Attempt::Done(Written { time: sample.time, is_stored: true }, deliveries))
     }
 
     /// Writes to the key's series and to its destinations. Returns `None` if the key does not exist.
@@ -76,6 +80,7 @@ impl Write {
         key: &[u8],
         event: &'static str,
     ) -> Result<Option<Written>, CommandError> {
+        let doubt = if self.is_from_redis { cx.check_doubt(key, Change::Put(self.sample))? } else { None };
         let mut links = None;
         loop {
             let attempt = |series: Option<&mut Series>| series.map(|it| self.attempt(it, links.as_ref())).transpose();
@@ -88,7 +93,7 @@ impl Write {
                         cx.changed(key);
                         cx.notify(event, key);
                     }
-                    return Ok(Some(written));
+                    return doubt.filter(|_| written.is_stored).map_or(Ok(Some(written)), Err);
                 }
             }
         }
@@ -130,6 +135,11 @@ fn sample_at(cx: &dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Sampl
     Ok(Sample { time: time_of(cx, args.at(at + 1))?, value })
 }
 
+/// A write of Redis's keeps its spelling, so that a replay follows the same rules.
+fn recorded_name<'a>(cx: &dyn SeriesContext, args: &Args<'a>, usual: &'a str) -> &'a [u8] {
+    if cx.is_from_redis(args.at(0)) { args.at(0) } else { usual.as_bytes() }
+}
+
 fn in_own_words(error: CommandError) -> CommandError {
     if matches!(error, CommandError::WrongType) { NO_SERIES } else { error }
 }
@@ -137,11 +147,12 @@ fn in_own_words(error: CommandError) -> CommandError {
 /// `TS.ADD key time value [ON_DUPLICATE policy]`, with the options of TS.CREATE for a new series.
 pub fn add(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandError> {
     let (sample, options) = (sample_at(cx, args, 1)?, Options { args: *args, first: 4 });
-    let write = Write { sample, is_increment: false, policy: options.policy("ON_DUPLICATE")? };
+    let is_from_redis = cx.is_from_redis(args.at(0));
+    let write = Write { sample, is_increment: false, policy: options.policy("ON_DUPLICATE")?, is_from_redis };
     let (mut digits, is_now) = (itoa::Buffer::new(), args.at(2) == b"*");
     let time = if is_now { digits.format(sample.time).as_bytes() } else { args.at(2) };
     let policy = write.policy.map_or("", DuplicatePolicy::name).as_bytes();
-    let words = [b"TS.ADD", args.at(1), time, args.at(3), b"ON_DUPLICATE", policy];
+    let words = [recorded_name(cx, args, "TS.ADD"), args.at(1), time, args.at(3), b"ON_DUPLICATE", policy];
     let record = &words[..if write.policy.is_some() { 6 } else { 4 }];
     write.apply_or_create(cx, options, "ts.add", (record, is_now)).map_err(in_own_words)
 }
@@ -173,13 +184,14 @@ pub fn madd(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
 }
 
 fn add_one(cx: &mut dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Written, CommandError> {
-    let write = Write { sample: sample_at(cx, args, at)?, is_increment: false, policy: None };
+    let is_from_redis = cx.is_from_redis(args.at(0));
+    let write = Write { sample: sample_at(cx, args, at)?, is_increment: false, policy: None, is_from_redis };
     write.apply(cx, args.at(at), "ts.add")?.ok_or(NO_SERIES)
 }
 
 fn log_stored(cx: &mut dyn SeriesContext, args: &Args<'_>, stored: &[usize]) {
     let now = cx.now_ms().max(0).to_string();
-    let mut words = vec![&b"TS.MADD"[..]];
+    let mut words = vec![recorded_name(cx, args, "TS.MADD")];
     for &at in stored {
         let time = if args.at(at + 1) == b"*" { now.as_bytes() } else { args.at(at + 1) };
         words.extend([args.at(at), time, args.at(at + 2)]);
@@ -204,8 +216,14 @@ fn increment(cx: &mut dyn SeriesContext, args: &Args<'_>, name: &'static str, si
     let time = given.map_or_else(|| time_of(cx, b"*"), |word| parse_time(word).ok_or(INVALID_TIME))?;
     // Adding to zero keeps a new series from beginning with -0.
     let sample = Sample { time, value: 0.0 + sign * amount };
-    let write = Write { sample, is_increment: true, policy: Some(DuplicatePolicy::Last) };
+    let is_from_redis = cx.is_from_redis(args.at(0));
+    let write = Write { sample, is_increment: true, policy: Some(DuplicatePolicy::Last), is_from_redis };
     let mut digits = itoa::Buffer::new();
-    let record = [name.as_bytes(), args.at(1), args.at(2), b"TIMESTAMP", digits.format(time).as_bytes()];
-    write.apply_or_create(cx, options, name, (&record, given.is_none())).map_err(with_code)
+    let record = [recorded_name(cx, args, name), args.at(1), args.at(2), b"TIMESTAMP", digits.format(time).as_bytes()];
+    // A record still counts, with the present time, for an operator who accepts that.
+    let lacks_time = is_from_redis && given.is_none();
+    if !lacks_time || cx.client_limits().is_none() {
+        write.apply_or_create(cx, options, name, (&record, given.is_none())).map_err(with_code)?;
+    }
+    if lacks_time { Err(TIME_UNKNOWN) } else { Ok(()) }
 }

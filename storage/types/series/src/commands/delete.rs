@@ -3,6 +3,7 @@
 use crate::context::SeriesContext;
 use crate::links::{Links, deliver};
 use crate::range::parse_bounds;
+use crate::redis_rules::{self, Change};
 use crate::series::Series;
 use simurgh_protocol::{Args, CommandError};
 
@@ -16,20 +17,23 @@ pub fn del(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandErr
     let (key, (from, to)) = (args.at(1), parse_bounds(args, 2)?);
     let has_rules = cx.peek(key, |series| !series.rules.is_empty()) == Some(true);
     let links = has_rules.then(|| Links::of(cx, key)).transpose()?;
+    let is_from_redis = links.as_ref().is_some_and(|it| !it.destinations.is_empty()) && cx.is_from_redis(args.at(0));
+    let doubt = if is_from_redis { cx.check_doubt(key, Change::Remove(from, to))? } else { None };
     let (count, deliveries) = cx.change(key, |series| {
         if let Some(links) = &links {
             check_retention(series, links, from)?;
-            if series.samples.forward(from, to).next().is_some() {
+            if is_from_redis || series.samples.forward(from, to).next().is_some() {
                 links.prune(series);
             }
         }
-        Ok(series.remove(from, to))
+        Ok(if is_from_redis { redis_rules::remove(series, from, to) } else { series.remove(from, to) })
     })?;
-    if count > 0 {
+    if count > 0 || is_from_redis {
         deliver(cx, deliveries)?;
         cx.changed(key);
         cx.notify("ts.del", key);
     }
+    doubt.map_or(Ok(()), Err)?;
     cx.reply().count(count);
     Ok(())
 }

@@ -58,6 +58,10 @@ impl SeriesContext for Keyspace {
         Defaults::default()
     }
 
+    fn is_from_redis(&self, _name: &[u8]) -> bool {
+        false
+    }
+
     fn reach(&mut self, _partners: &[Box<[u8]>]) -> Result<(), CommandError> {
         Ok(())
     }
