@@ -7,7 +7,7 @@ use super::run::Run;
 use super::{DataStatus, GroupSettings};
 use crate::group::map::{ClusterMap, copies_needed, majority_of};
 use crate::group::names::{LogEnd, LogPlace, NodeAddress, NodeId};
-use crate::group::node_entry::NodeEntry;
+use crate::group::node_entry::{NodeEntry, UNKNOWN_HOST};
 use crate::group::peers::{Peer, PeerTable};
 use crate::group::versions::ProtocolVersion;
 use std::collections::BTreeMap;
@@ -224,6 +224,23 @@ impl LocalNode {
         if let Some(announced) = self.own_address().filter(|_| self.settings.announced_host.is_some()) {
             self.relocation.admit(id, &announced, true);
         }
+    }
+
+    pub fn note_unconfirmed_addresses(&mut self) {
+        let is_told = |node: NodeId, address: &NodeAddress| match self.peers.heard.get(&node) {
+            _ if node == self.id() => self.own_address().as_ref() == Some(address),
+            Some(peer) => peer.beacon.node.address == *address,
+            None => !self.membership.is_contact(node),
+        };
+        let nodes = self.map().into_iter().filter(|_| self.relocation.count() > 0).flat_map(|map| &map.nodes);
+        let unlisted = nodes.filter(|(node, entry)| {
+            entry.address.host != UNKNOWN_HOST
+                && !self.settings.peers.contains(&entry.address)
+                && self.relocation.needs_confirmation(**node)
+        });
+        let untold = unlisted.filter(|(node, entry)| !is_told(**node, &entry.address));
+        let addresses = untold.map(|(_, entry)| entry.address.clone()).collect();
+        self.relocation.set_unconfirmed(addresses);
     }
 
     pub fn choose_name(&mut self) {

@@ -291,6 +291,7 @@ impl GroupController {
 
     /// Passes on what has changed in the map.
     fn follow_map(&mut self) {
+        self.local.note_unconfirmed_addresses();
         self.local.membership.note_end_of_group(self.routes.map().map(Arc::as_ref));
         self.notice_own_departure();
         self.answer_requests();

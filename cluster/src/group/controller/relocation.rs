@@ -21,6 +21,11 @@ pub(super) struct Relocation {
     left_behind: BTreeSet<NodeAddress>,
     /// This node's own in that map.
     own: Option<NodeAddress>,
+    /// `group-peers` is long enough to have every node of that map.
+    is_list_whole: bool,
+    /// Unlisted addresses that the map has given its nodes since, and that those nodes have not told this one. The copied log may have
+    /// had a move of the original that was not applied yet.
+    unconfirmed: BTreeSet<NodeAddress>,
 }
 
 impl Relocation {
@@ -32,16 +37,27 @@ impl Relocation {
         if left_behind.is_empty() || peers.iter().all(|address| saved.contains_key(address)) {
             return Self::default();
         }
-        Self { saved, left_behind, own: map.nodes.get(&own).map(|entry| entry.address.clone()) }
+        let own = map.nodes.get(&own).map(|entry| entry.address.clone());
+        let is_list_whole = peers.len() >= map.nodes.len();
+        Self { saved, left_behind, own, is_list_whole, unconfirmed: BTreeSet::new() }
+    }
+
+    /// Whether an unlisted address that the map has for `node` counts only once that node has told it.
+    pub fn needs_confirmation(&self, node: NodeId) -> bool {
+        self.is_list_whole && !self.left_behind.is_empty() && self.saved.values().any(|known| *known == node)
+    }
+
+    pub fn set_unconfirmed(&mut self, addresses: BTreeSet<NodeAddress>) {
+        self.unconfirmed = addresses;
     }
 
     pub fn is_left_behind(&self, address: &NodeAddress) -> bool {
-        self.left_behind.contains(address)
+        self.left_behind.contains(address) || self.unconfirmed.contains(address)
     }
 
-    /// How many addresses are left behind. That number only falls.
+    /// How many addresses are left behind. That number only falls while the map stays the same.
     pub fn count(&self) -> usize {
-        self.left_behind.len()
+        self.left_behind.len() + self.unconfirmed.len()
     }
 
     /// An entry as clients, Pub/Sub and queries may see it.
@@ -68,7 +84,7 @@ impl Relocation {
     /// `group-peers` leads to it.
     pub fn admit(&mut self, node: NodeId, address: &NodeAddress, is_listed: bool) -> bool {
         let is_in_place = self.saved.get(address) == Some(&node);
-        if !is_listed && self.is_left_behind(address) {
+        if !is_listed && self.left_behind.contains(address) {
             return false;
         }
         if is_in_place {

@@ -1,6 +1,8 @@
 //! A second installation with the same secret: a copy of all folders, or a stranger at a reused address.
 
 use super::*;
+use crate::group::consensus::{LogEntry, Payload};
+use crate::group::map::{Arrival, MapEntry};
 
 /// Adds a node for each folder. The copies list only each other.
 fn copy_all(group: &mut TestGroup) {
@@ -26,6 +28,26 @@ fn a_copy_never_talks_to_the_original_even_if_it_restarts_without_one_node() {
         assert_eq!(group.talks.iter().find(|(from, to)| (*from < count) != (*to < count)), None);
         assert!(group.living().all(|node| group.state(node) == GroupState::Ok));
     }
+}
+
+#[test]
+fn a_copy_does_not_follow_a_move_that_the_original_has_left_in_its_log() {
+    let mut group = TestGroup::formed(3);
+    let moved = group.view(2).own_id;
+    copy_all(&mut group);
+    group.nodes.push(TestNode::default());
+    for copy in 3..5 {
+        let mut state = SavedState::decode(group.nodes[copy].file.as_ref().unwrap()).unwrap();
+        let log = state.log.as_mut().unwrap();
+        let entry = Box::new(NodeEntry { address: address_of(6), ..log.applied.map.nodes[&moved].clone() });
+        let payload = Payload::Map(MapEntry::Join { node: moved, entry, arrival: Arrival::Known });
+        log.entries.push(LogEntry { index: log.last_index() + 1, term: log.term, payload });
+        group.nodes[copy].file = Some(state.encode());
+        group.start(copy);
+    }
+    group.run(8000);
+    assert!((3..5).any(|copy| group.leads(copy)));
+    assert_eq!(group.talks.iter().find(|(_, to)| *to == 6), None);
 }
 
 #[test]
