@@ -55,7 +55,7 @@ struct DiskState {
     /// Syncs under way.
     syncing: u64,
     /// No operation completes.
-    hangs: bool,
+    hangs_since_ns: Option<u64>,
     is_quick: bool,
     is_blocking: bool,
     /// Added to each sync.
@@ -92,7 +92,7 @@ impl Platter {
             lies: 0,
             is_betrayed: false,
             syncing: 0,
-            hangs: false,
+            hangs_since_ns: None,
             is_quick: false,
             is_blocking: false,
             sync_time: Duration::ZERO,
@@ -127,7 +127,7 @@ impl Platter {
     pub fn kill(&self) {
         let mut state = self.state();
         state.life += 1;
-        (state.syncing, state.hangs) = (0, false);
+        (state.syncing, state.hangs_since_ns) = (0, None);
         state.locks.clear();
     }
 

@@ -47,7 +47,12 @@ impl Delay {
 impl Platter {
     /// From here on nothing that begins comes to an end, as long as this life lasts.
     pub fn hang(&self) {
-        self.state().hangs = true;
+        self.state().hangs_since_ns.get_or_insert(simurgh_kernel::time::monotonic_ns());
+    }
+
+    /// When the disk began to hang in this life.
+    pub fn hangs_since_ns(&self) -> Option<u64> {
+        self.state().hangs_since_ns
     }
 
     /// Makes each sync take this much longer.
@@ -81,7 +86,7 @@ impl DiskState {
     /// How long an operation takes.
     fn draw_time(&mut self) -> Duration {
         let usual = Duration::from_micros(self.random.between(20, 400));
-        if self.hangs {
+        if self.hangs_since_ns.is_some() {
             tally::fired("S6");
             return HANG;
         }

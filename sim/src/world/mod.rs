@@ -44,6 +44,8 @@ pub struct CrashAt {
     pub crash: Crash,
     /// When the server last served. One that is down, or still starting, syncs nothing.
     pub served_ns: u64,
+    /// When the disk began to hang, if it did.
+    pub hung_ns: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -304,7 +306,9 @@ impl SimWorld {
             (_, Crash::Wipe) => false,
             (DurabilityMode::Always, _) | (DurabilityMode::Write, Crash::Kill | Crash::Rot) => true,
             (DurabilityMode::Deferred, Crash::Kill) if is_written => {
-                crash.served_ns.saturating_sub(acknowledged_ns) > 50_000_000 + stalls_ns + self.options.slack_ns()
+                // This mode promises its write only if the disk keeps up.
+                let worked_ns = crash.served_ns.min(crash.hung_ns.unwrap_or(u64::MAX));
+                worked_ns.saturating_sub(acknowledged_ns) > 50_000_000 + stalls_ns + self.options.slack_ns()
             }
             (_, Crash::Kill | Crash::Rot) if is_written => true,
             // While the disk is full or failing, writes stay in memory and can be lost.
