@@ -365,7 +365,7 @@ mod tests {
         assert_eq!(parsed(&["backup", "a", "b"]), copy(""));
         assert_eq!(parsed(&["restore", "--to", "today", "9:30", "a", "b"]), copy(" to=today 9:30"));
         assert_eq!(parsed(&["restore", "a", "b", "--to=@77"]), copy(" to=@77"));
-        assert_eq!(parsed(&["convert", "a", "b"]).unwrap(), "SOURCE=a TARGET=b skip-damaged=false");
+        assert_eq!(parsed(&["convert", "a", "b"]).unwrap(), "SOURCE=a TARGET=b accept-loss=false skip-damaged=false");
         assert_eq!(parsed(&["check-rdb", "a"]).unwrap(), "FILE=a");
         for words in [
             &["backup", "a"][..],
