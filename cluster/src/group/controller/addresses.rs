@@ -32,8 +32,12 @@ impl Addresses {
     }
 
     pub fn listed_for(&self, run: u64) -> Option<&NodeAddress> {
-        let newest_ms = self.answers_of(run).map(|(_, at_ms)| at_ms).max()?;
-        self.answers_of(run).find(|(_, at_ms)| at_ms + STALE_MS > newest_ms).map(|(address, _)| address)
+        self.all_listed_for(run).next()
+    }
+
+    pub fn all_listed_for(&self, run: u64) -> impl Iterator<Item = &NodeAddress> {
+        let newest_ms = self.answers_of(run).map(|(_, at_ms)| at_ms).max().unwrap_or(0);
+        self.answers_of(run).filter(move |(_, at_ms)| at_ms + STALE_MS > newest_ms).map(|(address, _)| address)
     }
 
     /// The `peers` to dial, to learn who answers there. If two lead to one node, a name may still have the address that this node

@@ -10,6 +10,9 @@ use crate::group::message::{Beacon, Envelope, Expulsion, Message};
 use crate::group::names::{GroupId, NodeAddress, NodeId, is_valid_name};
 use crate::group::peers::Peer;
 
+/// The sender looks the name up again when it connects anew.
+const MISDIRECTED: &str = "it has dialled another node, whose name still leads here";
+
 impl GroupController {
     pub(super) fn note_connection(&mut self, address: NodeAddress, run: u64, local_host: String) {
         let run = if self.local.addresses.is_first_run(run) { self.local.run.id() } else { run };
@@ -35,6 +38,8 @@ impl GroupController {
         if run == self.local.run.id() {
             if let Message::Meet { dialled, .. } = &message {
                 self.meetings.note_answer(self.local.id(), dialled);
+            } else if matches!(message, Message::Raft { to, .. } if answers_elsewhere(&self.local, to)) {
+                self.outbox.refuse(MISDIRECTED);
             }
             return;
         }
@@ -88,6 +93,9 @@ impl GroupController {
                 self.accept_invitation(*applied)
             }
             Message::Raft { to, message } if is_fellow && to == self.local.id() => self.receive_raft(from, message),
+            Message::Raft { to, .. } if is_fellow && answers_elsewhere(&self.local, to) => {
+                self.outbox.refuse(MISDIRECTED)
+            }
             Message::Request { number, changes } if is_fellow => {
                 self.proposals.gather(&self.local, from, number, changes)
             }
@@ -212,4 +220,11 @@ fn expulsion_of(
         return None;
     }
     Some(if applied.map.removed.contains(&node) { Expulsion::Removed } else { Expulsion::Outdated })
+}
+
+/// Whether `node` is heard from the address that the map has for it, and that is not this node's.
+fn answers_elsewhere(local: &LocalNode, node: NodeId) -> bool {
+    let Some(entry) = local.map().and_then(|map| map.nodes.get(&node)) else { return false };
+    let is_there = local.alive().any(|(id, peer)| id == node && peer.beacon.node.address == entry.address);
+    is_there && local.own_address().as_ref() != Some(&entry.address)
 }

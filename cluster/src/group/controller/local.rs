@@ -188,7 +188,8 @@ impl LocalNode {
         let stored = self.membership.last_state().and_then(|it| it.map.nodes.get(&id));
         let stored = stored.filter(|entry| !self.relocation.shuns(&entry.address)).map(|entry| &entry.address.host);
         let found = local_host.filter(|_| is_search_over);
-        let listed = self.addresses.listed_for(self.run.id()).cloned();
+        // A stale name of another node may lead here too.
+        let listed = self.addresses.all_listed_for(self.run.id()).min_by_key(|it| Some(&it.host) != stored).cloned();
         settings.announced_host.as_ref().map(at).or(listed).or(found.or(stored).map(at))
     }
 
