@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 pub(super) struct Planning {
     /// Each group's newest epoch and whether it is an election, and since when that is known.
     epochs_seen: BTreeMap<GroupId, ((u64, bool), u64)>,
+    /// When each node last counted as failed, if that was within the timeout.
+    failed_ms: BTreeMap<NodeId, u64>,
 }
 
 impl Planning {
@@ -26,7 +28,13 @@ impl Planning {
         }
     }
 
-    pub fn plan(&self, local: &LocalNode, own: &Peer, is_leaving: bool, may_raise_version: bool) -> Option<Decision> {
+    pub fn plan(
+        &mut self,
+        local: &LocalNode,
+        own: &Peer,
+        is_leaving: bool,
+        may_raise_version: bool,
+    ) -> Option<Decision> {
         let raft = local.membership.raft()?;
         let applied = &raft.log().applied;
         let nodes = || applied.map.nodes.keys().copied();
@@ -38,12 +46,16 @@ impl Planning {
         };
         let age_ms = |since_ms: u64| local.now_ms - since_ms.max(local.peers.watching_since_ms);
         let overheard = overheard(local);
+        let failed = silent_for(local.settings.rules.failover_ms);
+        self.failed_ms.extend(failed.iter().map(|node| (*node, local.now_ms)));
+        self.failed_ms.retain(|_, failed_ms| *failed_ms + timeout_ms > local.now_ms);
         let mut planner = Planner {
             leader: local.id(),
             applied,
             alive: local.peers.alive(local.now_ms, timeout_ms).chain([(local.id(), own)]).collect(),
             lost: silent_for(timeout_ms),
-            failed: silent_for(local.settings.rules.failover_ms),
+            failed,
+            lately_failed: self.failed_ms.keys().copied().collect(),
             expired: silent_for(local.settings.rules.validity_ms()),
             left_behind: nodes()
                 .filter(|node| local.relocation.is_left_behind(&applied.map.nodes[node].address))

@@ -27,7 +27,9 @@ impl ReignPlanner<'_> {
 
     /// Whether a replica could replace a silent primary now. An election that stayed open would go to the first node that returns.
     pub(super) fn has_recent_replica(&self, reign: &Reign) -> bool {
-        replicas_of(reign).filter_map(|node| self.beacon(node)).any(|it| it.can_copy() && !it.refuses_failover)
+        // If a cut has just ended, the primary is about to return too, with writes that only it has.
+        let steady = replicas_of(reign).filter(|node| !self.planner.lately_failed.contains(node));
+        steady.filter_map(|node| self.beacon(node)).any(|it| it.can_copy() && !it.refuses_failover)
     }
 
     /// Whether a replica has every write of a primary that stops. That replica may take over even after a restart.

@@ -46,6 +46,8 @@ pub(super) struct Planner<'a> {
     pub overheard: Members,
     /// Those of them that have stopped in order.
     pub stopped: Members,
+    /// The nodes that have counted as failed within the timeout. Some may be back.
+    pub lately_failed: Members,
     /// The nodes whose addresses in the map may lead to the installation of which this one is a copy.
     pub left_behind: Members,
     /// The nodes that have Raft's whole log.

@@ -43,6 +43,21 @@ fn the_last_replica_waits_once_a_commit_may_have_done_without_it() {
 }
 
 #[test]
+fn a_replica_that_returns_from_a_cut_waits_a_moment_for_its_primary() {
+    for (lead_ms, winner) in [(500, 0), (3000, 1)] {
+        let mut cluster = TestGroup::cluster(3);
+        cluster.cuts = (1..6).flat_map(|other| [[0, other], [1, other]]).collect();
+        cluster.run(8000);
+        cluster.nodes[0].data.synced.as_mut().unwrap().end.offset += 1;
+        cluster.cuts.retain(|cut| cut[0] == 0);
+        cluster.run(lead_ms);
+        cluster.cuts.clear();
+        cluster.run(2000);
+        assert!(cluster.leads(winner), "{lead_ms}");
+    }
+}
+
+#[test]
 fn a_primary_that_is_cut_off_with_one_of_two_replicas_steps_down() {
     let mut cluster = with_two_replicas(false);
     cluster.cuts = (2..8).flat_map(|other| [[0, other], [1, other]]).collect();
