@@ -1,6 +1,6 @@
 //! Tells the snapshot that the server has written last from one that a person has put in its place.
 //!
-//! A running server remembers the file's [`Fingerprint`], and renames any other file before it saves. For the next start, the note
+//! A running server remembers the file's `Fingerprint`, and renames any other file before it saves. For the next start, the note
 //! `dump.rdb.last` names the snapshot that the append-only file supersedes. The note is deleted before either changes, and written
 //! again afterwards. So a crash leaves no note, and never a wrong one.
 
