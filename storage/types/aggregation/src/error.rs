@@ -28,6 +28,11 @@ macro_rules! invalid {
 }
 pub(crate) use invalid;
 
+/// For a part of another pipeline, or a damaged one.
+pub(crate) fn misfit() -> Error {
+    invalid!("A part of the answer does not fit the request")
+}
+
 /// The start of a client's word, for an error's text.
 pub(crate) fn quote(word: &[u8]) -> Cow<'_, str> {
     String::from_utf8_lossy(&word[..word.len().min(QUOTE_MAX)])

@@ -2,7 +2,8 @@
 //!
 //! The caller reads the request's options, and offers each word that it does not know to a [`PipelineBuilder`]. The built
 //! [`Pipeline`] names its [`Input`]s. The caller loads them for each document, and pushes them into a [`Run`], which ends in
-//! [`Rows`]. The same rows in the same order, with the same seed, give the same result on every machine.
+//! [`Rows`]. The same rows in the same order, with the same seed, give the same result on every machine. Rows on several
+//! nodes go into a [`PartRun`] each, and [`Run::merge`] takes their [`Partial`]s.
 //!
 //! ```
 //! use simurgh_aggregation::{Context, Format, Input, PipelineBuilder, Property, Value};
@@ -51,6 +52,7 @@
 mod budget;
 mod error;
 mod expression;
+mod partial;
 mod pipeline;
 mod plan;
 mod rows;
@@ -61,6 +63,7 @@ mod value;
 
 pub use error::{Error, Result};
 pub use expression::{Expression, Lookup, MATCHED_TERMS, Parameters};
+pub use partial::{PartRun, Partial};
 pub use pipeline::{Input, Pipeline, Run};
 pub use plan::{Context, PipelineBuilder, Property};
 pub use rows::Rows;

@@ -5,7 +5,7 @@ use std::mem;
 use crate::budget::Budget;
 use crate::error::Result;
 use crate::rows::{Layout, Rows};
-use crate::steps::Step;
+use crate::steps::{Origin, Step, Window};
 use crate::value::{Text, Value};
 use simurgh_protocol::meter::{Meter, Work};
 
@@ -55,6 +55,29 @@ impl Pipeline {
         if let Step::Limit(window) = first { Some(window.end()).filter(|_| window.count > 0) } else { None }
     }
 
+    /// The number of steps before the first that depends on other rows.
+    fn head(&self) -> usize {
+        self.steps.iter().take_while(|step| step.is_stateless()).count()
+    }
+
+    /// Whether a FILTER comes before any LIMIT, GROUPBY or SORTBY.
+    #[must_use]
+    pub fn filters_first(&self) -> bool {
+        self.steps[..self.head()].iter().any(|step| matches!(step, Step::Filter(_)))
+    }
+
+    /// Whether each row is finished as it comes, so that the first ones are known before the last is read.
+    #[must_use]
+    pub fn is_streaming(&self) -> bool {
+        self.steps.iter().all(|step| step.is_stateless() || matches!(step, Step::Limit(window) if window.count > 0))
+    }
+
+    /// No rows yet, with the columns of its result.
+    #[must_use]
+    pub fn no_rows(&self) -> Rows {
+        Rows::new(self.layout.clone())
+    }
+
     /// Begins a run that keeps at most about `memory_limit` bytes. Of its results, `seed` changes only RANDOM_SAMPLE.
     #[must_use]
     pub fn start(&self, seed: u64, memory_limit: usize) -> Run {
@@ -66,43 +89,86 @@ impl Pipeline {
         }
         Run {
             input_columns: self.input_columns.clone(),
+            head: self.head(),
+            is_limited: matches!(steps.get(self.head()), Some(Step::Limit(window)) if window.count > 0),
+            has_moved_rows: false,
+            miscount: None,
             steps,
             row: vec![Value::Missing; self.width],
             memory: Meter::new(memory_limit),
-            rows: Rows::new(self.layout.clone()),
+            rows: self.no_rows(),
         }
     }
 }
 
 /// A pipeline that is taking rows. After an error it must be dropped.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Run {
     input_columns: Vec<usize>,
-    steps: Vec<Step>,
+    pub(crate) steps: Vec<Step>,
+    /// So many of them treat each row by itself, before the first that does not.
+    pub(crate) head: usize,
+    /// That step is a LIMIT, and not `LIMIT 0 0`.
+    is_limited: bool,
     /// The row that is on its way.
-    row: Vec<Value>,
-    memory: Meter,
-    rows: Rows,
+    pub(crate) row: Vec<Value>,
+    pub(crate) memory: Meter,
+    pub(crate) rows: Rows,
+    has_moved_rows: bool,
+    /// Set if the total may be wrong. It has the last row that counts, unless all do.
+    pub(crate) miscount: Option<Option<Origin>>,
 }
 
 impl Run {
     /// Takes one row: a value for each of [`Pipeline::inputs`]. It leaves them missing, so one buffer serves all rows.
     pub fn push(&mut self, inputs: &mut [Value], work: Work<'_>) -> Result<()> {
+        self.fill_row(inputs);
+        self.rows.total += usize::from(self.is_counting());
+        feed(&mut self.steps, &mut self.row, &mut self.rows, &mut Budget { memory: &mut self.memory, work })
+    }
+
+    #[inline]
+    pub(crate) fn fill_row(&mut self, inputs: &mut [Value]) {
         self.row.iter_mut().for_each(|value| *value = Value::Missing);
         for (value, &column) in inputs.iter_mut().zip(&self.input_columns) {
             mem::swap(&mut self.row[column], value);
         }
-        if self.rows.is_empty() {
-            self.rows.total += 1;
-        }
-        feed(&mut self.steps, &mut self.row, &mut self.rows, &mut Budget { memory: &mut self.memory, work })
+    }
+
+    /// Whether the next row adds to the total.
+    #[inline]
+    pub(crate) fn is_counting(&self) -> bool {
+        self.rows.is_empty() && !self.has_moved_rows && !self.is_satisfied()
+    }
+
+    /// What is left of a LIMIT that comes before any GROUPBY or SORTBY.
+    #[inline]
+    pub(crate) fn window(&self) -> Option<Window> {
+        if let Some(Step::Limit(window)) = self.steps.get(self.head) { Some(*window) } else { None }
     }
 
     /// Whether a LIMIT is used up, so that further rows change nothing.
     #[must_use]
+    #[inline]
     pub fn is_satisfied(&self) -> bool {
-        let is_used_up = |step: &Step| matches!(step, Step::Limit(window) if window.count == 0);
-        !self.rows.is_empty() && self.steps.iter().any(is_used_up)
+        self.is_limited && self.window().is_some_and(|window| window.count == 0)
+    }
+
+    /// How many rows a LIMIT has yet to skip.
+    #[must_use]
+    pub fn rows_to_skip(&self) -> usize {
+        self.window().map_or(0, |window| window.offset)
+    }
+
+    /// For a [streaming](Pipeline::is_streaming) pipeline: moves the finished rows to the end of `rows`.
+    pub fn move_rows(&mut self, rows: &mut Rows) {
+        self.has_moved_rows |= !self.rows.is_empty();
+        rows.append(&mut self.rows);
+    }
+
+    /// Gives such a run a new limit of memory, once its rows are moved.
+    pub fn set_memory_limit(&mut self, memory_limit: usize) {
+        self.memory = Meter::new(memory_limit);
     }
 
     /// The bytes that it keeps now.
@@ -135,7 +201,13 @@ impl Run {
 }
 
 /// Passes `row` on until a step drops or keeps it.
-fn feed(steps: &mut [Step], row: &mut [Value], rows: &mut Rows, budget: &mut Budget<'_>) -> Result<()> {
+pub(crate) fn feed(steps: &mut [Step], row: &mut [Value], rows: &mut Rows, budget: &mut Budget<'_>) -> Result<()> {
+    if pass(steps, row, budget)? { rows.add(row, budget) } else { Ok(()) }
+}
+
+/// Returns whether `row` has come out of the last step.
+#[inline]
+pub(crate) fn pass(steps: &mut [Step], row: &mut [Value], budget: &mut Budget<'_>) -> Result<bool> {
     budget.spend(1 + row.len() / COLUMNS_PER_UNIT)?;
     let mut computed_bytes = 0;
     for step in steps {
@@ -148,12 +220,12 @@ fn feed(steps: &mut [Step], row: &mut [Value], rows: &mut Rows, budget: &mut Bud
             }
             Step::Filter(formula) => formula.evaluate(row, budget)?.is_true(),
             Step::Limit(window) => window.admit(),
-            Step::Sort(sorter) => return sorter.add(row, budget),
-            Step::Group(grouping) => return grouping.add(row, budget),
+            Step::Sort(sorter) => sorter.add(row, budget).map(|()| false)?,
+            Step::Group(grouping) => grouping.add(row, &[], budget).map(|()| false)?,
         };
         if !passes {
-            return Ok(());
+            return Ok(false);
         }
     }
-    rows.add(row, budget)
+    Ok(true)
 }

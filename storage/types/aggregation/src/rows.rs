@@ -65,6 +65,28 @@ impl Rows {
         Ok(())
     }
 
+    /// Takes the rows and the total of `other`, which the same pipeline has made.
+    pub(crate) fn append(&mut self, other: &mut Self) {
+        let bytes = bytes_of(&other.cells);
+        other.bytes -= bytes;
+        self.bytes += bytes;
+        self.count += mem::take(&mut other.count);
+        self.cells.extend(mem::take(&mut other.cells));
+        self.total = other.total;
+    }
+
+    /// Frees the first `count` rows, which must exist.
+    pub fn forget(&mut self, count: usize) {
+        let rest = self.cells.split_off(count * self.layout.names.len());
+        self.bytes -= bytes_of(&mem::replace(&mut self.cells, rest));
+        self.count -= count;
+    }
+
+    /// Corrects [`Rows::total`], after [`Run::miscount`](crate::Run::miscount).
+    pub fn set_total(&mut self, total: usize) {
+        self.total = total;
+    }
+
     /// The number of rows.
     #[must_use]
     pub fn len(&self) -> usize {

@@ -4,9 +4,11 @@ use std::hash::{BuildHasher, Hasher};
 
 use foldhash::quality::FixedState;
 use hashbrown::HashTable;
+use serde::{Deserialize, Serialize};
 
+use super::Origin;
 use crate::budget::Budget;
-use crate::error::Result;
+use crate::error::{Result, misfit};
 use crate::value::{Value, bytes_of};
 
 /// A hash and a number, in a table that may be half empty.
@@ -26,9 +28,10 @@ fn are_equal(left: &Value, right: &Value) -> bool {
     if let (Value::Text(left), Value::Text(right)) = (left, right) { left == right } else { left.order(right).is_eq() }
 }
 
-/// Tuples of one length, numbered in the order of their first arrival.
-#[derive(Debug, Clone, Default)]
+/// Tuples of one length, numbered in the order of their first arrival. One from another node has only its values.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Distinct {
+    #[serde(skip)]
     numbers: HashTable<(u64, usize)>,
     values: Vec<Value>,
 }
@@ -61,15 +64,71 @@ impl Distinct {
     }
 }
 
+/// Distinct values in the order of their first rows.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Listing {
+    set: Distinct,
+    /// One for each value.
+    origins: Vec<Origin>,
+}
+
+impl Listing {
+    /// Returns the value's number. Rows come in their order.
+    pub(super) fn add(&mut self, value: &Value, origin: &[u8], seed: u64, budget: &mut Budget<'_>) -> Result<usize> {
+        let number = self.set.insert(std::slice::from_ref(value), seed, budget)?;
+        if number == self.origins.len() {
+            self.origins.push(Origin::new(origin));
+            budget.keep(self.origins[number].bytes())?;
+        }
+        Ok(number)
+    }
+
+    pub(super) fn merge(&mut self, other: Self, seed: u64, budget: &mut Budget<'_>) -> Result<()> {
+        if other.origins.len() != other.set.values.len() {
+            return Err(misfit());
+        }
+        for (origin, value) in other.origins.into_iter().zip(other.set.values) {
+            budget.spend(1)?;
+            let number = self.add(&value, &origin.0, seed, budget)?;
+            // Equal values may differ in what a reply shows.
+            if origin < self.origins[number] {
+                self.origins[number] = origin;
+                self.set.values[number] = value;
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn finish(self) -> Value {
+        in_order(self.origins.into_iter().zip(self.set.values).collect())
+    }
+}
+
+/// An array of these values in the order of their rows.
+pub(super) fn in_order(mut values: Vec<(Origin, Value)>) -> Value {
+    values.sort_by(|a, b| a.0.cmp(&b.0));
+    Value::Array(values.into_iter().map(|(_, value)| value).collect())
+}
+
 /// Estimates the number of distinct values from the smallest hashes. It is exact for a set that is smaller than those.
-#[derive(Debug, Clone, Default)]
+///
+/// The hashes travel between nodes, so another hash function needs another version of their messages.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct Estimate {
     smallest: Vec<u64>,
 }
 
 impl Estimate {
     pub(super) fn insert(&mut self, value: &Value, budget: &mut Budget<'_>) -> Result<()> {
-        let hash = hash_of(std::slice::from_ref(value), 0);
+        self.insert_hash(hash_of(std::slice::from_ref(value), 0), budget)
+    }
+
+    pub(super) fn merge(&mut self, other: Self, budget: &mut Budget<'_>) -> Result<()> {
+        budget.spend(other.smallest.len())?;
+        other.smallest.into_iter().try_for_each(|hash| self.insert_hash(hash, budget))
+    }
+
+    fn insert_hash(&mut self, hash: u64, budget: &mut Budget<'_>) -> Result<()> {
         let is_full = self.smallest.len() == SMALLEST_KEPT;
         if is_full && hash >= self.smallest[SMALLEST_KEPT - 1] {
             return Ok(());

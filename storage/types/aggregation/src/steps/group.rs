@@ -1,11 +1,22 @@
 //! GROUPBY: rows with equal keys become one row of reduced values.
 
-use super::Receiver;
+use serde::{Deserialize, Serialize};
+
 use super::distinct::Distinct;
 use super::reducer::{Dice, Reducer, State};
+use super::{Origin, Receiver};
 use crate::budget::{BYTES_PER_UNIT, Budget};
-use crate::error::Result;
+use crate::error::{Result, misfit};
 use crate::value::{Value, bytes_of};
+
+/// What one part knows of a group.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct Group {
+    /// Its first row.
+    origin: Origin,
+    key: Vec<Value>,
+    states: Vec<State>,
+}
 
 /// Gathers rows into groups. They come out in the order of their first rows: the keys, then the reducers' results.
 #[derive(Debug, Clone, Default)]
@@ -13,6 +24,8 @@ pub(crate) struct Grouping {
     columns: Vec<usize>,
     reducers: Vec<Reducer>,
     keys: Distinct,
+    /// The first row of each group.
+    origins: Vec<Origin>,
     /// For each group, one state of each reducer.
     states: Vec<State>,
     dice: Dice,
@@ -39,7 +52,7 @@ impl Grouping {
     }
 
     /// A row with arrays in its key joins the group of each combination of their elements.
-    pub(crate) fn add(&mut self, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
+    pub(crate) fn add(&mut self, row: &[Value], origin: &[u8], budget: &mut Budget<'_>) -> Result<()> {
         let reducing: usize = self.reducers.iter().map(|reducer| reducer.work(row)).sum();
         // The usual key of one value needs no copy.
         if let [column] = self.columns[..]
@@ -47,7 +60,7 @@ impl Grouping {
         {
             budget.spend(1 + reducing + key.bytes() / BYTES_PER_UNIT)?;
             let group = self.keys.insert(std::slice::from_ref(key), self.dice.seed(), budget)?;
-            return self.add_to_group(group, row, budget);
+            return self.add_to_group(group, (row, origin), budget);
         }
         loop {
             for ((part, &column), &choice) in self.key.iter_mut().zip(&self.columns).zip(&self.choices) {
@@ -55,7 +68,7 @@ impl Grouping {
             }
             budget.spend(1 + reducing + bytes_of(&self.key) / BYTES_PER_UNIT)?;
             let group = self.keys.insert(&self.key, self.dice.seed(), budget)?;
-            self.add_to_group(group, row, budget)?;
+            self.add_to_group(group, (row, origin), budget)?;
             if !self.next_combination(row) {
                 return Ok(());
             }
@@ -63,14 +76,52 @@ impl Grouping {
     }
 
     #[inline]
-    fn add_to_group(&mut self, group: usize, row: &[Value], budget: &mut Budget<'_>) -> Result<()> {
-        let first_state = group * self.reducers.len();
-        if first_state == self.states.len() {
-            budget.keep(self.reducers.iter().map(Reducer::state_bytes).sum())?;
+    fn add_to_group(&mut self, group: usize, (row, origin): (&[Value], &[u8]), budget: &mut Budget<'_>) -> Result<()> {
+        let first_state = self.open(group, origin, budget)?;
+        for (reducer, state) in self.reducers.iter().zip(&mut self.states[first_state..]) {
+            reducer.add(state, (row, origin), &mut self.dice, budget)?;
+        }
+        Ok(())
+    }
+
+    /// Returns where the states of a group begin, and starts them if it is new.
+    #[inline]
+    fn open(&mut self, group: usize, origin: &[u8], budget: &mut Budget<'_>) -> Result<usize> {
+        if group == self.origins.len() {
+            self.origins.push(Origin::new(origin));
+            budget.keep(self.origins[group].bytes() + self.reducers.iter().map(Reducer::state_bytes).sum::<usize>())?;
             self.states.extend(self.reducers.iter().map(Reducer::start));
         }
-        for (reducer, state) in self.reducers.iter().zip(&mut self.states[first_state..]) {
-            reducer.add(state, row, &mut self.dice, budget)?;
+        Ok(group * self.reducers.len())
+    }
+
+    /// Its groups, for [`Self::merge`] on another node.
+    pub(crate) fn into_groups(self) -> Vec<Group> {
+        let mut keys = self.keys.into_values().into_iter();
+        let mut states = self.states.into_iter();
+        let group = |origin| Group {
+            origin,
+            key: keys.by_ref().take(self.columns.len()).collect(),
+            states: states.by_ref().take(self.reducers.len()).collect(),
+        };
+        self.origins.into_iter().map(group).collect()
+    }
+
+    /// Takes the groups of all parts at once.
+    pub(crate) fn merge(&mut self, mut groups: Vec<Group>, budget: &mut Budget<'_>) -> Result<()> {
+        budget.spend(groups.len())?;
+        // One row may begin several groups, which keep their order.
+        groups.sort_by(|a, b| a.origin.cmp(&b.origin));
+        for Group { origin, key, states } in groups {
+            if key.len() != self.columns.len() || states.len() != self.reducers.len() {
+                return Err(misfit());
+            }
+            budget.spend(1 + states.len() + bytes_of(&key) / BYTES_PER_UNIT)?;
+            let group = self.keys.insert(&key, self.dice.seed(), budget)?;
+            let first_state = self.open(group, &origin.0, budget)?;
+            for ((reducer, state), other) in self.reducers.iter().zip(&mut self.states[first_state..]).zip(states) {
+                reducer.merge(state, other, self.dice.seed(), budget)?;
+            }
         }
         Ok(())
     }

@@ -4,18 +4,49 @@ mod distinct;
 mod group;
 mod reducer;
 mod sort;
+mod sum;
 
-pub(crate) use group::Grouping;
+pub(crate) use group::{Group, Grouping};
 pub(crate) use reducer::{Reducer, Reduction};
 pub(crate) use sort::{SortKey, Sorter};
 
 use crate::budget::Budget;
 use crate::error::Result;
 use crate::expression::{Allowance, Expression};
-use crate::value::Value;
+use crate::value::{Text, Value};
+use serde::{Deserialize, Serialize};
+use std::cmp::Ordering;
 
 /// Takes the rows that a step has held back.
 pub(crate) type Receiver<'a> = &'a mut dyn FnMut(&mut [Value], &mut Budget<'_>) -> Result<()>;
+
+/// The key of a row's document. It says where the row stands among those of other parts: shorter keys first, then by bytes.
+///
+/// It is empty in a run that takes all rows itself.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Origin(pub(crate) Text);
+
+impl Origin {
+    pub(crate) fn new(key: &[u8]) -> Self {
+        Self(key.into())
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        size_of::<Self>() + self.0.heap_bytes()
+    }
+}
+
+impl Ord for Origin {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.len().cmp(&other.0.len()).then_with(|| self.0.cmp(&other.0))
+    }
+}
+
+impl PartialOrd for Origin {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
 
 /// A step with its state.
 #[derive(Debug, Clone)]
@@ -26,6 +57,13 @@ pub(crate) enum Step {
     Limit(Window),
     Sort(Sorter),
     Group(Grouping),
+}
+
+impl Step {
+    /// Whether it treats each row by itself.
+    pub(crate) fn is_stateless(&self) -> bool {
+        matches!(self, Self::Apply(..) | Self::Filter(_))
+    }
 }
 
 /// An expression whose properties are columns.

@@ -1,9 +1,13 @@
-//! The reducers of GROUPBY.
+//! The reducers of GROUPBY. The states that several nodes have of one group merge into the state that one node would have.
 
-use super::distinct::{Distinct, Estimate};
+use serde::{Deserialize, Serialize};
+
+use super::Origin;
+use super::distinct::{Distinct, Estimate, Listing, in_order};
 use super::sort::SortKey;
+use super::sum::{Moments, Sum};
 use crate::budget::{BYTES_PER_UNIT, Budget};
-use crate::error::Result;
+use crate::error::{Result, misfit};
 use crate::value::Value;
 
 /// What a reducer computes.
@@ -33,27 +37,27 @@ pub(crate) struct Reducer {
     pub(crate) by: Option<SortKey>,
 }
 
-/// What one reducer knows of one group.
-#[derive(Debug, Clone)]
+/// What one reducer knows of one group. It travels between nodes, and the order of its variants and fields is part of that format.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum State {
     Count(f64),
-    Sum(f64),
+    Sum(Sum),
     Min(Option<f64>),
     Max(Option<f64>),
     /// As in Redis, it divides by all rows, also those without a number.
     Average {
-        sum: f64,
+        sum: Sum,
         rows: f64,
     },
-    Deviation(Moments),
+    Deviation(Box<Moments>),
     Quantile {
         fraction: f64,
         numbers: Vec<f64>,
     },
     CountDistinct(Box<Distinct>),
     CountDistinctish(Estimate),
-    List(Box<Distinct>),
-    First(First),
+    List(Box<Listing>),
+    First(Box<First>),
     Sample(Sample),
 }
 
@@ -73,20 +77,33 @@ impl Dice {
         self.seed
     }
 
-    fn below(&mut self, end: u64) -> u64 {
+    fn draw(&mut self) -> u64 {
         self.draws += 1;
         let mut bits = self.seed.wrapping_add(self.draws.wrapping_mul(0x9e37_79b9_7f4a_7c15));
         bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (bits ^ bits >> 31) % end
+        bits ^ bits >> 31
     }
 }
 
 impl Reducer {
     /// The bytes of a new state.
     pub(super) fn state_bytes(&self) -> usize {
-        let has_set = matches!(self.reduction, Reduction::CountDistinct | Reduction::List);
-        size_of::<State>() + if has_set { size_of::<Distinct>() } else { 0 }
+        let boxed = match self.reduction {
+            Reduction::CountDistinct => size_of::<Distinct>(),
+            Reduction::List => size_of::<Listing>(),
+            Reduction::Deviation => size_of::<Moments>(),
+            Reduction::First => size_of::<First>(),
+            Reduction::Count
+            | Reduction::CountDistinctish
+            | Reduction::Sum
+            | Reduction::Min
+            | Reduction::Max
+            | Reduction::Average
+            | Reduction::Quantile(_)
+            | Reduction::Sample(_) => 0,
+        };
+        size_of::<State>() + boxed
     }
 
     pub(super) fn start(&self) -> State {
@@ -94,15 +111,15 @@ impl Reducer {
             Reduction::Count => State::Count(0.0),
             Reduction::CountDistinct => State::CountDistinct(Box::default()),
             Reduction::CountDistinctish => State::CountDistinctish(Estimate::default()),
-            Reduction::Sum => State::Sum(0.0),
+            Reduction::Sum => State::Sum(Sum::default()),
             Reduction::Min => State::Min(None),
             Reduction::Max => State::Max(None),
-            Reduction::Average => State::Average { sum: 0.0, rows: 0.0 },
-            Reduction::Deviation => State::Deviation(Moments::default()),
+            Reduction::Average => State::Average { sum: Sum::default(), rows: 0.0 },
+            Reduction::Deviation => State::Deviation(Box::default()),
             Reduction::Quantile(fraction) => State::Quantile { fraction, numbers: Vec::new() },
             Reduction::List => State::List(Box::default()),
-            Reduction::First => State::First(First::default()),
-            Reduction::Sample(size) => State::Sample(Sample { size, seen: 0, values: Vec::new() }),
+            Reduction::First => State::First(Box::default()),
+            Reduction::Sample(size) => State::Sample(Sample { size, bar: 0, drawn: Vec::new() }),
         }
     }
 
@@ -112,29 +129,72 @@ impl Reducer {
         1 + (bytes(self.column) + bytes(self.by.map(|key| key.column))) / BYTES_PER_UNIT
     }
 
-    pub(super) fn add(&self, state: &mut State, row: &[Value], dice: &mut Dice, budget: &mut Budget<'_>) -> Result<()> {
+    pub(super) fn add(
+        &self,
+        state: &mut State,
+        (row, origin): (&[Value], &[u8]),
+        dice: &mut Dice,
+        budget: &mut Budget<'_>,
+    ) -> Result<()> {
         let value = self.column.map_or(&Value::Missing, |column| &row[column]);
         match state {
             State::Count(rows) => *rows += 1.0,
-            State::Sum(sum) => *sum += value.to_number().unwrap_or(0.0),
-            State::Min(least) => *least = extreme(*least, value, f64::min),
-            State::Max(greatest) => *greatest = extreme(*greatest, value, f64::max),
+            State::Sum(sum) => sum.add(value.to_number().unwrap_or(0.0), budget)?,
+            State::Min(least) => *least = extreme(*least, value.to_number(), f64::min),
+            State::Max(greatest) => *greatest = extreme(*greatest, value.to_number(), f64::max),
             State::Average { sum, rows } => {
-                *sum += value.to_number().unwrap_or(0.0);
+                sum.add(value.to_number().unwrap_or(0.0), budget)?;
                 *rows += 1.0;
             }
-            State::Deviation(moments) => value.to_number().into_iter().for_each(|number| moments.add(number)),
+            State::Deviation(moments) => value.to_number().map_or(Ok(()), |number| moments.add(number, budget))?,
             State::Quantile { numbers, .. } => {
                 budget.keep(size_of::<f64>())?;
                 numbers.extend(value.to_number());
             }
-            State::First(first) => first.add(value, self.by.map(|key| (&row[key.column], key.descending)), budget)?,
-            _ if value.is_missing() => {}
-            State::CountDistinct(set) | State::List(set) => {
-                set.insert(std::slice::from_ref(value), dice.seed(), budget)?;
+            State::First(first) => {
+                first.add(value, origin, self.by.map(|key| (&row[key.column], key.descending)), budget)?;
             }
+            _ if value.is_missing() => {}
+            State::CountDistinct(set) => _ = set.insert(std::slice::from_ref(value), dice.seed(), budget)?,
+            State::List(listing) => _ = listing.add(value, origin, dice.seed(), budget)?,
             State::CountDistinctish(estimate) => estimate.insert(value, budget)?,
-            State::Sample(sample) => sample.add(value, dice, budget)?,
+            State::Sample(sample) => sample.add(dice.draw(), origin, value, budget)?,
+        }
+        Ok(())
+    }
+
+    /// Adds another part's state of the same group. The parts come in the order of their first rows in it.
+    pub(super) fn merge(&self, state: &mut State, other: State, seed: u64, budget: &mut Budget<'_>) -> Result<()> {
+        match (state, other) {
+            (State::Count(rows), State::Count(more)) => *rows += more,
+            (State::Sum(sum), State::Sum(other)) => sum.merge(other, budget)?,
+            (State::Min(least), State::Min(other)) => *least = extreme(*least, other, f64::min),
+            (State::Max(greatest), State::Max(other)) => *greatest = extreme(*greatest, other, f64::max),
+            (State::Average { sum, rows }, State::Average { sum: other, rows: more }) => {
+                sum.merge(other, budget)?;
+                *rows += more;
+            }
+            (State::Deviation(moments), State::Deviation(other)) => moments.merge(*other, budget)?,
+            (State::Quantile { numbers, .. }, State::Quantile { numbers: more, .. }) => {
+                budget.keep(size_of_val(&more[..]))?;
+                numbers.extend(more);
+            }
+            (State::CountDistinct(set), State::CountDistinct(other)) => {
+                for value in other.into_values() {
+                    budget.spend(1)?;
+                    set.insert(&[value], seed, budget)?;
+                }
+            }
+            (State::CountDistinctish(estimate), State::CountDistinctish(other)) => estimate.merge(other, budget)?,
+            (State::List(listing), State::List(other)) => listing.merge(*other, seed, budget)?,
+            (State::First(first), State::First(other)) => {
+                let origin = other.origin.as_ref().map_or(&[][..], |origin| &origin.0);
+                first.add(&other.value, origin, self.by.map(|key| (&other.key, key.descending)), budget)?;
+            }
+            (State::Sample(sample), State::Sample(other)) => {
+                other.drawn.iter().try_for_each(|(lot, origin, value)| sample.add(*lot, &origin.0, value, budget))?;
+            }
+            _ => return Err(misfit()),
         }
         Ok(())
     }
@@ -144,23 +204,27 @@ impl State {
     /// The reducer's result. A group without numbers gives 0.
     pub(super) fn finish(self) -> Value {
         match self {
-            Self::Count(number) | Self::Sum(number) => Value::Number(number),
-            Self::Min(number) | Self::Max(number) => Value::Number(number.unwrap_or(0.0)),
-            Self::Average { sum, rows } => Value::Number(sum / rows),
+            Self::Count(rows) => Value::Number(rows),
+            Self::Sum(sum) => Value::Number(sum.rounded()),
+            // The sum makes one of both zeros, which would otherwise depend on their order.
+            Self::Min(number) | Self::Max(number) => Value::Number(number.unwrap_or(0.0) + 0.0),
+            Self::Average { sum, rows } => Value::Number(sum.rounded() / rows),
             Self::Deviation(moments) => Value::Number(moments.deviation()),
             Self::Quantile { fraction, numbers } => Value::Number(quantile(numbers, fraction)),
             Self::CountDistinct(set) => Value::Number(set.len() as f64),
             Self::CountDistinctish(estimate) => Value::Number(estimate.count()),
-            Self::List(set) => Value::Array(set.into_values().into()),
-            Self::First(First { value: Value::Missing, .. }) => Value::Null,
+            Self::List(listing) => listing.finish(),
+            Self::First(first) if first.value.is_missing() => Value::Null,
             Self::First(first) => first.value,
-            Self::Sample(sample) => Value::Array(sample.values.into()),
+            Self::Sample(sample) => {
+                in_order(sample.drawn.into_iter().map(|(_, origin, value)| (origin, value)).collect())
+            }
         }
     }
 }
 
-fn extreme(so_far: Option<f64>, value: &Value, choose: fn(f64, f64) -> f64) -> Option<f64> {
-    value.to_number().map(|number| choose(so_far.unwrap_or(number), number)).or(so_far)
+fn extreme(so_far: Option<f64>, number: Option<f64>, choose: fn(f64, f64) -> f64) -> Option<f64> {
+    number.map(|number| choose(so_far.unwrap_or(number), number)).or(so_far)
 }
 
 /// The smallest number that is at least as large as `fraction` of all.
@@ -172,67 +236,59 @@ fn quantile(mut numbers: Vec<f64>, fraction: f64) -> f64 {
     *numbers.select_nth_unstable_by(rank - 1, f64::total_cmp).1
 }
 
-/// Welford's running variance, which keeps its precision for large numbers that lie close together.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Moments {
-    count: f64,
-    mean: f64,
-    squares: f64,
-}
-
-impl Moments {
-    fn add(&mut self, number: f64) {
-        let distance = number - self.mean;
-        self.count += 1.0;
-        self.mean += distance / self.count;
-        self.squares += distance * (number - self.mean);
-    }
-
-    fn deviation(&self) -> f64 {
-        if self.count < 2.0 { 0.0 } else { (self.squares / (self.count - 1.0)).sqrt() }
-    }
-}
-
-/// The best value so far, and the value that it is ordered by.
-#[derive(Debug, Clone, Default)]
+/// The best value so far, the value that it is ordered by, and its row.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(super) struct First {
     value: Value,
     key: Value,
+    origin: Option<Origin>,
 }
 
 impl First {
     /// Without an order, the first row decides. With one, rows without the value do not count, and a missing key is least.
-    fn add(&mut self, value: &Value, by: Option<(&Value, bool)>, budget: &mut Budget<'_>) -> Result<()> {
+    fn add(&mut self, value: &Value, origin: &[u8], by: Option<(&Value, bool)>, budget: &mut Budget<'_>) -> Result<()> {
         let is_empty = self.value.is_missing();
         let Some((key, descending)) = by else {
             let value = if value.is_missing() { &Value::Null } else { value };
             return if is_empty { replace(&mut self.value, value, budget) } else { Ok(()) };
         };
         let order = if descending { self.key.order(key) } else { key.order(&self.key) };
+        let order = order.then_with(|| Some(Origin::new(origin)).cmp(&self.origin));
         if !value.is_missing() && (is_empty || order.is_lt()) {
             replace(&mut self.value, value, budget)?;
             replace(&mut self.key, key, budget)?;
+            budget.release(self.origin.as_ref().map_or(0, Origin::bytes));
+            budget.keep(self.origin.insert(Origin::new(origin)).bytes())?;
         }
         Ok(())
     }
 }
 
-/// A reservoir, in which each value so far is equally likely.
-#[derive(Debug, Clone)]
+/// The values that have drawn the lowest lots. So each is equally likely, in whichever part it is.
+#[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Sample {
     size: usize,
-    seen: u64,
-    values: Vec<Value>,
+    /// The highest kept lot, once it is full.
+    bar: u64,
+    drawn: Vec<(u64, Origin, Value)>,
 }
 
 impl Sample {
-    fn add(&mut self, value: &Value, dice: &mut Dice, budget: &mut Budget<'_>) -> Result<()> {
-        self.seen += 1;
-        if self.values.len() < self.size {
-            budget.keep(value.bytes())?;
-            self.values.push(value.clone());
-        } else if let Some(kept) = self.values.get_mut(dice.below(self.seen) as usize) {
-            replace(kept, value, budget)?;
+    fn add(&mut self, lot: u64, origin: &[u8], value: &Value, budget: &mut Budget<'_>) -> Result<()> {
+        let bytes = |(_, origin, value): &(u64, Origin, Value)| size_of::<u64>() + origin.bytes() + value.bytes();
+        if self.drawn.len() == self.size {
+            let Some(last) = (lot < self.bar).then(|| self.drawn.iter().position(|it| it.0 == self.bar)).flatten()
+            else {
+                return Ok(());
+            };
+            budget.spend(self.size / 8)?;
+            budget.release(bytes(&self.drawn.remove(last)));
+        }
+        let new = (lot, Origin::new(origin), value.clone());
+        budget.keep(bytes(&new))?;
+        self.drawn.push(new);
+        if self.drawn.len() == self.size {
+            self.bar = self.drawn.iter().map(|it| it.0).max().unwrap_or(0);
         }
         Ok(())
     }

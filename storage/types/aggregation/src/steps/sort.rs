@@ -132,6 +132,11 @@ impl Sorter {
         }
     }
 
+    /// All rows that it has kept, also those before its window, in no order.
+    pub(crate) fn into_rows(mut self) -> impl Iterator<Item = Vec<Value>> {
+        self.entries.into_iter().map(move |entry| self.table.row_mut(&entry).iter_mut().map(mem::take).collect())
+    }
+
     /// Hands over the rows of the window in their order.
     pub(crate) fn drain(mut self, budget: &mut Budget<'_>, receive: Receiver<'_>) -> Result<()> {
         self.entries.sort_unstable_by(|left, right| self.table.compare(left, right));

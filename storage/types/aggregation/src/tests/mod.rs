@@ -1,6 +1,7 @@
 //! What the tests share: running a pipeline, and a reply as one line.
 
 mod limits;
+mod parts;
 mod properties;
 mod recorded;
 
@@ -28,6 +29,9 @@ fn aggregate(request: &str, count: usize, load: impl Fn(usize, &Input) -> Value)
     let pipeline = pipeline(request)?;
     let mut run = pipeline.start(1, 1 << 20);
     for document in 0..pipeline.input_rows_max().map_or(count, |max| max.min(count)) {
+        if run.is_satisfied() {
+            break;
+        }
         let mut row: Vec<Value> = pipeline.inputs().iter().map(|input| load(document, input)).collect();
         run.push(&mut row, &mut |_| true)?;
     }

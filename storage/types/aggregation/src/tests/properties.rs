@@ -14,7 +14,7 @@ const CLAUSES: &str = "LOAD *|LOAD 2 n @t|APPLY @n+1 AS n|APPLY split(@t) AS t|A
     GROUPBY 1 @t REDUCE TOLIST 1 @n AS n|GROUPBY 1 @n REDUCE FIRST_VALUE 3 @t BY @n AS t|REDUCE QUANTILE 2 @n 1|\
     REDUCE RANDOM_SAMPLE 2 @t 1|REDUCE STDDEV 1 @n|REDUCE|AS|1|LOAD|SORTBY 18446744073709551615";
 
-fn value() -> impl Strategy<Value = Value> {
+pub(super) fn value() -> impl Strategy<Value = Value> {
     let numbers = vec![0.0, -0.0, 1.0, -2.5, 1.7e9, 253_402_207_200.0, 1e19, -1e19, f64::INFINITY, f64::NAN];
     let parts =
         select(vec!["%", "%Y", "%s", "%j", "%255", "%b", "%:z", "Z", "1", "99", ",", "a", "é", "long and alike"]);
