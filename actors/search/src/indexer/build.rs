@@ -79,7 +79,7 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
 
 /// Shows the failure in FT.INFO and in the errors of queries, and logs it once.
 fn report(walk: &DocumentWalk, FailedRead { error, key }: FailedRead) {
-    let obstacle = Obstacle { cause: error.to_string(), key: key.map(|key| key.name.into()) };
+    let obstacle = Obstacle::Unreadable { cause: error.to_string(), key: key.map(|key| key.name.into()) };
     for Member { life, definition } in walk.members.iter() {
         if life.note_obstacle(&obstacle) {
             let name = definition.name().escape_ascii();

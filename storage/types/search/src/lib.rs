@@ -67,7 +67,7 @@ pub use content::{Content, HashFields};
 pub use error::SearchError;
 pub use index::{Activity, HintAdoption, HintSaver, Index, Merge, Obstacle, Scope};
 pub use matching::{Counts, Statistics};
-pub use request::Request;
+pub use request::{Portion, Request};
 pub use run::{Answer, Cursor, Hits, Part};
 pub use schema::{Definition, KeyKind};
 pub use settings::{OnTimeout, Scorer, Settings};

@@ -40,7 +40,7 @@ impl Default for Settings {
             default_scorer: Scorer::Bm25Std,
             search_results_max: 1_000_000,
             aggregate_results_max: 1 << 31,
-            expansions_max: 100_000,
+            expansions_max: u32::MAX as usize,
             prefix_length_min: 2,
             stem_length_min: 4,
             cursor_idle_max_ms: 300_000,

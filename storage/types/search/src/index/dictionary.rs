@@ -17,6 +17,8 @@ pub(crate) struct Dictionary {
     numbering: Numbering,
     /// WITHSUFFIXTRIE: the beginnings of all suffixes of all terms.
     suffixes: Option<Tree<(Bytes, u32), ()>>,
+    /// If that came with FT.ALTER: the terms from this number on may not be in it yet.
+    first_unlisted: Option<u32>,
     postings: usize,
     /// What the terms have allocated.
     term_bytes: usize,
@@ -38,9 +40,32 @@ impl Dictionary {
             terms: Tree::default(),
             numbering: Numbering::default(),
             suffixes,
+            first_unlisted: None,
             postings: 0,
             term_bytes: 0,
         }
+    }
+
+    pub fn begin_suffixes(&mut self) {
+        if self.suffixes.is_none() {
+            self.suffixes = Some(Tree::default());
+            self.first_unlisted = Some(0);
+        }
+    }
+
+    pub fn lacks_suffixes(&self) -> bool {
+        self.first_unlisted.is_some()
+    }
+
+    /// Lists the suffixes of older terms, for about so many steps.
+    pub fn list_suffixes(&mut self, steps: usize) {
+        let Some((tree, first)) = self.suffixes.as_mut().zip(self.first_unlisted) else { return };
+        let (mut terms, mut spent) = (self.terms.iter_from(&first), 0);
+        while let Some((number, term)) = (spent <= steps).then(|| terms.next()).flatten() {
+            suffixes(&term.word).for_each(|suffix| _ = tree.insert((suffix, *number), ()));
+            spent += LOOKUP_STEPS * (1 + term.word.len());
+        }
+        self.first_unlisted = terms.next().map(|(number, _)| *number);
     }
 
     pub fn len(&self) -> usize {
@@ -135,7 +160,7 @@ impl Dictionary {
         visit: Visit<'_, 'a>,
     ) -> Result<(), Stop> {
         let prefix = pattern.prefix();
-        if pattern.fragment().len() > prefix.len() && self.suffixes.is_some() {
+        if pattern.fragment().len() > prefix.len() && self.suffixes.is_some() && !self.lacks_suffixes() {
             return self.scan_suffixes(pattern, least, budget, visit);
         }
         let mut words = self.numbers.iter_from(prefix.max(least));
@@ -186,7 +211,9 @@ impl Dictionary {
             && terms().map(|term| term.postings.len()).sum::<usize>() == self.postings
             && (self.numbers.len(), self.numbering.recount()) == (self.len(), self.len())
             && (self.numbers.recount(), self.terms.recount()) == (self.numbers.bytes(), self.terms.bytes())
-            && self.suffixes.as_ref().is_none_or(|tree| tree.recount() == tree.bytes() && tree.len() == suffix_count())
+            && self.suffixes.as_ref().is_none_or(|tree| {
+                tree.recount() == tree.bytes() && (self.lacks_suffixes() || tree.len() == suffix_count())
+            })
             && term_bytes == self.term_bytes
     }
 }

@@ -31,20 +31,34 @@ impl Default for Activity {
 
 /// What keeps a build from going on.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Obstacle {
-    /// The error of a read.
-    pub cause: String,
-    /// The key that cannot be read. `None` if the names of keys cannot be.
-    pub key: Option<Vec<u8>>,
+pub enum Obstacle {
+    /// A read has failed.
+    Unreadable {
+        /// Its error.
+        cause: String,
+        /// The key that cannot be read. `None` if the names of keys cannot be.
+        key: Option<Vec<u8>>,
+    },
+    /// The node is at its limit of memory.
+    Memory,
+}
+
+impl Obstacle {
+    pub(crate) fn key(&self) -> &[u8] {
+        if let Self::Unreadable { key: Some(key), .. } = self { key } else { &[] }
+    }
 }
 
 impl std::fmt::Display for Obstacle {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match &self.key {
+        let Self::Unreadable { cause, key } = self else {
+            return write!(formatter, "'maxmemory' leaves no room for it");
+        };
+        match key {
             Some(key) => write!(formatter, "the key '{}'", key[..key.len().min(KEY_BYTES_MAX)].escape_ascii()),
             None => write!(formatter, "the list of keys"),
         }?;
-        write!(formatter, " cannot be read ({})", self.cause.replace(['\r', '\n'], " "))
+        write!(formatter, " cannot be read ({})", cause.replace(['\r', '\n'], " "))
     }
 }
 

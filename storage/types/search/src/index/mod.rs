@@ -85,6 +85,25 @@ impl Index {
         }
     }
 
+    /// Takes a definition that [continues](Definition::continues) its own, and returns how many fields it had.
+    ///
+    /// A document has the new fields once it is [put](Self::put) again. That keeps its unchanged postings and links.
+    pub fn extend(&mut self, definition: Arc<Definition>) -> usize {
+        let (count, fields) = (self.fields.len(), Arc::make_mut(&mut self.fields));
+        fields.extend(definition.fields[count..].iter().map(|field| FieldData::new(field)));
+        if definition.text_fields().any(|(field, _)| field.has_suffixes) {
+            self.text.begin_suffixes();
+        }
+        self.definition = definition;
+        count
+    }
+
+    /// Forgets the documents that it has refused, before a build tries all keys again.
+    pub fn forget_failures(&mut self) {
+        self.failures = Failures::default();
+        Arc::make_mut(&mut self.fields).iter_mut().for_each(|field| field.failures = Failures::default());
+    }
+
     /// What it was made with.
     #[must_use]
     pub fn definition(&self) -> &Arc<Definition> {
@@ -141,11 +160,13 @@ impl Index {
     /// Whether [`Self::maintain`] has work.
     #[must_use]
     pub fn needs_maintenance(&self) -> bool {
-        self.fields.iter().any(FieldData::needs_linking)
+        self.text.lacks_suffixes() || self.fields.iter().any(FieldData::needs_linking)
     }
 
-    /// Links pending vectors and mends graphs after removals, for about so many steps of 30 ns. Returns whether more is due.
+    /// Links pending vectors, mends graphs after removals and lists missing suffixes, for about so many steps of 30 ns.
+    /// Returns whether more is due.
     pub fn maintain(&mut self, steps: usize) -> bool {
+        self.text.list_suffixes(steps);
         let due = self.fields.iter().filter(|field| field.needs_linking()).count();
         if let Some(share) = steps.checked_div(due) {
             for vectors in Arc::make_mut(&mut self.fields).iter_mut().filter_map(|field| field.values.vectors_mut()) {

@@ -3,7 +3,7 @@
 use super::condition::{Condition, Scan};
 use super::proximity::Proximity;
 use super::score::rarity;
-use super::terms::{Expansion, Place, TermCursor};
+use super::terms::{Alternative, Expansion, Place, TermCursor};
 use super::{Context, Intersection, Kind, Matcher, Selection, Statistics};
 use crate::error::{Result, refuse, shown};
 use crate::index::{Dictionary, Term};
@@ -21,6 +21,8 @@ pub(super) struct Builder<'a, 'x, 'b, 'c> {
     pub given: Option<&'x Statistics>,
     /// Those of this index, as far as they were needed.
     pub counted: Statistics,
+    /// Whether those get the count of each term, for another node.
+    pub lists_counts: bool,
     pub has_cut_expansions: bool,
 }
 
@@ -115,13 +117,16 @@ impl<'a> Builder<'a, '_, '_, '_> {
                 terms.append(&mut self.expand(dictionary, place, pattern)?);
                 title = Some(pattern_title(pattern));
             }
-            self.cx.memory.check(terms.len() * size_of::<TermCursor<'_>>())?;
+            self.cx.memory.check(terms.len() * Alternative::BYTES)?;
         }
-        let mut cursors = terms.into_iter().map(|term| self.cursor(term, place)).collect::<Result<Vec<_>>>()?;
-        if cursors.is_empty() || (title.is_none() && nodes.len() == 1) {
-            return Ok(cursors.pop().map_or(Kind::Nothing, Kind::Term));
+        if terms.is_empty() || (title.is_none() && nodes.len() == 1) {
+            let Some(term) = terms.pop() else { return Ok(Kind::Nothing) };
+            return Ok(Kind::Term(TermCursor::new(term, place, self.rarity(term, place)?)));
         }
-        Ok(Kind::Expansion(Expansion::new(cursors, title)))
+        self.cx.memory.take(terms.len() * Alternative::BYTES)?;
+        self.cx.budget.spend(terms.len())?;
+        let alternatives = terms.into_iter().map(|term| Ok(Alternative::new(term, self.rarity(term, place)?)));
+        Ok(Kind::Expansion(Expansion::new(alternatives.collect::<Result<_>>()?, place, title)))
     }
 
     fn expand(&mut self, dictionary: &'a Dictionary, place: Place, pattern: &Pattern) -> Result<Vec<&'a Term>> {
@@ -132,9 +137,10 @@ impl<'a> Builder<'a, '_, '_, '_> {
             return Ok(terms);
         }
         let least = if matches!(place, Place::Text(_)) { LEAST_WORD } else { &[] };
+        let count_max = limits.expansions_max.min(self.cx.memory.left() / Alternative::BYTES);
         dictionary.scan(pattern, least, self.cx.budget, &mut |term| {
             terms.push(term);
-            if terms.len() > limits.expansions_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            if terms.len() > count_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
         if terms.len() > limits.expansions_max {
             if !limits.allows_partial {
@@ -150,18 +156,19 @@ impl<'a> Builder<'a, '_, '_, '_> {
         Ok(terms)
     }
 
-    fn cursor(&mut self, term: &'a Term, place: Place) -> Result<TermCursor<'a>> {
-        self.cx.memory.take(size_of::<TermCursor<'_>>() + 2 * term.word.len())?;
+    fn rarity(&mut self, term: &'a Term, place: Place) -> Result<f64> {
         let Some(scorer) = self.selection.scorer.filter(|scorer| Scorer::needs_statistics(*scorer)) else {
-            return Ok(TermCursor::new(term, place, 1.0));
+            return Ok(1.0);
         };
-        let name = Statistics::name(place, &term.word);
-        let count = match self.given.and_then(|given| given.terms.get(&name)) {
+        let count = match self.given.and_then(|given| given.terms.get(&Statistics::name(place, &term.word))) {
             Some(count) => *count,
             None => self.cx.view.count(term, self.cx.budget)? as u64,
         };
-        self.counted.terms.insert(name, count);
-        Ok(TermCursor::new(term, place, rarity(scorer, count, self.given.unwrap_or(&self.counted).documents)))
+        if self.lists_counts {
+            self.cx.memory.take(Statistics::TERM_BYTES + term.word.len())?;
+            self.counted.terms.insert(Statistics::name(place, &term.word), count);
+        }
+        Ok(rarity(scorer, count, self.given.unwrap_or(&self.counted).documents))
     }
 }
 

@@ -1,8 +1,9 @@
 //! The matchers as FT.PROFILE shows them. They have counters but no times, because a clock would cost more than they do.
 
 use super::condition::Condition;
-use super::terms::{Place, TermCursor};
+use super::terms::Place;
 use super::{Intersection, Kind, Matcher};
+use crate::index::Term;
 use crate::tape::{Piece, Tape};
 use crate::text::shown_term;
 
@@ -13,7 +14,7 @@ impl Matcher<'_> {
         match &self.kind {
             Kind::Nothing => head(tape, "EMPTY", matches, 0),
             Kind::Everything => head(tape, "WILDCARD", matches, 0),
-            Kind::Term(term) => profile_term(tape, term, Some(matches)),
+            Kind::Term(term) => profile_term(tape, term.term, term.place, Some(matches)),
             Kind::Scan(scan) => head(tape, scan.condition.title(), matches, 0),
             Kind::Expansion(expansion) => {
                 head(tape, "UNION", matches, 2);
@@ -26,7 +27,7 @@ impl Matcher<'_> {
                     );
                 }
                 tape.pair("Child iterators", Piece::Array(count as u32));
-                expansion.terms.iter().for_each(|term| profile_term(tape, term, None));
+                expansion.terms.iter().for_each(|term| profile_term(tape, term.term, expansion.place, None));
             }
             Kind::And(Intersection { children, .. }) | Kind::Or(children) => {
                 head(tape, if matches!(self.kind, Kind::Or(_)) { "UNION" } else { "INTERSECT" }, matches, 1);
@@ -62,12 +63,12 @@ pub(super) fn head(tape: &mut Tape, title: &str, matches: u64, more: u32) {
     tape.pair("Counter", Piece::Integer(matches));
 }
 
-fn profile_term(tape: &mut Tape, term: &TermCursor<'_>, matches: Option<u64>) {
+fn profile_term(tape: &mut Tape, term: &Term, place: Place, matches: Option<u64>) {
     tape.0.push(Piece::Map(3 + u32::from(matches.is_some())));
-    tape.pair("Type", Piece::Status(if matches!(term.place, Place::Tag(_)) { "TAG" } else { "TEXT" }.into()));
-    tape.pair("Term", Piece::Status(shown_term(&term.term.word)));
+    tape.pair("Type", Piece::Status(if matches!(place, Place::Tag(_)) { "TAG" } else { "TEXT" }.into()));
+    tape.pair("Term", Piece::Status(shown_term(&term.word)));
     if let Some(matches) = matches {
         tape.pair("Counter", Piece::Integer(matches));
     }
-    tape.pair("Size", Piece::Integer(term.term.postings.len() as u64));
+    tape.pair("Size", Piece::Integer(term.postings.len() as u64));
 }

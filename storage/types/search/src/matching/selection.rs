@@ -14,7 +14,7 @@ use crate::tape::Tape;
 use crate::text::shown_term;
 use simurgh_aggregation::Value;
 use simurgh_protocol::meter::Meter;
-use simurgh_vectors::field::{Algorithm, FieldIndex, Hit, rank_of};
+use simurgh_vectors::field::{FieldIndex, Hit, rank_of};
 
 /// A walk through a graph meets about so many nodes for each that it keeps in view.
 const MET_PER_WIDTH: usize = 32;
@@ -129,12 +129,12 @@ impl Selection {
     ) -> Builder<'a, 'x, 'b, 'c> {
         let counted =
             Statistics { documents: cx.view.documents as u64, length: cx.view.length, ..Statistics::default() };
-        Builder { selection: self, cx, given, counted, has_cut_expansions: false }
+        Builder { selection: self, cx, given, counted, lists_counts: false, has_cut_expansions: false }
     }
 
     pub fn statistics(&self, view: &View<'_>, budget: &mut Budget<'_>) -> Result<Statistics> {
         let mut cx = self.context(view, budget);
-        let mut builder = self.builder(&mut cx, None);
+        let mut builder = Builder { lists_counts: true, ..self.builder(&mut cx, None) };
         builder.build(&self.query.root)?;
         Ok(builder.counted)
     }
@@ -290,7 +290,7 @@ fn find_nearest<'a>(nearest: &Nearest, filter: &mut Matcher<'a>, cx: &mut Contex
             };
             let work = &mut |steps| cx.budget.spend(steps).is_ok();
             vectors
-                .nearest(&nearest.query.vector, nearest.count, nearest.width, &passes, work)
+                .nearest(&nearest.query.vector, nearest.count, nearest.width_in(vectors.algorithm()), &passes, work)
                 .map_err(|_| Stop::Interrupted)?
         }
     };
@@ -312,8 +312,7 @@ fn collect_into<'a>(docs: &mut DocSetBuilder, filter: &mut Matcher<'a>, cx: &mut
 
 /// A walk with a filter gets longer as the share of passing documents falls.
 fn is_better_compared(nearest: &Nearest, vectors: &FieldIndex, passing: usize) -> bool {
-    let Algorithm::Hnsw(hnsw) = vectors.algorithm() else { return true };
-    let width = nearest.width.unwrap_or(hnsw.ef_runtime).max(nearest.count);
+    let Some(width) = nearest.width_in(vectors.algorithm()) else { return true };
     let met = width.saturating_mul(MET_PER_WIDTH).saturating_mul(vectors.documents()) / passing.max(1);
     nearest.policy.map_or(passing <= met, |policy| policy == Policy::BruteForce)
 }

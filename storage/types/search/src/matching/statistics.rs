@@ -35,12 +35,17 @@ pub struct Counts {
 }
 
 impl Statistics {
+    /// What a term takes beside its word, in a tree that may be half empty.
+    pub(super) const TERM_BYTES: usize = 2 * size_of::<(TermName, u64)>();
+
     /// Adds up the counts of several indexes. Of those that list a key, the last one counts for it, as for its hit.
     pub fn of(all: Vec<Counts>, budget: &mut Budget<'_>) -> Result<Self, SearchError> {
         let (mut statistics, mut seen) = (Self::default(), BTreeSet::new());
         for counts in all.into_iter().rev() {
             statistics.add(budget.shielded(|budget| counts.without(&mut seen, budget))?);
         }
+        // An index counts a term itself if it is not given one. So the rare terms of a wide pattern need not travel back.
+        statistics.terms.retain(|_, count| *count > 1);
         Ok(statistics)
     }
 

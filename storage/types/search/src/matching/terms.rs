@@ -66,9 +66,26 @@ impl<'a> TermCursor<'a> {
     }
 }
 
+/// One term of an [`Expansion`]. A pattern may stand for millions, so it has a cursor only between its first document and its last.
+pub(super) struct Alternative<'a> {
+    pub term: &'a Term,
+    rarity: f64,
+    cursor: Option<Box<TermCursor<'a>>>,
+}
+
+impl<'a> Alternative<'a> {
+    /// With its place in the queue of its expansion.
+    pub const BYTES: usize = size_of::<Self>() + size_of::<(Doc, u32)>();
+
+    pub fn new(term: &'a Term, rarity: f64) -> Self {
+        Self { term, rarity, cursor: None }
+    }
+}
+
 /// The union of the terms that a pattern or a list of tags stands for.
 pub(super) struct Expansion<'a> {
-    pub terms: Vec<TermCursor<'a>>,
+    pub terms: Vec<Alternative<'a>>,
+    pub place: Place,
     /// The pattern as FT.PROFILE shows it. A list of plain tags has none.
     pub pattern: Option<String>,
     /// The terms that are not in the present document, each with a document up to which it has no match.
@@ -78,12 +95,14 @@ pub(super) struct Expansion<'a> {
 }
 
 impl<'a> Expansion<'a> {
-    pub fn new(terms: Vec<TermCursor<'a>>, pattern: Option<String>) -> Self {
-        Self { current: (0..terms.len() as u32).collect(), terms, pattern, waiting: BinaryHeap::new() }
+    pub fn new(terms: Vec<Alternative<'a>>, place: Place, pattern: Option<String>) -> Self {
+        let first_docs = terms.iter().map(|alternative| alternative.term.postings.cursor().seek(1));
+        let waiting = first_docs.zip(0..).map(Reverse).collect();
+        Self { terms, place, pattern, waiting, current: Vec::new() }
     }
 
     pub fn current(&self) -> impl Iterator<Item = &TermCursor<'a>> {
-        self.current.iter().map(|term| &self.terms[*term as usize])
+        self.current.iter().filter_map(|term| self.terms[*term as usize].cursor.as_deref())
     }
 
     pub fn seek(&mut self, mut doc: Doc, cx: &mut Context<'a, '_, '_>) -> Step<Doc> {
@@ -100,10 +119,13 @@ impl<'a> Expansion<'a> {
         }
         cx.budget.spend(1 + 2 * self.current.len())?;
         self.current.retain(|number| {
-            let term = &mut self.terms[*number as usize];
-            let is_found = term.test(doc, cx.view);
-            if !is_found && term.cursor.doc() != END {
-                self.waiting.push(Reverse((term.cursor.doc().max(doc + 1), *number)));
+            let Alternative { term, rarity, cursor } = &mut self.terms[*number as usize];
+            let open = cursor.get_or_insert_with(|| Box::new(TermCursor::new(term, self.place, *rarity)));
+            let is_found = open.test(doc, cx.view);
+            if open.cursor.doc() == END {
+                *cursor = None;
+            } else if !is_found {
+                self.waiting.push(Reverse((open.cursor.doc().max(doc + 1), *number)));
             }
             is_found
         });

@@ -32,7 +32,10 @@ pub(crate) struct Nearest {
     /// How many near documents a walk through the graph keeps in view.
     pub width: Option<usize>,
     pub policy: Option<Policy>,
-    has_batch_size: bool,
+    /// BATCH_SIZE: a walk with a filter keeps at least so many in view.
+    pub batch_size: Option<usize>,
+    /// SHARD_K_RATIO: the share of the nearest that each group of a cluster sends.
+    pub shard_ratio: Option<f64>,
 }
 
 /// How a filter and a graph work together.
@@ -102,7 +105,7 @@ impl VectorQuery {
 
 impl Nearest {
     pub fn new(query: VectorQuery, count: usize) -> Self {
-        Self { query, count, width: None, policy: None, has_batch_size: false }
+        Self { query, count, width: None, policy: None, batch_size: None, shard_ratio: None }
     }
 
     pub fn set_option(&mut self, name: &[u8], value: &[u8]) -> Result<()> {
@@ -116,10 +119,15 @@ impl Nearest {
             "HYBRID_POLICY" if is(value, "ADHOC_BF") || is(value, "ADHOC") => self.policy = Some(Policy::BruteForce),
             "HYBRID_POLICY" if is(value, "BATCHES") => self.policy = Some(Policy::Graph),
             "HYBRID_POLICY" => return Err(bad_option("invalid hybrid policy was given")),
-            // These three trade exactness or memory for speed in Redis. Our search has no batches, and each node sends all it must.
-            "BATCH_SIZE" => self.has_batch_size = positive()? > 0,
-            "USE_SEARCH_HISTORY" if schema.is_svs() && ["ON", "OFF", "AUTO"].iter().any(|mode| is(value, mode)) => {}
-            "SHARD_K_RATIO" if float(value).is_some_and(|ratio| ratio > 0.0 && ratio <= 1.0) => {}
+            "BATCH_SIZE" => self.batch_size = Some(positive()?),
+            // A walk always remembers the nodes that it has met.
+            "USE_SEARCH_HISTORY" if schema.is_svs() && (is(value, "ON") || is(value, "AUTO")) => {}
+            "USE_SEARCH_HISTORY" if schema.is_svs() && is(value, "OFF") => {
+                return Err(bad_option("USE_SEARCH_HISTORY OFF is not supported"));
+            }
+            "SHARD_K_RATIO" if let Some(ratio) = float(value).filter(|ratio| *ratio > 0.0 && *ratio <= 1.0) => {
+                self.shard_ratio = Some(ratio);
+            }
             "EPSILON" if schema.algorithm != Algorithm::Flat => {
                 return Err(bad_option("range query attributes were sent for a non-range query"));
             }
@@ -129,11 +137,17 @@ impl Nearest {
         Ok(())
     }
 
+    /// How many near documents a walk through this graph keeps in view.
+    pub fn width_in(&self, algorithm: Algorithm) -> Option<usize> {
+        let Algorithm::Hnsw(hnsw) = algorithm else { return None };
+        Some(self.width.unwrap_or(hnsw.ef_runtime).max(self.batch_size.unwrap_or(0)).max(self.count))
+    }
+
     fn check(&self, is_filtered: bool) -> Result<()> {
-        if !is_filtered && (self.policy.is_some() || self.has_batch_size) {
+        if !is_filtered && (self.policy.is_some() || self.batch_size.is_some()) {
             return Err(bad_option("hybrid query attributes were sent for a non-hybrid query"));
         }
-        if self.policy == Some(Policy::BruteForce) && self.has_batch_size {
+        if self.policy == Some(Policy::BruteForce) && self.batch_size.is_some() {
             return Err(bad_option("'batch size' is irrelevant for 'ADHOC_BF' policy"));
         }
         Ok(())

@@ -136,6 +136,17 @@ impl Columns {
         self.columns.iter().any(|column| matches!(column, Column::Field(_) | Column::Other(_) | Column::All))
     }
 
+    /// The positions of the fields that it takes from the index.
+    pub fn indexed_fields(&self) -> impl Iterator<Item = usize> {
+        self.columns.iter().filter_map(|column| {
+            if let Column::Recorded(field) | Column::Distance(Distance { field, .. }) = column {
+                Some(*field)
+            } else {
+                None
+            }
+        })
+    }
+
     /// The NUMERIC field that the only column takes from the index.
     pub fn numeric_field(&self) -> Option<usize> {
         let [Column::Recorded(field)] = self.columns[..] else { return None };

@@ -5,12 +5,15 @@ mod columns;
 mod highlight;
 mod hybrid;
 mod options;
+mod portion;
 mod search;
 mod spelling;
 
 pub(crate) use aggregate::{Aggregate, CursorOptions, Flow};
 pub(crate) use columns::{Columns, RowSource};
 pub(crate) use hybrid::{Fusion, Hybrid};
+pub use portion::Portion;
+pub(crate) use portion::{Extent, Page};
 pub(crate) use search::Search;
 pub(crate) use spelling::Spelling;
 
@@ -39,6 +42,7 @@ pub struct Request {
     pub(crate) seed: u64,
     pub(crate) format: Format,
     pub(crate) cursor: Option<CursorOptions>,
+    pub(crate) portion: Option<Portion>,
 }
 
 #[derive(Debug)]
@@ -106,6 +110,7 @@ impl Request {
             seed: 0,
             format: options.format,
             cursor: options.cursor,
+            portion: None,
         })
     }
 

@@ -7,7 +7,7 @@ use super::part::{List, Row, Warnings};
 use crate::catalog::{Synonyms, Terms};
 use crate::collections::Bytes;
 use crate::index::Figures;
-use crate::request::{Plan, Request, Search};
+use crate::request::{Plan, Portion, Request, Search};
 use crate::tape::{Tape, write_count};
 use simurgh_aggregation::{Format, Rows, Value};
 use simurgh_protocol::Reply;
@@ -26,8 +26,13 @@ pub struct Answer {
 
 pub(super) enum Contents {
     List(List),
-    Rows(Rows),
-    Fused { total: usize, rows: Rows },
+    /// With the round that corrects their total.
+    Reduced(Rows, Option<Portion>),
+    Paged(Box<Cursor>),
+    Fused {
+        total: usize,
+        rows: Rows,
+    },
     TwoCursors(Box<[Rows; 2]>),
     Tags(Vec<Bytes>),
     Corrections(Vec<Correction>),
@@ -84,18 +89,25 @@ fn open_cursors(
             write_count(id, reply);
             cursors.push((id, open(rows)));
         }
-    } else if let Contents::Rows(rows) = contents {
-        let (id, mut cursor) = (new_id(), open(rows));
-        cursors.extend(cursor.write_next(id, None, reply).then_some((id, cursor)));
+    } else if let Contents::Reduced(rows, _) = contents {
+        cursors.extend(write_batch(open(rows), new_id(), reply));
+    } else if let Contents::Paged(cursor) = contents {
+        cursors.extend(write_batch(*cursor, new_id(), reply));
     }
     cursors
+}
+
+fn write_batch(mut cursor: Cursor, id: u64, reply: &mut Reply) -> Option<(u64, Cursor)> {
+    cursor.write_next(id, None, reply).then_some((id, cursor))
 }
 
 fn write_contents(request: &Request, contents: &Contents, warnings: &[&str], elapsed_ms: f64, reply: &mut Reply) {
     match (contents, &*request.plan) {
         (Contents::List(list), Plan::Search(search)) => write_search(search, list, warnings, reply),
         (Contents::List(list), Plan::Get(keys, _, is_many)) => write_documents(keys, list, *is_many, reply),
-        (Contents::Rows(rows), _) => write_rows(rows, 0..rows.len(), request.format, warnings, reply),
+        (Contents::Reduced(rows, _), _) => {
+            write_rows(rows, rows.total(), 0..rows.len(), request.format, warnings, reply)
+        }
         (Contents::Fused { total, rows }, _) => write_fused(request.format, *total, rows, warnings, elapsed_ms, reply),
         (Contents::Tags(tags), _) => {
             reply.set(tags.len());
@@ -149,9 +161,15 @@ fn write_warnings(name: &str, warnings: &[&str], reply: &mut Reply) {
     warnings.iter().for_each(|warning| reply.simple(warning));
 }
 
-/// As in Redis, the total of a cursor's later batch is 0.
-pub(super) fn write_rows(rows: &Rows, batch: Range<usize>, format: Format, warnings: &[&str], reply: &mut Reply) {
-    begin_results(if batch.start == 0 { rows.total() as u64 } else { 0 }, batch.len(), batch.len(), format, reply);
+pub(super) fn write_rows(
+    rows: &Rows,
+    total: usize,
+    batch: Range<usize>,
+    format: Format,
+    warnings: &[&str],
+    reply: &mut Reply,
+) {
+    begin_results(total as u64, batch.len(), batch.len(), format, reply);
     rows.write_rows(batch, reply, format);
     end_results(warnings, reply);
 }

@@ -12,6 +12,7 @@ use super::number_walk::first_by_number;
 use super::part::{Hit, List, Notes};
 use super::ranking::{Best, Order, Rank};
 use crate::budget::{Budget, Stop};
+use crate::collections::Key;
 use crate::error::Result;
 use crate::index::{Section, View};
 use crate::matching::{Found, Matches, Outcome, Selection, Sink, Statistics};
@@ -30,11 +31,13 @@ pub(super) struct Choice<'a> {
     /// For the range of FT.HYBRID, whose hits need their distances.
     pub hybrid: Option<&'a Hybrid>,
     pub wants_payloads: bool,
+    /// For a page of a cursor: only later keys are kept.
+    pub after: Option<&'a Key>,
 }
 
 impl Choice<'_> {
     pub fn new(order: Order, count: usize) -> Self {
-        Self { order, count, sort_key: None, hybrid: None, wants_payloads: false }
+        Self { order, count, sort_key: None, hybrid: None, wants_payloads: false, after: None }
     }
 }
 
@@ -96,7 +99,7 @@ impl<'a> Collector<'a> {
             return Ok(());
         }
         if matches!(order, Order::Key) && !wants_payloads && KeyWalk::suits(&matches, index) {
-            self.queue.walk = Some(KeyWalk::new(matches, count));
+            self.queue.walk = Some(KeyWalk::new(matches, count, self.choice.after.cloned()));
             return Ok(());
         }
         if let (Order::Sorted { is_descending }, Some(field)) = (order, sort_key.and_then(Columns::numeric_field)) {
@@ -130,6 +133,9 @@ impl<'a> Sink<'a> for Collector<'a> {
         let Found { doc, document, score, mut distance, explanation, terms } = found;
         let (index, choice, list) = (self.view.index, &self.choice, &mut self.queue.list);
         list.best_score = list.best_score.max(score);
+        if choice.after.is_some_and(|after| document.key <= *after) {
+            return Ok(());
+        }
         let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.now_ms };
         let sort_key = choice.sort_key.map_or(Value::Missing, |key| key.read_recorded(row));
         if let Some(Hybrid { target: (field, vector), .. }) = choice.hybrid {

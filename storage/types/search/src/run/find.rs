@@ -3,14 +3,15 @@
 use super::collector::{Choice, Collector, Queue};
 use super::hits::Hits;
 use super::lexicon;
-use super::part::{Body, Hit, Part, Warnings};
+use super::part::{Body, Hit, List, Part, Row, Warnings};
 use super::ranking::Order;
+use super::reduction::Pager;
 use crate::budget::Budget;
-use crate::collections::DocSet;
+use crate::collections::{DocSet, Key};
 use crate::error::{Result, SearchError, refuse};
 use crate::index::{Figures, Index, Merge, Scope, View};
 use crate::matching::{Counts, Selection, Statistics};
-use crate::request::{Aggregate, Columns, Plan, Request, Search};
+use crate::request::{Aggregate, Columns, Extent, Plan, Request, Search};
 use crate::tape::{Piece, Tape};
 use simurgh_protocol::meter::Meter;
 
@@ -45,6 +46,8 @@ impl Request {
         let view = budget.shielded(|budget| self.view(index, scope, budget))?;
         let memory = Meter::new(self.bytes_max);
         let mut finder = Finder {
+            request: self,
+            pager: None,
             view: &view,
             scope,
             statistics,
@@ -56,7 +59,7 @@ impl Request {
         let body = finder.run(&self.plan, budget)?;
         let profile = self.is_profiled.then(|| finder.profile(budget.elapsed_ms() - started_ms));
         let part = Part { body, is_by_key: scope.merge == Merge::ByKey, warnings: finder.warnings, profile };
-        Hits::new(self.clone(), index.clone(), scope, (part, finder.queues), budget)
+        Hits::new(self.clone(), index.clone(), scope, (part, finder.queues, finder.pager), budget)
     }
 
     fn view<'a>(&self, index: &'a Index, scope: &Scope<'_>, budget: &mut Budget<'_>) -> Result<View<'a>> {
@@ -71,6 +74,8 @@ impl Request {
 }
 
 struct Finder<'a> {
+    request: &'a Request,
+    pager: Option<Pager>,
     view: &'a View<'a>,
     scope: &'a Scope<'a>,
     statistics: Option<&'a Statistics>,
@@ -84,6 +89,9 @@ impl<'a> Finder<'a> {
     fn run(&mut self, plan: &'a Plan, budget: &mut Budget<'_>) -> Result<Body> {
         match plan {
             Plan::Search(search) => self.search(search, budget)?,
+            Plan::Aggregate(aggregate) if let Some(Extent::Count(last)) = self.request.extent() => {
+                return budget.shielded(|budget| self.count(&aggregate.selection, last.as_ref(), budget));
+            }
             Plan::Aggregate(aggregate) => self.aggregate(aggregate, budget)?,
             Plan::Hybrid(hybrid) => {
                 self.collect(&hybrid.text, Choice::new(Order::Score, hybrid.window), budget)?;
@@ -103,7 +111,7 @@ impl<'a> Finder<'a> {
         let key = search.sort_by.as_ref().map(|sort_by| &sort_by.key);
         let loads_key = key.is_some_and(Columns::needs_content) && search.count > 0;
         let choice = match &search.selection.query.nearest {
-            Some(nearest) => Choice::new(Order::Distance, nearest.count),
+            Some(nearest) => Choice::new(Order::Distance, self.share_of(nearest.count)),
             None if loads_key => Choice::new(Order::Key, ALL),
             None => Choice::new(Order::of_search(search), search.page_end()),
         };
@@ -115,15 +123,46 @@ impl<'a> Finder<'a> {
     }
 
     fn aggregate(&mut self, aggregate: &'a Aggregate, budget: &mut Budget<'_>) -> Result<()> {
+        if let Some(Extent::Page(page)) = self.request.extent() {
+            let pager = self.pager.insert(Pager::new(page, &aggregate.flow, self.request, self.scope.merge));
+            let choice = Choice { after: page.after.as_ref(), ..Choice::new(Order::Key, pager.matches_max) };
+            return self.collect(&aggregate.selection, choice, budget);
+        }
         let count = match &aggregate.selection.query.nearest {
-            Some(nearest) => nearest.count,
+            Some(nearest) => self.share_of(nearest.count),
             None => aggregate.flow.pipeline.input_rows_max().unwrap_or(ALL),
         };
         self.collect(&aggregate.selection, Choice::new(Order::of_aggregate(aggregate), count), budget)
     }
 
+    /// How many of the `count` nearest this index sends.
+    fn share_of(&self, count: usize) -> usize {
+        match self.request.extent() {
+            Some(Extent::Nearest(share)) if self.scope.merge == Merge::Disjoint => count.min(*share),
+            Some(_) | None => count,
+        }
+    }
+
+    /// Counts the matches up to a key. A part that is merged by key lists them.
+    fn count(&mut self, selection: &Selection, last: Option<&Key>, budget: &mut Budget<'_>) -> Result<Body> {
+        let (matches, _) = selection.matches(self.view, budget)?;
+        let mut list = List::default();
+        for (doc, document) in matches.documents(self.view.index) {
+            budget.spend(1)?;
+            if last.is_some_and(|last| document.key > *last) {
+                continue;
+            }
+            list.total += 1;
+            if self.scope.merge == Merge::ByKey {
+                self.memory.take(size_of::<Row>())?;
+                list.rows.push(Row { hit: Hit::plain(doc, document), values: Vec::new() });
+            }
+        }
+        Ok(Body::Lists(vec![list]))
+    }
+
     fn collect(&mut self, selection: &'a Selection, choice: Choice<'a>, budget: &mut Budget<'_>) -> Result<()> {
-        let count = if self.scope.merge == Merge::ByKey { ALL } else { choice.count };
+        let count = if self.scope.merge == Merge::ByKey && self.pager.is_none() { ALL } else { choice.count };
         let collector = Collector::new(self.view, self.scope.now_ms, Choice { count, ..choice }, self.memory);
         let (queue, outcome) = collector.run(selection, self.statistics, budget)?;
         self.warnings.is_cut_short[self.queues.len()] = outcome.is_cut_short;

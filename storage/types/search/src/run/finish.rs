@@ -1,14 +1,16 @@
 //! Merges parts into the answer that one index with all their documents would give.
 
 use super::answer::{Answer, Contents};
+use super::cursor::Cursor;
 use super::part::{Body, List, Part, Row, Warnings};
+use super::portions::recount_of;
 use super::ranking::{Order, spend_for_sort};
 use super::{fusion, lexicon};
 use crate::budget::{Budget, Stop};
 use crate::collections::Key;
 use crate::error::{Result, SearchError, refusal};
 use crate::matching::Selection;
-use crate::request::{Aggregate, Flow, Plan, Request, Search};
+use crate::request::{Aggregate, Extent, Flow, Plan, Request, Search};
 use crate::settings::Scorer;
 use simurgh_aggregation::{Rows, Run, Value};
 use simurgh_protocol::meter::Meter;
@@ -20,18 +22,35 @@ pub(super) fn misfit() -> SearchError {
 
 impl Request {
     /// Makes the answer of one or many parts. Those that are merged [by key](crate::Merge::ByKey) must be in their order.
-    pub fn finish(&self, mut parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Answer, SearchError> {
+    pub fn finish(&self, parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Answer, SearchError> {
+        self.finish_after(None, parts, budget)
+    }
+
+    /// The same with the `cursor` that [`Self::in_portions`] was given. The answer has a copy of it, with one more page.
+    pub fn finish_after(
+        &self,
+        cursor: Option<&Cursor>,
+        mut parts: Vec<Part>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Answer, SearchError> {
         let mut warnings = Warnings::default();
         parts.iter().for_each(|part| warnings.add(part.warnings));
         let profiles = parts.iter_mut().filter_map(|part| part.profile.take()).collect();
-        let contents = budget.shielded(|budget| self.merge(parts, budget))?;
+        let contents = budget.shielded(|budget| match (&*self.plan, self.extent(), self.cursor) {
+            (Plan::Aggregate(aggregate), Some(Extent::Page(_)), Some(options)) => {
+                let mut cursor = cursor.cloned().unwrap_or_else(|| Cursor::unread(self, aggregate, options));
+                cursor.add_page((self, aggregate), parts, warnings, budget).map(|()| Contents::Paged(Box::new(cursor)))
+            }
+            _ if cursor.is_some() => Err(refusal!("The index of this cursor was dropped")),
+            _ => self.merge(parts, budget),
+        })?;
         Ok(Answer { request: self.clone(), contents, warnings, profiles, elapsed_ms: budget.elapsed_ms() })
     }
 
     fn merge(&self, parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Contents> {
         match &*self.plan {
             Plan::Search(search) => merge_search(search, parts, budget).map(Contents::List),
-            Plan::Aggregate(aggregate) => self.merge_aggregate(aggregate, parts, budget).map(Contents::Rows),
+            Plan::Aggregate(aggregate) => self.merge_aggregate(aggregate, parts, budget),
             Plan::Hybrid(hybrid) => {
                 fusion::fuse(self, hybrid, merge_lists(parts, hybrid.flow.columns.len(), budget)?, budget)
             }
@@ -60,11 +79,22 @@ impl Request {
         }
     }
 
-    fn merge_aggregate(&self, aggregate: &Aggregate, mut parts: Vec<Part>, budget: &mut Budget<'_>) -> Result<Rows> {
+    fn merge_aggregate(
+        &self,
+        aggregate: &Aggregate,
+        mut parts: Vec<Part>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Contents> {
         if matches!(parts[..], [Part { body: Body::Aggregated(_), .. }])
             && let Body::Aggregated(rows) = parts.remove(0).body
         {
-            return Ok(rows);
+            return Ok(Contents::Reduced(rows, None));
+        }
+        if matches!(self.extent(), Some(Extent::Reduced)) {
+            let mut run = aggregate.flow.pipeline.start(self.seed, self.bytes_max);
+            self.merge_portions(aggregate, parts, &mut run, budget)?;
+            let count = recount_of(&run);
+            return Ok(Contents::Reduced(run.finish(&mut |steps| budget.spend(steps).is_ok())?, count));
         }
         let [mut list] = merge_lists(parts, aggregate.flow.columns.len(), budget)?;
         list.arrange(&aggregate.selection, Order::of_aggregate(aggregate), budget)?;
@@ -75,7 +105,7 @@ impl Request {
             }
             feeder.push(&mut row.values, &[Some(row.hit.score)], budget)?;
         }
-        feeder.finish(budget)
+        feeder.finish(budget).map(|rows| Contents::Reduced(rows, None))
     }
 }
 
@@ -95,7 +125,11 @@ fn merge_search(search: &Search, parts: Vec<Part>, budget: &mut Budget<'_>) -> R
 }
 
 /// Joins the lists of all parts, whose rows must have so many values.
-fn merge_lists<const N: usize>(parts: Vec<Part>, width: usize, budget: &mut Budget<'_>) -> Result<[List; N]> {
+pub(super) fn merge_lists<const N: usize>(
+    parts: Vec<Part>,
+    width: usize,
+    budget: &mut Budget<'_>,
+) -> Result<[List; N]> {
     let mut merged: [(List, BTreeMap<Key, Row>); N] = std::array::from_fn(|_| Default::default());
     let is_alone = parts.len() == 1;
     for part in parts {
@@ -158,6 +192,14 @@ pub(super) fn score_divisor(selection: &Selection, best_score: f64) -> f64 {
     if selection.scorer == Some(Scorer::Bm25StdNorm) && best_score > 0.0 { best_score } else { 1.0 }
 }
 
+/// Fills in the [late](Flow::late) inputs of a row.
+#[inline]
+pub(super) fn set_scores(late: &[(usize, usize)], values: &mut [Value], scores: &[Option<f64>]) {
+    for (column, score) in late {
+        values[*column] = scores[*score].map_or(Value::Missing, Value::Number);
+    }
+}
+
 /// Passes rows into a pipeline.
 pub(super) struct Feeder {
     run: Run,
@@ -175,9 +217,7 @@ impl Feeder {
 
     /// `scores` are in the order of the flow's late names.
     pub fn push(&mut self, values: &mut [Value], scores: &[Option<f64>], budget: &mut Budget<'_>) -> Result<()> {
-        for (column, score) in &self.late {
-            values[*column] = scores[*score].map_or(Value::Missing, Value::Number);
-        }
+        set_scores(&self.late, values, scores);
         Ok(self.run.push(values, &mut |steps| budget.spend(steps).is_ok())?)
     }
 

@@ -5,12 +5,13 @@ use super::finish::{Feeder, score_divisor};
 use super::key_walk;
 use super::part::{Body, Hit, Part, Row};
 use super::ranking::{Best, Order};
+use super::reduction::{Pager, Reduction};
 use crate::budget::Budget;
-use crate::collections::{Doc, Finger};
+use crate::collections::{Doc, Finger, Key};
 use crate::content::Content;
 use crate::error::{Result, SearchError};
 use crate::index::{Document, Index, Merge, Scope};
-use crate::request::{Columns, Plan, Request, RowSource, Search};
+use crate::request::{Aggregate, Columns, Extent, Plan, Request, RowSource, Search};
 use simurgh_aggregation::Value;
 use simurgh_protocol::meter::Meter;
 use std::sync::Arc;
@@ -27,6 +28,24 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// What takes the rows of an aggregation as they are loaded.
+enum Sink {
+    /// The whole pipeline, for the only index.
+    Whole(Feeder),
+    /// Its first steps.
+    Part(Reduction),
+}
+
+impl Sink {
+    #[inline]
+    fn push(&mut self, key: &Key, values: &mut [Value], score: f64, budget: &mut Budget<'_>) -> Result<()> {
+        match self {
+            Self::Whole(feeder) => feeder.push(values, &[Some(score)], budget),
+            Self::Part(reduction) => reduction.push(key, values, score, budget),
+        }
+    }
+}
+
 /// The result of [`Request::find`]. Call [`Self::wanted`] and [`Self::supply`] until no key is wanted, then [`Self::into_part`].
 ///
 /// It holds a clone of the index. The contents must be those that this clone has seen. After an error it is of no further use.
@@ -39,8 +58,9 @@ pub struct Hits {
     queues: Vec<Queue>,
     /// For a SORTBY that the index has no key for: the best hits so far. All hits are loaded for their keys, and then these again.
     sorter: Option<Best>,
-    /// For the aggregation of the only index.
-    feeder: Option<Feeder>,
+    sink: Option<Sink>,
+    /// For one page of a cursor.
+    pager: Option<Pager>,
     is_paged: bool,
     memory: Meter,
 }
@@ -50,7 +70,7 @@ impl Hits {
         request: Request,
         index: Index,
         scope: &Scope<'_>,
-        (part, queues): (Part, Vec<Queue>),
+        (part, queues, pager): (Part, Vec<Queue>, Option<Pager>),
         budget: &mut Budget<'_>,
     ) -> Result<Self> {
         let held: usize = queues.iter().map(|queue| queue.hits.len() * size_of::<Hit>()).sum();
@@ -64,17 +84,38 @@ impl Hits {
             part,
             queues,
             sorter: None,
-            feeder: None,
+            sink: None,
+            pager,
             is_paged: false,
             memory,
         };
         budget.shielded(|budget| hits.refill(budget))?;
         if let Plan::Search(search) = &*request.plan {
             hits.begin_search(search);
-        } else if let (Plan::Aggregate(aggregate), Merge::Alone) = (&*request.plan, merge) {
-            hits.feeder = Some(Feeder::new(&aggregate.flow, request.seed, memory));
+        } else if let Plan::Aggregate(aggregate) = &*request.plan {
+            hits.sink = hits.sink_for(aggregate);
         }
         Ok(hits)
+    }
+
+    fn sink_for(&self, Aggregate { flow, .. }: &Aggregate) -> Option<Sink> {
+        match (self.request.extent(), self.merge) {
+            (Some(Extent::Page(_)), Merge::Alone | Merge::Disjoint) | (Some(Extent::Reduced), Merge::Disjoint) => {
+                Some(Sink::Part(Reduction::new(flow, self.request.seed, self.memory.left())))
+            }
+            (Some(Extent::Count(_)), _) | (_, Merge::Disjoint | Merge::ByKey) => None,
+            (_, Merge::Alone) => Some(Sink::Whole(Feeder::new(flow, self.request.seed, self.memory))),
+        }
+    }
+
+    /// Whether an aggregation needs no further rows.
+    #[inline]
+    fn is_satisfied(&self) -> bool {
+        match &self.sink {
+            Some(Sink::Whole(feeder)) => feeder.is_satisfied(),
+            Some(Sink::Part(reduction)) => reduction.is_satisfied(self.pager.as_ref()),
+            None => false,
+        }
     }
 
     /// The next matches of the walk. There are none once the time is up, if a partial answer will do.
@@ -164,8 +205,7 @@ impl Hits {
         budget.shielded(|budget| {
             let mut reader = Reader::new(&index);
             for content in contents {
-                let is_wanted = !self.feeder.as_ref().is_some_and(Feeder::is_satisfied);
-                let Some((queue, hit)) = self.next_hit().filter(|_| is_wanted) else { break };
+                let Some((queue, hit)) = self.next_hit() else { break };
                 match content {
                     Some(content) => self.take(&plan, queue, hit, Some(content), &mut reader, budget)?,
                     None => self.queues[queue].list.total = self.queues[queue].list.total.saturating_sub(1),
@@ -176,12 +216,18 @@ impl Hits {
     }
 
     fn next_hit(&mut self) -> Option<(usize, Hit)> {
-        self.queues.iter_mut().enumerate().find_map(|(position, queue)| Some((position, queue.hits.pop_front()?)))
+        if self.is_satisfied() {
+            return None;
+        }
+        let mut queues = self.queues.iter_mut().enumerate();
+        let (position, hit) = queues.find_map(|(position, queue)| Some((position, queue.hits.pop_front()?)))?;
+        self.pager.iter_mut().for_each(|pager| pager.note_match(&hit.key));
+        Some((position, hit))
     }
 
     /// Ends the round of sort keys once all have come, and an aggregation once its LIMIT is reached.
     fn advance(&mut self, plan: &Plan, budget: &mut Budget<'_>) -> Result<()> {
-        if self.feeder.as_ref().is_some_and(Feeder::is_satisfied) {
+        if self.is_satisfied() {
             self.queues[0].hits.clear();
             self.queues[0].walk = None;
         }
@@ -218,9 +264,9 @@ impl Hits {
             hit.sort_key = values.pop().unwrap_or_default();
             return if sorter.wants(hit.rank()) { Ok(sorter.add(hit)?) } else { Ok(()) };
         }
-        if let (Some(feeder), Plan::Aggregate(aggregate)) = (&mut self.feeder, plan) {
+        if let (Some(sink), Plan::Aggregate(aggregate)) = (&mut self.sink, plan) {
             let score = hit.score / score_divisor(&aggregate.selection, self.queues[0].list.best_score);
-            return feeder.push(values, &[Some(score)], budget);
+            return sink.push(&hit.key, values, score, budget);
         }
         self.memory.take(size_of::<Row>() + values.iter().map(Value::bytes).sum::<usize>())?;
         self.queues[queue].list.rows.push(Row { hit, values: std::mem::take(values) });
@@ -230,18 +276,18 @@ impl Hits {
     /// Passes the rest of the walk straight into the pipeline, without making hits of it.
     fn feed_walk(&mut self, columns: &Columns, index: &Index, budget: &mut Budget<'_>) -> Result<()> {
         let mut values = Vec::new();
-        while let Some(mut feeder) = self.feeder.take_if(|feeder| !feeder.is_satisfied()) {
+        while self.sink.is_some() && !self.is_satisfied() {
             let batch = self.walk_on(index, budget)?;
             for &(doc, document) in &batch {
                 let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.now_ms };
                 values.clear();
                 columns.read(row, &mut values, budget, self.memory)?;
-                feeder.push(&mut values, &[], budget)?;
-                if feeder.is_satisfied() {
+                self.pager.iter_mut().for_each(|pager| pager.note_match(&document.key));
+                self.sink.iter_mut().try_for_each(|sink| sink.push(&document.key, &mut values, 0.0, budget))?;
+                if self.is_satisfied() {
                     break;
                 }
             }
-            self.feeder = Some(feeder);
             if batch.is_empty() {
                 break;
             }
@@ -262,14 +308,17 @@ impl Hits {
                 {
                     self.feed_walk(&aggregate.flow.columns, &index, budget)?;
                 }
-                if self.queues[queue].hits.is_empty() || self.feeder.as_ref().is_some_and(Feeder::is_satisfied) {
+                if self.queues[queue].hits.is_empty() {
                     self.advance(&plan, budget)?;
                 }
             }
-            if let Some(feeder) = self.feeder {
-                self.part.body = Body::Aggregated(feeder.finish(budget)?);
-            } else if let Body::Lists(lists) = &mut self.part.body {
-                lists.extend(self.queues.into_iter().map(|queue| queue.list));
+            let mut lists = self.queues.into_iter().map(|queue| queue.list);
+            match (self.sink, self.pager, &mut self.part.body) {
+                (Some(Sink::Whole(feeder)), _, body) => *body = Body::Aggregated(feeder.finish(budget)?),
+                (Some(Sink::Part(reduction)), pager, body) => *body = reduction.finish(pager),
+                (None, Some(pager), body) => *body = Body::Listed(lists.next().unwrap_or_default(), pager.end(false)),
+                (None, None, Body::Lists(all)) => all.extend(lists),
+                (None, None, _) => {}
             }
             Ok(self.part)
         })

@@ -11,7 +11,7 @@ pub(super) const BATCH: usize = 256;
 
 pub(super) struct KeyWalk {
     matches: Matches,
-    /// How many more it gives.
+    /// How many more it gives at most.
     left: usize,
     /// The key of the last that it has given.
     last: Option<Key>,
@@ -23,9 +23,9 @@ impl KeyWalk {
         matches.len() >= index.len() / KEYS_PER_MATCH_MAX
     }
 
-    /// A walk over the first `count` matches.
-    pub fn new(matches: Matches, count: usize) -> Self {
-        Self { left: count.min(matches.len()), matches, last: None }
+    /// A walk over the first `count` matches, from the start or `after` a key.
+    pub fn new(matches: Matches, count: usize, after: Option<Key>) -> Self {
+        Self { left: count.min(matches.len()), matches, last: after }
     }
 
     pub fn left(&self) -> usize {
@@ -39,20 +39,20 @@ impl KeyWalk {
     ) -> Result<Vec<(Doc, &'a Document)>, Stop> {
         let (count, mut documents) = (self.left.min(BATCH), Finger::new(&index.documents));
         let mut keys = self.last.as_ref().map_or_else(|| index.keys.iter(), |last| index.keys.iter_from(last));
-        if self.last.is_some() {
+        if self.last.as_ref().is_some_and(|last| index.contains(last)) {
             keys.next();
         }
         let mut batch = Vec::with_capacity(count);
         while batch.len() < count {
             budget.spend(1)?;
-            let (_, &doc) = keys.next().expect("each match has a key");
+            let Some((_, &doc)) = keys.next() else { break };
             if self.matches.contains(doc) {
                 batch.push(documents.first_from(doc).expect("a key has its document"));
             }
         }
         // These loads do not depend on one another, so the processor waits for memory once and not for each record.
         std::hint::black_box(batch.iter().filter_map(|(_, document)| document.record.first()).fold(0, |a, b| a ^ b));
-        self.left -= count;
+        self.left = if batch.len() < count { 0 } else { self.left - count };
         self.last = batch.last().map(|(_, document)| document.key.clone());
         Ok(batch)
     }

@@ -12,7 +12,10 @@ mod key_walk;
 mod lexicon;
 mod number_walk;
 mod part;
+mod portions;
 mod ranking;
+mod reach;
+mod reduction;
 
 pub use answer::Answer;
 pub use cursor::Cursor;

@@ -6,7 +6,7 @@ use crate::collections::{Bytes, Doc, Key};
 use crate::index::{Activity, Document, Figures, Obstacle};
 use crate::tape::Tape;
 use serde::{Deserialize, Serialize};
-use simurgh_aggregation::{Rows, Value};
+use simurgh_aggregation::{Partial, Rows, Value};
 
 /// What one index adds to an answer. [`Request::finish`](crate::Request::finish) refuses one that does not fit its request.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -24,7 +24,7 @@ impl Part {
             figures.activity = activity;
             if let Some(obstacle) = obstacle {
                 let reason = format!("The build cannot go on, because {obstacle}");
-                figures.failures.note(&obstacle.key.unwrap_or_default(), &reason);
+                figures.failures.note(obstacle.key(), &reason);
             }
         }
     }
@@ -40,6 +40,10 @@ pub(super) enum Body {
         words: Vec<Spelled>,
     },
     Figures(Box<Figures>),
+    /// The first steps of an aggregation. A page has its last key, unless no match follows that.
+    Reduced(Partial, Option<Key>),
+    /// The same for a page that is merged by key.
+    Listed(List, Option<Key>),
     /// An aggregation that has run on the only index. It cannot be encoded.
     #[serde(skip)]
     Aggregated(Rows),

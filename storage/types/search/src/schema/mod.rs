@@ -163,6 +163,12 @@ impl Definition {
         Ok(definition.with_hash_fields())
     }
 
+    /// Whether it is `earlier`, or what FT.ALTER has made of that.
+    #[must_use]
+    pub fn continues(&self, earlier: &Self) -> bool {
+        self.name == earlier.name && self.statements.starts_with(&earlier.statements)
+    }
+
     fn note_statement(&mut self, words: &[&[u8]]) -> Result<()> {
         let earlier: usize = self.statements.iter().flat_map(|words| words.iter()).map(|word| word.len() + 1).sum();
         if self.name.len() + earlier + words.iter().map(|word| word.len() + 1).sum::<usize>() > STATEMENT_BYTES_MAX {
