@@ -8,10 +8,12 @@ use simurgh_protocol::SlotSet;
 use simurgh_search::{Merge, Part, Request, Scope};
 use std::sync::LazyLock;
 
-const REQUESTS: [&str; 8] = [
+const REQUESTS: [&str; 10] = [
     "FT.SEARCH i world WITHSCORES EXPLAINSCORE HIGHLIGHT LIMIT 1 5",
     "FT.SEARCH i * SORTBY n WITHSORTKEYS RETURN 1 g",
     "FT.AGGREGATE i * LOAD 1 @g GROUPBY 1 @g REDUCE SUM 1 @n WITHCURSOR COUNT 1",
+    "FT.AGGREGATE i * GROUPBY 0 REDUCE STDDEV 1 @n REDUCE TOLIST 1 @g REDUCE RANDOM_SAMPLE 2 @n 1 REDUCE FIRST_VALUE 3 @g BY @n",
+    "FT.AGGREGATE i * LOAD 1 @n FILTER @n>0 LIMIT 1 5 WITHCURSOR COUNT 1",
     "FT.HYBRID i SEARCH world VSIM @v $v PARAMS 2 v AAAAAAAA",
     "FT.PROFILE i SEARCH QUERY hel*",
     "FT.SPELLCHECK i wurld",
@@ -19,10 +21,10 @@ const REQUESTS: [&str; 8] = [
     "FT.INFO i",
 ];
 
-static SAMPLES: LazyLock<[(Request, Part); 8]> = LazyLock::new(|| {
+static SAMPLES: LazyLock<[(Request, Part); 10]> = LazyLock::new(|| {
     let (index, slots) = (SmallIndex::default(), SlotSet::all());
     REQUESTS.map(|request| {
-        let request = index.parse(&request.split(' ').collect::<Vec<_>>()).unwrap();
+        let request = index.parse(&request.split(' ').collect::<Vec<_>>()).unwrap().in_portions(2, None);
         let part = index.part(&request, &Scope { now_ms: 0, slots: Some(&slots), merge: Merge::Disjoint }).unwrap();
         (request, part)
     })

@@ -12,11 +12,11 @@ use simurgh_node::Node;
 use simurgh_node::execution::eviction::make_room;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{CommandError, planted, sometimes};
-use simurgh_search::{Activity, Budget, Hits, Index, Part, Request, Scope, SearchError, Statistics};
+use simurgh_search::{Activity, Budget, Hits, Part, Request, Scope, SearchError, Statistics};
 use simurgh_storage::feed::Keeper;
 use simurgh_storage::{Key, SLOTS};
 use simurgh_store::indexes::keeper::OldDocuments;
-use simurgh_store::indexes::{CURSORS_PER_INDEX, Member, Version, VersionOffer, WantedFields};
+use simurgh_store::indexes::{CURSORS_PER_INDEX, IndexState, Member, Version, VersionOffer, WantedFields};
 use simurgh_store::persistence::Store;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::documents::{DocumentReader, HitCopies, ReadFailure};
@@ -56,8 +56,7 @@ pub(crate) fn timed_out() -> Failure {
 /// One index at an attempt's version.
 pub(crate) struct Opened {
     pub member: Member,
-    pub index: Index,
-    pub is_built: bool,
+    pub state: IndexState,
 }
 
 pub(crate) struct Attempt<'a> {
@@ -165,8 +164,9 @@ impl<'a> Attempt<'a> {
         read: impl FnOnce(&Self, &Opened) -> Result<R, Setback>,
     ) -> Result<R, Setback> {
         let opened = self.open(request.definition().expect("a request that reads an index names one").name());
-        planted!(HalfBuiltAnswers, let opened = Opened { is_built: true, ..opened });
-        if !opened.is_built && !request.is_info() {
+        let answers = opened.state.answers(request) || request.is_info();
+        planted!(HalfBuiltAnswers, let answers = true);
+        if !answers {
             return Err(Setback::Unbuilt(opened.member));
         }
         let result = read(self, &opened);
@@ -184,7 +184,7 @@ impl<'a> Attempt<'a> {
         // A keeper for an earlier life may cover other keys.
         self.keeper.take_if(|keeper| !keeper.is_for(&member));
         member.life.note_use();
-        Opened { member, index: state.index.clone(), is_built: state.is_built }
+        Opened { member, state: IndexState::clone(state) }
     }
 
     /// Searches the opened index, and loads the hits.
@@ -195,7 +195,7 @@ impl<'a> Attempt<'a> {
         (scope, statistics): (&Scope<'_>, Option<&Statistics>),
         budget: &mut Budget<'_>,
     ) -> Result<Part, Setback> {
-        let mut hits = request.find(&opened.index, scope, statistics, budget)?;
+        let mut hits = request.find(&opened.state.index, scope, statistics, budget)?;
         self.load(&opened.member, &mut hits, request.allows_partial_answer(), budget)?;
         let mut part = hits.into_part(budget)?;
         if request.is_info() {
@@ -266,8 +266,8 @@ impl Opened {
         let (life, cursors) = (&self.member.life, store.indexes.cursors.lock());
         let walked = life.walked_slots().min(SLOTS - 1) as f64 / SLOTS as f64;
         Activity {
-            is_indexing: !self.is_built,
-            share_indexed: if self.is_built { 1.0 } else { walked },
+            is_indexing: !self.state.is_built,
+            share_indexed: if self.state.is_built { 1.0 } else { walked },
             uses: life.uses(),
             cursors: cursors.count_of(self.member.definition.name()) as u64,
             all_cursors: cursors.count() as u64,

@@ -2,7 +2,7 @@
 
 use crate::access::{Access, Failure};
 use crate::cluster;
-use crate::in_hold::index_of;
+use crate::in_hold::state_of;
 use crate::words::OwnedWords;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::DeferredRead;
@@ -72,7 +72,7 @@ pub(crate) fn delete_documents(
     let (store, events) = (client.node.store.clone(), client.live().storage.events);
     let roster = store.indexes.roster();
     let Some(place) = roster.resolve(name) else { return Ok(()) };
-    let index = index_of(&store, &roster.members[place], shards)?;
+    let index = state_of(&store, &roster.members[place], shards, &|state| state.served_fields.is_some())?.index;
     let doomed = Doomed::of(&store.layout, &index, slots);
     (0..store.layout.shards)
         .try_for_each(|at| doomed.remove(store.reaper(), shards.shard(at), events, &mut client.effects))?;

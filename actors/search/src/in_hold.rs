@@ -3,34 +3,36 @@
 use crate::access::Failure;
 use crate::indexer::build;
 use simurgh_protocol::{CommandError, sometimes};
-use simurgh_search::Index;
 use simurgh_storage::Shards;
-use simurgh_storage::feed::INDEXED_DATABASE;
-use simurgh_store::indexes::Member;
+use simurgh_store::indexes::{BRIEF_BUILD_KEYS_MAX, IndexState, Member, keys_to_walk};
 use simurgh_store::persistence::Store;
-
-/// A database with at most so many keys is indexed on the spot.
-const BUILT_AT_ONCE_MAX: usize = 10_000;
 
 const NOT_BUILT: CommandError =
     CommandError::Text("LOADING The index is being built, and this command cannot wait for that. See FT.INFO");
 
-/// The index of a member of the newest roster. The indexes must have caught up with the hold.
-pub(crate) fn index_of(store: &Store, member: &Member, shards: &mut dyn Shards) -> Result<Index, Failure> {
-    if !member.life.is_walked() {
-        let keys_of = |index| shards.shard(index).database(INDEXED_DATABASE).counts_at_most().keys;
-        if (0..store.layout.shards).map(keys_of).sum::<usize>() > BUILT_AT_ONCE_MAX {
-            return Err(NOT_BUILT.into());
-        }
-        sometimes!(BuiltInHold);
-        build::run_in_hold(store, member, shards)?;
+/// The index of a member of the newest roster, if it is built or `will_do`. The indexes must have caught up with the hold.
+pub(crate) fn state_of(
+    store: &Store,
+    member: &Member,
+    shards: &mut dyn Shards,
+    will_do: &dyn Fn(&IndexState) -> bool,
+) -> Result<IndexState, Failure> {
+    let state = applied_state_of(store, member)?;
+    if state.is_built || will_do(&state) {
+        return Ok(state);
     }
-    walked_index_of(store, member)
+    if keys_to_walk(shards) > BRIEF_BUILD_KEYS_MAX {
+        return Err(NOT_BUILT.into());
+    }
+    drop(state);
+    sometimes!(BuiltInHold);
+    build::run_in_hold(store, member, shards)?;
+    applied_state_of(store, member)
 }
 
-/// The same for an index whose build has passed all keys.
-pub(crate) fn walked_index_of(store: &Store, member: &Member) -> Result<Index, Failure> {
+/// The same, however far its build is.
+pub(crate) fn applied_state_of(store: &Store, member: &Member) -> Result<IndexState, Failure> {
     let version = store.indexes.version_in_hold(&store.memory);
     let place = version.roster.place_of(member).ok_or(NOT_BUILT)?;
-    Ok(version.states[place].index.clone())
+    Ok(IndexState::clone(&version.states[place]))
 }

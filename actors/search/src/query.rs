@@ -5,28 +5,27 @@
 //! | a client's request | in slices, with no shard held (`attempt`) |
 //! | the same in a cluster | this node asks all groups (`cluster::coordinator`) |
 //! | a transaction or script | in one piece, with all shards held, so it sees its own changes |
+//!
+//! A cursor's batch may take several pages. The request then runs once for each.
 
 use crate::access::{Access, Failure};
 use crate::attempt::{Attempt, BATCH_BYTES, BATCH_KEYS, Opened, next_batch, persevere};
 use crate::cluster::choice::Choice;
 use crate::slices::{self, Pace};
 use crate::words::OwnedWords;
-use crate::{cluster, in_hold, settings};
+use crate::{cluster, cursor, in_hold, settings};
+use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::execution::commit::catch_up_indexes;
 use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_search::{Answer, Budget, Catalog, Content, Part, Request, Scope, Settings};
+use simurgh_search::{Answer, Budget, Catalog, Content, Cursor, Part, Request, Scope, Settings};
 use simurgh_storage::Shards;
-use simurgh_store::indexes::{CURSORS_PER_INDEX, OpenCursor, Roster};
+use simurgh_store::indexes::Roster;
 use simurgh_store::shard::documents::read_hit;
 use std::sync::Arc;
-
-const TOO_MANY_CURSORS: CommandError = CommandError::Text("INDEX_CURSOR_LIMIT of 128 has been reached for an index");
-const CURSORS_TOO_LARGE: CommandError =
-    CommandError::Text("OOM The open cursors would take more memory than a query may. Read or delete some of them");
 
 /// A request with all that it needs once its handler has returned.
 pub(crate) struct Query {
@@ -37,12 +36,46 @@ pub(crate) struct Query {
     pub words: OwnedWords,
     pub settings: Settings,
     pub seed: u64,
+    /// The cursor that it reads the next page for.
+    pub cursor: Option<Cursor>,
 }
 
 /// What a query has found.
 pub(crate) type Found = Result<(Request, Answer), Failure>;
 
+/// Replies with that. The reply waits for the position.
+pub(crate) type Replier = Box<dyn FnOnce(&mut Client, &Query, Found, u64) -> Result<(), CommandError> + Send>;
+
 impl Query {
+    pub fn new(client: &mut Client, access: Option<Access>, words: OwnedWords, settings: Settings) -> Self {
+        let (node, seed) = (client.node.clone(), client.random.next_u64());
+        Self { node, client: client.shared.clone(), access, words, settings, seed, cursor: None }
+    }
+
+    /// Its words with the index's own name, because an alias may soon name another.
+    pub fn lasting_words<'a>(&'a self, request: &'a Request) -> impl Iterator<Item = &'a [u8]> {
+        let name = request.definition().map(|definition| definition.name());
+        self.words.args().from(0).enumerate().map(move |(at, word)| name.filter(|_| at == 1).unwrap_or(word))
+    }
+
+    /// The query for one more page, if `found` has no whole batch. When the time is up, a short batch will do: no row is lost.
+    fn next_page(&self, found: &Found, began_ns: u64) -> Option<Arc<Self>> {
+        let (request, answer) = found.as_ref().ok()?;
+        let cursor = answer.unfilled_cursor()?;
+        let has_time = request.timeout_ms().is_none_or(|ms| (time::monotonic_ns() - began_ns) / 1_000_000 < ms);
+        has_time.then(|| {
+            Arc::new(Self {
+                node: self.node.clone(),
+                client: self.client.clone(),
+                access: self.access.clone(),
+                words: OwnedWords::new(self.lasting_words(request)),
+                settings: self.settings.clone(),
+                seed: self.seed,
+                cursor: Some(cursor.clone()),
+            })
+        })
+    }
+
     /// Reads the request by this catalog, and checks the user.
     pub fn parse(&self, catalog: &Catalog, query_bytes_max: usize) -> Result<Request, Failure> {
         let words = self.words.to_vec();
@@ -76,13 +109,16 @@ impl Query {
         pace.set_limit_ms(self.settings.timeout_ms);
         let run = |attempt: &mut Attempt<'_>, ()| {
             let request = self.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max)?;
+            let request = request.in_portions(1, self.cursor.as_ref());
             let answer = pace.with_budget(&request, |budget| {
                 let scope = Scope::whole(attempt.now_ms);
                 let part = request.reads_index().then(|| {
                     attempt
                         .with_index(&request, |attempt, opened| attempt.part(&request, opened, (&scope, None), budget))
                 });
-                request.finish(part.transpose()?.into_iter().collect(), budget).map_err(Into::into)
+                request
+                    .finish_after(self.cursor.as_ref(), part.transpose()?.into_iter().collect(), budget)
+                    .map_err(Into::into)
             });
             answer.map(|answer| (request, answer))
         };
@@ -95,6 +131,7 @@ impl Query {
         let (store, pace) = (&self.node.store, Pace::unsliced(self.client.clone()));
         let roster = store.indexes.roster();
         let request = self.begin(&roster.catalog, &pace, self.settings.query_bytes_max)?;
+        let request = request.in_portions(1, self.cursor.as_ref());
         let place = request.definition().filter(|_| request.reads_index()).and_then(|it| roster.resolve(it.name()));
         let answer = pace.with_budget(&request, |budget| {
             let Some(member) = place.map(|place| roster.members[place].clone()) else {
@@ -102,10 +139,11 @@ impl Query {
             };
             let slots = cluster::claim::slots_in_hold(client, &member.definition)?;
             member.life.note_use();
-            let opened = Opened { index: in_hold::index_of(store, &member, shards)?, member, is_built: true };
+            let state = in_hold::state_of(store, &member, shards, &|state| state.answers(&request))?;
+            let opened = Opened { member, state };
             let scope = Scope { slots: slots.as_ref(), ..Scope::whole(client.batch.now_ms) };
             let part = self.part_in_hold(&request, (&opened, &scope), shards, budget)?;
-            Ok(request.finish(vec![part], budget)?)
+            Ok(request.finish_after(self.cursor.as_ref(), vec![part], budget)?)
         })?;
         Ok((request, answer))
     }
@@ -117,7 +155,7 @@ impl Query {
         shards: &mut dyn Shards,
         budget: &mut Budget<'_>,
     ) -> Result<Part, Failure> {
-        let (store, mut hits) = (&self.node.store, request.find(&opened.index, scope, None, budget)?);
+        let (store, mut hits) = (&self.node.store, request.find(&opened.state.index, scope, None, budget)?);
         while let Some((names, fields)) = next_batch(&hits, BATCH_KEYS) {
             let (mut contents, mut bytes) = (Vec::new(), 0);
             for key in names.iter().map(|name| store.layout.hasher.key(name)) {
@@ -142,55 +180,56 @@ pub fn query(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return outcome;
     }
     let access = Access::of(client, args);
-    let query = Arc::new(Query {
-        node: client.node.clone(),
-        client: client.shared.clone(),
-        words: OwnedWords::new(access.words(args)),
-        access: Some(access),
-        settings: settings::in_force(client.live()),
-        seed: client.random.next_u64(),
-    });
-    if client.session.rules.is_nested {
+    let (words, settings) = (OwnedWords::new(access.words(args)), settings::in_force(client.live()));
+    let query = Query::new(client, Some(access), words, settings);
+    start(client, query, shards, Box::new(reply))
+}
+
+/// Answers `query` now if it is in a transaction or script. Otherwise the handler runs again for its reply.
+pub(crate) fn start(
+    client: &mut Client,
+    query: Query,
+    shards: &mut dyn Shards,
+    reply: Replier,
+) -> Result<(), CommandError> {
+    let (mut query, began_ns) = (Arc::new(query), time::monotonic_ns());
+    while client.session.rules.is_nested {
         let found = query.run_in_hold(client, shards);
         // The reply waits as that of any hold. A cursor's rows may show all that the log has by the commit.
-        return reply(client, found, client.node.store.log.end());
+        let Some(next) = query.next_page(&found, began_ns) else {
+            return reply(client, &query, found, client.node.store.log.end());
+        };
+        query = next;
     }
     let (epoch, reads_replica) = (client.node.store.replication.epoch(), cluster::claim::reads_replica(client));
     let (is_cluster, choice) = (client.live().config.cluster.is_some(), Choice::of(client));
     DeferredRead::start(client, async move {
-        let (found, position) = if is_cluster {
-            Box::pin(cluster::coordinator::run(query, reads_replica, choice)).await
-        } else {
-            slices::run(&query.node.clone(), query.client.clone(), move |pace| query.run(pace)).await
+        let mut position = 0;
+        let found = loop {
+            let page = query.clone();
+            let (found, seen) = if is_cluster {
+                Box::pin(cluster::coordinator::run(page, reads_replica, choice)).await
+            } else {
+                slices::run(&query.node, query.client.clone(), move |pace| page.run(pace)).await
+            };
+            position = position.max(seen);
+            let Some(next) = query.next_page(&found, began_ns) else { break found };
+            query = next;
+            core::yield_now().await;
         };
         Box::new(move |client: &mut Client| {
             DeferredRead::hold_reply_of_epoch(client, epoch, position)?;
-            reply(client, found, position)
+            reply(client, &query, found, position)
         }) as Conclusion
     });
     Ok(())
 }
 
-fn reply(client: &mut Client, found: Found, position: u64) -> Result<(), CommandError> {
+fn reply(client: &mut Client, query: &Query, found: Found, position: u64) -> Result<(), CommandError> {
     let (request, answer) = found.map_err(|failure| failure.report(client))?;
-    let Some(definition) = request.definition().filter(|_| request.cursors() > 0) else {
-        answer.write(&mut client.reply, &mut || unreachable!("only a request with cursors draws their ids"));
-        return Ok(());
-    };
-    let cursors = &client.node.store.indexes.cursors;
-    if cursors.lock().count_of(definition.name()) + request.cursors() > CURSORS_PER_INDEX {
-        return Err(TOO_MANY_CURSORS);
+    if request.cursors() > 0 {
+        return cursor::open(client, query, (request, answer), position);
     }
-    let (start, bytes_max) = (client.reply.len(), settings::in_force(client.live()).query_bytes_max);
-    let opened = answer.write(&mut client.reply, &mut || cursors.lock().new_id());
-    let bytes: usize = opened.iter().map(|(_, rows)| rows.bytes()).sum();
-    if bytes > 0 && cursors.lock().bytes() + bytes > bytes_max {
-        client.reply.truncate(start);
-        client.node.store.reaper().free(opened);
-        return Err(CURSORS_TOO_LARGE);
-    }
-    for (id, rows) in opened {
-        cursors.lock().insert(id, OpenCursor { rows, definition: definition.clone(), position });
-    }
+    answer.write(&mut client.reply, &mut || unreachable!("only a request with cursors draws their ids"));
     Ok(())
 }

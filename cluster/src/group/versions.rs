@@ -25,6 +25,12 @@ impl ProtocolVersion {
         self >= Self::V4
     }
 
+    /// Whether every node can answer a query with a portion: reduced rows, or one page of a cursor.
+    #[must_use]
+    pub fn has_portions(self) -> bool {
+        self >= Self::V6
+    }
+
     /// Whether every node can apply and load all data types, and index definitions.
     #[must_use]
     pub fn has_new_types(self) -> bool {

@@ -703,7 +703,7 @@ rows! {
     /// The same for FT.AGGREGATE.
     SearchMaxAggregateResults => integer("search-max-aggregate-results", "2147483648", Bounds::new(0, 1 << 31));
     /// The most terms that a prefix, a wildcard or a fuzzy term may stand for. More are an error. Redis has 200, and drops the rest.
-    SearchMaxPrefixExpansions => integer("search-max-prefix-expansions", "100000", Bounds::new(1, u32::MAX as i64));
+    SearchMaxPrefixExpansions => integer("search-max-prefix-expansions", "4294967295", Bounds::new(1, u32::MAX as i64));
     /// A shorter prefix matches nothing.
     SearchMinPrefix => integer("search-min-prefix", "2", Bounds::new(1, u32::MAX as i64));
     /// The milliseconds for which a cursor may be idle.

@@ -1,16 +1,30 @@
 //! A cluster answers a query as one node would, also while slots move. The key `b` is in slot 3300, which node 1 has.
 
 use super::local::{LocalCluster, Stopped};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, is_silent, read, send, start, wait_for_reply, wait_until};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{
+    ask, ask_ok, assert_has, connect, info_number, is_silent, read, send, start, wait_for_reply, wait_until,
+};
 use std::time::{Duration, Instant};
 
 const CREATE: &str = "FT.CREATE i SCHEMA text TEXT n NUMERIC";
-const QUERIES: [&str; 4] = [
+const QUERIES: [&str; 6] = [
     "FT.SEARCH i w1|w2 WITHSCORES LIMIT 3 9",
     "FT.SEARCH i * SORTBY n DESC RETURN 1 text",
     "FT.AGGREGATE i * LOAD 1 text GROUPBY 1 @text REDUCE SUM 1 n AS sum SORTBY 2 @sum DESC",
     "FT.SEARCH i * LIMIT 0 0",
+    "FT.AGGREGATE i * LOAD 1 n FILTER @n>40 LIMIT 2 5",
+    "FT.AGGREGATE i * LOAD 2 n text APPLY @n/7 AS x GROUPBY 1 @text REDUCE STDDEV 1 x REDUCE TOLIST 1 n",
 ];
+const EXPORT: &str = "FT.AGGREGATE i * LOAD 2 __key n FILTER @n>11 WITHCURSOR COUNT 2";
+
+/// The rows of a cursor's batch. `request` becomes that for the next, or empty.
+fn read_batch(client: &mut TestClient, request: &mut String) -> String {
+    let reply = ask_ok(client, &*request);
+    let (rows, id) = reply.rsplit_once(' ').unwrap();
+    *request = if id == "0" { String::new() } else { format!("FT.CURSOR READ i {id}") };
+    rows.to_owned()
+}
 
 #[test]
 fn each_node_answers_as_one_server_while_a_slot_moves_key_by_key() {
@@ -23,7 +37,13 @@ fn each_node_answers_as_one_server_while_a_slot_moves_key_by_key() {
     }
     assert_eq!(cluster.ask(2, CREATE), ask(&mut alone, CREATE));
     assert_has(&ask(&mut cluster.client(1), CREATE), "Index already exists");
+    let (mut reader, mut cursors) = (cluster.client(1), [String::new(), String::new()]);
     let mut assert_same = || {
+        // Each stage reads on from where the last has left the cursors.
+        for _ in 0..4 {
+            cursors.iter_mut().filter(|request| request.is_empty()).for_each(|request| request.push_str(EXPORT));
+            assert_eq!(read_batch(&mut reader, &mut cursors[0]), read_batch(&mut alone, &mut cursors[1]));
+        }
         for query in QUERIES {
             assert_eq!(cluster.ask_all(query), vec![ask_ok(&mut alone, query); 2], "{query}");
         }
@@ -174,17 +194,28 @@ fn a_client_that_has_chosen_quorum_waits_for_the_writes_of_other_groups() {
 }
 
 #[test]
-fn a_coordinator_gathers_no_more_rows_than_one_query_may_hold() {
+fn groups_send_no_more_than_the_answer_needs_and_one_query_may_hold() {
     let cluster = LocalCluster::start_with(2, 2, "");
-    let mut router = cluster.router();
+    let (mut router, mut client, mut other) = (cluster.router(), cluster.client(1), cluster.client(2));
     cluster.ask(1, CREATE);
-    for number in 0..200 {
-        router.ask(&format!("HSET d:{number} n {number} other {}", "x".repeat(20_000)));
-    }
-    let (mut client, counting) = (cluster.client(1), "FT.AGGREGATE i * LOAD 1 other GROUPBY 0 REDUCE COUNT 0 AS rows");
-    ask_ok(&mut client, "CONFIG SET search-query-memory-max 8mb");
-    assert_has(&ask(&mut client, counting), "rows 200");
     ask_ok(&mut client, "CONFIG SET search-query-memory-max 1mb");
-    assert_has(&ask(&mut client, counting), "more memory than it may take");
-    assert_eq!(ask(&mut client, "FT.SEARCH i * LIMIT 0 0"), "200");
+    for number in 0..300 {
+        router.ask(&format!("HSET d:{number} n {number} other {}", "x".repeat(10_000)));
+    }
+    for (steps, answer, bytes_max) in [
+        ("GROUPBY 0 REDUCE COUNT 0 AS rows", "rows 300", 50_000),
+        ("SORTBY 2 @n DESC MAX 3", "n 297", 200_000),
+        ("WITHCURSOR COUNT 2", "xxx", 200_000),
+    ] {
+        let before = info_number(&mut other, "total_net_output_bytes");
+        assert_has(&ask(&mut client, &format!("FT.AGGREGATE i * LOAD 1 other {steps}")), answer);
+        let sent = info_number(&mut other, "total_net_output_bytes") - before;
+        assert!(sent < bytes_max, "{steps}: {sent} bytes of a group's 1.5 MB");
+    }
+    assert_has(&ask(&mut client, "FT.AGGREGATE i * LOAD 1 other"), "more memory than it may take");
+    let (mut request, mut rows) = ("FT.AGGREGATE i * LOAD 1 other WITHCURSOR COUNT 20".to_owned(), 0);
+    while !request.is_empty() {
+        rows += read_batch(&mut client, &mut request).matches("other").count();
+    }
+    assert_eq!(rows, 300);
 }

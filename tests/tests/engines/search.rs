@@ -22,6 +22,10 @@ fn cold_documents_are_indexed_changed_and_answered() {
         assert_eq!(ask(&mut client, "FT.SEARCH i * SORTBY n LIMIT 0 2 RETURN 1 t"), "299 d:large t paged d:2 t small");
         cool(&mut client);
         assert_has(&ask(&mut client, "FT.SEARCH i @t:{paged}"), &value_of(99, 1000));
+        let first = ask_ok(&mut client, "FT.AGGREGATE i * LOAD 1 t WITHCURSOR COUNT 1");
+        cool(&mut client);
+        let rest = ask(&mut client, &format!("FT.CURSOR READ i {} COUNT 999", first.rsplit(' ').next().unwrap()));
+        assert!(rest.matches("t small").count() == 297 && rest.ends_with("t paged 0"), "{rest}");
         ask_ok(&mut client, "DEBUG AUDIT");
         client = restart(&mut server);
         ask_ok(&mut client, "FT.SEARCH i * LIMIT 0 0");

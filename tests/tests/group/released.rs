@@ -139,6 +139,25 @@ impl Deployment {
         });
     }
 
+    /// The primaries are the nodes 0 and 1, which have the slots of `a` and `b`. Each of them coordinates.
+    fn query_both_groups(&self) {
+        let answers = |node: usize, request: &str, reply: &str| {
+            wait_until(request, || {
+                self.make_primary(1 - node);
+                self.make_primary(node);
+                try_ask(&self.nodes[node], request).starts_with(reply)
+            });
+        };
+        answers(0, "FT._CREATEIFNX i PREFIX 1 d: SCHEMA n NUMERIC SORTABLE t TEXT", "OK");
+        answers(0, "HSET d:{a} n 1 t word", "0");
+        answers(1, "HSET d:{b} n 2 t words", "0");
+        for node in [0, 1] {
+            answers(node, "FT.SEARCH i wo* NOCONTENT", "2 d:{a} d:{b}");
+            answers(node, "FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 n AS sum", "1 sum 3");
+            answers(node, "FT.AGGREGATE i * FILTER @n>1 WITHCURSOR", "2 n 2 0");
+        }
+    }
+
     fn read_list(&self, key: &str) -> Vec<u64> {
         let read = |node| try_ask(node, &format!("LRANGE {key} 0 -1")).split(' ').map(|it| it.parse().ok()).collect();
         let mut list = None;
@@ -246,6 +265,7 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     cluster.migrate(KEYS[0], 0, 1);
     cluster.migrate(KEYS[1], 1, 0);
     assert_eq!(cluster.ask_as_primary(0, &[&[b"TS.QUERYINDEX", b"a=b"]]), "");
+    cluster.query_both_groups();
 
     // Old nodes take over in the first group, and new nodes in the second.
     cluster.fail_over_from(0);

@@ -30,6 +30,7 @@ mod redis_names;
 mod script_limits;
 mod search;
 mod search_memory;
+mod search_streaming;
 mod series_reads;
 pub mod site;
 mod stalls;

@@ -111,7 +111,7 @@ fn a_long_query_sees_one_moment_while_its_hits_change() {
 fn a_query_waits_for_a_build_but_a_transaction_cannot() {
     let (server, mut client) = with_index();
     fill(&mut client, 12_000);
-    for request in ["MULTI", "FT.ALTER i SCHEMA ADD other TEXT", "FT.SEARCH i * LIMIT 0 0"] {
+    for request in ["MULTI", "FT.DROPINDEX i", CREATE, "FT.SEARCH i * LIMIT 0 0"] {
         ask_ok(&mut client, request);
     }
     assert_has(&ask(&mut client, "EXEC"), "OK LOADING The index is being built");

@@ -21,7 +21,8 @@ fn cache(max_memory: &str, count: usize, bytes: usize) -> (Server, TestClient) {
 #[test]
 fn cursors_share_the_limit_of_one_query_and_evict_no_key() {
     let (_server, mut client) = cache("24mb", 300, 10_000);
-    let replies = [(); 20].map(|()| ask(&mut client, "FT.AGGREGATE i * LOAD * WITHCURSOR COUNT 1"));
+    let replies =
+        [(); 20].map(|()| ask(&mut client, "FT.AGGREGATE i * LOAD 1 b SORTBY 1 @b MAX 300 WITHCURSOR COUNT 1"));
     assert_has(&replies[19], "The open cursors would take more memory");
     ask_ok(&mut client, &format!("FT.CURSOR READ i {}", replies[0].rsplit(' ').next().unwrap()));
     ask_ok(&mut client, "SET other 1");

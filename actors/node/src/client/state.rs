@@ -211,6 +211,8 @@ pub enum Lack {
     Gate,
     /// All shards.
     Shards,
+    /// The indexes must catch up first.
+    Indexes,
 }
 
 impl ScriptAttempt {

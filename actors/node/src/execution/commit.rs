@@ -281,11 +281,11 @@ pub fn catch_up_indexes(client: &mut Client, shards: &mut dyn Shards) {
 /// A transaction has queued `command`. If that reads an index, the client waits for the indexer now, while it holds no shard.
 #[inline(never)]
 pub(super) fn await_indexes_before_exec(client: &mut Client, command: Command) {
-    if command.spec().categories.contains(Categories::SEARCH)
-        && !client.session.rules.is_relayed
-        && let Some(wait) = client.node.store.indexes.wait_before_hold()
+    let indexes = &client.node.store.indexes;
+    if command.spec().categories.contains(Categories::SEARCH) && !client.session.rules.is_relayed && indexes.is_behind()
     {
-        await_indexes(client, wait);
+        let indexes = indexes.clone();
+        client.pending.wait_for(async move { indexes.drain().await });
     }
 }
 

@@ -151,8 +151,7 @@ impl<'a> Residence<'a> {
 
     /// Whether the search indexes, which never leave memory, fill three quarters of it.
     fn has_no_cache(&self) -> bool {
-        let max = self.0.live.config.max_memory_bytes as usize;
-        max > 0 && self.0.node.store.memory.index_bytes() > max / 4 * 3
+        self.0.node.store.memory.indexes_fill(self.0.live.config.max_memory_bytes as usize)
     }
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.

@@ -13,7 +13,7 @@ use crate::slices::{self, while_wanted};
 use simurgh_cluster::group::GroupId;
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, SlotSet};
-use simurgh_search::{Part, Request, Settings, Statistics};
+use simurgh_search::{Answer, Part, Request, Settings, Statistics};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -33,12 +33,14 @@ struct Coordinator {
 }
 
 /// A request that is read by one catalog.
-struct Reading<'a> {
-    request: &'a Request,
+struct Reading {
+    request: Request,
     catalog: u64,
     slots: SlotSet,
     /// The memory that each part is offered.
     part_bytes_max: usize,
+    /// Whether it has several parts.
+    is_spread: bool,
 }
 
 /// Returns the answer, and the position of this node's log that it waits for.
@@ -57,12 +59,9 @@ impl Coordinator {
             let request = self.query.parse(&roster.catalog, quota.bytes())?;
             let limit_ns = request.timeout_ms().map_or(u64::MAX, |ms| ms.saturating_mul(1_000_000));
             let deadline_ns = began_ns.saturating_add(limit_ns).saturating_add(GRACE_NS);
-            let parts = self.parts(&request, self.query.fingerprint(&roster), quota.bytes());
-            let failure = match while_wanted(client, deadline_ns, parts).await.ok_or_else(timed_out)? {
-                Ok(Some(parts)) => match self.finish(request, parts).await {
-                    Ok(found) => return Ok(found),
-                    Err(failure) => failure,
-                },
+            let catalog = self.query.fingerprint(&roster);
+            let failure = match self.attempt(request, catalog, quota.bytes(), deadline_ns).await {
+                Ok(Some(found)) => return Ok(found),
                 Ok(None) => {
                     patience.pause(node, || OTHER_DEFINITIONS.to_owned()).await?;
                     continue;
@@ -78,26 +77,66 @@ impl Coordinator {
     }
 
     /// Returns `None` if a group has another catalog.
-    async fn parts(&self, request: &Request, catalog: u64, bytes_max: usize) -> Result<Option<Vec<Part>>, Failure> {
-        let Some(definition) = request.definition().filter(|_| request.reads_index()) else {
-            return Ok(Some(Vec::new()));
+    async fn attempt(
+        &self,
+        request: Request,
+        catalog: u64,
+        bytes_max: usize,
+        deadline_ns: u64,
+    ) -> Result<Option<(Request, Answer)>, Failure> {
+        if !request.reads_index() {
+            return self.finish(request, Vec::new()).await.map(Some);
+        }
+        let (client, reading) = (&self.query.client, self.plan(request, catalog, bytes_max)?);
+        let Some(parts) = while_wanted(client, deadline_ns, self.parts(&reading)).await.ok_or_else(timed_out)?? else {
+            return Ok(None);
         };
-        let routes = self.query.node.slots.routes().ok_or(CommandError::ClusterDown)?;
+        let (request, mut answer) = self.finish(reading.request.clone(), parts).await?;
+        let Some(count) = answer.wanted_count() else { return Ok(Some((request, answer))) };
+        let counting = Reading { request: request.clone().with_portion(Some(count)), ..reading };
+        let Some(parts) =
+            while_wanted(client, deadline_ns, self.find(&counting, None)).await.ok_or_else(timed_out)??
+        else {
+            return Ok(None);
+        };
+        let recount = move |pace: &slices::Pace| {
+            pace.with_budget(&request, |budget| answer.recount(parts, budget))?;
+            Ok(Some((request, answer)))
+        };
+        slices::run(&self.query.node, client.clone(), recount).await
+    }
+
+    fn plan(&self, request: Request, catalog: u64, bytes_max: usize) -> Result<Reading, Failure> {
+        let (node, cursor) = (&self.query.node, self.query.cursor.as_ref());
+        let routes = node.slots.routes().ok_or(CommandError::ClusterDown)?;
         if routes.assignment.is_cluster_down && !request.allows_some_shards() {
             return Err(CommandError::ClusterDown.into());
         }
-        let slots = slots_of(definition).intersection(&routes.assignment.map.assigned_slots());
-        let is_spread =
-            !routes.assignment.map.groups.values().any(|it| it.open.is_empty() && slots.without(&it.slots).is_empty());
-        let groups = routes.assignment.map.groups.values().filter(|it| !it.slots.intersection(&slots).is_empty());
-        let part_bytes_max = offer(bytes_max, groups.count());
-        let reading = Reading { request, catalog, slots, part_bytes_max };
+        let (map, definition) = (&routes.assignment.map, request.definition().expect("it reads an index"));
+        let slots = slots_of(definition).intersection(&map.assigned_slots());
+        let is_spread = !map.groups.values().any(|it| it.open.is_empty() && slots.without(&it.slots).is_empty());
+        let groups = map.groups.values().filter(|it| !it.slots.intersection(&slots).is_empty()).count();
+        // A node that is alone speaks its oldest version, but asks nobody else.
+        let has_portions = map.nodes.len() == 1 || node.group.view().is_some_and(|view| view.version.has_portions());
+        let request = if has_portions || cursor.is_some() { request.in_portions(groups, cursor) } else { request };
+        Ok(Reading { request, catalog, slots, part_bytes_max: offer(bytes_max, groups), is_spread })
+    }
+
+    async fn parts(&self, reading: &Reading) -> Result<Option<Vec<Part>>, Failure> {
         let mut counts = None;
-        if request.needs_statistics() && is_spread {
-            let Some(bodies) = self.ask_all(&reading, &Round::Counting).await? else { return Ok(None) };
-            counts = Some(self.add_up(request.clone(), bodies).await?);
+        if reading.request.needs_statistics() && reading.is_spread {
+            let Some(bodies) = self.ask_all(reading, &Round::Counting).await? else { return Ok(None) };
+            counts = Some(self.add_up(reading.request.clone(), bodies).await?);
         }
-        let Some(bodies) = self.ask_all(&reading, &Round::Finding(counts)).await? else { return Ok(None) };
+        self.find(reading, counts).await
+    }
+
+    async fn find(&self, reading: &Reading, counts: Option<Statistics>) -> Result<Option<Vec<Part>>, Failure> {
+        let round = match reading.request.portion() {
+            Some(portion) => Round::FindingPortion(counts, portion.clone()),
+            None => Round::Finding(counts),
+        };
+        let Some(bodies) = self.ask_all(reading, &round).await? else { return Ok(None) };
         let part_of = |body| if let Body::Hits(part) = body { Ok(part) } else { Err(MIXED_UP.into()) };
         bodies.into_iter().map(part_of).collect::<Result<_, _>>().map(Some)
     }
@@ -109,14 +148,14 @@ impl Coordinator {
         slices::run(&self.query.node, self.query.client.clone(), add).await
     }
 
-    async fn ask_all(&self, reading: &Reading<'_>, round: &Round) -> Result<Option<Vec<Body>>, Failure> {
+    async fn ask_all(&self, reading: &Reading, round: &Round) -> Result<Option<Vec<Body>>, Failure> {
         let ask = |group, share| -> Asked<'_, Body> { Box::pin(self.ask(reading, round, group, share)) };
         gather(&self.query.node, reading.slots.clone(), reading.request.allows_some_shards(), &ask).await
     }
 
     async fn ask(
         &self,
-        reading: &Reading<'_>,
+        reading: &Reading,
         round: &Round,
         group: GroupId,
         share: Share,
@@ -150,9 +189,11 @@ impl Coordinator {
     }
 
     async fn finish(&self, request: Request, parts: Vec<Part>) -> Found {
+        let query = self.query.clone();
         let merge = move |pace: &slices::Pace| {
             pace.set_limit_ms(request.timeout_ms().unwrap_or(0));
-            let answer = pace.with_budget(&request, |budget| request.finish(parts, budget))?;
+            let answer =
+                pace.with_budget(&request, |budget| request.finish_after(query.cursor.as_ref(), parts, budget))?;
             Ok((request, answer))
         };
         slices::run(&self.query.node, self.query.client.clone(), merge).await

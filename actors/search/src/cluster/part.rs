@@ -13,7 +13,7 @@ use simurgh_node::client::Client;
 use simurgh_node::client::deferred::{Conclusion, DeferredRead};
 use simurgh_node::execution::routing::check_encryption;
 use simurgh_protocol::{Args, CommandError, planted};
-use simurgh_search::{Counts, Merge, Part, Scope, SearchError, Settings, Statistics};
+use simurgh_search::{Counts, Merge, Part, Portion, Scope, SearchError, Settings, Statistics};
 use simurgh_storage::Shards;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use std::sync::Arc;
@@ -25,6 +25,8 @@ pub(crate) enum Round {
     Counting,
     /// Its hits, scored by these counts.
     Finding(Option<Statistics>),
+    /// Only this portion of them. 0.4.0 lacks this round.
+    FindingPortion(Option<Statistics>, Portion),
 }
 
 /// A round, with the coordinator's settings. Otherwise the groups might read the query in different ways.
@@ -63,6 +65,8 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
         }
         let offered_bytes = question.task.1.query_bytes_max;
         let request = query.begin(&attempt.version().roster.catalog, pace, attempt.bytes_max.min(offered_bytes))?;
+        let portion = if let Round::FindingPortion(_, portion) = &question.task.0 { Some(portion) } else { None };
+        let request = request.with_portion(portion.cloned());
         if !request.reads_index() {
             return Err(CommandError::Text("ERR this request has no parts").into());
         }
@@ -75,8 +79,8 @@ pub(crate) fn answer(query: &Query, question: &Question<Task>, terms: Terms, pac
         planted!(HiddenKeysCount, let scope = Scope { slots: None, ..scope });
         let body = attempt.with_index(&request, |attempt, opened| {
             pace.with_budget(&request, |budget| match &question.task.0 {
-                Round::Counting => Ok(Body::Counts(request.counts(&opened.index, &scope, budget)?)),
-                Round::Finding(counts) => {
+                Round::Counting => Ok(Body::Counts(request.counts(&opened.state.index, &scope, budget)?)),
+                Round::Finding(counts) | Round::FindingPortion(counts, _) => {
                     attempt.part(&request, opened, (&scope, counts.as_ref()), budget).map(Body::Hits)
                 }
             })
@@ -108,7 +112,7 @@ pub fn part(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let query_bytes_max = settings::in_force(client.live()).query_bytes_max;
     let settings = Settings { query_bytes_max, ..theirs.clone() };
     let words = OwnedWords::new(args.from(2));
-    let query = Query { node: node.clone(), client: shared.clone(), access: None, words, settings, seed: 0 };
+    let query = Query::new(client, None, words, settings);
     let epoch = node.store.replication.epoch();
     DeferredRead::start(client, async move {
         let run = move |pace: &Pace| {

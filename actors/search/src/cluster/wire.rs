@@ -7,7 +7,8 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use simurgh_protocol::{Args, CommandError, SlotSet};
 
-/// Must grow whenever one of these types changes, or one of the search crate's that they contain.
+/// Must grow whenever one of these types changes, or one of the search crate's that they contain. A new last variant keeps it, if
+/// it is sent only once the group's version says that all nodes know it.
 const VERSION: u8 = 3;
 /// The most bytes of a message, and of what it unpacks to.
 pub(crate) const BYTES_MAX: usize = 1 << 30;

@@ -5,12 +5,12 @@
 use crate::documents::read_keys;
 use simurgh_kernel::{core, time};
 use simurgh_node::Node;
-use simurgh_node::execution::eviction::make_room;
+use simurgh_node::execution::eviction::{keep_room, make_room};
 use simurgh_search::Obstacle;
 use simurgh_storage::cold::LoadError;
 use simurgh_storage::feed::INDEXED_DATABASE;
 use simurgh_storage::{Key, SLOTS, Shards};
-use simurgh_store::indexes::{IndexWait, Member, read_document};
+use simurgh_store::indexes::{IndexWait, Member, Start, read_document};
 use simurgh_store::persistence::Store;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::documents::{CoveredKey, DocumentReader, DocumentWalk, ReadFailure};
@@ -22,6 +22,8 @@ use std::time::Duration;
 const AHEAD_BYTES_MAX: usize = 256 << 10;
 /// The pause after a failed read.
 const REST: Duration = Duration::from_secs(1);
+/// A build that lacks memory looks again at this interval, and says so after [`REST`].
+const LOOK: Duration = Duration::from_millis(10);
 /// A build that takes longer is logged.
 const LOGGED_NS: u64 = 1_000_000_000;
 
@@ -44,6 +46,7 @@ async fn step(walk: &mut DocumentWalk, store: &Store) -> Result<(usize, u64), Fa
         return Err(FailedRead { error, key: Some(wanted[place].clone()) });
     }
     walk.place = next;
+    walk.note_copies(wanted.len(), weight);
     Ok((weight, ticket))
 }
 
@@ -62,6 +65,7 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
         if ahead_bytes > AHEAD_BYTES_MAX {
             store.indexes.backlog.wait(IndexWait::Ticket(ticket)).await;
             ahead_bytes = 0;
+            await_room(walk, node).await;
         }
         if store.engine.is_some() {
             make_room(node, &node.configuration.current());
@@ -77,11 +81,40 @@ async fn finish(walk: &mut DocumentWalk, node: &Arc<Node>, began_ns: u64) -> Res
     Ok(())
 }
 
-/// Shows the failure in FT.INFO and in the errors of queries, and logs it once.
-fn report(walk: &DocumentWalk, FailedRead { error, key }: FailedRead) {
-    let obstacle = Obstacle::Unreadable { cause: error.to_string(), key: key.map(|key| key.name.into()) };
+/// Whether more of an index would take the node beyond `maxmemory`.
+fn lacks_room(node: &Node) -> bool {
+    let (store, live) = (&node.store, node.configuration.current());
+    let max = live.config.max_memory_bytes as usize;
+    if max == 0 || (store.replication.is_replica() && live.config.replication.ignores_max_memory) {
+        return false;
+    }
+    if store.engine.is_some() { store.memory.indexes_fill(max) } else { store.exceeds_memory(max) }
+}
+
+/// Evicts as the policy allows. Where that is not enough, the build of a new index or field waits for memory.
+///
+/// One after a start or a full sync goes on, as the loading of the keys does: that index has served before.
+async fn await_room(walk: &DocumentWalk, node: &Arc<Node>) {
+    let may_wait = |Member { life, .. }: &Member| life.start != Start::Rebuilt;
+    let living = || walk.members.iter().filter(|member| !member.life.has_ended());
+    let mut waited = Duration::ZERO;
+    loop {
+        keep_room(node).await;
+        if !lacks_room(node) || living().next().is_none() || !living().all(may_wait) {
+            return;
+        }
+        if waited >= REST {
+            report(walk, &Obstacle::Memory);
+        }
+        time::sleep(LOOK).await;
+        waited += LOOK;
+    }
+}
+
+/// Shows the obstacle in FT.INFO and in the errors of queries, and logs it once.
+fn report(walk: &DocumentWalk, obstacle: &Obstacle) {
     for Member { life, definition } in walk.members.iter() {
-        if life.note_obstacle(&obstacle) {
+        if life.note_obstacle(obstacle) {
             let name = definition.name().escape_ascii();
             tracing::warn!("The build of the index {name} cannot go on for now, because {obstacle}");
         }
@@ -96,7 +129,8 @@ pub(crate) async fn run(node: Arc<Node>, members: Arc<[Member]>) {
     while let Some(mut walk) = walks.pop_front() {
         let Err(failure) = finish(&mut walk, &node, began_ns).await else { continue };
         let unhindered = failure.key.as_ref().and_then(|key| walk.split_off(key));
-        report(&walk, failure);
+        let key = failure.key.map(|key| key.name.into());
+        report(&walk, &Obstacle::Unreadable { cause: failure.error.to_string(), key });
         walks.push_back(walk);
         match unhindered {
             Some(walk) => walks.push_front(walk),

@@ -62,7 +62,11 @@ pub(super) async fn adopt(store: Arc<Store>, member: Member) {
         member.life.walked().await;
     }
     indexes.backlog.wait(IndexWait::Ticket(indexes.last_ticket())).await;
-    let savers = indexes.state_of(&member).filter(|_| has_hints).map(|state| state.index.hint_savers());
+    // After FT.ALTER an index still has its graphs.
+    let savers = indexes
+        .state_of(&member)
+        .filter(|state| has_hints && state.awaits_hints)
+        .map(|state| state.index.hint_savers());
     let fields: Vec<Vec<u8>> = savers.into_iter().flatten().map(|saver| saver.field().to_vec()).collect();
     for field in fields {
         let (name, path) = (member.definition.name().escape_ascii(), path_of(&member, &field));

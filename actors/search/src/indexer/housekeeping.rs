@@ -2,7 +2,7 @@
 
 use crate::access::Failure;
 use crate::cluster;
-use crate::in_hold::walked_index_of;
+use crate::in_hold::applied_state_of;
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_store::indexes::Member;
@@ -24,7 +24,7 @@ pub(crate) async fn run(node: Arc<Node>) {
         }
         time::sleep(TICK).await;
         let roster = indexes.roster();
-        let ended = indexes.cursors.lock().take_ended(&roster.members);
+        let ended = indexes.cursors.lock().take_ended(&roster);
         drop(ended);
         for member in &roster.members {
             if is_due(&node, member) {
@@ -65,7 +65,7 @@ async fn drop_temporary(node: &Arc<Node>, member: &Member) {
 
 fn drop_here(store: &Store, member: &Member, all: &mut AllShards<'_>) -> Result<(), Failure> {
     let change = store.indexes.roster().catalog.apply(&[b"FT.DROPINDEX", member.definition.name()])?;
-    let index = walked_index_of(store, member)?;
+    let index = applied_state_of(store, member)?.index;
     let mut removed = Ok(());
     all.send(ShardMessage::RemoveDocuments(&Doomed::of(&store.layout, &index, None), &mut removed));
     removed?;

@@ -4,10 +4,10 @@
 
 use super::document::Document;
 use super::queue::{Event, QueuedEvent};
-use super::roster::{Member, Roster};
+use super::roster::{Member, Roster, Start};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::planted;
-use simurgh_search::{Index, Settings};
+use simurgh_search::{Index, Request, Settings};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -22,6 +22,8 @@ pub struct IndexState {
     pub index: Index,
     /// False until its build has passed all keys.
     pub is_built: bool,
+    /// During a long build after FT.ALTER: so many fields are whole, and serve queries.
+    pub served_fields: Option<usize>,
     /// It links no vector yet, because a saved graph may have the links.
     pub awaits_hints: bool,
     /// The vectors that were linked since its graphs were last saved.
@@ -29,6 +31,32 @@ pub struct IndexState {
 }
 
 impl IndexState {
+    fn new(member: &Member) -> Self {
+        Self {
+            index: Index::new(member.definition.clone(), &Settings::default()),
+            is_built: member.life.begins_built,
+            served_fields: None,
+            awaits_hints: member.definition.has_graph(),
+            unsaved_vectors: 0,
+        }
+    }
+
+    /// Goes on as the index of `member`, which has further fields.
+    fn extend(&mut self, member: &Member, is_brief: bool) {
+        let old_fields = self.index.extend(member.definition.clone());
+        let whole_fields = if self.is_built { Some(old_fields) } else { self.served_fields };
+        self.served_fields = whole_fields.filter(|_| !is_brief);
+        self.is_built = member.life.begins_built;
+        if !self.is_built {
+            self.index.forget_failures();
+        }
+    }
+
+    /// Whether `request` need not wait for its build.
+    pub fn answers(&self, request: &Request) -> bool {
+        self.is_built || self.served_fields.is_some_and(|count| request.keeps_to_fields(count))
+    }
+
     fn needs_upkeep(&self) -> bool {
         !self.awaits_hints && self.index.needs_maintenance()
     }
@@ -194,13 +222,14 @@ impl Applied {
         let mut old: Vec<_> = std::mem::take(&mut self.states).into_iter().map(Some).collect();
         for member in &roster.members {
             let kept = self.roster.place_of(member).and_then(|place| old[place].take());
-            let fresh = || IndexState {
-                index: Index::new(member.definition.clone(), &Settings::default()),
-                is_built: member.life.begins_built,
-                awaits_hints: member.definition.has_graph(),
-                unsaved_vectors: 0,
+            let extended = || {
+                let Start::Altered { is_brief } = member.life.start else { return None };
+                let mut state = old[self.roster.place_by_name(member.definition.name())?].take()?;
+                Arc::make_mut(&mut state).extend(member, is_brief);
+                Some(state)
             };
-            self.states.push(kept.unwrap_or_else(|| Arc::new(fresh())));
+            let state = kept.or_else(extended).unwrap_or_else(|| Arc::new(IndexState::new(member)));
+            self.states.push(state);
         }
         self.dropped.extend(old.into_iter().flatten());
         self.totals = Totals::default();

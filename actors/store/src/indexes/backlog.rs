@@ -19,6 +19,8 @@ pub struct Backlog {
     queued_bytes: AtomicUsize,
     /// `maxmemory`, or 0.
     memory_max: AtomicUsize,
+    /// How many clients wait for an empty queue.
+    drainers: AtomicUsize,
     /// The queued documents that were gone, since the start.
     removals: AtomicU64,
     pending_vectors: AtomicUsize,
@@ -88,7 +90,16 @@ impl Backlog {
         self.progress.notify_waiters();
     }
 
+    /// Until the result is dropped, the queue is full unless it is empty.
+    pub(super) fn hold_back_writers(&self) -> Drainer<'_> {
+        self.drainers.fetch_add(1, Relaxed);
+        Drainer(self)
+    }
+
     pub fn is_queue_full(&self) -> bool {
+        if self.drainers.load(Relaxed) > 0 {
+            return self.queued_bytes() > 0;
+        }
         let bytes_max = match self.memory_max.load(Relaxed) {
             0 => QUEUED_BYTES_MAX,
             memory_max => QUEUED_BYTES_MAX.min(memory_max / MEMORY_SHARE),
@@ -134,6 +145,15 @@ impl Backlog {
     /// Waits until the indexes have caught up far enough.
     pub async fn wait(&self, wait: IndexWait) {
         condition::until(&self.progress, || self.is_over(wait)).await;
+    }
+}
+
+pub(super) struct Drainer<'a>(&'a Backlog);
+
+impl Drop for Drainer<'_> {
+    // Writers look again after the indexer's next step. None waits unless one is due.
+    fn drop(&mut self) {
+        self.0.drainers.fetch_sub(1, Relaxed);
     }
 }
 

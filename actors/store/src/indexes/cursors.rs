@@ -1,10 +1,9 @@
-//! The cursors of FT.AGGREGATE. A cursor keeps finished rows, so it holds no version of its index.
+//! The cursors of FT.AGGREGATE. A cursor keeps rows and its request, but no version of its index.
 
-use super::roster::Member;
+use super::roster::{Member, Roster};
 use simurgh_kernel::{random, time};
-use simurgh_search::{Cursor, Definition};
+use simurgh_search::{Cursor, Settings};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// As in Redis.
 pub const CURSORS_PER_INDEX: usize = 128;
@@ -12,9 +11,18 @@ pub const CURSORS_PER_INDEX: usize = 128;
 pub struct OpenCursor {
     pub rows: Cursor,
     /// A reader needs the right to the keys of this index.
-    pub definition: Arc<Definition>,
+    pub index: Member,
+    /// Its FT.AGGREGATE, which runs again for each page, and the settings by which that was read.
+    pub words: Vec<Box<[u8]>>,
+    pub settings: Settings,
     /// The position in the log that its rows wait for.
     pub position: u64,
+}
+
+impl OpenCursor {
+    pub fn bytes(&self) -> usize {
+        self.rows.bytes() + self.words.iter().map(|word| size_of_val(word) + word.len()).sum::<usize>()
+    }
 }
 
 #[derive(Default)]
@@ -49,18 +57,18 @@ impl Cursors {
 
     /// The number of cursors of the index with this name.
     pub fn count_of(&self, name: &[u8]) -> usize {
-        self.open.values().filter(|(cursor, _)| cursor.definition.name() == name).count()
+        self.open.values().filter(|(cursor, _)| cursor.index.definition.name() == name).count()
     }
 
     pub fn bytes(&self) -> usize {
-        self.open.values().map(|(cursor, _)| cursor.rows.bytes()).sum()
+        self.open.values().map(|(cursor, _)| cursor.bytes()).sum()
     }
 
-    /// Removes the cursors that were idle for too long, or whose index is not among `members`.
-    pub fn take_ended(&mut self, members: &[Member]) -> Vec<OpenCursor> {
-        let has_index = |cursor: &OpenCursor| members.iter().any(|it| it.definition.name() == cursor.definition.name());
+    /// Removes the cursors that were idle for too long, or whose index was dropped.
+    pub fn take_ended(&mut self, roster: &Roster) -> Vec<OpenCursor> {
         let now_ns = time::monotonic_ns();
-        let ended = self.open.extract_if(.., |_, (cursor, ends_ns)| *ends_ns <= now_ns || !has_index(cursor));
+        let ended =
+            self.open.extract_if(.., |_, (cursor, ends_ns)| *ends_ns <= now_ns || !roster.has_index_of(&cursor.index));
         ended.map(|(_, (cursor, _))| cursor).collect()
     }
 }

@@ -8,6 +8,7 @@ use super::queue::{Event, Queue};
 use super::roster::{Member, Renewal};
 use super::{IndexerMessage, Indexes, VersionOffer};
 use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{ShardSet, planted};
 use simurgh_search::Catalog;
 use simurgh_storage::feed::{Coverage, INDEXED_DATABASE, Keeper, Upheaval};
@@ -27,6 +28,14 @@ struct Changes {
 
 fn held_shards(shards: &dyn Shards) -> ShardSet {
     shards.held() - ShardSet::GATE
+}
+
+/// A database with at most so many keys is indexed in a moment.
+pub const BRIEF_BUILD_KEYS_MAX: usize = 10_000;
+
+/// The keys that a build would pass, at most. All shards are held.
+pub fn keys_to_walk(shards: &mut dyn Shards) -> usize {
+    held_shards(shards).iter().map(|index| shards.shard(index).database(INDEXED_DATABASE).counts_at_most().keys).sum()
 }
 
 impl Indexes {
@@ -116,7 +125,8 @@ impl Indexes {
 
     /// Puts another catalog in force. All shards are held, and [`Indexes::catch_up`] has seen their changes.
     pub fn change_catalog(&self, catalog: Catalog, shards: &mut dyn Shards) {
-        self.replace_roster(&mut self.queue.lock(), catalog, Renewal::Changed, false);
+        let is_brief = keys_to_walk(shards) <= Knob::DocumentBatch.or(BRIEF_BUILD_KEYS_MAX);
+        self.replace_roster(&mut self.queue.lock(), catalog, Renewal::Changed(is_brief), false);
         self.cover(shards);
     }
 

@@ -16,7 +16,7 @@
 //! | `keeper` | old copies of the keys that change under a query |
 //! | `backlog` | when writers wait |
 //! | `size` | what the indexes count against `maxmemory` |
-//! | `cursors` | the finished rows of FT.AGGREGATE WITHCURSOR |
+//! | `cursors` | FT.AGGREGATE WITHCURSOR between its batches |
 //! | `stored` | the catalog in files |
 //!
 //! `docs/decisions/0017-indexes.md` has the reasons. The actor that applies the queue, the builds and the queries are in `actors/search`.
@@ -36,7 +36,8 @@ pub use applied::{IndexState, Version};
 pub use backlog::{Backlog, IndexWait};
 pub use cursors::{CURSORS_PER_INDEX, Cursors, OpenCursor};
 pub use document::{Document, WantedFields, content_of, is_whole, read_document};
-pub use roster::{Life, Member, Roster};
+pub use feeding::{BRIEF_BUILD_KEYS_MAX, keys_to_walk};
+pub use roster::{Life, Member, Roster, Start};
 pub(crate) use stored::replay;
 pub use stored::{decode_catalog, encode_catalog, fingerprint_of, load_module_data};
 
@@ -172,10 +173,20 @@ impl Indexes {
         VersionOffer::Later(version)
     }
 
-    /// What a transaction with a query should wait for first. With all shards held, its wait would stop every client.
-    pub fn wait_before_hold(&self) -> Option<IndexWait> {
-        let is_behind = self.backlog.queued_bytes() > Knob::IndexStep.or(STEP_WEIGHT);
-        is_behind.then(|| IndexWait::Ticket(self.last_ticket()))
+    /// Whether a transaction or script with a query should [wait](Self::drain) first. With all shards held, it would stop every client.
+    pub fn is_behind(&self) -> bool {
+        self.backlog.queued_bytes() > Knob::IndexStep.or(STEP_WEIGHT)
+    }
+
+    /// Waits until the queue is short. Writers wait too meanwhile, or they would fill it as fast as it empties.
+    pub async fn drain(&self) {
+        let _writers_wait = self.backlog.hold_back_writers();
+        // The second round is for what each writer has added before its wait. A build or a primary's stream may add more.
+        for _ in 0..2 {
+            if self.is_behind() {
+                self.backlog.wait(IndexWait::Ticket(self.last_ticket())).await;
+            }
+        }
     }
 
     /// A version with all queued events, also those of a transaction that has not ended. All shards are held.

@@ -18,6 +18,9 @@ use std::sync::{Arc, OnceLock};
 pub struct Life {
     /// SKIPINITIALSCAN: it has only the keys that change from now on.
     pub(super) begins_built: bool,
+    /// The same for all lives of an index, from FT.CREATE until it is dropped.
+    lineage: Arc<()>,
+    pub start: Start,
     awaits_walk: AtomicBool,
     is_walked: AtomicBool,
     has_ended: AtomicBool,
@@ -29,10 +32,27 @@ pub struct Life {
     used_at_ns: AtomicU64,
 }
 
+/// How a life begins.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Start {
+    /// The keys are others, or were loaded.
+    #[default]
+    Rebuilt,
+    /// By FT.CREATE.
+    Created,
+    /// By FT.ALTER. It takes over the index of the life before, and its build adds the new fields.
+    Altered {
+        /// The build is so short that all queries wait for it. Otherwise only those that name a new field do.
+        is_brief: bool,
+    },
+}
+
 impl Life {
-    fn new(begins_built: bool, before: Option<&Self>) -> Arc<Self> {
+    fn new(start: Start, begins_built: bool, before: Option<&Self>) -> Arc<Self> {
         Arc::new(Self {
             begins_built,
+            lineage: before.map(|before| before.lineage.clone()).unwrap_or_default(),
+            start,
             awaits_walk: AtomicBool::new(!begins_built),
             is_walked: AtomicBool::new(begins_built),
             uses: AtomicU64::new(before.map_or(0, Self::uses)),
@@ -116,8 +136,8 @@ pub struct Member {
 /// Which indexes of the old roster go on in a new one.
 #[derive(Clone, Copy)]
 pub(super) enum Renewal<'a> {
-    /// Those whose definition is the same.
-    Changed,
+    /// Those whose definition is the same. With `true`, the database is so small that a build is brief.
+    Changed(bool),
     /// None, because the keys are others.
     All,
     /// All but those that cover this key, which could not be read.
@@ -174,15 +194,18 @@ impl Roster {
     }
 
     fn member_for(&self, definition: Arc<Definition>, renewal: Renewal<'_>) -> Member {
-        let old = self.place_by_name(definition.name()).map(|place| &self.members[place]);
-        let goes_on = |old: &&Member| match renewal {
-            Renewal::Changed => old.definition == definition,
-            Renewal::All => false,
-            Renewal::Covering(key) => !definition.covers(key),
+        let old = self.named(definition.name()).filter(|old| definition.continues(&old.definition));
+        let start = match (renewal, old) {
+            (Renewal::Changed(_), Some(old)) if old.definition == definition => return old.clone(),
+            (Renewal::Covering(key), Some(old)) if !definition.covers(key) => return old.clone(),
+            (Renewal::Changed(is_brief), Some(_)) => Start::Altered { is_brief },
+            (Renewal::Changed(_), None) => Start::Created,
+            (Renewal::All | Renewal::Covering(_), _) => Start::Rebuilt,
         };
-        let skips_walk = matches!(renewal, Renewal::Changed) && old.is_none() && definition.skips_initial_scan();
-        let kept = old.filter(goes_on).map(|old| old.life.clone());
-        Member { life: kept.unwrap_or_else(|| Life::new(skips_walk, old.map(|old| &*old.life))), definition }
+        let skips_walk = start != Start::Rebuilt
+            && old.is_none_or(|old| old.life.is_walked())
+            && definition.follows_without_scan(old.map(|old| &*old.definition));
+        Member { life: Life::new(start, skips_walk, old.map(|old| &*old.life)), definition }
     }
 
     fn add(&mut self, member: Member) {
@@ -213,7 +236,16 @@ impl Roster {
         *self.fingerprints[place].get_or_init(|| fingerprint_of(&encode_catalog(&self.catalog.only(name))))
     }
 
-    fn place_by_name(&self, name: &[u8]) -> Option<usize> {
+    fn named(&self, name: &[u8]) -> Option<&Member> {
+        self.place_by_name(name).map(|place| &self.members[place])
+    }
+
+    /// Whether the index of another roster's member has not been dropped, in whichever life it is.
+    pub fn has_index_of(&self, member: &Member) -> bool {
+        self.named(member.definition.name()).is_some_and(|own| Arc::ptr_eq(&own.life.lineage, &member.life.lineage))
+    }
+
+    pub(super) fn place_by_name(&self, name: &[u8]) -> Option<usize> {
         self.members.binary_search_by(|member| member.definition.name().cmp(name)).ok()
     }
 

@@ -18,6 +18,8 @@ use std::sync::Arc;
 
 /// The keys that one step looks at.
 const STEP_KEYS: usize = 128;
+/// A step copies documents of about this weight at most, as far as the last one lets it expect.
+const STEP_BYTES: usize = 256 << 10;
 
 /// A key that some index covers.
 #[derive(Clone)]
@@ -37,6 +39,8 @@ pub struct DocumentWalk {
     pub place: ScanPlace,
     /// The highest log position of the shards so far. An index may lack a key because of a deletion up to there.
     pub position: u64,
+    /// A step lists no further buckets once it has found so many keys.
+    wanted_max: usize,
 }
 
 /// The keys of one step, and the place after them.
@@ -45,7 +49,14 @@ pub type ListedDocuments = (Vec<CoveredKey>, ScanPlace);
 impl DocumentWalk {
     pub fn new(members: Arc<[Member]>) -> Self {
         let fields = WantedFields::of_indexes(members.iter().map(|member| &*member.definition));
-        Self { members, fields, place: ScanPlace::default(), position: 0 }
+        Self { members, fields, place: ScanPlace::default(), position: 0, wanted_max: 1 }
+    }
+
+    /// A step has copied so many keys, of this weight.
+    pub fn note_copies(&mut self, count: usize, weight: usize) {
+        if let Some(fitting) = (count * STEP_BYTES).checked_div(weight) {
+            self.wanted_max = fitting.min(2 * self.wanted_max).clamp(1, STEP_KEYS);
+        }
     }
 
     fn wanted(&self, listed: &ListedKey<'_>) -> Option<CoveredKey> {
@@ -62,7 +73,7 @@ impl DocumentWalk {
     pub fn list(&mut self, shard: &Shard) -> Result<ListedDocuments, LoadError> {
         let (database, limit) = (shard.database(INDEXED_DATABASE), Knob::DocumentBatch.or(STEP_KEYS));
         let (mut keys, mut place, mut seen, end) = (Vec::new(), self.place, 0, database.slots().end);
-        while place.slot < end && seen < limit {
+        while place.slot < end && seen < limit && keys.len() < self.wanted_max {
             place = database.scan_step(place, end - 1, limit, |listed| {
                 seen += 1;
                 keys.extend(self.wanted(&listed));

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::documents::Shelf;
-use super::matcher::Search;
+use super::matcher::{Answer, Hit, Search};
 
 #[derive(Debug)]
 struct State {
@@ -84,6 +84,26 @@ impl ShelfHistory {
     /// Whether a transaction may have run since that time.
     pub fn has_changed_since(&self, ns: u64) -> bool {
         self.states.iter().any(|state| !state.is_refused && state.ended_ns >= ns)
+    }
+
+    /// Whether its last transaction was known to have run before that time. No other can have run since.
+    pub fn has_rested_since(&self, ns: u64) -> bool {
+        let last = self.states.iter().rposition(|state| !state.is_refused);
+        self.sightings
+            .iter()
+            .any(|it| it.completed_ns < ns && matches!(it.seen, Seen::State(state) if Some(state) == last))
+    }
+
+    /// For the batches of a cursor, which have moments of their own: whether the keys ascend, and each hit was once a match.
+    pub fn fits_hit_by_hit(&self, search: &Search) -> bool {
+        let Answer::Hits(_, hits) = &search.answer else { return false };
+        let was_match = |hit: &Hit| {
+            let alone = Search { answer: Answer::Hits(1, vec![hit.clone()]), ..search.clone() };
+            let mut documents = self.states.iter().filter(|it| !it.is_refused).filter_map(|it| it.shelf.get(&hit.key));
+            documents.any(|document| alone.fits(self.number, &[(hit.key.clone(), document.clone())].into()))
+        };
+        hits.is_sorted_by(|a, b| (a.key.len(), &a.key) < (b.key.len(), &b.key))
+            && hits.iter().filter(|hit| hit.shelf == self.number).all(was_match)
     }
 
     /// Whether an answer fits any state at all.

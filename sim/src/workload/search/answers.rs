@@ -14,6 +14,10 @@ pub fn read(question: &Question, reply: &Value) -> Option<Answer> {
     if matches!(question.query.shape, Shape::Groups(_)) {
         return rest.iter().map(group_of).collect::<Option<_>>().map(Answer::Groups);
     }
+    if question.has_cursor {
+        let hit_in = |row: &Value| hit_of(&[Value::Bulk(field(row, "__key")?.into_bytes()), row.clone()], true);
+        return Some(Answer::Hits(rest.len(), rest.iter().map(hit_in).collect::<Option<_>>()?));
+    }
     let hits = rest.chunks(1 + usize::from(question.has_content)).map(|hit| hit_of(hit, question.has_content));
     Some(Answer::Hits(usize::try_from(number(total)?).ok()?, hits.collect::<Option<_>>()?))
 }

@@ -44,6 +44,16 @@ impl Question {
         Self { index, query, request, has_content, has_cursor }
     }
 
+    /// The matches with their contents, by a cursor that reads them page by page.
+    pub fn export(index: Index, random: &mut SeededRandom) -> Self {
+        let filter = if random.chance(2) { Filter::All } else { draw_filter(2, random) };
+        let steps = format!("LOAD 7 __key colour text weight {} AS note", path_of_note(index));
+        let request =
+            command("FT.AGGREGATE", index, &text_of(&filter), &format!("{steps} WITHCURSOR COUNT 1 DIALECT 2"));
+        let query = Query { prefix: PREFIX, format: index.format, filter, shape: Shape::List };
+        Self { index, query, request, has_content: true, has_cursor: true }
+    }
+
     /// All documents of an index, with their contents.
     pub fn everything(index: Index) -> Self {
         let query = Query { prefix: PREFIX, format: index.format, filter: Filter::All, shape: Shape::List };

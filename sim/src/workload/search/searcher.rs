@@ -3,7 +3,7 @@
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use super::layout::{LASTING, PASSING, ShelfKeys};
+use super::layout::{Index, LASTING, PASSING, ShelfKeys};
 use super::queries::Question;
 use super::session::{Session, Start};
 use super::{SearchRecorder, answers};
@@ -73,6 +73,9 @@ impl Searcher {
         let brackets = self.reads_copies && !self.session.world.options.has_cluster_mode();
         let random = &mut self.session.random;
         let index = *random.pick(&[LASTING[0], LASTING[0], LASTING[1], PASSING[0], PASSING[1]]);
+        if !self.reads_copies && random.chance(10) {
+            return self.export(index).await;
+        }
         let question = Question::draw(index, !brackets, random);
         if brackets {
             return self.ask_between_heads(&question).await;
@@ -84,6 +87,25 @@ impl Searcher {
             self.judge_alone(&start, &seen);
         } else {
             record(&self.session, &start, &seen);
+        }
+        Some(())
+    }
+
+    /// Each page of a cursor has a moment of its own. So the whole shows one state only of a shelf that has not changed meanwhile.
+    async fn export(&mut self, index: Index) -> Option<()> {
+        let question = Question::export(index, &mut self.session.random);
+        let (start, seen) = ask(&mut self.session, &question).await?;
+        let Seen::Search(search) = &seen else { return None };
+        tally::searched();
+        let mut fits = true;
+        for history in &mut self.session.recorder.records().shelves {
+            fits &= history.fits_hit_by_hit(search);
+            if history.has_rested_since(start.ns) {
+                history.see(start.ns, time::monotonic_ns(), seen.clone());
+            }
+        }
+        if !fits {
+            self.session.find(format!("X2: a cursor repeats a key, or shows a match that never was: {search:?}"));
         }
         Some(())
     }

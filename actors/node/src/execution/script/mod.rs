@@ -9,7 +9,7 @@ use crate::client::Client;
 use crate::client::rules::Rules;
 use crate::client::state::{Lack, ScriptAttempt, ScriptRules};
 use crate::execution::script::host::ScriptHost;
-use crate::execution::script::reach::needs_gate;
+use crate::execution::script::reach::{awaits_indexes, needs_gate};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_protocol::{CommandError, ShardSet, planted};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
@@ -29,6 +29,10 @@ pub fn run_script(
     (keys, args): (&[&[u8]], &[&[u8]]),
     rules: ScriptRules,
 ) -> Result<(), CommandError> {
+    if client.node.store.indexes.is_behind() && awaits_indexes(client, callable, args) {
+        client.script.attempt = ScriptAttempt::Abandoned(Lack::Indexes);
+        return Ok(());
+    }
     if needs_gate(client, shards.held(), callable.reach(), rules) && !shards.try_take(ShardSet::GATE) {
         client.script.attempt = ScriptAttempt::Abandoned(Lack::Gate);
         return Ok(());

@@ -5,11 +5,12 @@
 //! for each other, so a script that may come to this takes the gate before it begins.
 
 use crate::client::Client;
-use crate::client::state::ScriptRules;
+use crate::client::state::{ScriptAttempt, ScriptRules};
+use crate::client::wait::uninterrupted;
 use crate::execution::script::host::ScriptHost;
 use simurgh_kernel::fiber;
 use simurgh_protocol::{ShardSet, planted, sometimes};
-use simurgh_scripting::{CallError, KeyReach};
+use simurgh_scripting::{CallError, Callable, KeyReach};
 
 const CANNOT_WAIT: &str = "ERR a key that the script has not declared is in use, and the script cannot wait for it";
 
@@ -25,6 +26,27 @@ pub(super) fn needs_gate(client: &Client, held: ShardSet, reach: KeyReach, rules
     // The proof knows commands by their original names.
     let is_proven = is_confined && client.node.configuration.renames.is_empty();
     !is_proven && !rules.reads_only && !held.covers(client.node.locks.all())
+}
+
+/// A query takes all shards, and keeps them until the indexes have caught up. So a script that may have one waits for that first,
+/// with no shard held. Returns whether it has begun that wait.
+#[cold]
+pub(super) fn awaits_indexes(client: &mut Client, callable: Callable<'_>, args: &[&[u8]]) -> bool {
+    let source = match callable {
+        Callable::Script { script, .. } => &script.source,
+        Callable::Function { library, .. } => &library.source,
+    };
+    let is_search = |name: &[u8]| name.get(..3).is_some_and(|start| start.eq_ignore_ascii_case(b"FT."));
+    let waits = client.script.attempt == ScriptAttempt::First
+        && !client.session.rules.is_nested
+        && !client.session.rules.is_relayed
+        && callable.reach() == KeyReach::Any
+        && source.windows(3).chain(args.iter().copied()).any(is_search);
+    if waits {
+        let indexes = client.node.store.indexes.clone();
+        client.pending.wait_and_repeat(|_| Box::pin(uninterrupted(async move { indexes.drain().await })));
+    }
+    waits
 }
 
 impl ScriptHost<'_> {

@@ -72,6 +72,7 @@ impl Later {
             NodeKind::Nothing
             | NodeKind::Everything
             | NodeKind::Term(..)
+            | NodeKind::Synonyms(..)
             | NodeKind::Pattern(_)
             | NodeKind::Phrase(_)
             | NodeKind::And(_)

@@ -7,4 +7,5 @@ mod model;
 mod node;
 mod notation;
 mod parts;
+mod portions;
 mod stored;
