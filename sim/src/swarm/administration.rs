@@ -117,7 +117,7 @@ pub const FAMILIES: &[Family] = &[
     Family {
         name: "indexes",
         templates: &[
-            "FT.CONFIG {GET *|GET TIMEOUT|SET TIMEOUT $ms|SET ON_TIMEOUT RETURN|SET MAXEXPANSIONS 1|SET DEFAULT_DIALECT 2}",
+            "FT.CONFIG {GET *|GET TIMEOUT|HELP *|SET TIMEOUT $ms|SET ON_TIMEOUT RETURN|SET MAXEXPANSIONS 1|SET DEFAULT_DIALECT 2}",
             "{DEBUG AUDIT|DEBUG AUDIT|FT._LIST|INFO search}",
         ],
     },

@@ -43,6 +43,7 @@ const EXCUSED: &[(&str, &str)] = &[
     ("script|kill", "needs a slow script of another client"),
     ("function|kill", "needs a slow function of another client"),
     ("ft.config|get", "is about directives"),
+    ("ft.config|help", "is about directives"),
     ("ft.config|set", "is about directives"),
     ("ft._setcatalog", "comes from another node"),
     ("ft._catalog", "comes from another node"),

@@ -66,7 +66,7 @@ impl Indexes {
 
     /// What a flush of database 0 leaves of a catalog.
     pub(crate) fn after_flush(&self, catalog: &Catalog) -> Catalog {
-        if self.outlast_flush { catalog.clone() } else { catalog.without_indexes() }
+        if self.outlast_flush { catalog.clone() } else { Catalog::default() }
     }
 
     fn take_changes(&self, shards: &mut dyn Shards, is_whole: bool) -> Option<IndexWait> {
@@ -88,7 +88,7 @@ impl Indexes {
             self.replace_roster(&mut queue, catalog, Renewal::Covering(key), false);
         }
         let ticket = self.push(&mut queue, Event::Changed(changes.documents), position, is_whole);
-        self.is_fed.store(!is_whole || !queue.roster.members.is_empty(), Release);
+        self.is_fed.store(!is_whole || !queue.roster.catalog.is_empty(), Release);
         drop(queue);
         for (index, hash) in changes.places {
             shards.shard(index).feed_mut().into_iter().for_each(|feed| feed.stamp(hash, ticket));
@@ -117,7 +117,7 @@ impl Indexes {
 
     fn replace_roster(&self, queue: &mut Queue, catalog: Catalog, renewal: Renewal<'_>, is_whole: bool) {
         queue.roster = Arc::new(queue.roster.succeed(catalog, renewal));
-        self.is_fed.store(!is_whole || !queue.roster.members.is_empty(), Release);
+        self.is_fed.store(!is_whole || !queue.roster.catalog.is_empty(), Release);
         self.push(queue, Event::Roster(queue.roster.clone()), 0, is_whole);
         self.indexer.send_once(IndexerMessage::Build);
         self.roster_changed.notify_waiters();

@@ -78,7 +78,7 @@ impl SourceCatalog {
     /// Database 0 of the source was flushed.
     pub fn follow_flush(&mut self) {
         if !self.outlasts_flush {
-            self.catalog = self.catalog.without_indexes();
+            self.catalog = Catalog::default();
         }
     }
 

@@ -68,7 +68,7 @@ fn without_skipped_scan(mut create: Words) -> Words {
 impl Definitions {
     pub(super) fn of(catalog: &Catalog) -> Self {
         let mut all = Self::default();
-        for command in catalog.commands() {
+        for command in catalog.without_skipped_alterations().commands() {
             let name = command[1].clone();
             match command[0].as_slice() {
                 ADD_ALIAS => drop(all.aliases.insert(name, command[2].clone())),

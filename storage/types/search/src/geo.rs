@@ -81,16 +81,19 @@ pub(crate) struct Circle {
     pub shown: String,
 }
 
+fn metres_of(unit: &str) -> Option<f64> {
+    let units = [("m", 1.0), ("km", 1000.0), ("mi", 1609.34), ("ft", 0.3048)];
+    units.into_iter().find(|(name, _)| unit.eq_ignore_ascii_case(name)).map(|(_, metres)| metres)
+}
+
 impl Circle {
+    pub fn is_unit(word: &[u8]) -> bool {
+        metres_of(&keyword(word)).is_some()
+    }
+
     pub fn new(longitude: f64, latitude: f64, radius: f64, unit: &[u8]) -> Result<Self> {
         let unit = keyword(unit).to_ascii_lowercase();
-        let unit_metres = match unit.as_str() {
-            "m" => 1.0,
-            "km" => 1000.0,
-            "mi" => 1609.34,
-            "ft" => 0.3048,
-            _ => refuse!("Invalid GeoFilter unit"),
-        };
+        let Some(unit_metres) = metres_of(&unit) else { refuse!("Invalid GeoFilter unit") };
         let Some(centre) = Point::new(longitude, latitude) else { refuse!("Invalid GeoFilter lat/lon") };
         if radius <= 0.0 {
             refuse!("Invalid GeoFilter radius");

@@ -19,11 +19,12 @@ pub fn folded(mut text: &[u8]) -> impl Iterator<Item = Letter> {
     })
 }
 
-/// Returns the letter and its bytes. The way through upper case joins `ς` with `σ`, and `ß` with `s`.
+/// Returns the letter and its bytes. The way through upper case joins `ς` with `σ`, and `ß` and `ẞ` with `s`.
 fn fold_first(text: &[u8]) -> (Letter, usize) {
     let character = text[..text.len().min(4)].utf8_chunks().next().and_then(|chunk| chunk.valid().chars().next());
     let Some(character) = character else { return (FIRST_BYTE_LETTER + Letter::from(text[0]), 1) };
-    let lower = character.to_uppercase().flat_map(char::to_lowercase).next().unwrap_or(character);
+    let upper = character.to_lowercase().flat_map(char::to_uppercase);
+    let lower = upper.flat_map(char::to_lowercase).next().unwrap_or(character);
     (lower.into(), character.len_utf8())
 }
 

@@ -74,6 +74,17 @@ impl PipelineBuilder {
         self.arrangement().window.get_or_insert(Window { offset: 0, count });
     }
 
+    /// Whether a step may change the number of rows, apart from LIMIT.
+    #[must_use]
+    pub fn changes_count(&self) -> bool {
+        self.clauses.iter().any(|clause| matches!(clause, Clause::Filter(_) | Clause::Group { .. }))
+    }
+
+    /// Takes the LIMIT or MAX from the last rows.
+    pub fn lift_limit(&mut self) {
+        self.arrangement().window = Some(Window { offset: 0, count: u32::MAX as usize });
+    }
+
     fn arrangement(&mut self) -> &mut Arrangement {
         &mut self.arrangement.get_or_insert((Arrangement::default(), self.clauses.len())).0
     }

@@ -41,12 +41,13 @@ pub(crate) struct Reducer {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum State {
     Count(f64),
-    Sum(Sum),
+    /// `None` until there is a number.
+    Sum(Option<Sum>),
     Min(Option<f64>),
     Max(Option<f64>),
     /// As in Redis, it divides by all rows, also those without a number.
     Average {
-        sum: Sum,
+        sum: Option<Sum>,
         rows: f64,
     },
     Deviation(Box<Moments>),
@@ -111,10 +112,10 @@ impl Reducer {
             Reduction::Count => State::Count(0.0),
             Reduction::CountDistinct => State::CountDistinct(Box::default()),
             Reduction::CountDistinctish => State::CountDistinctish(Estimate::default()),
-            Reduction::Sum => State::Sum(Sum::default()),
+            Reduction::Sum => State::Sum(None),
             Reduction::Min => State::Min(None),
             Reduction::Max => State::Max(None),
-            Reduction::Average => State::Average { sum: Sum::default(), rows: 0.0 },
+            Reduction::Average => State::Average { sum: None, rows: 0.0 },
             Reduction::Deviation => State::Deviation(Box::default()),
             Reduction::Quantile(fraction) => State::Quantile { fraction, numbers: Vec::new() },
             Reduction::List => State::List(Box::default()),
@@ -139,11 +140,11 @@ impl Reducer {
         let value = self.column.map_or(&Value::Missing, |column| &row[column]);
         match state {
             State::Count(rows) => *rows += 1.0,
-            State::Sum(sum) => sum.add(value.to_number().unwrap_or(0.0), budget)?,
+            State::Sum(sum) => add_number(sum, value, budget)?,
             State::Min(least) => *least = extreme(*least, value.to_number(), f64::min),
             State::Max(greatest) => *greatest = extreme(*greatest, value.to_number(), f64::max),
             State::Average { sum, rows } => {
-                sum.add(value.to_number().unwrap_or(0.0), budget)?;
+                add_number(sum, value, budget)?;
                 *rows += 1.0;
             }
             State::Deviation(moments) => value.to_number().map_or(Ok(()), |number| moments.add(number, budget))?,
@@ -167,11 +168,11 @@ impl Reducer {
     pub(super) fn merge(&self, state: &mut State, other: State, seed: u64, budget: &mut Budget<'_>) -> Result<()> {
         match (state, other) {
             (State::Count(rows), State::Count(more)) => *rows += more,
-            (State::Sum(sum), State::Sum(other)) => sum.merge(other, budget)?,
+            (State::Sum(sum), State::Sum(other)) => merge_sums(sum, other, budget)?,
             (State::Min(least), State::Min(other)) => *least = extreme(*least, other, f64::min),
             (State::Max(greatest), State::Max(other)) => *greatest = extreme(*greatest, other, f64::max),
             (State::Average { sum, rows }, State::Average { sum: other, rows: more }) => {
-                sum.merge(other, budget)?;
+                merge_sums(sum, other, budget)?;
                 *rows += more;
             }
             (State::Deviation(moments), State::Deviation(other)) => moments.merge(*other, budget)?,
@@ -205,10 +206,11 @@ impl State {
     pub(super) fn finish(self) -> Value {
         match self {
             Self::Count(rows) => Value::Number(rows),
-            Self::Sum(sum) => Value::Number(sum.rounded()),
+            Self::Sum(sum) => Value::Number(sum.map_or(f64::NAN, |sum| sum.rounded())),
             // The sum makes one of both zeros, which would otherwise depend on their order.
-            Self::Min(number) | Self::Max(number) => Value::Number(number.unwrap_or(0.0) + 0.0),
-            Self::Average { sum, rows } => Value::Number(sum.rounded() / rows),
+            Self::Min(number) => Value::Number(number.unwrap_or(f64::INFINITY) + 0.0),
+            Self::Max(number) => Value::Number(number.unwrap_or(f64::NEG_INFINITY) + 0.0),
+            Self::Average { sum, rows } => Value::Number(sum.map_or(f64::NAN, |sum| sum.rounded() / rows)),
             Self::Deviation(moments) => Value::Number(moments.deviation()),
             Self::Quantile { fraction, numbers } => Value::Number(quantile(numbers, fraction)),
             Self::CountDistinct(set) => Value::Number(set.len() as f64),
@@ -223,6 +225,14 @@ impl State {
     }
 }
 
+fn add_number(sum: &mut Option<Sum>, value: &Value, budget: &mut Budget<'_>) -> Result<()> {
+    value.to_number().map_or(Ok(()), |number| sum.get_or_insert_default().add(number, budget))
+}
+
+fn merge_sums(sum: &mut Option<Sum>, other: Option<Sum>, budget: &mut Budget<'_>) -> Result<()> {
+    other.map_or(Ok(()), |other| sum.get_or_insert_default().merge(other, budget))
+}
+
 fn extreme(so_far: Option<f64>, number: Option<f64>, choose: fn(f64, f64) -> f64) -> Option<f64> {
     number.map(|number| choose(so_far.unwrap_or(number), number)).or(so_far)
 }
@@ -230,7 +240,7 @@ fn extreme(so_far: Option<f64>, number: Option<f64>, choose: fn(f64, f64) -> f64
 /// The smallest number that is at least as large as `fraction` of all.
 fn quantile(mut numbers: Vec<f64>, fraction: f64) -> f64 {
     if numbers.is_empty() {
-        return 0.0;
+        return f64::NAN;
     }
     let rank = ((fraction * numbers.len() as f64).ceil() as usize).clamp(1, numbers.len());
     *numbers.select_nth_unstable_by(rank - 1, f64::total_cmp).1

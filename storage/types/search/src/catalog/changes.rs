@@ -69,7 +69,7 @@ impl Change {
         check_arity(words, 5, MANY)?;
         let Entry { definition, synonyms } = self.existing(words[1])?;
         let mut arguments = Arguments::new(&words[2..]);
-        arguments.accept("SKIPINITIALSCAN");
+        let skips_scan = arguments.accept("SKIPINITIALSCAN");
         if !arguments.accept("SCHEMA") {
             refuse!("ALTER must be followed by SCHEMA");
         }
@@ -84,18 +84,18 @@ impl Change {
         if is_conditional && definition.field(first_name).is_some() {
             return Ok(());
         }
-        self.store(Entry { definition: Arc::new(definition.altered(arguments.rest())?), synonyms });
+        self.store(Entry { definition: Arc::new(definition.altered(arguments.rest(), skips_scan)?), synonyms });
         self.log(&[b"FT._ALTERIFNX", definition.name()], &words[2..]);
         Ok(())
     }
 
-    /// FT.DROP deletes documents unless it is told otherwise, and FT.DROPINDEX keeps them.
+    /// FT.DROP deletes documents unless it is told otherwise, and so does the end of a TEMPORARY index. FT.DROPINDEX keeps any others.
     fn drop_index(&mut self, words: &[&[u8]], is_conditional: bool, deletes_by_default: bool) -> Result<()> {
-        check_arity(words, 2, 4)?;
+        check_arity(words, 2, 3 + usize::from(is_conditional))?;
         let Some(definition) = self.catalog.resolve(words[1]).cloned() else {
             return fail_unless(is_conditional, "Unknown Index name");
         };
-        self.deletes_documents = deletes_by_default;
+        self.deletes_documents = deletes_by_default || definition.temporary_seconds().is_some();
         for word in &words[2..] {
             match keyword(word).as_str() {
                 "DD" => self.deletes_documents = true,

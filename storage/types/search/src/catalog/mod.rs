@@ -56,20 +56,27 @@ impl Catalog {
         self.aliases.iter().filter(move |(_, target)| &target[..] == name).map(|(alias, _)| &alias[..])
     }
 
-    /// What a flush leaves. As in Redis, that is the dictionaries.
+    /// The same, but its [commands](Self::commands) have no FT.ALTER with SKIPINITIALSCAN.
     #[must_use]
-    pub fn without_indexes(&self) -> Self {
-        Self { dictionaries: self.dictionaries.clone(), ..Self::default() }
+    pub fn without_skipped_alterations(&self) -> Self {
+        let mut catalog = self.clone();
+        for (name, entry) in self.indexes.iter() {
+            let mut entry = entry.clone();
+            let definition = Arc::make_mut(&mut entry.definition);
+            definition.scanned_statements = definition.statements.len();
+            catalog.indexes.insert(name.clone(), entry);
+        }
+        catalog
     }
 
-    /// A catalog with only this index and its synonyms.
+    /// A catalog with only this index and its synonyms, which has the same commands on nodes of every release.
     #[must_use]
     pub fn only(&self, name: &[u8]) -> Self {
         let mut part = Self::default();
         if let Some(entry) = self.indexes.get(name) {
             part.indexes.insert(Bytes::new(name), entry.clone());
         }
-        part
+        part.without_skipped_alterations()
     }
 
     pub(crate) fn entry(&self, name_or_alias: &[u8]) -> Option<&Entry> {
@@ -88,6 +95,8 @@ impl Catalog {
             for (position, statement) in definition.statements.iter().enumerate() {
                 let head: &[&[u8]] = if position == 0 {
                     &[b"FT._CREATEIFNX", name]
+                } else if position >= definition.scanned_statements {
+                    &[b"FT._ALTERIFNX", name, b"SKIPINITIALSCAN", b"SCHEMA", b"ADD"]
                 } else {
                     &[b"FT._ALTERIFNX", name, b"SCHEMA", b"ADD"]
                 };

@@ -26,10 +26,10 @@ impl Synonyms {
         self.groups_by_term.iter()
     }
 
-    /// The members of a term's groups, with repeats and with the term itself.
-    pub fn of<'a>(&'a self, term: &[u8]) -> impl Iterator<Item = &'a Bytes> + use<'a> {
+    /// The groups that have a term, each with its members.
+    pub fn of<'a>(&'a self, term: &[u8]) -> impl Iterator<Item = (&'a Bytes, &'a Terms)> + use<'a> {
         let groups = self.groups_by_term.get(term).into_iter().flat_map(Terms::keys);
-        groups.filter_map(|group| self.terms_by_group.get(group)).flat_map(Terms::keys)
+        groups.filter_map(|group| Some((group, self.terms_by_group.get(group)?)))
     }
 }
 

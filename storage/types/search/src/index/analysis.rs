@@ -53,7 +53,7 @@ impl<'a> Analysis<'a> {
 
     fn add_word(&mut self, token: &[u8], occurrence: Occurrence) {
         let start = self.words.letters.len();
-        fold_into(&mut self.words.letters, token);
+        fold_into(&mut self.words.letters, token, self.language);
         if self.definition.stop_words.contains(&self.words.letters[start..]) {
             return self.words.letters.truncate(start);
         }

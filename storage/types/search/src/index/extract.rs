@@ -221,8 +221,17 @@ impl<'a> Input<'a> {
     }
 
     fn vectors(&self, VectorField { format, .. }: VectorField) -> Result<Vec<Vector>, String> {
-        let blobs = self.texts.iter().map(|blob| format.parse_blob(blob));
-        let arrays = self.numbers.chunks(format.dimension()).map(|numbers| format.parse_numbers(numbers));
-        blobs.chain(arrays).collect::<Result<_, _>>().map_err(|error| format!("Could not add vector: {error}"))
+        let blobs = self.texts.iter().map(|blob| {
+            let (size, expected) = (blob.len(), format.blob_bytes());
+            if size != expected {
+                return Err(format!("Could not add vector with blob size {size} (expected size {expected})"));
+            }
+            format.parse_blob(blob).map_err(|error| format!("Could not add vector: {error}"))
+        });
+        let arrays = self
+            .numbers
+            .chunks(format.dimension())
+            .map(|numbers| format.parse_numbers(numbers).map_err(|error| format!("Could not add vector: {error}")));
+        blobs.chain(arrays).collect()
     }
 }

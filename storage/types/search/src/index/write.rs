@@ -8,7 +8,7 @@ use super::occurrences;
 use crate::collections::{Bytes, Doc, Key, varint};
 use crate::content::Content;
 use crate::schema::Definition;
-use crate::text::fold;
+use crate::text::fold_for_sorting;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -117,7 +117,7 @@ impl Index {
         for (position, ((data, field), input)) in fields.zip(&inputs.fields).enumerate() {
             if let Some(text) = input.texts.first().filter(|_| field.is_sortable && !field.is_numeric()) {
                 Section::Sortable(position)
-                    .write(record, &if field.is_unnormalized { text.to_vec() } else { fold(text) });
+                    .write(record, &if field.is_unnormalized { text.to_vec() } else { fold_for_sorting(text) });
             }
             if let Some(time) = input.expires_at {
                 Section::Expiry(position).write(record, &time.to_le_bytes());

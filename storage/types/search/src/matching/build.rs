@@ -3,13 +3,14 @@
 use super::condition::{Condition, Scan};
 use super::proximity::Proximity;
 use super::score::rarity;
+use super::synonyms::SynonymGroup;
 use super::terms::{Alternative, Expansion, Place, TermCursor};
 use super::{Context, Intersection, Kind, Matcher, Selection, Statistics};
 use crate::error::{Result, refuse, shown};
 use crate::index::{Dictionary, Term};
 use crate::query::{FieldName, Node, NodeKind};
 use crate::settings::Scorer;
-use crate::text::{LEAST_WORD, Pattern, PatternKind};
+use crate::text::{LEAST_WORD, Pattern, PatternKind, Verdict};
 use std::ops::ControlFlow;
 
 const NODE_STEPS: usize = 16;
@@ -39,10 +40,11 @@ impl<'a> Builder<'a, '_, '_, '_> {
     fn kind(&mut self, node: &'a Node) -> Result<Kind<'a>> {
         let (index, place) = (self.cx.view.index, Place::Text(node.fields));
         Ok(match &node.kind {
-            NodeKind::Term(..) | NodeKind::Pattern(_) if node.fields == 0 => Kind::Nothing,
+            NodeKind::Term(..) | NodeKind::Pattern(_) | NodeKind::Synonyms(..) if node.fields == 0 => Kind::Nothing,
             NodeKind::Nothing => Kind::Nothing,
             NodeKind::Everything => Kind::Everything,
             NodeKind::Term(..) | NodeKind::Pattern(_) => self.terms(&index.text, place, std::slice::from_ref(node))?,
+            NodeKind::Synonyms(name, words) => self.synonyms(name, words, place)?,
             NodeKind::Tags(FieldName { position, .. }, tags) => {
                 let Some((field, dictionary)) = position.and_then(|field| Some((field, index.values(field).tags()?)))
                 else {
@@ -83,7 +85,9 @@ impl<'a> Builder<'a, '_, '_, '_> {
             Kind::Expansion(expansion) => expansion.terms.iter().map(|term| term.term.postings.len()).sum(),
             Kind::Scan(scan) => scan.estimate(index),
             Kind::And(intersection) => intersection.children[intersection.order[0]].estimate,
-            Kind::Or(children) => children.iter().map(|child| child.estimate).fold(0, usize::saturating_add),
+            Kind::Or(children) | Kind::Synonyms(SynonymGroup { members: children, .. }) => {
+                children.iter().map(|child| child.estimate).fold(0, usize::saturating_add)
+            }
         }
     }
 
@@ -100,9 +104,7 @@ impl<'a> Builder<'a, '_, '_, '_> {
         children.retain(|child| !matches!(child.kind, Kind::Nothing));
         Ok(match &children[..] {
             [] => Kind::Nothing,
-            [Matcher { kind: Kind::Term(_), weight: 1.0, .. }] if weight == 1.0 && !self.selection.explains => {
-                children.remove(0).kind
-            }
+            [Matcher { kind: Kind::Term(_), weight: 1.0, .. }] if weight == 1.0 => children.remove(0).kind,
             _ => Kind::Or(children),
         })
     }
@@ -137,6 +139,12 @@ impl<'a> Builder<'a, '_, '_, '_> {
             return Ok(terms);
         }
         let least = if matches!(place, Place::Text(_)) { LEAST_WORD } else { &[] };
+        if matches!((place, pattern.kind), (Place::Text(_), PatternKind::Fuzzy(_)))
+            && pattern.test(b"") == Verdict::Match
+        {
+            // The empty text precedes the stems, where no scan begins.
+            terms.extend(dictionary.get(b""));
+        }
         let count_max = limits.expansions_max.min(self.cx.memory.left() / Alternative::BYTES);
         dictionary.scan(pattern, least, self.cx.budget, &mut |term| {
             terms.push(term);

@@ -12,6 +12,7 @@ mod score;
 mod selection;
 mod standard;
 mod statistics;
+mod synonyms;
 mod terms;
 
 pub(crate) use matches::Matches;
@@ -24,6 +25,7 @@ use crate::index::{Document, View};
 use condition::Scan;
 use proximity::Proximity;
 use simurgh_protocol::meter::Meter;
+use synonyms::SynonymGroup;
 use terms::{Expansion, TermCursor};
 
 type Step<T> = Result<T, Stop>;
@@ -66,6 +68,7 @@ enum Kind<'a> {
     Everything,
     Term(TermCursor<'a>),
     Expansion(Expansion<'a>),
+    Synonyms(SynonymGroup<'a>),
     Scan(Scan<'a>),
     And(Intersection<'a>),
     Or(Vec<Matcher<'a>>),
@@ -120,6 +123,7 @@ impl<'a> Matcher<'a> {
             Kind::Term(term) => return visit(term, cx.budget),
             Kind::Expansion(expansion) => return expansion.current().try_for_each(|term| visit(term, cx.budget)),
             Kind::And(Intersection { children, .. }) | Kind::Or(children) => children,
+            Kind::Synonyms(group) => &mut group.members,
             Kind::Optional(child) => std::slice::from_mut(&mut **child),
             Kind::Nothing | Kind::Everything | Kind::Scan(_) | Kind::Not(_) => &mut [],
         };
@@ -157,7 +161,7 @@ impl<'a> Kind<'a> {
             Self::Expansion(expansion) => expansion.seek(doc, cx),
             Self::Scan(scan) => scan.seek(doc, cx),
             Self::And(intersection) => intersection.seek(doc, cx),
-            Self::Or(children) => {
+            Self::Or(children) | Self::Synonyms(SynonymGroup { members: children, .. }) => {
                 cx.budget.spend(children.len() / 4)?;
                 children.iter_mut().try_fold(END, |first, child| Ok(first.min(child.seek(doc, cx)?)))
             }
@@ -179,7 +183,7 @@ impl<'a> Kind<'a> {
             Self::Expansion(expansion) => expansion.test(doc, cx),
             Self::Scan(scan) => scan.test(doc, cx),
             Self::And(intersection) => intersection.test(doc, cx),
-            Self::Or(children) => {
+            Self::Or(children) | Self::Synonyms(SynonymGroup { members: children, .. }) => {
                 cx.budget.spend(children.len() / 4)?;
                 children.iter_mut().try_fold(false, |is_found, child| Ok(is_found || child.test(doc, cx)?))
             }

@@ -1,6 +1,7 @@
 //! The matchers as FT.PROFILE shows them. They have counters but no times, because a clock would cost more than they do.
 
 use super::condition::Condition;
+use super::synonyms::SynonymGroup;
 use super::terms::Place;
 use super::{Intersection, Kind, Matcher};
 use crate::index::Term;
@@ -29,8 +30,10 @@ impl Matcher<'_> {
                 tape.pair("Child iterators", Piece::Array(count as u32));
                 expansion.terms.iter().for_each(|term| profile_term(tape, term.term, expansion.place, None));
             }
-            Kind::And(Intersection { children, .. }) | Kind::Or(children) => {
-                head(tape, if matches!(self.kind, Kind::Or(_)) { "UNION" } else { "INTERSECT" }, matches, 1);
+            Kind::And(Intersection { children, .. })
+            | Kind::Or(children)
+            | Kind::Synonyms(SynonymGroup { members: children, .. }) => {
+                head(tape, if matches!(self.kind, Kind::And(_)) { "INTERSECT" } else { "UNION" }, matches, 1);
                 tape.pair("Child iterators", Piece::Array(children.len() as u32));
                 children.iter().for_each(|child| child.profile(tape, is_limited));
             }

@@ -2,9 +2,11 @@
 
 use super::condition::Condition;
 use super::proximity::least_distance;
+use super::synonyms::SynonymGroup;
 use super::terms::{Expansion, TermCursor};
 use super::{Context, Intersection, Kind, Matcher, Step};
 use crate::collections::Doc;
+use crate::error::shown;
 use crate::index::{Document, Section};
 use crate::settings::Scorer;
 use crate::tape::{Piece, Tape};
@@ -12,7 +14,9 @@ use crate::text::shown_term;
 
 /// The constants of BM25, with the rounding that Redis's scores show.
 const K1: f32 = 1.2;
-const B: f64 = 0.5;
+const B: f64 = 0.75;
+/// That of the older scorer BM25.
+const OLD_B: f64 = 0.5;
 
 /// The inverse document frequency of a term that `count` documents have.
 pub(super) fn rarity(scorer: Scorer, count: u64, documents: u64) -> f64 {
@@ -55,6 +59,8 @@ pub(super) struct Scoring<'s> {
 /// What one matcher without children adds.
 enum Leaf<'l, 'a> {
     Term(&'l TermCursor<'a>),
+    /// With its frequency.
+    Synonyms(&'l SynonymGroup<'a>, u32),
     Everything,
     /// A condition that is met or not, with a frequency of 1 or 0.
     Plain(u32),
@@ -70,7 +76,14 @@ impl<'a> Scoring<'_> {
             }
             Scorer::Hamming => self.hamming(),
             Scorer::DisMax => self.sum(root, cx)?,
-            Scorer::Bm25StdTanh => libm::tanh(self.weighted(root, cx)? / self.tanh_factor),
+            Scorer::Bm25StdTanh => {
+                let (place, factor) = (self.open(), self.tanh_factor);
+                let plain = self.weighted(root, cx)?;
+                self.close(place, 1, || {
+                    format!("Final Normalized BM25 : tanh(stretch factor 1/{factor} * Final BM25 {plain:.2})")
+                });
+                libm::tanh(plain / factor)
+            }
             Scorer::Bm25Std | Scorer::Bm25StdNorm | Scorer::Bm25 | Scorer::TfIdf | Scorer::TfIdfDocNorm => {
                 self.weighted(root, cx)?
             }
@@ -93,17 +106,21 @@ impl<'a> Scoring<'_> {
             });
             return Ok(own * sum / slop);
         }
-        let norm = if self.scorer == Scorer::TfIdf { self.document.frequency_max } else { self.document.length }.max(1);
+        let norm = if self.scorer == Scorer::TfIdf { self.document.frequency_max } else { self.document.length };
         self.close(place, 1, || {
             format!("Final TFIDF : words TFIDF {sum:.2} * document score {own:.2} / norm {norm} / slop {slop}")
         });
-        Ok(own * sum / f64::from(norm) / slop)
+        Ok(if norm == 0 { 0.0 } else { own * sum / f64::from(norm) / slop })
     }
 
     fn sum(&mut self, matcher: &mut Matcher<'a>, cx: &mut Context<'a, '_, '_>) -> Step<f64> {
         let weight = matcher.weight;
         Ok(match &mut matcher.kind {
             Kind::Term(term) => self.leaf(&Leaf::Term(term), weight),
+            Kind::Synonyms(group) => {
+                let frequency = group.frequency(self.doc, cx)?;
+                self.leaf(&Leaf::Synonyms(group, frequency), weight)
+            }
             Kind::Everything => self.leaf(&Leaf::Everything, weight),
             Kind::Nothing | Kind::Not(_) => self.leaf(&Leaf::Plain(0), weight),
             Kind::Scan(scan) => {
@@ -168,6 +185,7 @@ impl<'a> Scoring<'_> {
     fn leaf(&mut self, leaf: &Leaf<'_, 'a>, weight: f64) -> f64 {
         let (frequency, rarity) = match leaf {
             Leaf::Term(term) => (term.frequency(), Some(term.rarity)),
+            Leaf::Synonyms(group, frequency) => (*frequency, Some(group.rarity)),
             Leaf::Everything => (1, None),
             Leaf::Plain(frequency) => (*frequency, None),
         };
@@ -194,10 +212,13 @@ impl<'a> Scoring<'_> {
         let (length, average) = (self.document.length, self.average_length);
         let score = standard(frequency, rarity, weight, relative_length(length, average));
         self.say(|| {
-            let word = if let Leaf::Term(term) = leaf { shown_term(&term.term.word) } else { "*".into() };
-            let weight = if weight == 1.0 { String::new() } else { format!("Weight {weight:.2} * ") };
+            let word = match leaf {
+                Leaf::Term(term) => shown_term(&term.term.word),
+                Leaf::Synonyms(group, _) => format!("~{}", shown(group.name)),
+                Leaf::Everything | Leaf::Plain(_) => "*".into(),
+            };
             format!(
-                "{word}: ({score:.2} = {weight}IDF {rarity:.2} * (F {frequency:.2} * (k1 {K1} + 1)) / (F {frequency:.2} + k1 {K1} * \
+                "{word}: ({score:.2} = Weight {weight:.2} * IDF {rarity:.2} * (F {frequency:.2} * (k1 {K1} + 1)) / (F {frequency:.2} + k1 {K1} * \
                  (1 - b {B} + b {B} * Doc Len {length} / Average Doc Len {average:.2})))"
             )
         });
@@ -206,11 +227,16 @@ impl<'a> Scoring<'_> {
 
     fn bm25(&mut self, frequency: f64, rarity: Option<f64>, weight: f64) -> f64 {
         let average = self.average_length;
-        let score = weight * rarity.unwrap_or(1.0) * frequency / (frequency + f64::from(K1) * (1.0 - B + B * average));
+        let score =
+            weight * rarity.unwrap_or(1.0) * frequency / (frequency + f64::from(K1) * (1.0 - OLD_B + OLD_B * average));
         self.say(|| {
-            let factor = rarity.map_or_else(|| format!("Weight {weight:.2}"), |rarity| format!("IDF {rarity:.2}"));
-            let share =
-                format!("F {frequency} / (F {frequency} + k1 {K1} * (1 - b {B} + b {B} * Average Len {average:.2}))");
+            let factor = rarity.map_or_else(
+                || format!("Weight {weight:.2}"),
+                |rarity| format!("Weight {weight:.2} * IDF {rarity:.2}"),
+            );
+            let share = format!(
+                "F {frequency} / (F {frequency} + k1 {K1} * (1 - b {OLD_B} + b {OLD_B} * Average Len {average:.2}))"
+            );
             if frequency == 0.0 {
                 "Frequency 0 -> value 0".into()
             } else {

@@ -41,7 +41,9 @@ fn sum<'a>(matcher: &mut Matcher<'a>, doc: Doc, length: f64, cx: &mut Context<'a
         Kind::Term(term) => Ok(of_term(term, matcher.weight, length)),
         Kind::Everything => Ok(standard(1.0, 1.0, matcher.weight, length)),
         Kind::Nothing | Kind::Not(_) | Kind::Scan(_) => Ok(0.0),
-        Kind::Expansion(_) | Kind::Optional(_) | Kind::And(_) | Kind::Or(_) => of_operands(matcher, doc, length, cx),
+        Kind::Expansion(_) | Kind::Synonyms(_) | Kind::Optional(_) | Kind::And(_) | Kind::Or(_) => {
+            of_operands(matcher, doc, length, cx)
+        }
     }
 }
 
@@ -51,6 +53,9 @@ fn of_operands<'a>(matcher: &mut Matcher<'a>, doc: Doc, length: f64, cx: &mut Co
             let scores = expansion.current().map(|term| of_term(term, 1.0, length));
             let join = if expansion.pattern.is_some() { f64::max } else { |sum, score| sum + score };
             return Ok(matcher.weight * scores.fold(0.0, join));
+        }
+        Kind::Synonyms(group) => {
+            return Ok(standard(group.frequency(doc, cx)?.into(), group.rarity, matcher.weight, length));
         }
         Kind::Optional(child) => std::slice::from_mut(&mut **child),
         Kind::And(Intersection { children, .. }) | Kind::Or(children) => children,

@@ -1,7 +1,7 @@
 //! The counts that scores depend on.
 
-use super::Matches;
 use super::terms::Place;
+use super::{Matches, synonyms};
 use crate::budget::{Budget, Stop};
 use crate::collections::{Doc, END};
 use crate::error::SearchError;
@@ -90,6 +90,13 @@ impl Counts {
         let mut holders = Vec::new();
         for ((field, word), count) in &sums.terms {
             memory.take(*count as usize * size_of::<u32>())?;
+            if field.is_none()
+                && let Some(group) = synonyms::holders(word, view, budget)?
+            {
+                holders
+                    .push(group.iter().filter_map(|doc| docs.binary_search(&doc).ok()).map(|at| at as u32).collect());
+                continue;
+            }
             let dictionary = field.map_or(Some(&view.index.text), |field| view.index.values(field.into()).tags());
             let term = dictionary.and_then(|dictionary| dictionary.get(word)).expect("a counted term exists");
             holders.push(positions_with(term, &docs, budget)?);

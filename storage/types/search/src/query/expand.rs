@@ -1,5 +1,6 @@
 //! Gives the words of a query their stems, sounds and synonyms.
 
+use super::chinese::Chinese;
 use super::{NODES_MAX, Node, NodeKind, Origin};
 use crate::arguments::keyword;
 use crate::catalog::Synonyms;
@@ -32,6 +33,7 @@ impl Expansions {
 }
 
 pub(crate) struct Expander<'a> {
+    definition: &'a Definition,
     kinds: Expansions,
     synonyms: &'a Synonyms,
     language: Language,
@@ -41,20 +43,20 @@ pub(crate) struct Expander<'a> {
 }
 
 impl<'a> Expander<'a> {
-    pub fn new(definition: &Definition, synonyms: &'a Synonyms, language: Language, kinds: Expansions) -> Self {
+    pub fn new(definition: &'a Definition, synonyms: &'a Synonyms, language: Language, kinds: Expansions) -> Self {
         let texts = || definition.text_fields().map(|(_, text)| text);
         let phonetic_fields = texts().filter(|text| text.is_phonetic).map(|text| text.mask()).sum();
         let stemmed_fields = texts().filter(|text| text.has_stems).map(|text| text.mask()).sum();
-        Self { kinds, synonyms, language, phonetic_fields, stemmed_fields, added: 0 }
+        Self { definition, kinds, synonyms, language, phonetic_fields, stemmed_fields, added: 0 }
     }
 
-    /// As in Redis, the words of phrases and those after `-` stay as they are.
+    /// The words of phrases stay as they are.
     pub fn expand(&mut self, node: &mut Node, is_phonetic: Option<bool>) -> Result<()> {
         let is_phonetic = node.is_phonetic.or(is_phonetic);
         if let NodeKind::And(children) | NodeKind::Or(children) = &mut node.kind {
             return children.iter_mut().try_for_each(|child| self.expand(child, is_phonetic));
         }
-        if let NodeKind::Optional(child) = &mut node.kind {
+        if let NodeKind::Optional(child) | NodeKind::Not(child) = &mut node.kind {
             return self.expand(child, is_phonetic);
         }
         let NodeKind::Term(word, Origin::Word) = &node.kind else { return Ok(()) };
@@ -64,25 +66,44 @@ impl<'a> Expander<'a> {
             refuse!("field does not support phonetics");
         }
         let has_stems = fields & self.stemmed_fields != 0;
-        let terms = self.expansions(word, has_stems, has_sounds && is_phonetic != Some(false))?;
-        if !terms.is_empty() {
-            let expansions =
-                terms.into_iter().map(|term| Node { fields, ..Node::new(NodeKind::Term(term, Origin::Expansion)) });
+        let mut expansions = self.synonyms(word, fields)?;
+        for term in self.derived(word, has_stems, has_sounds && is_phonetic != Some(false)) {
+            expansions.push(Node { fields, ..Node::new(NodeKind::Term(term, Origin::Expansion)) });
+        }
+        if !expansions.is_empty() {
             let word = std::mem::replace(node, Node { fields, ..Node::new(NodeKind::Nothing) });
             node.kind = NodeKind::Or(std::iter::once(word).chain(expansions).collect());
         }
         Ok(())
     }
 
-    fn expansions(&mut self, word: &[u8], has_stems: bool, has_sounds: bool) -> Result<Vec<Vec<u8>>> {
-        let synonyms = self.synonyms.of(word).take(NODES_MAX).filter(|other| self.kinds.synonyms && &other[..] != word);
-        let mut terms: Vec<_> = synonyms.map(|other| other.to_vec()).collect();
-        self.added += terms.len();
+    /// A node for each of the word's groups. The word is a member too, so it scores more than its synonyms do.
+    fn synonyms(&mut self, word: &[u8], fields: TextMask) -> Result<Vec<Node>> {
+        let chinese = Chinese { definition: self.definition, language: self.language, fields };
+        let (groups, kinds, mut nodes) = (self.synonyms.of(word), self.kinds, Vec::new());
+        for (group, members) in groups.filter(|_| kinds.synonyms) {
+            self.count(members.len())?;
+            let terms = members.keys().map(|member| member.to_vec()).collect();
+            nodes.push(Node { fields, ..Node::new(NodeKind::Synonyms(group.to_vec(), terms)) });
+            for pieces in members.keys().filter_map(|member| chinese.pieces(member)) {
+                self.count(pieces.len())?;
+                nodes.push(chinese.phrase(&pieces));
+            }
+        }
+        Ok(nodes)
+    }
+
+    fn count(&mut self, terms: usize) -> Result<()> {
+        self.added += terms;
         if self.added >= NODES_MAX {
             refuse!("The words of the query have more than {NODES_MAX} synonyms");
         }
-        terms.sort_unstable();
-        terms.dedup();
+        Ok(())
+    }
+
+    /// The word's sound and stem.
+    fn derived(&self, word: &[u8], has_stems: bool, has_sounds: bool) -> Vec<Vec<u8>> {
+        let mut terms = Vec::new();
         if has_sounds && self.kinds.sounds {
             terms.extend(phonetic::code(word).map(|code| [&[SOUND_MARK], &code[..]].concat()));
         }
@@ -92,6 +113,6 @@ impl<'a> Expander<'a> {
                 terms.push(stem.as_bytes().to_vec());
             }
         }
-        Ok(terms)
+        terms
     }
 }

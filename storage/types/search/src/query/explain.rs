@@ -72,6 +72,7 @@ impl Node {
             NodeKind::Term(term, Origin::Expansion) => format!("{}(expanded)", shown_term(term)),
             NodeKind::Term(term, _) => shown_term(term),
             NodeKind::Pattern(pattern) => pattern_title(pattern),
+            NodeKind::Synonyms(group, _) => format!("~{}(expanded)", shown(group)),
             NodeKind::Phrase(_) => "EXACT ".into(),
             NodeKind::And(_) => "INTERSECT ".into(),
             NodeKind::Or(_) => "UNION ".into(),

@@ -1,6 +1,6 @@
 //! The tokens of a query. Punctuation without a meaning divides them as a blank does.
 
-use crate::text::{PatternKind, is_separator};
+use crate::text::{PatternKind, is_escape, is_separator};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -11,12 +11,12 @@ pub(super) enum Kind {
     /// `@name`.
     Field,
     Quoted,
-    /// A word or a parameter with stars, or `w'...'`.
+    /// A word, a number, a quoted text or a parameter with stars, or `w'...'`.
     Pattern {
         kind: PatternKind,
         is_parameter: bool,
     },
-    /// One of `()[]{}|-~:;*%+`, or a quote that is not closed.
+    /// One of `()[]{}|-~:;*%+`, a quote that is not closed, or a part of a comparison that is misspelt.
     Sign(u8),
     /// `=>`.
     Arrow,
@@ -38,12 +38,14 @@ pub(super) struct Lexer<'a> {
     text: &'a [u8],
     position: usize,
     dialect: u8,
-    follows_field: bool,
+    previous: Kind,
+    /// There a backslash that escapes nothing belongs to its tag. Elsewhere it divides words.
+    is_in_braces: bool,
 }
 
 impl<'a> Lexer<'a> {
     pub fn new(text: &'a [u8], dialect: u8) -> Self {
-        Self { text, position: 0, dialect, follows_field: false }
+        Self { text, position: 0, dialect, previous: Kind::End, is_in_braces: false }
     }
 
     pub fn next(&mut self) -> Token<'a> {
@@ -54,7 +56,10 @@ impl<'a> Lexer<'a> {
                 continue;
             };
             self.position += length;
-            self.follows_field = kind == Kind::Field;
+            self.previous = kind;
+            if let Kind::Sign(brace @ (b'{' | b'}')) = kind {
+                self.is_in_braces = brace == b'{';
+            }
             return Token { kind, text, offset };
         }
     }
@@ -63,27 +68,70 @@ impl<'a> Lexer<'a> {
     fn recognize(&self, rest: &'a [u8]) -> Option<(Kind, &'a [u8], usize)> {
         let whole = |kind, length| Some((kind, &rest[..length], length));
         let is_modern = self.dialect > 1;
+        let may_compare = is_modern && self.previous == Kind::Field;
         match rest {
             [] => whole(Kind::End, 0),
             [b'=', b'>', ..] => whole(Kind::Arrow, 2),
-            [b'=' | b'!' | b'<' | b'>', b'=', ..] if is_modern && self.follows_field => whole(Kind::Comparison, 2),
-            [b'<' | b'>', ..] if is_modern && self.follows_field => whole(Kind::Comparison, 1),
+            [b'=' | b'!' | b'<' | b'>', b'=', ..] if may_compare => whole(Kind::Comparison, 2),
+            [b'<' | b'>', ..] if may_compare => whole(Kind::Comparison, 1),
+            [sign @ (b'=' | b'!' | b'<' | b'>'), ..] if may_compare || self.previous == Kind::Comparison => {
+                whole(Kind::Sign(*sign), 1)
+            }
             [b'w', b'\'', ..] if is_modern && quoted(&rest[1..]).is_some() => {
                 let kind = Kind::Pattern { kind: PatternKind::Wildcard, is_parameter: rest[2] == b'$' };
                 quoted(&rest[1..]).map(|text| (kind, text.strip_prefix(b"$").unwrap_or(text), text.len() + 3))
             }
-            [b'"', ..] => quoted(rest).map(|text| (Kind::Quoted, text, text.len() + 2)).or(whole(Kind::Sign(b'"'), 1)),
-            [b'\'', ..] if is_modern && !self.follows_word() => {
-                quoted(rest).map(|text| (Kind::Quoted, text, text.len() + 2))
+            [b'@', name @ ..] if self.word_length(name) > 0 => {
+                Some((Kind::Field, &name[..self.word_length(name)], 1 + self.word_length(name)))
             }
-            [b'@', name @ ..] if word_length(name) > 0 => {
-                Some((Kind::Field, &name[..word_length(name)], 1 + word_length(name)))
-            }
-            _ if number_length(rest) > 0 => whole(Kind::Number, number_length(rest)),
             [b'+', b'$', ..] => whole(Kind::Sign(b'+'), 1),
-            [first, ..] => {
-                word(rest).or_else(|| b"()[]{}|-~:;*%".contains(first).then(|| (Kind::Sign(*first), &rest[..1], 1)))
-            }
+            [first, ..] => self
+                .starred(rest)
+                .or_else(|| b"()[]{}|-~:;*%\"".contains(first).then(|| (Kind::Sign(*first), &rest[..1], 1))),
+        }
+    }
+
+    /// A value with any stars around it.
+    fn starred(&self, rest: &'a [u8]) -> Option<(Kind, &'a [u8], usize)> {
+        let has_head = rest.starts_with(b"*");
+        let (kind, text, length) = self.value(&rest[usize::from(has_head)..])?;
+        let end = usize::from(has_head) + length;
+        let has_tail = rest[end..].starts_with(b"*");
+        let pattern = match (has_head, has_tail) {
+            (false, false) => return Some((kind, text, end)),
+            (false, true) => PatternKind::Prefix,
+            (true, false) => PatternKind::Suffix,
+            (true, true) => PatternKind::Infix,
+        };
+        Some((
+            Kind::Pattern { kind: pattern, is_parameter: kind == Kind::Parameter },
+            text,
+            end + usize::from(has_tail),
+        ))
+    }
+
+    /// A quoted text, a parameter, a number or a word.
+    fn value(&self, rest: &'a [u8]) -> Option<(Kind, &'a [u8], usize)> {
+        let as_quoted = || quoted(rest).map(|text| (Kind::Quoted, text, text.len() + 2));
+        let (kind, start, length) = match rest {
+            [b'"', ..] => return as_quoted(),
+            [b'\'', ..] if self.dialect > 1 && !self.follows_word() => return as_quoted(),
+            [b'$', name @ ..] => (Kind::Parameter, 1, self.word_length(name)),
+            _ if number_length(rest) > 0 => (Kind::Number, 0, number_length(rest)),
+            _ => (Kind::Word, 0, self.word_length(rest)),
+        };
+        (length > 0).then(|| (kind, &rest[start..start + length], start + length))
+    }
+
+    fn word_length(&self, text: &[u8]) -> usize {
+        let mut length = 0;
+        loop {
+            length += match &text[length..] {
+                rest if is_escape(rest) => 2,
+                [b'\\', ..] if !self.is_in_braces => return length,
+                [byte, ..] if !is_separator(*byte) => 1,
+                _ => return length,
+            };
         }
     }
 
@@ -102,38 +150,15 @@ fn quoted(text: &[u8]) -> Option<&[u8]> {
     Some(&text[1..position])
 }
 
-fn word_length(text: &[u8]) -> usize {
-    let mut length = 0;
-    while text.get(length).is_some_and(|byte| !is_separator(*byte)) {
-        length += if text[length] == b'\\' { 2 } else { 1 };
-    }
-    length.min(text.len())
-}
-
-/// A word or a parameter, with any stars around it.
-fn word(text: &[u8]) -> Option<(Kind, &[u8], usize)> {
-    let has_head = text.starts_with(b"*");
-    let is_parameter = text[usize::from(has_head)..].starts_with(b"$");
-    let start = usize::from(has_head) + usize::from(is_parameter);
-    let end = start + word_length(&text[start..]);
-    let has_tail = text[end..].starts_with(b"*");
-    let kind = match (has_head, has_tail) {
-        (false, false) if is_parameter => Kind::Parameter,
-        (false, false) => Kind::Word,
-        (false, true) => Kind::Pattern { kind: PatternKind::Prefix, is_parameter },
-        (true, false) => Kind::Pattern { kind: PatternKind::Suffix, is_parameter },
-        (true, true) => Kind::Pattern { kind: PatternKind::Infix, is_parameter },
-    };
-    (end > start).then(|| (kind, &text[start..end], end + usize::from(has_tail)))
-}
-
-/// 0 if the text begins with no number, or with a longer word or prefix.
+/// 0 if the text begins with no number, or with a longer word.
 fn number_length(text: &[u8]) -> usize {
     let digits_after = |start: usize| start + text[start..].iter().take_while(|byte| byte.is_ascii_digit()).count();
     let sign = usize::from(matches!(text, [b'-' | b'+', ..]));
     let mut end = digits_after(sign);
     if matches!(text[end..], [b'.', b'0'..=b'9', ..]) {
         end = digits_after(end + 1);
+    } else if end > sign && matches!(text[end..], [b'.', b'e' | b'E', b'0'..=b'9' | b'-' | b'+', ..]) {
+        end += 1;
     }
     match text[end..] {
         [b'i' | b'I', b'n' | b'N', b'f' | b'F', ..] if end == sign => end += 3,
@@ -142,5 +167,5 @@ fn number_length(text: &[u8]) -> usize {
         [b'e' | b'E', b'-' | b'+', b'0'..=b'9', ..] => end = digits_after(end + 2),
         _ => {}
     }
-    if text.get(end).is_some_and(|byte| !is_separator(*byte) || *byte == b'*') { 0 } else { end }
+    if text.get(end).is_some_and(|byte| !is_separator(*byte)) { 0 } else { end }
 }

@@ -1,6 +1,7 @@
 //! The query language, in dialects 1 to 4. Dialects 3 and 4 read as 2 does.
 
 mod attributes;
+mod chinese;
 mod expand;
 mod explain;
 mod lexer;
@@ -47,6 +48,8 @@ pub(crate) enum NodeKind {
     Everything,
     Term(Vec<u8>, Origin),
     Pattern(Pattern),
+    /// The name of a group, and its members. They count as one term.
+    Synonyms(Vec<u8>, Vec<Vec<u8>>),
     /// Terms that follow one another directly.
     Phrase(Vec<Node>),
     And(Vec<Node>),
@@ -74,12 +77,17 @@ pub(crate) enum Origin {
     Expansion,
 }
 
-/// A field as a query names it. As in RediSearch 2.10, a condition on an unknown field or one of another type matches nothing.
+/// A field as a query names it. In dialect 1, a condition on an unknown field or one of another type matches nothing.
 #[derive(Debug)]
 pub(crate) struct FieldName {
     pub text: Vec<u8>,
     /// Its position in the schema, if it is of the right type.
     pub position: Option<usize>,
+}
+
+pub(crate) enum Misfit {
+    Unknown,
+    OtherType,
 }
 
 #[derive(Debug)]
@@ -107,6 +115,7 @@ impl Node {
             | NodeKind::Everything
             | NodeKind::Term(..)
             | NodeKind::Pattern(_)
+            | NodeKind::Synonyms(..)
             | NodeKind::Tags(..)
             | NodeKind::Numbers(..)
             | NodeKind::Circle(..)
@@ -155,6 +164,15 @@ pub(crate) struct Syntax<'a> {
 impl<'a> Syntax<'a> {
     pub fn parameter(&self, name: &[u8]) -> Result<&'a [u8]> {
         self.parameters.get(name).copied().ok_or_else(|| refusal!("No such parameter `{}`", shown(name)))
+    }
+
+    /// Why a condition that needs the type `kind` cannot have this field. Dialect 1 takes any field.
+    pub fn misfit(&self, name: &[u8], kind: &str) -> Option<Misfit> {
+        match self.definition.field(name) {
+            _ if self.dialect == 1 => None,
+            Some((_, field)) => (field.kind.name() != kind).then_some(Misfit::OtherType),
+            None => Some(Misfit::Unknown),
+        }
     }
 
     /// `kind` is the name of the type that the condition needs.

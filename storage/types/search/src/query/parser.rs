@@ -4,7 +4,8 @@
 //! words is one operand, `|` binds more than a blank, `@field:` applies to a union, and `-` and `~` reach to the next such sign.
 
 use super::lexer::{Kind, Lexer, Token};
-use super::{NODES_MAX, Node, NodeKind, Origin, Query, Syntax};
+use super::{FieldName, Misfit, NODES_MAX, Node, NodeKind, Origin, Query, Syntax};
+use crate::arguments::float;
 use crate::error::{Result, SearchError, refusal, refuse, shown};
 use crate::schema::{ALL_TEXT, TextMask};
 use crate::text::{Pattern, PatternKind, fold, split_words, unescape};
@@ -27,6 +28,8 @@ pub(super) struct Parser<'a> {
     /// For errors: the last token that had a text, and the offset of the last token.
     last_text: &'a [u8],
     last_offset: usize,
+    /// Where the last name of a field begins.
+    field_offset: usize,
     /// The fields of the enclosing `@field:`.
     fields: Option<TextMask>,
     length: usize,
@@ -45,6 +48,7 @@ impl<'a> Parser<'a> {
             lexer,
             last_text: &[],
             last_offset: 0,
+            field_offset: 0,
             fields: None,
             length,
             depth: 0,
@@ -60,6 +64,9 @@ impl<'a> Parser<'a> {
     pub fn advance(&mut self) -> Token<'a> {
         let token = std::mem::replace(&mut self.token, self.lexer.next());
         self.last_offset = token.offset;
+        if token.kind == Kind::Field {
+            self.field_offset = token.offset;
+        }
         if has_text(token) {
             self.last_text = token.text;
         }
@@ -90,15 +97,30 @@ impl<'a> Parser<'a> {
         SearchError::Refused(format!("Syntax error at offset {offset} near {}", shown(near)).trim_end().to_owned())
     }
 
-    pub fn node(&mut self, kind: NodeKind) -> Result<Node> {
-        self.nodes += 1;
+    /// The field that was named last, for a condition that needs the type `kind`.
+    pub fn field(&self, name: &[u8], kind: &str) -> Result<FieldName> {
+        let place = || format!("at offset {} near {}", self.field_offset, shown(name));
+        match self.syntax.misfit(name, kind) {
+            Some(Misfit::Unknown) => refuse!("Unknown field {}", place()),
+            Some(Misfit::OtherType) => refuse!("Expected a {kind} field {}", place()),
+            None => Ok(self.syntax.field(name, kind)),
+        }
+    }
+
+    pub fn count_nodes(&mut self, count: usize) -> Result<()> {
+        self.nodes += count;
         if self.nodes > NODES_MAX {
             refuse!("The query has more than {NODES_MAX} parts");
         }
+        Ok(())
+    }
+
+    pub fn node(&mut self, kind: NodeKind) -> Result<Node> {
+        self.count_nodes(1)?;
         Ok(Node { fields: self.mask(), ..Node::new(kind) })
     }
 
-    fn mask(&self) -> TextMask {
+    pub fn mask(&self) -> TextMask {
         if self.syntax.definition.options.no_fields {
             ALL_TEXT
         } else {
@@ -117,10 +139,14 @@ impl<'a> Parser<'a> {
 
     /// Reads a word, a number or a parameter.
     pub fn value(&mut self) -> Result<Vec<u8>> {
+        self.escaped_value().map(unescape)
+    }
+
+    fn escaped_value(&mut self) -> Result<&'a [u8]> {
         let token = self.token;
         let value = match token.kind {
-            Kind::Word | Kind::Number => unescape(token.text),
-            Kind::Parameter if self.is_modern() => self.parameter(token.text)?.to_vec(),
+            Kind::Word | Kind::Number => token.text,
+            Kind::Parameter if self.is_modern() => self.parameter(token.text)?,
             Kind::Parameter
             | Kind::Field
             | Kind::Quoted
@@ -143,12 +169,13 @@ impl<'a> Parser<'a> {
             refuse!("The query is longer than {LENGTH_MAX} bytes");
         }
         let root = if self.token.kind == Kind::End { None } else { self.condition()? };
-        let root = root.unwrap_or_else(|| Node::new(NodeKind::Nothing));
-        let is_filtered = !matches!(root.kind, NodeKind::Everything);
+        let is_filtered = !matches!(root, Some(Node { kind: NodeKind::Everything, .. }));
         let nearest =
             if self.is_modern() && self.token.kind == Kind::Arrow { Some(self.nearest(is_filtered)?) } else { None };
         self.expect(Kind::End)?;
-        Ok(Query { root, nearest })
+        // Stop words alone find nothing, but as a filter they leave nothing out.
+        let empty = if nearest.is_some() { NodeKind::Everything } else { NodeKind::Nothing };
+        Ok(Query { root: root.unwrap_or_else(|| Node::new(empty)), nearest })
     }
 
     /// A star can only stand alone.
@@ -235,7 +262,7 @@ impl<'a> Parser<'a> {
             Kind::Word if self.is_at_ismissing() => self.missing().map(Some),
             Kind::Word | Kind::Number | Kind::Parameter => self.words(),
             Kind::Quoted => self.phrase(),
-            Kind::Pattern { .. } => self.pattern(fold).map(Some),
+            Kind::Pattern { .. } => self.text_pattern().map(Some),
             Kind::Sign(b'%') => self.fuzzy().map(Some),
             Kind::Field | Kind::Sign(_) | Kind::Arrow | Kind::Comparison | Kind::End => Err(self.syntax_error()),
         }
@@ -253,9 +280,10 @@ impl<'a> Parser<'a> {
         if self.token.kind == Kind::Comparison {
             return self.comparison(&name).map(Some);
         }
-        let mut mask = self.syntax.definition.text_mask(&name);
+        let mut others = Vec::new();
         while self.accept(b'|') {
-            mask |= self.syntax.definition.text_mask(&unescape(self.expect(Kind::Word)?));
+            self.count_nodes(1)?;
+            others.push((self.token.offset, unescape(self.expect(Kind::Word)?)));
         }
         self.expect(Kind::Sign(b':'))?;
         if self.accept(b'{') {
@@ -263,6 +291,11 @@ impl<'a> Parser<'a> {
         }
         if self.accept(b'[') {
             return self.bracketed(&name).map(Some);
+        }
+        let mut mask = 0;
+        for (offset, name) in std::iter::once((self.field_offset, name)).chain(others) {
+            self.field_offset = offset;
+            mask |= self.syntax.definition.text_mask(&self.field(&name, "TEXT")?.text);
         }
         let outer = self.fields;
         self.fields = Some(mask & outer.unwrap_or(ALL_TEXT));
@@ -281,21 +314,21 @@ impl<'a> Parser<'a> {
 
     fn word(&mut self) -> Parsed {
         let token = self.token;
-        let term = fold(&self.value()?);
+        let text = self.escaped_value()?;
+        let term = fold(&unescape(text));
         if term.is_empty() {
             return self.empty_text().map(Some);
-        }
-        if self.syntax.language.is_chinese() && !term.is_ascii() {
-            return self.phrase_of(&term);
         }
         if token.kind == Kind::Word && self.is_stop_word(&term) {
             return Ok(None);
         }
-        let origin = if token.kind == Kind::Number && self.is_modern() { Origin::Verbatim } else { Origin::Word };
-        self.node(NodeKind::Term(term, origin)).map(Some)
+        let is_number = token.kind == Kind::Number || (token.kind == Kind::Parameter && float(&term).is_some());
+        let origin = if is_number && self.is_modern() { Origin::Verbatim } else { Origin::Word };
+        let word = self.node(NodeKind::Term(term, origin))?;
+        self.or_chinese_words(word, text)
     }
 
-    fn is_stop_word(&self, term: &[u8]) -> bool {
+    pub fn is_stop_word(&self, term: &[u8]) -> bool {
         !self.syntax.keeps_stop_words && self.syntax.definition.stop_words.contains(term)
     }
 
@@ -323,35 +356,41 @@ impl<'a> Parser<'a> {
                 terms.push(self.node(NodeKind::Term(term, Origin::Verbatim))?);
             }
         }
-        if terms.len() <= usize::from(!self.is_modern()) {
-            return Ok(terms.pop());
-        }
-        self.node(NodeKind::Phrase(terms)).map(Some)
+        let is_plain = terms.len() <= usize::from(!self.is_modern());
+        let phrase = if is_plain { terms.pop() } else { Some(self.node(NodeKind::Phrase(terms))?) };
+        phrase.map(|phrase| self.or_chinese_phrase(phrase, text)).transpose()
     }
 
-    /// `normalize` gives a text the form that the field's terms have.
-    pub fn pattern(&mut self, normalize: fn(&[u8]) -> Vec<u8>) -> Result<Node> {
+    /// Reads a pattern's kind, and its text with the escapes.
+    pub fn escaped_pattern(&mut self) -> Result<(PatternKind, &'a [u8])> {
         let Token { kind: Kind::Pattern { kind, is_parameter }, text, .. } = self.token else {
             return Err(self.syntax_error());
         };
-        let text = match (is_parameter, kind) {
-            (true, _) if !self.is_modern() => return Err(self.syntax_error()),
-            (true, _) => normalize(self.parameter(text)?),
-            (false, PatternKind::Wildcard) => normalize(text),
-            (false, _) => normalize(&unescape(text)),
-        };
+        if is_parameter && !self.is_modern() {
+            return Err(self.syntax_error());
+        }
         self.advance();
-        self.pattern_node(Pattern { kind, text })
+        Ok((kind, if is_parameter { self.parameter(text)? } else { text }))
+    }
+
+    fn text_pattern(&mut self) -> Result<Node> {
+        let (kind, text) = self.escaped_pattern()?;
+        let pattern = self.pattern(kind, text, fold)?;
+        self.or_chinese_pattern(pattern, kind, text)
     }
 
     fn fuzzy(&mut self) -> Result<Node> {
         let distance = (0..3).take_while(|_| self.accept(b'%')).count();
-        let text = fold(&self.value()?);
+        let text = self.escaped_value()?;
         (0..distance).try_for_each(|_| self.expect(Kind::Sign(b'%')).map(drop))?;
-        self.pattern_node(Pattern { kind: PatternKind::Fuzzy(distance), text })
+        let pattern = self.pattern(PatternKind::Fuzzy(distance), text, fold)?;
+        self.or_chinese_pattern(pattern, PatternKind::Fuzzy(distance), text)
     }
 
-    fn pattern_node(&mut self, pattern: Pattern) -> Result<Node> {
+    /// `normalize` gives a text the form that the field's terms have. A wildcard keeps its escapes, for `\*` and `\?`.
+    pub fn pattern(&mut self, kind: PatternKind, text: &[u8], normalize: fn(&[u8]) -> Vec<u8>) -> Result<Node> {
+        let text = if kind == PatternKind::Wildcard { normalize(text) } else { normalize(&unescape(text)) };
+        let pattern = Pattern { kind, text };
         if pattern.text.len() > Pattern::LENGTH_MAX {
             return Err(refusal!("A pattern is limited to {} bytes", Pattern::LENGTH_MAX));
         }

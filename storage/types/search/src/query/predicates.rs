@@ -40,7 +40,7 @@ impl Parser<'_> {
 
     /// Reads what follows `@name:{`.
     pub(super) fn tags(&mut self, name: &[u8]) -> Result<Node> {
-        let field = self.syntax.field(name, "TAG");
+        let field = self.field(name, "TAG")?;
         let keeps_case = matches!(self.kind_of(&field), Some(FieldKind::Tag { is_case_sensitive: true, .. }));
         let normalize = if keeps_case { <[u8]>::to_vec } else { fold };
         let mut tags = Vec::new();
@@ -53,7 +53,8 @@ impl Parser<'_> {
 
     fn tag(&mut self, field: &FieldName, normalize: fn(&[u8]) -> Vec<u8>) -> Result<Node> {
         if matches!(self.token.kind, Kind::Pattern { .. }) {
-            return self.pattern(normalize);
+            let (kind, text) = self.escaped_pattern()?;
+            return self.pattern(kind, text, normalize);
         }
         let tag = if self.token.kind == Kind::Quoted { unescape(self.advance().text) } else { self.tag_words()? };
         if tag.is_empty()
@@ -90,10 +91,10 @@ impl Parser<'_> {
         let is_single = self.is_modern() && !low.is_exclusive && self.token.kind == Kind::Sign(b']');
         let high = if is_single { low } else { self.bound()? };
         if matches!(self.token.kind, Kind::Sign(b']') | Kind::End) {
-            return Ok(NodeKind::Numbers(self.syntax.field(name, "NUMERIC"), NumberRange { low, high }));
+            return Ok(NodeKind::Numbers(self.field(name, "NUMERIC")?, NumberRange { low, high }));
         }
         let (radius, unit) = (self.number()?, self.value()?);
-        Ok(NodeKind::Circle(self.syntax.field(name, "GEO"), Circle::new(low.value, high.value, radius, &unit)?))
+        Ok(NodeKind::Circle(self.field(name, "GEO")?, Circle::new(low.value, high.value, radius, &unit)?))
     }
 
     fn bound(&mut self) -> Result<Bound> {
@@ -123,7 +124,7 @@ impl Parser<'_> {
             b'>' => NumberRange { low: bound, high: open(f64::INFINITY) },
             _ => NumberRange { low: bound, high: bound },
         };
-        let node = self.predicate(NodeKind::Numbers(self.syntax.field(name, "NUMERIC"), range))?;
+        let node = self.predicate(NodeKind::Numbers(self.field(name, "NUMERIC")?, range))?;
         if operator == b"!=" { self.predicate(NodeKind::Not(Box::new(node))) } else { Ok(node) }
     }
 
@@ -134,7 +135,7 @@ impl Parser<'_> {
         let Some(relation) = Relation::parse(word.text) else {
             refuse!("Syntax error: Expecting a geoshape predicate at offset {offset}");
         };
-        let (field, text) = (self.syntax.field(name, "GEOSHAPE"), self.parameter(parameter)?);
+        let (field, text) = (self.field(name, "GEOSHAPE")?, self.parameter(parameter)?);
         let system = if let Some(FieldKind::Shape(system)) = self.kind_of(&field) { system } else { Surface::Flat };
         let shape = Shape::parse(text, system).map_err(|error| refusal!("Error querying geoshape index: {error}"))?;
         let shown = format!("{} {}", shown(word.text).to_ascii_uppercase(), shown(text));
@@ -154,6 +155,7 @@ impl Parser<'_> {
         let text = unescape(self.advance().text);
         self.expect(Kind::Sign(b')'))?;
         let field = self.syntax.definition.field(&text);
+        self.field(&text, field.map_or("", |(_, field)| field.kind.name()))?;
         if field.is_some_and(|(_, field)| !field.indexes_missing) {
             refuse!("'ismissing' requires field '{}' to be defined with 'INDEXMISSING'", shown(&text));
         }

@@ -81,7 +81,13 @@ impl VectorQuery {
         Ok(())
     }
 
+    fn refuse_repeat(&self, option: &[u8]) -> Result<()> {
+        let is_repeated = self.options.iter().any(|(earlier, _)| is(option, earlier));
+        if is_repeated { Err(bad_option("Parameter was specified twice")) } else { Ok(()) }
+    }
+
     pub fn set_epsilon(&mut self, value: &[u8]) -> Result<()> {
+        self.refuse_repeat(b"EPSILON")?;
         if self.is_flat() {
             return Err(bad_option(INVALID_OPTION));
         }
@@ -111,6 +117,7 @@ impl Nearest {
     pub fn set_option(&mut self, name: &[u8], value: &[u8]) -> Result<()> {
         let positive = || unsigned(value).filter(|number| *number > 0).ok_or_else(|| bad_option(INVALID_VALUE));
         let schema = self.query.schema;
+        self.query.refuse_repeat(name)?;
         match keyword(name).as_str() {
             "EF_RUNTIME" if schema.algorithm != Algorithm::Flat => self.width = Some(positive()?),
             "SEARCH_WINDOW_SIZE" | "SEARCH_BUFFER_CAPACITY" if schema.is_svs() => {
@@ -188,6 +195,7 @@ impl Parser<'_> {
 
     fn vector_query(&mut self, field: &[u8]) -> Result<VectorQuery> {
         let parameter = self.expect(Kind::Parameter)?;
+        self.field(field, "VECTOR")?;
         VectorQuery::new(field, parameter, self.parameter(parameter)?, &self.syntax)
     }
 

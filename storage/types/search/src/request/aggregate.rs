@@ -53,7 +53,7 @@ impl CursorOptions {
 }
 
 /// The steps of a pipeline as they are read.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Steps<'a> {
     pub builder: PipelineBuilder,
     /// The words of LOAD. What it names has the form that the key has, not the one for sorting.
@@ -103,7 +103,8 @@ impl<'a> Steps<'a> {
                         late_columns.push((position, score));
                         Column::Late
                     }
-                    None => columns.named(name, !self.loaded.contains(&name[..]) && !self.loaded.contains(&b"*"[..])),
+                    None if self.loaded.contains(&b"*"[..]) => columns.beside_all(name),
+                    None => columns.named(name, !self.loaded.contains(&name[..])),
                 },
             })?;
         }

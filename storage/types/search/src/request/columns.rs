@@ -28,6 +28,8 @@ pub(super) enum Column {
     Distance(Distance),
     /// A field's first number or its sortable text, from the index.
     Recorded(usize),
+    /// A NUMERIC field of a hash, for steps that compute with its number, while the row shows its text.
+    Written(usize, Arc<Field>),
     /// A field of the schema, or any other, from the key.
     Field(Arc<Field>),
     Other(Source),
@@ -119,7 +121,8 @@ impl Columns {
             Some((position, field)) => {
                 let is_kept_as_it_is =
                     is_hash && (field.is_numeric() || field.is_unnormalized) && field.text().is_none();
-                let is_kept_for_sorting = is_for_sorting && (field.is_sortable || field.is_numeric());
+                let is_kept_for_sorting =
+                    is_for_sorting && (field.is_sortable || field.is_numeric()) && (is_hash || !self.shows_all_matches);
                 let is_recorded = is_kept_as_it_is || is_kept_for_sorting;
                 if is_recorded {
                     Column::Recorded(position)
@@ -132,14 +135,27 @@ impl Columns {
         }
     }
 
+    /// The column of a name beside all of a key's fields. It hides the hash's field of that name, so it shows the same bytes.
+    pub(super) fn beside_all(&self, name: &[u8]) -> Column {
+        let column = self.named(name, false);
+        if let Column::Recorded(position) = column
+            && self.definition.fields[position].is_numeric()
+        {
+            return Column::Written(position, self.definition.fields[position].clone());
+        }
+        column
+    }
+
     pub fn needs_content(&self) -> bool {
-        self.columns.iter().any(|column| matches!(column, Column::Field(_) | Column::Other(_) | Column::All))
+        self.columns.iter().any(|column| column.source().is_some() || matches!(column, Column::All))
     }
 
     /// The positions of the fields that it takes from the index.
     pub fn indexed_fields(&self) -> impl Iterator<Item = usize> {
         self.columns.iter().filter_map(|column| {
-            if let Column::Recorded(field) | Column::Distance(Distance { field, .. }) = column {
+            if let Column::Recorded(field) | Column::Written(field, _) | Column::Distance(Distance { field, .. }) =
+                column
+            {
                 Some(*field)
             } else {
                 None
@@ -217,7 +233,7 @@ impl Columns {
                     row.index.values(*field).vectors().and_then(|vectors| vectors.distance_to(row.doc, vector));
                 distance.filter(|distance| radius.is_none_or(|radius| *distance <= radius)).map(Value::Number)
             }
-            Column::Late | Column::Field(_) | Column::Other(_) | Column::All => None,
+            Column::Late | Column::Written(..) | Column::Field(_) | Column::Other(_) | Column::All => None,
         };
         value.unwrap_or_default()
     }
@@ -229,7 +245,12 @@ impl Columns {
                 .filter(|field| field.is_live(row.now_ms))
                 .map_or(Value::Missing, |field| Value::text(field.value)),
             (Some(Content::Json(document)), Some(source)) => {
-                self.of_matches(&source.select(document)?, budget, memory)?
+                let is_sortable = matches!(column, Column::Field(field) if field.is_sortable);
+                match source.select(document)?[..] {
+                    // As in Redis, the only value of a SORTABLE field is in no array.
+                    [only] if is_sortable && only.container().is_none() => of_json(only),
+                    ref matches => self.of_matches(matches, budget, memory)?,
+                }
             }
             (Some(content), None) if matches!(column, Column::All) => {
                 return self.all(content, row.now_ms, budget, memory);
@@ -239,6 +260,9 @@ impl Columns {
         match (column, &self.highlighter, &value) {
             (Column::Field(field), Some(highlighter), Value::Text(text)) => {
                 highlighter.apply(field, text, budget, memory)
+            }
+            (Column::Written(position, _), _, Value::Text(_)) => {
+                Ok(Value::matches(self.recorded(&Column::Recorded(*position), row), value))
             }
             _ => Ok(value),
         }
@@ -298,7 +322,7 @@ impl Columns {
 impl Column {
     fn source(&self) -> Option<&Source> {
         match self {
-            Self::Field(field) => Some(&field.source),
+            Self::Field(field) | Self::Written(_, field) => Some(&field.source),
             Self::Other(source) => Some(source),
             Self::Key | Self::Late | Self::Terms | Self::Distance(_) | Self::Recorded(_) | Self::All => None,
         }

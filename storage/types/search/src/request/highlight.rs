@@ -2,11 +2,12 @@
 
 use crate::arguments::{Arguments, unsigned};
 use crate::budget::Budget;
-use crate::error::Result;
+use crate::error::{Result, refuse, shown};
 use crate::query::{Node, NodeKind};
-use crate::schema::Field;
+use crate::schema::{Definition, Field};
 use crate::text::{
-    Language, Pattern, SOUND_MARK, STEM_MARK, StopWords, Tokens, Verdict, fold_into, is_separator, phonetic,
+    Language, Pattern, SOUND_MARK, STEM_MARK, StopWords, Tokens, Verdict, fold_into, is_ideograph, is_separator,
+    phonetic,
 };
 use simurgh_aggregation::Value;
 use simurgh_protocol::meter::Meter;
@@ -120,6 +121,8 @@ pub(super) struct Highlighter {
     highlight: Option<Highlight>,
     summary: Option<Summary>,
     terms: BTreeSet<Vec<u8>>,
+    /// Chinese characters that are wanted only side by side.
+    pairs: BTreeSet<Vec<u8>>,
     patterns: Vec<Pattern>,
     language: Language,
     stop_words: StopWords,
@@ -133,15 +136,42 @@ impl Highlighter {
         language: Language,
         stop_words: StopWords,
     ) -> Self {
-        let (mut terms, mut patterns) = (BTreeSet::new(), Vec::new());
-        root.visit_positive(&mut |node| {
-            if let NodeKind::Term(term, _) = &node.kind {
-                terms.insert(term.clone());
-            } else if let NodeKind::Pattern(pattern) = &node.kind {
-                patterns.push(pattern.clone());
-            }
-        });
-        Self { highlight, summary, terms, patterns, language, stop_words }
+        let (terms, pairs, patterns) = Default::default();
+        let mut highlighter = Self { highlight, summary, terms, pairs, patterns, language, stop_words };
+        highlighter.want(root);
+        highlighter
+    }
+
+    fn want(&mut self, node: &Node) {
+        let ideograph = |node: &Node| {
+            if let NodeKind::Term(term, _) = &node.kind { is_ideograph(term).then(|| term.clone()) } else { None }
+        };
+        if let NodeKind::Term(term, _) = &node.kind {
+            self.terms.insert(term.clone());
+        } else if let NodeKind::Synonyms(_, members) = &node.kind {
+            self.terms.extend(members.iter().cloned());
+        } else if let NodeKind::Pattern(pattern) = &node.kind {
+            self.patterns.push(pattern.clone());
+        } else if let NodeKind::Phrase(pieces) = &node.kind
+            && node.slop.is_none()
+            && let Some(characters) =
+                pieces.iter().map(ideograph).collect::<Option<Vec<_>>>().filter(|all| all.len() > 1)
+        {
+            self.pairs.extend(characters.windows(2).map(<[_]>::concat));
+        } else if !matches!(node.kind, NodeKind::Not(_)) {
+            node.children().iter().for_each(|child| self.want(child));
+        }
+    }
+
+    /// Refuses a name after FIELDS that neither the schema nor RETURN has.
+    pub fn check_fields(&self, definition: &Definition, returned: &[Option<Vec<u8>>]) -> Result<()> {
+        let highlighted = self.highlight.iter().flat_map(|highlight| &highlight.fields);
+        let mut names = highlighted.chain(self.summary.iter().flat_map(|summary| &summary.fields));
+        let is_known = |name| definition.field(name).is_some() || returned.iter().flatten().any(|other| other == name);
+        match names.find(|name| !is_known(name)) {
+            Some(name) => refuse!("No such property `{}`", shown(name)),
+            None => Ok(()),
+        }
     }
 
     pub fn apply(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>, mut memory: Meter) -> Result<Value> {
@@ -166,17 +196,26 @@ impl Highlighter {
     }
 
     fn matches(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>) -> Result<Vec<Match>> {
-        let (mut matches, mut term, mut word) = (Vec::new(), Vec::new(), 0);
+        let (mut matches, mut term, mut word, mut previous) = (Vec::<Match>::new(), Vec::new(), 0, 0);
         for place in Tokens::new(text, self.language) {
             term.clear();
-            fold_into(&mut term, &text[place.clone()]);
+            fold_into(&mut term, &text[place.clone()], self.language);
             budget.spend(WORD_STEPS + self.patterns.iter().map(|pattern| pattern.steps(&term)).sum::<usize>())?;
             if self.stop_words.contains(&term) {
                 continue;
             }
-            if self.is_wanted(field, &term) {
-                matches.push(Match { place, word });
+            let start = if self.pairs.contains(&text[previous..place.end]) {
+                Some(previous)
+            } else {
+                self.is_wanted(field, &term).then_some(place.start)
+            };
+            match (start, matches.last_mut()) {
+                // Only Chinese characters touch, and those get one pair of tags.
+                (Some(start), Some(last)) if last.place.end >= start => last.place.end = place.end,
+                (Some(start), _) => matches.push(Match { place: start..place.end, word }),
+                (None, _) => {}
             }
+            previous = place.start;
             word += 1;
         }
         Ok(matches)

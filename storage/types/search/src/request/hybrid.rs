@@ -26,6 +26,8 @@ pub(crate) struct Hybrid {
     pub is_sorted: bool,
     /// Its late inputs are the scores of the text, of the vector, and the fused one under two names.
     pub flow: Flow,
+    /// The same without its last LIMIT, if it filters or groups. Its rows are the total.
+    pub counted_flow: Option<Flow>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -71,8 +73,8 @@ impl Hybrid {
         let vectors = given.vector_search(query, setting, options)?;
         let (fusion, window) = given.fusion(setting.settings.search_results_max)?;
         let is_sorted = !given.is_unsorted;
-        let flow = given.flow(&text, setting, options)?;
-        Ok(Self { text, vectors, target, metric, fusion, window, is_sorted, flow })
+        let (flow, counted_flow) = given.flows(&text, setting, options)?;
+        Ok(Self { text, vectors, target, metric, fusion, window, is_sorted, flow, counted_flow })
     }
 
     /// A distance as a score that is 1 for equal vectors, and falls as they part.
@@ -196,10 +198,13 @@ impl<'a> Given<'a> {
 
     fn vector_query(&self, setting: Setting<'_>, options: &Options<'_>) -> Result<VectorQuery> {
         let syntax = options.syntax(&setting.entry.definition);
-        let Some(parameter) = self.vector.strip_prefix(b"$") else {
-            refuse!("Invalid vector argument, expected a parameter name starting with $");
-        };
-        VectorQuery::new(self.field, parameter, syntax.parameter(parameter)?, &syntax)
+        let in_place = || VectorQuery::new(self.field, b"", self.vector, &syntax);
+        let Some(name) = self.vector.strip_prefix(b"$") else { return in_place() };
+        match syntax.parameter(name) {
+            Ok(blob) => VectorQuery::new(self.field, name, blob, &syntax),
+            // The first byte of a vector may be a dollar sign too.
+            Err(error) => in_place().map_err(|_| error),
+        }
     }
 
     fn vector_search(
@@ -209,6 +214,10 @@ impl<'a> Given<'a> {
         options: &Options<'_>,
     ) -> Result<Selection> {
         let mut selection = subquery(self.filter.unwrap_or(b"*"), setting, options)?;
+        if matches!(selection.query.root.kind, NodeKind::Nothing) {
+            // The filter has only stop words.
+            selection.query.root.kind = NodeKind::Everything;
+        }
         if let Some([_, alias]) = self.vector_options.extract_if(.., |[name, _]| is(name, "YIELD_SCORE_AS")).last() {
             self.aliases[1] = Some(alias);
         }
@@ -272,7 +281,7 @@ impl<'a> Given<'a> {
     }
 
     /// Without LOAD, a row has its key and its fused score.
-    fn flow(mut self, text: &Selection, setting: Setting<'_>, options: &Options<'_>) -> Result<Flow> {
+    fn flows(mut self, text: &Selection, setting: Setting<'_>, options: &Options<'_>) -> Result<(Flow, Option<Flow>)> {
         let mut given: Vec<&[u8]> = Vec::new();
         if !self.steps.builder.has_load() {
             given.extend([b"__key", self.aliases[2].unwrap_or(SCORE)]);
@@ -288,6 +297,9 @@ impl<'a> Given<'a> {
             fused.unwrap_or(b"__combined_score"),
             SCORE,
         ];
-        self.steps.build(&given, &late, &text.query, setting, options)
+        let build = |steps: Steps<'_>| steps.build(&given, &late, &text.query, setting, options);
+        let mut counted = self.steps.builder.changes_count().then(|| self.steps.clone());
+        counted.iter_mut().for_each(|steps| steps.builder.lift_limit());
+        Ok((build(self.steps)?, counted.map(build).transpose()?))
     }
 }

@@ -70,7 +70,9 @@ impl<'a> Options<'a> {
             "DIALECT" => self.dialect = parse_dialect(arguments.next())?,
             "PARAMS" => self.parse_parameters(arguments.list(&option)?)?,
             "TIMEOUT" => self.timeout_ms = parse_timeout(arguments.next())?,
-            "FORMAT" => self.format = parse_format(arguments.value(&option)?)?,
+            "FORMAT" => {
+                self.format = parse_format(arguments.next().ok_or_else(|| refusal!("Need an argument for FORMAT"))?)?
+            }
             "SCORER" => {
                 let name = arguments.value(&option)?;
                 self.scorer = Scorer::named(name).ok_or_else(|| refusal!("No such scorer {}", shown(name)))?;

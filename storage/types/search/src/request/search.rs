@@ -8,10 +8,13 @@ use crate::arguments::{Arguments, float, keyword, unsigned};
 use crate::error::{Result, refusal, refuse, shown};
 use crate::geo::Circle;
 use crate::matching::Selection;
-use crate::query::{Node, NodeKind, NumberRange, Query, Syntax, parse_bound};
+use crate::query::{FieldName, Misfit, Node, NodeKind, NumberRange, Query, Syntax, parse_bound};
 use crate::schema::{Definition, FIELDS_MAX, KeyKind};
 use simurgh_aggregation::Format;
 use std::sync::Arc;
+
+/// The hits of a search without LIMIT.
+const PAGE: usize = 10;
 
 #[derive(Debug)]
 pub(crate) struct Search {
@@ -66,6 +69,7 @@ impl Search {
         if given.explains && !given.has_scores {
             refuse!("EXPLAINSCORE must be accompanied with WITHSCORES");
         }
+        given.limit.get_or_insert((0, PAGE.min(setting.settings.search_results_max)));
         let mut selection = options.selection(words[0], setting)?;
         given.add_filters(&mut selection.query.root, &options.syntax(&setting.entry.definition))?;
         Self::new(selection, given, &setting.entry.definition, options)
@@ -77,7 +81,7 @@ impl Search {
         definition: &Arc<Definition>,
         options: &Options<'_>,
     ) -> Result<Self> {
-        let (offset, count) = given.limit.unwrap_or((0, 10));
+        let (offset, count) = given.limit.unwrap_or_default();
         let is_scored = count > 0 && (given.has_scores || given.sort_by.is_none());
         let mut search = Self {
             sort_by: given
@@ -103,8 +107,10 @@ impl Search {
                 refuse!("Cannot use highlight/summarize because NOOFSETS was specified at index level");
             }
             let (root, stop_words) = (&search.selection.query.root, definition.stop_words.clone());
-            search.columns.highlighter =
-                Some(Highlighter::new(given.highlight, given.summary, root, options.language(definition), stop_words));
+            let highlighter =
+                Highlighter::new(given.highlight, given.summary, root, options.language(definition), stop_words);
+            highlighter.check_fields(definition, &search.names)?;
+            search.columns.highlighter = Some(highlighter);
         }
         Ok(search)
     }
@@ -115,23 +121,27 @@ impl Search {
         let first: Vec<Vec<u8>> = yielded.chain(given.sort_by.map(|(name, _)| name.to_vec())).collect();
         let Some(returned) = &given.returned else {
             for name in &first {
-                self.add_column(name, name, definition.kind() == KeyKind::Json)?;
+                let column = match definition.kind() {
+                    KeyKind::Hash => self.columns.beside_all(name),
+                    KeyKind::Json => self.columns.named(name, true),
+                };
+                self.add_column(name, column)?;
             }
             self.names.push(None);
             return self.columns.push(Column::All);
         };
         for name in first.iter().filter(|name| returned.contains(&(name, name))) {
-            self.add_column(name, name, false)?;
+            self.add_column(name, self.columns.named(name, false))?;
         }
-        returned.iter().try_for_each(|(source, name)| self.add_column(source, name, false))
+        returned.iter().try_for_each(|(source, name)| self.add_column(name, self.columns.named(source, false)))
     }
 
-    fn add_column(&mut self, source: &[u8], name: &[u8], is_for_sorting: bool) -> Result<()> {
+    fn add_column(&mut self, name: &[u8], column: Column) -> Result<()> {
         if self.names.iter().any(|taken| taken.as_deref() == Some(name)) {
             return Ok(());
         }
         self.names.push(Some(name.to_vec()));
-        self.columns.push(self.columns.named(source, is_for_sorting))
+        self.columns.push(column)
     }
 
     /// How many of the first hits can be in the reply.
@@ -169,6 +179,10 @@ impl<'a> Given<'a> {
                     !arguments.accept("ASC") && arguments.accept("DESC"),
                 ));
             }
+            "MAX" if self.sort_by.is_some() => refuse!("SORTBY MAX is not supported by FT.SEARCH"),
+            "ADDSCORES" => refuse!("ADDSCORES is not supported on FT.SEARCH"),
+            "FILTER" if arguments.rest().len() < 3 => refuse!("FILTER requires 3 arguments"),
+            "GEOFILTER" if arguments.rest().len() < 5 => refuse!("GEOFILTER requires 5 arguments"),
             "RETURN" => parse_returned(arguments.list(&option)?, self.returned.get_or_insert_default())?,
             "FILTER" => self.number_filters.push(arguments.take(3, &option)?),
             "GEOFILTER" => self.geo_filters.push(arguments.take(5, &option)?),
@@ -186,18 +200,29 @@ impl<'a> Given<'a> {
         for words in &self.number_filters {
             let bound = |word, end| parse_bound(word).ok_or_else(|| refusal!("Bad {end} range: {}", shown(word)));
             let range = NumberRange { low: bound(words[1], "lower")?, high: bound(words[2], "upper")? };
-            root.restrict(Node::new(NodeKind::Numbers(syntax.field(words[0], "NUMERIC"), range)));
+            root.restrict(Node::new(NodeKind::Numbers(filtered_field(words[0], "NUMERIC", syntax)?, range)));
         }
         for words in &self.geo_filters {
             let number = |word, name| {
                 float(word)
                     .ok_or_else(|| refusal!("Bad arguments for <{name}>: Could not convert argument to expected type"))
             };
+            if !Circle::is_unit(words[4]) {
+                refuse!("Unknown distance unit {}", shown(words[4]));
+            }
             let circle =
                 Circle::new(number(words[1], "lon")?, number(words[2], "lat")?, number(words[3], "radius")?, words[4])?;
-            root.restrict(Node::new(NodeKind::Circle(syntax.field(words[0], "GEO"), circle)));
+            root.restrict(Node::new(NodeKind::Circle(filtered_field(words[0], "GEO", syntax)?, circle)));
         }
         Ok(())
+    }
+}
+
+fn filtered_field(name: &[u8], kind: &str, syntax: &Syntax<'_>) -> Result<FieldName> {
+    match syntax.misfit(name, kind) {
+        Some(Misfit::Unknown) => refuse!("Unknown Field '{}'", shown(name)),
+        Some(Misfit::OtherType) => refuse!("Field is not a {} field, field: {}", kind.to_lowercase(), shown(name)),
+        None => Ok(syntax.field(name, kind)),
     }
 }
 

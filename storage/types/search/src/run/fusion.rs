@@ -7,7 +7,7 @@ use super::ranking::Order;
 use crate::budget::Budget;
 use crate::collections::Key;
 use crate::error::Result;
-use crate::request::{Fusion, Hybrid, Request};
+use crate::request::{Flow, Fusion, Hybrid, Request};
 use simurgh_aggregation::Rows;
 use simurgh_protocol::meter::Meter;
 use std::collections::BTreeMap;
@@ -31,14 +31,18 @@ pub(super) fn fuse(
         list.rows.iter().for_each(|row| scores.entry(row.hit.key.clone()).or_default()[search] = Some(row.hit.score));
     }
     if request.cursor.is_some() {
-        let text = run(request, hybrid, text.rows, &scores, budget)?;
-        return Ok(Contents::TwoCursors(Box::new([text, run(request, hybrid, vectors.rows, &scores, budget)?])));
+        let text = run(request, &hybrid.flow, text.rows, &scores, budget)?;
+        return Ok(Contents::TwoCursors(Box::new([text, run(request, &hybrid.flow, vectors.rows, &scores, budget)?])));
     }
     let mut fused = List { rows: add_up(hybrid.fusion, [text.rows, vectors.rows]), ..List::default() };
     if hybrid.is_sorted {
         fused.sort_rows(Order::Score, budget)?;
     }
-    Ok(Contents::Fused { total: fused.rows.len(), rows: run(request, hybrid, fused.rows, &scores, budget)? })
+    let total = match &hybrid.counted_flow {
+        Some(flow) => run(request, flow, fused.rows.clone(), &scores, budget)?.len(),
+        None => fused.rows.len(),
+    };
+    Ok(Contents::Fused { total, rows: run(request, &hybrid.flow, fused.rows, &scores, budget)? })
 }
 
 /// One row for each key, with its fused score, in the order of the keys.
@@ -57,8 +61,8 @@ fn add_up(fusion: Fusion, searches: [Vec<Row>; 2]) -> Vec<Row> {
     fused.into_values().collect()
 }
 
-fn run(request: &Request, hybrid: &Hybrid, rows: Vec<Row>, scores: &Scores, budget: &mut Budget<'_>) -> Result<Rows> {
-    let mut feeder = Feeder::new(&hybrid.flow, request.seed, Meter::new(request.bytes_max));
+fn run(request: &Request, flow: &Flow, rows: Vec<Row>, scores: &Scores, budget: &mut Budget<'_>) -> Result<Rows> {
+    let mut feeder = Feeder::new(flow, request.seed, Meter::new(request.bytes_max));
     for Row { hit, mut values } in rows {
         let [of_text, of_vector] = scores[&hit.key];
         feeder.push(&mut values, &[of_text, of_vector, Some(hit.score), Some(hit.score)], budget)?;

@@ -101,7 +101,7 @@ impl Field {
         while field.parse_option(arguments)? {}
         while field.parse_last_option(arguments, definition.kind()) {}
         if field.indexes_missing && !field.is_indexed {
-            refuse!("'Field cannot be defined with both `NOINDEX` and `INDEXMISSING` `{}` '", shown(name));
+            refuse!("Field `{}` cannot be defined with both `NOINDEX` and `INDEXMISSING`", shown(name));
         }
         Ok(field)
     }
@@ -128,12 +128,12 @@ impl Field {
         let keeps_case = match self.kind {
             FieldKind::Vector(_) | FieldKind::Shape(_) => return false,
             FieldKind::Numeric => true,
-            FieldKind::Tag { is_case_sensitive, .. } => is_case_sensitive || key_kind == KeyKind::Json,
+            FieldKind::Tag { is_case_sensitive, .. } => is_case_sensitive,
             FieldKind::Text(_) | FieldKind::Geo => false,
         };
         if arguments.accept("SORTABLE") {
             self.is_sortable = true;
-            self.is_unnormalized = arguments.accept("UNF") || keeps_case;
+            self.is_unnormalized = arguments.accept("UNF") || keeps_case || key_kind == KeyKind::Json;
         } else if arguments.accept("NOINDEX") {
             self.is_indexed = false;
         } else {

@@ -43,6 +43,8 @@ pub struct Definition {
     name: Vec<u8>,
     /// The words of FT.CREATE after the name, then those of each FT.ALTER after ADD.
     pub(crate) statements: Vec<Arc<[Vec<u8>]>>,
+    /// The statements after so many had SKIPINITIALSCAN. A later build reads all keys anyway, so equality ignores this.
+    pub(crate) scanned_statements: usize,
     kind: KeyKind,
     prefixes: Vec<Vec<u8>>,
     pub(crate) filter: Option<Arc<Filter>>,
@@ -65,7 +67,6 @@ pub(crate) struct Options {
     pub no_fields: bool,
     pub no_frequencies: bool,
     pub is_wide: bool,
-    pub skips_initial_scan: bool,
     pub indexes_all: bool,
 }
 
@@ -108,10 +109,16 @@ impl Definition {
         self.temporary_seconds
     }
 
-    /// Whether FT.CREATE had SKIPINITIALSCAN, and no FT.ALTER has followed.
+    /// Whether FT.CREATE or the last FT.ALTER had SKIPINITIALSCAN, so that an index may lack older keys or their new fields.
     #[must_use]
     pub fn skips_initial_scan(&self) -> bool {
-        self.options.skips_initial_scan && self.statements.len() == 1
+        self.scanned_statements < self.statements.len()
+    }
+
+    /// Whether all that was said since `old`, which it continues, or else from the beginning, had SKIPINITIALSCAN. Then no key is to be read.
+    #[must_use]
+    pub fn follows_without_scan(&self, old: Option<&Self>) -> bool {
+        self.scanned_statements <= old.map_or(0, |old| old.statements.len())
     }
 
     /// Whether a field's JSON path has `..`, which may visit a value many times.
@@ -137,7 +144,7 @@ impl Definition {
 
     /// Reads the words of FT.CREATE after the name.
     pub(crate) fn parse(name: &[u8], words: &[&[u8]]) -> Result<Self> {
-        let mut definition = Self { name: name.to_vec(), score: 1.0, ..Self::default() };
+        let mut definition = Self { name: name.to_vec(), score: 1.0, scanned_statements: 1, ..Self::default() };
         definition.note_statement(words)?;
         let mut arguments = Arguments::new(words);
         let mut sources = Sources::default();
@@ -155,9 +162,12 @@ impl Definition {
     }
 
     /// The definition after FT.ALTER has added these fields.
-    pub(crate) fn altered(&self, words: &[&[u8]]) -> Result<Self> {
+    pub(crate) fn altered(&self, words: &[&[u8]], skips_scan: bool) -> Result<Self> {
         let mut definition = self.clone();
         definition.note_statement(words)?;
+        if !skips_scan {
+            definition.scanned_statements = definition.statements.len();
+        }
         let text_fields_max = if self.options.is_wide { TEXT_FIELDS_MAX } else { NARROW_TEXT_FIELDS_MAX };
         definition.add_fields(Arguments::new(words), text_fields_max)?;
         Ok(definition.with_hash_fields())
@@ -207,7 +217,7 @@ impl Definition {
             "NOHL" => self.options.no_highlights = true,
             "NOFIELDS" => self.options.no_fields = true,
             "NOFREQS" => self.options.no_frequencies = true,
-            "SKIPINITIALSCAN" => self.options.skips_initial_scan = true,
+            "SKIPINITIALSCAN" => self.scanned_statements = 0,
             "INDEXALL" if arguments.accept("ENABLE") => self.options.indexes_all = true,
             "INDEXALL" if arguments.accept("DISABLE") => self.options.indexes_all = false,
             "INDEXALL" => refuse!("Invalid argument for `INDEXALL`, use ENABLE/DISABLE"),

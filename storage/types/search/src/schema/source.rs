@@ -12,10 +12,20 @@ pub(crate) struct Source {
     path: Option<Path>,
 }
 
+/// As in Redis, `$name` is short for `$.name`.
+fn parse_path(text: &[u8]) -> Option<Path> {
+    match text {
+        [b'$', rest @ ..] if rest.first().is_some_and(u8::is_ascii_alphanumeric) => {
+            Path::parse(&[b"$.", rest].concat()).ok()
+        }
+        _ => Path::parse(text).ok(),
+    }
+}
+
 impl Source {
     /// For a schema, which must have valid paths.
     pub fn checked(text: &[u8], kind: KeyKind) -> Result<Self> {
-        let path = if kind == KeyKind::Json { Path::parse(text).ok() } else { None };
+        let path = if kind == KeyKind::Json { parse_path(text) } else { None };
         if kind == KeyKind::Json && path.is_none() {
             refuse!("Invalid JSONPath '{}'", shown(text));
         }
@@ -25,7 +35,7 @@ impl Source {
     /// For a query. In JSON, anything but a valid path that begins with `$` finds nothing.
     pub fn lenient(text: &[u8], kind: KeyKind) -> Self {
         let is_path = kind == KeyKind::Json && text.starts_with(b"$");
-        Self { text: text.to_vec(), path: if is_path { Path::parse(text).ok() } else { None } }
+        Self { text: text.to_vec(), path: if is_path { parse_path(text) } else { None } }
     }
 
     /// Fails if the path takes too much work.

@@ -54,6 +54,8 @@ static LANGUAGES: [(&str, Stemmer); 29] = [
 pub(crate) struct Language(u8);
 
 impl Language {
+    pub const CHINESE: Self = Self(4);
+
     pub fn named(name: &[u8]) -> Option<Self> {
         let position = LANGUAGES.iter().position(|(known, _)| name.eq_ignore_ascii_case(known.as_bytes()));
         position.map(|position| Self(position as u8))
@@ -68,7 +70,7 @@ impl Language {
     }
 
     pub fn is_chinese(self) -> bool {
-        matches!(LANGUAGES[usize::from(self.0)].1, Stemmer::None)
+        self == Self::CHINESE
     }
 
     /// The stem of a word in small letters. It may be the word itself.

@@ -9,12 +9,16 @@ mod tokens;
 pub(crate) use language::Language;
 pub(crate) use pattern::{Pattern, PatternKind, Verdict};
 pub(crate) use stop_words::StopWords;
-pub(crate) use tokens::{Tokens, fold, fold_into, is_separator, split_words, unescape};
+pub(crate) use tokens::{
+    Tokens, fold, fold_for_sorting, fold_into, is_escape, is_ideograph, is_separator, split_words, unescape,
+};
 
-/// Begins the term of a stem. No word has a control character, so the two cannot be confused.
+/// Begins the term of a stem. No word has this byte, so the two cannot be confused.
 pub(crate) const STEM_MARK: u8 = 1;
 /// Begins the term of a word's sound.
 pub(crate) const SOUND_MARK: u8 = 2;
+/// Begins the name under which a group of synonyms is counted.
+pub(crate) const GROUP_MARK: u8 = 3;
 /// Stems and sounds precede it, and all words follow it.
 pub(crate) const LEAST_WORD: &[u8] = b" ";
 

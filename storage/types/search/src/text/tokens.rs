@@ -1,37 +1,80 @@
-//! Splits text into words at blanks and at ASCII punctuation other than `_`. A backslash keeps the next character in the word.
+//! Splits text into words at blanks and at ASCII punctuation other than `_`. A backslash keeps such a character in the word.
+//!
+//! Chinese has no blanks, so each of its characters is a word. `query/chinese.rs` puts them together again.
 
 use super::Language;
 use std::ops::Range;
 
+/// From a letter, digit or sign of ASCII to the form that is as wide as an ideograph.
+const TO_FULL_WIDTH: u32 = 0xfee0;
+const WIDE_BYTES: usize = 3;
+
+/// A backslash is none, because that depends on what follows it.
 #[inline]
 pub(crate) fn is_separator(byte: u8) -> bool {
     byte.is_ascii() && !byte.is_ascii_alphanumeric() && byte != b'_' && byte != b'\\'
+}
+
+pub(crate) fn is_escape(text: &[u8]) -> bool {
+    matches!(text, [b'\\', next, ..] if next.is_ascii_whitespace() || next.is_ascii_punctuation())
+}
+
+/// What a character of three bytes is in Chinese text.
+#[derive(PartialEq)]
+enum Wide {
+    Ideograph,
+    Punctuation,
+    /// It stands for this letter or digit of ASCII.
+    Letter(u8),
+}
+
+impl Wide {
+    fn at_start_of(text: &[u8]) -> Option<Self> {
+        let bytes = text.get(..WIDE_BYTES).filter(|bytes| bytes[0] >= 0xe0)?;
+        let character = str::from_utf8(bytes).ok()?.chars().next()?;
+        match character {
+            '０'..='９' | 'Ａ'..='Ｚ' | 'ａ'..='ｚ' => {
+                Some(Self::Letter((u32::from(character) - TO_FULL_WIDTH) as u8))
+            }
+            '\u{2000}'..='\u{206f}' | '\u{3000}'..='\u{3004}' | '\u{3008}'..='\u{3020}' | '\u{ff01}'..='\u{ff65}' => {
+                Some(Self::Punctuation)
+            }
+            '\u{3005}'..='\u{9fff}' | '\u{f900}'..='\u{faff}' | '\u{ff66}'..='\u{ff9f}' => Some(Self::Ideograph),
+            _ => None,
+        }
+    }
+}
+
+/// Whether a term is one Chinese character.
+pub(crate) fn is_ideograph(term: &[u8]) -> bool {
+    term.len() == WIDE_BYTES && Wide::at_start_of(term) == Some(Wide::Ideograph)
 }
 
 /// The places of the words in a text.
 pub(crate) struct Tokens<'a> {
     text: &'a [u8],
     position: usize,
-    /// Chinese has no blanks. Each of its characters is a word, and a query looks for them as a phrase.
-    splits_ideographs: bool,
+    is_chinese: bool,
 }
 
 impl<'a> Tokens<'a> {
     pub fn new(text: &'a [u8], language: Language) -> Self {
-        Self { text, position: 0, splits_ideographs: language.is_chinese() }
+        Self { text, position: 0, is_chinese: language.is_chinese() }
     }
 
-    fn is_at_ideograph(&self) -> bool {
-        self.splits_ideographs && matches!(self.text[self.position..], [0xe3..=0xe9 | 0xef, _, _, ..])
+    #[inline]
+    fn wide(&self) -> Option<Wide> {
+        if self.is_chinese { Wide::at_start_of(&self.text[self.position..]) } else { None }
     }
 
-    fn pass_word(&mut self) {
-        if self.is_at_ideograph() {
-            self.position += 3;
-            return;
-        }
-        while self.text.get(self.position).is_some_and(|byte| !is_separator(*byte)) && !self.is_at_ideograph() {
-            self.position += if is_escape(&self.text[self.position..]) { 2 } else { 1 };
+    /// How many bytes from here belong to a word of letters: 0 at its end.
+    #[inline]
+    fn letter_bytes(&self) -> usize {
+        match &self.text[self.position..] {
+            [] => 0,
+            rest @ [b'\\', ..] => 2 * usize::from(is_escape(rest)),
+            [byte, ..] if byte.is_ascii() => usize::from(!is_separator(*byte)),
+            _ => usize::from(!matches!(self.wide(), Some(Wide::Ideograph | Wide::Punctuation))),
         }
     }
 }
@@ -40,15 +83,22 @@ impl Iterator for Tokens<'_> {
     type Item = Range<usize>;
 
     fn next(&mut self) -> Option<Range<usize>> {
-        self.position += self.text[self.position..].iter().position(|byte| !is_separator(*byte))?;
-        let start = self.position;
-        self.pass_word();
-        Some(start..self.position)
+        while self.position < self.text.len() {
+            let start = self.position;
+            while let bytes @ 1.. = self.letter_bytes() {
+                self.position += bytes;
+            }
+            if self.position > start {
+                return Some(start..self.position);
+            }
+            let wide = self.wide();
+            self.position += if wide.is_some() { WIDE_BYTES } else { 1 };
+            if wide == Some(Wide::Ideograph) {
+                return Some(start..self.position);
+            }
+        }
+        None
     }
-}
-
-fn is_escape(text: &[u8]) -> bool {
-    matches!(text, [b'\\', next, ..] if *next == b' ' || next.is_ascii_punctuation())
 }
 
 pub(crate) fn unescape(mut text: &[u8]) -> Vec<u8> {
@@ -62,12 +112,26 @@ pub(crate) fn unescape(mut text: &[u8]) -> Vec<u8> {
 }
 
 /// Appends a token as its term: without escapes, and in small letters.
-pub(crate) fn fold_into(out: &mut Vec<u8>, token: &[u8]) {
+pub(crate) fn fold_into(out: &mut Vec<u8>, token: &[u8], language: Language) {
     if token.iter().all(|byte| byte.is_ascii() && *byte != b'\\') {
         out.extend(token.iter().map(u8::to_ascii_lowercase));
+    } else if language.is_chinese() {
+        out.append(&mut fold(&narrow(&unescape(token))));
     } else {
         out.append(&mut fold(&unescape(token)));
     }
+}
+
+/// With ASCII in place of wide letters and digits.
+fn narrow(mut text: &[u8]) -> Vec<u8> {
+    let mut narrow = Vec::with_capacity(text.len());
+    while let [first, ..] = *text {
+        let (byte, length) =
+            if let Some(Wide::Letter(letter)) = Wide::at_start_of(text) { (letter, WIDE_BYTES) } else { (first, 1) };
+        narrow.push(byte);
+        text = &text[length..];
+    }
+    narrow
 }
 
 /// In small letters. Bytes that are no UTF-8 stay.
@@ -85,7 +149,24 @@ pub(crate) fn fold(text: &[u8]) -> Vec<u8> {
     folded
 }
 
+/// As a SORTABLE text is kept. The way through capitals gives `ß` the place of `ss`, and `ς` that of `σ`.
+pub(crate) fn fold_for_sorting(text: &[u8]) -> Vec<u8> {
+    match str::from_utf8(text) {
+        Ok(text) if !text.is_ascii() => {
+            let parts: Vec<_> =
+                text.split('ı').map(|part| fold(part.to_lowercase().to_uppercase().as_bytes())).collect();
+            // Its capital is that of `i`, but it is another letter.
+            parts.join("ı".as_bytes())
+        }
+        _ => fold(text),
+    }
+}
+
 /// The terms of a text.
 pub(crate) fn split_words(text: &[u8], language: Language) -> impl Iterator<Item = Vec<u8>> {
-    Tokens::new(text, language).map(|token| fold(&unescape(&text[token])))
+    Tokens::new(text, language).map(move |token| {
+        let mut term = Vec::new();
+        fold_into(&mut term, &text[token], language);
+        term
+    })
 }

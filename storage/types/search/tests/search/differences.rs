@@ -3,6 +3,7 @@
 use crate::node::{Cursors, Node, Spread};
 use crate::notation::{blob, shown, words};
 use simurgh_protocol::resp::Protocol;
+use simurgh_search::Catalog;
 
 #[test]
 fn ties_go_by_the_length_of_keys_and_then_by_their_bytes() {
@@ -27,9 +28,76 @@ fn text_is_split_and_folded_as_the_manual_says() {
 }
 
 #[test]
-fn chinese_is_found_as_a_phrase_of_characters() {
-    let mut node = Node::after("FT.CREATE i LANGUAGE chinese SCHEMA t TEXT\nHSET a t 我喜欢编程\nHSET b t 程编");
-    assert_eq!(node.ask("FT.SEARCH i 编程 NOCONTENT"), "[:1, a]");
+fn chinese_is_found_by_words_prefixes_and_synonyms() {
+    let documents =
+        "HSET a t 黑色的智能手机，苹果ｉＰｈｏｎｅ l chinese\nHSET b t 果苹色黑 l chinese\nFT.SYNUPDATE i g 电话 手机";
+    for language in ["LANGUAGE chinese", "LANGUAGE_FIELD l"] {
+        let mut node = Node::after(&format!("FT.CREATE i {language} SCHEMA t TEXT\n{documents}"));
+        let queries =
+            "苹果 苹果黑色 黑色的苹果 苹果，黑色 苹果* *手机 苹果iph* iphone '智能手机' %智熊手机% w'智?手机' 电话";
+        for query in queries.split(' ') {
+            assert_eq!(node.ask(&format!("FT.SEARCH i {query} NOCONTENT DIALECT 2")), "[:1, a]", "{query}");
+        }
+        assert_eq!(node.ask("FT.SEARCH i 黑果 NOCONTENT"), "[:0]");
+    }
+    let mut node = Node::after("FT.CREATE i LANGUAGE chinese SCHEMA t TEXT\nHSET a t 果和苹果");
+    let marked = "果和<b>苹果</b>".as_bytes().escape_ascii();
+    assert_eq!(node.ask("FT.SEARCH i 苹果 HIGHLIGHT"), format!("[:1, a, [t, {marked}]]"));
+}
+
+/// The scores follow from the formula, with b = 0.75.
+#[test]
+fn the_default_scorer_prefers_the_shorter_text() {
+    let mut node =
+        Node::after("FT.CREATE i SCHEMA t TEXT NOSTEM\nHSET short t shoe\nHSET long t \"shoe rack shoe horn\"");
+    let reply = node.ask("FT.SEARCH i shoe NOCONTENT WITHSCORES");
+    assert!(reply.starts_with("[:2, short, 0.241") && reply.contains("long, 0.214"), "{reply}");
+    let explained = node.ask("FT.SEARCH i shoe NOCONTENT WITHSCORES EXPLAINSCORE");
+    assert!(explained.contains("shoe: (0.24 = Weight 1.00 * IDF 0.18 * (F 1.00"), "{explained}");
+    let old = node.ask("FT.SEARCH i shoe NOCONTENT WITHSCORES EXPLAINSCORE SCORER BM25");
+    assert!(old.contains("(1 - b 0.5 + b 0.5 * Average Len 2.50)"), "{old}");
+    assert!(node.ask("FT.AGGREGATE i shoe ADDSCORES SORTBY 2 @__score DESC").contains("[__score, 0.241"));
+}
+
+#[test]
+fn from_dialect_2_on_a_field_must_exist_and_fit() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT g TAG n NUMERIC\nHSET a g hidden");
+    for (query, error) in [
+        ("-@status:{hidden}", "Unknown field at offset 1 near status"),
+        ("@t|u:x", "Unknown field at offset 3 near u"),
+        ("ismissing(@u)", "Unknown field at offset 10 near u"),
+        ("@g:x", "Expected a TEXT field at offset 0 near g"),
+        ("@t>1", "Expected a NUMERIC field at offset 0 near t"),
+        ("@n>>1", "Syntax error at offset 3 near n"),
+        ("* FILTER g 1 2", "Field is not a numeric field, field: g"),
+    ] {
+        assert_eq!(node.ask(&format!("FT.SEARCH i {query} DIALECT 2")), format!("-{error}"));
+    }
+    assert_eq!(node.ask("FT.SEARCH i -@status:{hidden} NOCONTENT DIALECT 1"), "[:1, a]");
+}
+
+#[test]
+fn a_negated_word_leaves_out_its_other_forms() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT\nHSET a t city\nHSET b t cities");
+    assert_eq!(node.ask("FT.SEARCH i -city NOCONTENT"), "[:0]");
+    assert_eq!(node.ask("FT.SEARCH i -'city' NOCONTENT DIALECT 2"), "[:1, b]");
+}
+
+#[test]
+fn a_group_without_numbers_has_no_sum_and_no_extremes() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT n NUMERIC\nHSET a t x");
+    let reducers = "REDUCE SUM 1 @n AS s REDUCE MIN 1 @n AS a REDUCE MAX 1 @n AS z";
+    assert_eq!(node.ask(&format!("FT.AGGREGATE i * GROUPBY 0 {reducers}")), "[:1, [s, nan, a, inf, z, -inf]]");
+}
+
+#[test]
+fn a_skipped_scan_is_kept_in_the_commands_of_a_catalog() {
+    let node = Node::after("FT.CREATE i SCHEMA t TEXT\nFT.ALTER i SKIPINITIALSCAN SCHEMA ADD g TAG");
+    let commands = node.catalog.commands();
+    let created = Catalog::default().apply(&commands[0]).unwrap();
+    let altered = created.catalog.apply(&commands[1]).unwrap().index.unwrap();
+    assert!(altered.follows_without_scan(created.index.as_deref()) && !altered.follows_without_scan(None));
+    assert!(!node.catalog.only(b"i").commands()[1].contains(&b"SKIPINITIALSCAN".to_vec()));
 }
 
 #[test]

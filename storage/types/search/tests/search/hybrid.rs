@@ -33,6 +33,17 @@ fn a_range_passes_the_pipeline() {
 }
 
 #[test]
+fn the_total_counts_what_filters_and_groups_leave_before_the_limit() {
+    assert!(ask("SEARCH red VSIM @v $b LOAD 1 @g FILTER @g=='x' LIMIT 0 1").starts_with(":2, +results, [[g, x]]"));
+    assert!(ask("SEARCH red VSIM @v $b GROUPBY 0 REDUCE COUNT 0 AS n").starts_with(":1, "));
+}
+
+#[test]
+fn a_vector_may_stand_in_place_and_stop_words_filter_nothing() {
+    assert_eq!(ask(&format!("SEARCH red VSIM @v {} FILTER the", blob(&[0.0]))), ask("SEARCH red VSIM @v $b"));
+}
+
+#[test]
 fn a_cursor_is_opened_for_each_search() {
     assert_eq!(ask("SEARCH red VSIM @v $b WITHCURSOR COUNT 1"), "[+SEARCH, :1, +VSIM, :2]");
 }
