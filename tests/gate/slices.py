@@ -148,7 +148,7 @@ def comparisons(plan: Plan) -> Iterator[Stage]:
     moves = f"target/debug/moves --seed {plan.seed} --seeds {plan.amount(8, 400)}"
     yield with_harness("moves", moves, about=f"{FILES} storage/types/ /verdict/ /import /follow /convert /moves/")
     compare = f"target/debug/differential --seed {plan.seed} --commands {plan.amount(30_000, 5_000_000)} --dialect"
-    for dialect in "valkey-9.1", "redis-8.8", "redis-8.2-on-8.8", "redis-bloom-2.8", "redis-stack":
+    for dialect in "valkey-9.1", "redis-8.8", "redis-8.2-on-8.8", "redis-bloom-2.8", "redis-stack", "search":
         yield with_harness(f"differential-{dialect}", f"{compare} {dialect}", about=f"{COMMANDS} storage/types/")
     uses = f"tests/uses/run --regressions --seed {plan.seed} --seeds {plan.amount(12, 2000)} --jobs 6"
     yield serving("uses", uses, width=2, about="tests/uses/ actors/node/ actors/store/ actors/scripting/")

@@ -30,6 +30,7 @@ mod sorted_set;
 mod stream;
 mod stream_88;
 mod swarm;
+mod untidy;
 mod valkey;
 mod vectors;
 mod vocabulary;
@@ -128,6 +129,8 @@ pub enum Dialect {
     RedisBloom,
     /// Mostly what the other modules of Redis add.
     RedisStack,
+    /// One index of RediSearch 2.10, and untidy documents.
+    RedisSearch,
 }
 
 impl GeneratedOperation {
@@ -145,6 +148,10 @@ impl GeneratedOperation {
 
 /// A stream of about `length` operations that `seed` fixes.
 pub fn stream(seed: u64, length: usize, dialect: Dialect) -> Vec<GeneratedOperation> {
+    if dialect == Dialect::RedisSearch {
+        let command = |arguments| GeneratedOperation::Command { client: 0, arguments, compare: Compare::Bytes };
+        return untidy::requests(TestRandom::new(seed), length).into_iter().map(command).collect();
+    }
     let mut grammar = CommandGenerator::new(TestRandom::new(seed), dialect, None);
     (0..length).map(|_| grammar.operation()).collect()
 }
@@ -269,7 +276,7 @@ impl CommandGenerator {
             Dialect::Valkey91 => {}
             Dialect::RedisBloom if self.random.one_in(30) => return (self.basic(), Compare::Bytes),
             Dialect::RedisBloom => return self.any_sketch(),
-            Dialect::RedisStack => return self.of_a_group(GROUPS_STACK),
+            Dialect::RedisStack | Dialect::RedisSearch => return self.of_a_group(GROUPS_STACK),
         }
         self.shared()
     }

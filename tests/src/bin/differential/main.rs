@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! differential [--ours SERVER] [--oracle SERVER] [--commands N] [--seed N]
-//!              [--dialect redis-8.2|redis-8.2-on-8.8|redis-8.8|redis-8.10|valkey-9.1|redis-bloom-2.8|redis-stack]
+//!              [--dialect redis-8.2|redis-8.2-on-8.8|redis-8.8|redis-8.10|valkey-9.1|redis-bloom-2.8|redis-stack|search]
 //! ```
 //!
 //! The default seed is fixed, so every machine runs the same streams; `tests/run --campaign` passes a fresh one. A
@@ -61,7 +61,8 @@ fn options() -> Result<DifferentialOptions> {
             _ => bail!("no such option: {name}"),
         }
     }
-    let oracle = Program::parse(&oracle.unwrap_or_else(|| dialect.replace("8.2-on-", "")))?;
+    let oracle =
+        Program::parse(&oracle.unwrap_or_else(|| dialect.replace("8.2-on-", "").replace("search", "redis-stack")))?;
     let dialect = match dialect.as_str() {
         "redis-8.2" => Dialect::Redis82,
         "redis-8.2-on-8.8" => Dialect::Redis82On88,
@@ -70,6 +71,7 @@ fn options() -> Result<DifferentialOptions> {
         "valkey-9.1" => Dialect::Valkey91,
         "redis-bloom-2.8" => Dialect::RedisBloom,
         "redis-stack" => Dialect::RedisStack,
+        "search" => Dialect::RedisSearch,
         _ => bail!("no such dialect: {dialect}"),
     };
     Ok(DifferentialOptions { ours: Program::parse(&ours)?, oracle, dialect, commands, seed: seed.unwrap_or(SEED) })
