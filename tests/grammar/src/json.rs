@@ -1,7 +1,7 @@
 //! JSON documents. All have the same members, so that most paths match.
 //!
-//! The differential run avoids what `docs/applications/json.md` lists as differences: it removes no member, since its oracle would
-//! reorder the others, and no path of a write matches a value inside another match.
+//! The differential run avoids what `docs/applications/json.md` lists as differences: it empties no document, and no
+//! path of a write matches a value inside another match.
 
 use super::{CommandGenerator, Compare, RequestWords, words};
 
@@ -116,7 +116,7 @@ impl CommandGenerator {
         let name = self.from(&["JSON.DEL", "JSON.FORGET"]);
         match self.random.below(4) {
             0 => words(&[b"JSON.CLEAR", key, &self.json_path("a")]),
-            1 if self.swarm.is_some() => words(&[&name, key, &self.json_path("s")]),
+            1 => words(&[&name, key, &self.json_path("s")]),
             _ => words(&[&name, key, &self.from(&["$.a[0]", ".a[1]", "$.o.a[*]", "$.none", "$"])]),
         }
     }

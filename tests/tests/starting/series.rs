@@ -3,6 +3,12 @@
 use super::operator::*;
 use simurgh_tests::kit::start;
 
+/// A log without a snapshot, which any release may have written. A single file is that of Redis Stack 6.2.
+fn of_any_redis(writes: &str) -> Files {
+    let manifest = b"file appendonly.aof.1.incr.aof seq 1 type i\n".to_vec();
+    [(MANIFEST.into(), manifest), (INCREMENT.into(), records(writes))].into()
+}
+
 /// The source has a sample from before its rule.
 fn history(aggregator: &str, writes: &str) -> String {
     format!("TS.ADD s 5 2\nTS.CREATE d\nTS.CREATERULE s d AGGREGATION {aggregator} 10\n{writes}")
@@ -16,7 +22,7 @@ fn a_rule_gives_the_result_of_the_server_that_has_written_the_log() {
         ("sum", "TS.ADD d 30 7\nTS.MADD s 10 1 s 11 2\nTS.DEL s 11 40", "30 7", ""),
     ] {
         let history = history(aggregator, writes);
-        let mut moved = prepared("ours", &LOG_ON, &one_file("appendonly.aof", &records(&history)));
+        let mut moved = prepared("ours", &LOG_ON, &of_any_redis(&history));
         moved.launch().unwrap();
         let native = start(&LOG_ON);
         run(&native, &history);
@@ -38,7 +44,7 @@ fn a_bucket_in_doubt_is_named_and_its_source_stays_whole() {
         ("min", "TS.ADD s 6 1\nTS.DEL s 0 9\nTS.ADD s 11 nan", "11 NaN"),
         ("avg", "TS.ADD s 7 nan\nTS.ADD s 11 1\nTS.ADD s 6 1", "5 2 6 1 7 NaN 11 1"),
     ] {
-        let mut server = prepared("ours", &LOG_ON, &one_file("appendonly.aof", &records(&history(aggregator, writes))));
+        let mut server = prepared("ours", &LOG_ON, &of_any_redis(&history(aggregator, writes)));
         assert_says(&refusal(&mut server), &["Redis may have computed other buckets for d"]);
         server.options.extend(["--accept-loss", "yes"].map(String::from));
         server.launch().unwrap();
@@ -56,9 +62,58 @@ fn an_increment_of_redis_stack_without_its_time_is_named() {
 }
 
 #[test]
-fn the_time_that_redis_8_appends_to_an_increment_is_no_label() {
-    let log = records("TS.INCRBY s 5 LABELS room hall TIMESTAMP 70");
-    let mut server = prepared("ours", &LOG_ON, &one_file("appendonly.aof", &log));
-    server.launch().unwrap();
-    assert_eq!(run(&server, "TS.MGET WITHLABELS FILTER room=hall"), "s room hall 70 5");
+fn only_the_time_that_redis_8_appends_to_an_increment_is_no_label() {
+    let write = "TS.INCRBY s 5 LABELS room hall TIMESTAMP 70";
+    let of_stack = one_file("appendonly.aof", &records(write));
+    for (files, found) in [(of_any_redis(write), "s room hall 70 5"), (of_stack, "s room hall TIMESTAMP 70 70 5")] {
+        assert_eq!(run(&started_on("ours", &LOG_ON, &files), "TS.MGET WITHLABELS FILTER room=hall"), found);
+    }
+}
+
+/// The results are those of RedisTimeSeries 1.12.
+#[test]
+fn a_late_first_sample_of_redis_stack_counts_for_the_next_bucket_also_after_a_snapshot() {
+    for (aggregator, bucket) in [("sum", "30 14"), ("twa", "30 5.121875")] {
+        let writes = format!(
+            "TS.ADD s 1 1\nTS.ADD s 28 2\nTS.CREATE d\nTS.CREATERULE s d AGGREGATION {aggregator} 10\nTS.ADD s 25 4"
+        );
+        let mut server = started_on("ours", &LOG_ON, &one_file("appendonly.aof", &records(&writes)));
+        rewrite(&server);
+        restart(&mut server);
+        assert_eq!(run(&server, "TS.MADD s 35 8 s 45 8\nTS.RANGE d - +"), bucket);
+    }
+}
+
+#[test]
+fn the_mean_of_a_bucket_with_infinity_is_infinite() {
+    let writes = history("avg", "TS.INCRBY s inf TIMESTAMP 10\nTS.MADD s 11 1 s 12 1 s 20 1");
+    assert_eq!(run(&started_on("ours", &LOG_ON, &of_any_redis(&writes)), "TS.RANGE d - +"), "10 Infinity");
+}
+
+#[test]
+fn samples_that_redis_may_bring_back_are_named() {
+    // Three samples fill a chunk, so the one with the last lost sample has no other.
+    let old =
+        "TS.CREATE s RETENTION 50 UNCOMPRESSED CHUNK_SIZE 48\nTS.MADD s 101 1 s 102 1 s 103 1 s 150 1 s 190 1 s 200 1";
+    let rule = "TS.CREATE r\nTS.CREATE d RETENTION 10\nTS.CREATERULE r d AGGREGATION sum 10\n\
+                TS.MADD r 1 1 r 11 1 r 21 1 r 22 1 r 31 1";
+    for (writes, key) in [
+        (format!("{old}\nTS.ALTER s RETENTION 97"), "s"),
+        (format!("{old}\nTS.ALTER s RETENTION 0"), "s"),
+        (format!("{old}\nTS.DEL s 160 200"), "s"),
+        (format!("{old}\nTS.DEL s 120 +"), "s"),
+        (format!("{rule}\nTS.DEL r 20 29"), "d"),
+    ] {
+        let mut server = prepared("ours", &LOG_ON, &of_any_redis(&writes));
+        assert_says(&refusal(&mut server), &[&format!("Redis may have brought back samples of {key} ")]);
+    }
+    for (writes, samples) in [
+        (format!("{old}\nTS.ALTER s RETENTION 96"), "150 1 190 1 200 1"),
+        (format!("{old}\nTS.DEL s 195 200"), "150 1 190 1"),
+        (format!("{old}\nTS.DEL s - 160\nTS.ALTER s RETENTION 0"), "190 1 200 1"),
+        (format!("{rule}\nTS.DEL r 22 22\nRENAME d s"), "10 1 20 1"),
+        ("TS.ADD s 9000 1 RETENTION 50\nTS.ALTER s RETENTION 0".to_owned(), "9000 1"),
+    ] {
+        assert_eq!(run(&started_on("ours", &LOG_ON, &of_any_redis(&writes)), "TS.RANGE s - +"), samples, "{writes}");
+    }
 }

@@ -6,7 +6,7 @@ use simurgh_json::Author;
 use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
 use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
-use simurgh_series::{Defaults, Series, SeriesContext};
+use simurgh_series::{Defaults, RedisRelease, Series, SeriesContext};
 use simurgh_values::primitives::key_hash::Key;
 
 /// Only a caller that cannot get more shards passes this on.
@@ -24,8 +24,12 @@ impl SeriesContext for Adapter<'_, '_> {
         self.cx.settings.series.clone()
     }
 
-    fn is_from_redis(&self, name: &[u8]) -> bool {
-        Author::has_series_mark(name)
+    fn first_run_by(&self, name: &[u8]) -> Option<RedisRelease> {
+        match Author::of_series(name) {
+            Author::Simurgh => None,
+            Author::RedisStack => Some(RedisRelease::Stack),
+            Author::EarlyRedis8 | Author::Redis8 | Author::SomeRedis | Author::Valkey => Some(RedisRelease::Unknown),
+        }
     }
 
     fn reach(&mut self, partners: &[Box<[u8]>]) -> Result<(), CommandError> {

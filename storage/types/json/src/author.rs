@@ -14,17 +14,20 @@ pub enum Author {
     Simurgh,
     /// RedisJSON before version 8.
     RedisStack,
-    /// Redis from 8.0 on.
+    /// Redis 8.0 and 8.2.0.
+    EarlyRedis8,
+    /// Any later Redis.
     Redis8,
-    /// One of those two. A write on which they differ is refused.
+    /// One of those three. A write on which they differ is refused.
     SomeRedis,
     /// Valkey's JSON module.
     Valkey,
 }
 
 /// Stored logs have these spellings, so they never change.
-const MARKS: [(Author, &[u8; 5]); 4] = [
+const MARKS: [(Author, &[u8; 5]); 5] = [
     (Author::RedisStack, b"jsoN."),
+    (Author::EarlyRedis8, b"JsOn."),
     (Author::Redis8, b"JsoN."),
     (Author::SomeRedis, b"JSoN."),
     (Author::Valkey, b"jSOn."),
@@ -37,10 +40,22 @@ impl Author {
         matches!(name, [b'B', b'f', b'.', b'a'..=b'z', b'A'..=b'Z', ..])
     }
 
-    /// Whether Redis has run this command of a time series. Its spelling is then like `Ts.aDD`.
+    /// Who has run this command of a time series. Redis Stack's spelling is like `tS.aDD`, and that of any other Redis like `Ts.aDD`.
     #[must_use]
-    pub fn has_series_mark(name: &[u8]) -> bool {
-        matches!(name, [b'T', b's', b'.', b'a'..=b'z', b'A'..=b'Z', ..])
+    pub fn of_series(name: &[u8]) -> Self {
+        match name {
+            [b't', b'S', b'.', b'a'..=b'z', b'A'..=b'Z', ..] => Self::RedisStack,
+            [b'T', b's', b'.', b'a'..=b'z', b'A'..=b'Z', ..] => Self::SomeRedis,
+            _ => Self::Simurgh,
+        }
+    }
+
+    /// Whether a name has any author's mark.
+    #[must_use]
+    pub fn is_marked(name: &[u8]) -> bool {
+        MARKS.iter().any(|(_, mark)| name.starts_with(*mark))
+            || Self::has_bloom_mark(name)
+            || Self::of_series(name).is_foreign()
     }
 
     pub(crate) fn of(args: &Args<'_>) -> Self {
@@ -69,7 +84,8 @@ impl Author {
             && let Some(front) = name.first_chunk_mut::<5>()
             && front[..3].eq_ignore_ascii_case(b"TS.")
         {
-            *front = [b'T', b's', b'.', front[3].to_ascii_lowercase(), front[4].to_ascii_uppercase()];
+            let [first, second] = if self == Self::RedisStack { *b"tS" } else { *b"Ts" };
+            *front = [first, second, b'.', front[3].to_ascii_lowercase(), front[4].to_ascii_uppercase()];
         }
     }
 
@@ -79,11 +95,16 @@ impl Author {
         for command in commands {
             let start = bytes.len();
             bytes.extend_from_slice(command);
-            if let Some(name) = bytes[start..].split_mut(|byte| *byte == b'\n').nth(2) {
-                self.mark(name);
-            }
+            self.mark_record(&mut bytes[start..]);
         }
         bytes
+    }
+
+    /// Marks the command in RESP at the front of these bytes.
+    pub fn mark_record(self, bytes: &mut [u8]) {
+        if let Some(name) = bytes.split_mut(|byte| *byte == b'\n').nth(2) {
+            self.mark(name);
+        }
     }
 
     pub(crate) fn is_foreign(self) -> bool {
@@ -91,10 +112,10 @@ impl Author {
     }
 
     pub(crate) fn may_be_redis_8(self) -> bool {
-        matches!(self, Self::Redis8 | Self::SomeRedis)
+        matches!(self, Self::EarlyRedis8 | Self::Redis8 | Self::SomeRedis)
     }
 
     pub(crate) fn is_redis(self) -> bool {
-        matches!(self, Self::RedisStack | Self::Redis8 | Self::SomeRedis)
+        self == Self::RedisStack || self.may_be_redis_8()
     }
 }

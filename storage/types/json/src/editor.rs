@@ -1,5 +1,6 @@
 //! Changes a document at the matches of a path: within its limits, and at all of them or at none.
 
+use crate::author::Author;
 use crate::document::Json;
 use crate::error::JsonError;
 use crate::path::{Path, Work};
@@ -185,6 +186,15 @@ impl<'a> Editor<'a> {
         self.document.root.apply(location, change);
         self.has_changed = true;
         Ok(())
+    }
+
+    /// Removes an item of the container at `parent`. Only Valkey keeps the order of an object's other members.
+    pub fn remove(&mut self, parent: &[usize], position: usize, author: Author) -> Result<(), JsonError> {
+        let change = match self.root().at(parent).object() {
+            Some(object) if author != Author::Valkey => Change::remove_member(object, position),
+            _ => Change::Remove(position..position + 1),
+        };
+        self.apply(parent, &change)
     }
 
     fn check(&self, location: &[usize], change: &Change<'_>) -> Result<(), JsonError> {

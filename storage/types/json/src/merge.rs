@@ -1,5 +1,6 @@
 //! JSON Merge Patch (RFC 7396). The work follows the size of the patch, and not that of the document.
 
+use crate::author::Author;
 use crate::editor::Editor;
 use crate::error::JsonError;
 use crate::value::{Builder, Change, Container, Kind, Node, Value};
@@ -7,11 +8,16 @@ use crate::value::{Builder, Change, Container, Kind, Node, Value};
 const FUTILE_SEARCH_STEPS: usize = 8;
 
 /// Merges `patch` into the value at `location`.
-pub(crate) fn merge_at(editor: &mut Editor<'_>, location: &mut Vec<usize>, patch: Value<'_>) -> Result<(), JsonError> {
+pub(crate) fn merge_at(
+    editor: &mut Editor<'_>,
+    location: &mut Vec<usize>,
+    patch: Value<'_>,
+    author: Author,
+) -> Result<(), JsonError> {
     let (Some(members), Some(_)) = (patch.object(), editor.root().at(location).object()) else {
         return editor.apply(location, &Change::Replace(without_nulls(patch)));
     };
-    members.items().try_for_each(|(name, patch)| merge_member(editor, location, name, patch))
+    members.items().try_for_each(|(name, patch)| merge_member(editor, location, name, patch, author))
 }
 
 fn merge_member(
@@ -19,16 +25,17 @@ fn merge_member(
     object: &mut Vec<usize>,
     name: &[u8],
     patch: Value<'_>,
+    author: Author,
 ) -> Result<(), JsonError> {
     let member = editor.root().at(object).object().and_then(|members| members.find(name));
     match (member.map(|(position, _)| position), patch) {
         // The sizes of the document before and after bound all other cases.
         (None, Value::Null) => editor.spend(FUTILE_SEARCH_STEPS),
         (None, _) => editor.apply(object, &Change::Add { name, value: without_nulls(patch) }),
-        (Some(position), Value::Null) => editor.apply(object, &Change::Remove(position..position + 1)),
+        (Some(position), Value::Null) => editor.remove(object, position, author),
         (Some(position), _) => {
             object.push(position);
-            merge_at(editor, object, patch)?;
+            merge_at(editor, object, patch, author)?;
             object.pop();
             Ok(())
         }

@@ -1,7 +1,7 @@
 //! What the handlers of time series need of the keyspace, beyond what every family gets.
 
 use crate::links::Links;
-use crate::redis_rules::Change;
+use crate::redis_rules::{Change, RedisRelease};
 use crate::series::Series;
 use crate::settings::Defaults;
 use simurgh_extension::FamilyContext;
@@ -12,8 +12,8 @@ pub trait SeriesContext: FamilyContext {
     /// What the directives `ts-*` give a new series.
     fn defaults(&self) -> Defaults;
 
-    /// Whether the spelling of a command's name says that Redis has run it first.
-    fn is_from_redis(&self, name: &[u8]) -> bool;
+    /// The Redis that has run a command first, if the spelling of its name says so.
+    fn first_run_by(&self, name: &[u8]) -> Option<RedisRelease>;
 
     /// Lets the handler use keys that its command does not name.
     ///
@@ -45,14 +45,19 @@ impl dyn SeriesContext + '_ {
         self
     }
 
-    /// Refuses a request of Redis's whose result is in doubt. For a record it returns the error, to be reported after the change:
-    /// an operator who accepts that loss must keep every sample of the source.
-    pub(crate) fn check_doubt(&mut self, key: &[u8], change: Change) -> Result<Option<CommandError>, CommandError> {
+    /// The error of a change that Redis has made first, if its result for a destination is in doubt.
+    pub(crate) fn doubt(&mut self, key: &[u8], change: Change) -> Result<Option<CommandError>, CommandError> {
         if self.peek(key, |series| change.doubt(series, None)).flatten().is_none() {
             return Ok(None);
         }
         let links = Links::of(self, key)?;
-        match self.peek(key, |series| change.doubt(series, Some(&links))).flatten() {
+        Ok(self.peek(key, |series| change.doubt(series, Some(&links))).flatten())
+    }
+
+    /// Refuses a request whose result is in doubt. For a record it returns the error, to be reported after the change: an operator
+    /// who accepts that loss must keep the rest of the write.
+    pub(crate) fn defer(&self, doubt: Option<CommandError>) -> Result<Option<CommandError>, CommandError> {
+        match doubt {
             Some(error) if self.client_limits().is_some() => Err(error),
             doubt => Ok(doubt),
         }

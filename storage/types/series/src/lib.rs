@@ -30,6 +30,7 @@ mod stored;
 pub use context::SeriesContext;
 pub use label_query::{Capture, LabelQuery, Part, TOO_MANY_VALUES};
 pub use labels::{Filter, LabelIndex, Labels};
+pub use redis_rules::RedisRelease;
 pub use sample::Sample;
 pub use series::Series;
 pub use settings::{Defaults, DuplicatePolicy, Encoding, Settings};

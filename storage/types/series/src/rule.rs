@@ -13,6 +13,8 @@ pub(crate) struct Rule {
     pub grid: Grid,
     /// `None` while the bucket has no sample that the aggregator takes.
     pub open: Option<OpenBucket>,
+    /// Redis counts the latest bucket without opening it if a rule's first sample is late. The next bucket to open begins with that.
+    pub unplaced: Option<Box<Accumulator>>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -47,6 +49,17 @@ impl OpenBucket {
 }
 
 impl Rule {
+    pub fn new(destination: Box<[u8]>, aggregator: Aggregator, grid: Grid) -> Self {
+        Self { destination, aggregator, grid, open: None, unplaced: None }
+    }
+
+    /// Leaves what the open bucket has counted to the next one that opens.
+    pub fn unplace(&mut self) {
+        if let Some(open) = self.open.take() {
+            self.unplaced = Some(Box::new(open.accumulator.moved_to(Bucket { start: 0, end: 0 })));
+        }
+    }
+
     /// Unlike a range, a rule of `countNaN` has a bucket for any sample. Stored logs and the other members of a group rely on that.
     fn takes(&self, sample: Sample) -> bool {
         self.aggregator == Aggregator::CountNan || self.aggregator.takes(sample)
@@ -89,7 +102,8 @@ impl Rule {
         if is_taken {
             let open = self.open.get_or_insert_with(|| {
                 let (bucket, before) = (self.grid.bucket(sample.time), closed.as_ref().and_then(OpenBucket::carried));
-                OpenBucket { bucket, accumulator: Accumulator::new(self.aggregator, bucket, before) }
+                let begun = self.unplaced.take().map(|unplaced| unplaced.moved_to(bucket));
+                OpenBucket { bucket, accumulator: begun.unwrap_or(Accumulator::new(self.aggregator, bucket, before)) }
             });
             open.accumulator.add(sample);
         }
@@ -105,7 +119,7 @@ impl Rule {
         }
         let revised = self.summarize(bucket, samples);
         if bucket == latest {
-            self.open = revised;
+            self.reopen(revised);
             return None;
         }
         let closed = self.open.replace(revised?)?;
@@ -117,7 +131,7 @@ impl Rule {
         let (first, last) = (self.grid.bucket(from), self.grid.bucket(to));
         let mut outputs = vec![Output::Remove(first.start, last.start)];
         let Some(last_sample) = samples.last() else {
-            self.open = None;
+            self.reopen(None);
             return outputs;
         };
         let before = self.latest_bucket(last_time);
@@ -129,9 +143,14 @@ impl Rule {
             outputs.push(Output::Remove(latest.start, latest.start));
         }
         if last.start >= latest.start {
-            self.open = self.summarize(latest, samples);
+            self.reopen(self.summarize(latest, samples));
         }
         outputs
+    }
+
+    fn reopen(&mut self, open: Option<OpenBucket>) {
+        self.open = open;
+        self.unplaced = None;
     }
 
     /// The bucket that is not closed yet.

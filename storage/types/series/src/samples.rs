@@ -11,7 +11,8 @@ use triomphe::Arc;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Samples {
     chunks: VecDeque<Arc<Chunk>>,
-    /// Earlier samples have passed their retention. The first chunk may still have some, but nothing shows them.
+    /// Earlier samples have passed their retention, and are *hidden*. Only the first chunk has such samples. It keeps at least the
+    /// latest, which tells whether Redis would show some again.
     floor: u64,
     /// The samples in the chunks, including those.
     stored: usize,
@@ -121,7 +122,7 @@ impl Samples {
         }
     }
 
-    /// Adds a sample, or replaces the one with its time. It must not lie below the floor.
+    /// Adds a sample, or replaces the one with its time.
     #[inline]
     pub fn put(&mut self, sample: Sample, settings: &Settings) {
         let is_done = match self.chunks.back() {
@@ -132,7 +133,10 @@ impl Samples {
             Some(last) if sample.time == last.last().time && last.can_replace_last() => {
                 self.change_last(|chunk| chunk.replace_last(sample, settings))
             }
-            Some(_) => return self.put_inside(sample, settings),
+            Some(_) => {
+                self.put_inside(sample, settings);
+                true
+            }
         };
         if !is_done {
             self.push_chunk(Arc::new(Chunk::new(sample, settings.encoding)));
@@ -153,7 +157,7 @@ impl Samples {
 
     fn put_inside(&mut self, sample: Sample, settings: &Settings) {
         let index = self.chunks.partition_point(|chunk| chunk.last().time < sample.time);
-        let mut samples = Vec::from_iter(self.chunks[index].iter().filter(|old| old.time >= self.floor));
+        let mut samples = Vec::from_iter(self.chunks[index].iter());
         match samples.binary_search_by_key(&sample.time, |old| old.time) {
             Ok(place) => samples[place] = sample,
             Err(place) => samples.insert(place, sample),
@@ -178,27 +182,39 @@ impl Samples {
         if self.forward(from, to).next().is_none() {
             return 0;
         }
-        self.drop_hidden(settings);
-        let count = self.cut_out(from, to, settings);
-        self.apply_retention(settings.retention);
+        let before = self.count();
+        // Redis removes hidden samples too. Only a removal from the beginning is sure to have left none.
+        self.cut_out(if from == 0 { 0 } else { from.max(self.floor) }, to, settings);
+        self.apply_floor();
+        let count = before - self.count();
+        self.move_floor(settings);
         count
     }
 
-    fn cut_out(&mut self, from: u64, to: u64, settings: &Settings) -> usize {
-        let (indexes, before) = (self.overlapping(from, to), self.stored);
+    fn cut_out(&mut self, from: u64, to: u64, settings: &Settings) {
+        let indexes = self.overlapping(from, to);
         let earlier = self.chunks[indexes.start].iter().take_while(|sample| sample.time < from);
         let later = self.chunks[indexes.end - 1].iter().skip_while(|sample| sample.time <= to);
         self.replace_chunks(indexes, &Vec::from_iter(earlier.chain(later)), settings);
-        before - self.stored
     }
 
-    /// Removes what lies below the floor for good, before the retention grows or the last sample goes. Those samples would
-    /// otherwise come back, as far as their chunk happens to be left.
-    pub fn drop_hidden(&mut self, settings: &Settings) {
-        let floor = std::mem::take(&mut self.floor);
-        if self.chunks.front().is_some_and(|first| first.first().time < floor) {
-            self.cut_out(0, floor - 1, settings);
+    fn last_hidden(&self) -> Option<Sample> {
+        self.chunks.front()?.iter().take_while(|sample| sample.time < self.floor).last()
+    }
+
+    /// Whether this retention, counted from this time, would cover a sample that is hidden.
+    pub fn reaches_hidden(&self, last_time: u64, retention: u64) -> bool {
+        self.last_hidden().is_some_and(|hidden| retention == 0 || hidden.time >= last_time.saturating_sub(retention))
+    }
+
+    /// Follows a new retention, or the removal of the last sample. Hidden samples go for good if some would come back, because that
+    /// would depend on where chunks end.
+    pub fn move_floor(&mut self, settings: &Settings) {
+        if self.last().is_some_and(|last| self.reaches_hidden(last.time, settings.retention)) {
+            self.cut_out(0, self.floor - 1, settings);
         }
+        self.floor = 0;
+        self.apply_retention(settings.retention);
     }
 
     /// Raises the floor to what the last sample allows.
@@ -206,7 +222,13 @@ impl Samples {
     pub fn apply_retention(&mut self, retention: u64) {
         let Some(last) = self.last().filter(|_| retention > 0) else { return };
         self.floor = last.time.saturating_sub(retention);
-        let expired = self.chunks.iter().take_while(|chunk| chunk.last().time < self.floor).count();
+        self.apply_floor();
+    }
+
+    /// Frees the chunks before the last one with a hidden sample.
+    #[inline]
+    fn apply_floor(&mut self) {
+        let expired = self.chunks.iter().skip(1).take_while(|chunk| chunk.first().time < self.floor).count();
         if expired > 0 {
             self.remove_chunks(0..expired);
         }

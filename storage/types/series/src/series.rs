@@ -1,5 +1,6 @@
 //! The value of a key: samples, settings, labels, and the names of the series that rules link it with.
 
+use crate::aggregation::Accumulator;
 use crate::labels::Labels;
 use crate::rule::{Output, Rule};
 use crate::sample::{Sample, with_one_nan};
@@ -69,10 +70,12 @@ impl Series {
         let destinations = self.rules.iter().map(|rule| &rule.destination);
         let names: usize = destinations.chain(&self.source).map(|name| size_class(name.len())).sum();
         let own = size_class(size_of::<Self>()) + size_class(self.name.len());
+        let unplaced = self.rules.iter().filter(|rule| rule.unplaced.is_some()).count();
+        let own = own + unplaced * size_class(size_of::<Accumulator>());
         own + names + size_class(self.rules.capacity() * size_of::<Rule>()) + self.labels.bytes() + self.samples.bytes()
     }
 
-    fn is_append(&self, time: u64) -> bool {
+    pub(crate) fn is_append(&self, time: u64) -> bool {
         self.samples.last().is_none_or(|last| time > last.time)
     }
 
@@ -124,6 +127,10 @@ impl Series {
     /// Takes a change from its source's rule. Returns whether that has changed anything.
     pub(crate) fn receive(&mut self, output: Output) -> bool {
         match output {
+            Output::Put(sample) if sample.time < self.samples.floor() => {
+                self.samples.put(sample, &self.settings);
+                false
+            }
             Output::Put(sample) => {
                 let resolved = self.resolve(sample, DuplicatePolicy::Last).unwrap_or(None);
                 resolved.inspect(|sample| self.samples.put(*sample, &self.settings)).is_some()
@@ -134,8 +141,7 @@ impl Series {
 
     pub(crate) fn alter(&mut self, settings: Settings) {
         if settings.retention != self.settings.retention {
-            self.samples.drop_hidden(&self.settings);
-            self.samples.apply_retention(settings.retention);
+            self.samples.move_floor(&settings);
         }
         self.settings = settings;
     }

@@ -35,8 +35,9 @@ fn insert(
     index: Option<i64>,
     texts: &Args<'_>,
 ) -> Result<Vec<Option<usize>>, CommandError> {
-    let values: Vec<Node> = texts.from(0).map(text::parse).collect::<Result<_, _>>()?;
-    let is_valkey = update.path.path.author == Author::Valkey;
+    let author = update.path.path.author;
+    let values: Vec<Node> = texts.from(0).map(|text| text::parse_as(author, text)).collect::<Result<_, _>>()?;
+    let is_valkey = author == Author::Valkey;
     let plan = |value: Value<'_>| {
         let Some(length) = value.array().map(Container::len) else { return Ok((None, None)) };
         let index = index.filter(|_| length > 0 || !is_valkey);

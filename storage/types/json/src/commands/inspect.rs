@@ -30,7 +30,6 @@ pub fn type_of(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 
 /// A command that describes each match of one type. The commands differ in how they fail.
 struct Description {
-    command: &'static str,
     /// Writes the description and returns true, if the value has the type.
     write: fn(&mut Reply, Value<'_>) -> bool,
     /// For a JSONPath. A legacy path gets a null.
@@ -45,7 +44,8 @@ struct Description {
 
 impl Description {
     fn answer(&self, cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-        let path = PathArgument::after_key(args, 3, self.command)?;
+        // As in Redis, further arguments are skipped.
+        let path = PathArgument::parse(args, args.get(2))?;
         look(cx, args.at(1), |document, reply| match document {
             Some(document) if path.path.is_legacy() => self.describe_first(document, &path, reply),
             Some(document) => self.describe_all(document, &path, reply),
@@ -89,7 +89,6 @@ fn write_length(reply: &mut Reply, length: Option<usize>) -> bool {
 /// `JSON.STRLEN key [path]`: the length of each string, in bytes.
 pub fn strlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let description = Description {
-        command: "json.strlen",
         write: |reply, value| write_length(reply, value.string().map(<[u8]>::len)),
         without_key: |_| NO_KEY,
         without_match: |path| Some(path.missing("")),
@@ -102,7 +101,6 @@ pub fn strlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 /// `JSON.ARRLEN key [path]`: the number of elements in each array.
 pub fn arrlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let description = Description {
-        command: "json.arrlen",
         write: |reply, value| write_length(reply, value.array().map(Container::len)),
         without_key: |_| NO_KEY,
         without_match: |path| Some(path.missing_as_written("")),
@@ -115,7 +113,6 @@ pub fn arrlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 /// `JSON.OBJLEN key [path]`: the number of members in each object.
 pub fn objlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let description = Description {
-        command: "json.objlen",
         write: |reply, value| write_length(reply, value.object().map(Container::len)),
         without_key: |path| path.missing_as_written(NOT_AN_OBJECT),
         without_match: |_| None,
@@ -128,7 +125,6 @@ pub fn objlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 /// `JSON.OBJKEYS key [path]`: the names in each object.
 pub fn objkeys(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let description = Description {
-        command: "json.objkeys",
         write: |reply, value| value.object().inspect(|object| write_names(reply, *object)).is_some(),
         without_key: |_| NO_KEY,
         without_match: |_| None,

@@ -23,7 +23,7 @@ pub fn mset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let mut work = work_within(cx.client_limits());
     for at in (1..args.len()).step_by(3) {
         let path = Path::of_request(args, args.at(at + 1))?;
-        let value = text::parse(args.at(at + 2))?;
+        let value = text::parse_as(path.author, args.at(at + 2))?;
         if set_in_draft(cx, &mut drafts, &mut work, args.at(at), &path, value)? {
             applied.extend(args.from(at).take(3));
         }

@@ -34,7 +34,7 @@ fn calculate(
     name: &'static str,
 ) -> Result<(), CommandError> {
     let path = PathArgument::after_key(args, 4, name)?;
-    let operand = text::parse(args.at(3)).map_err(with_code)?;
+    let operand = text::parse_as(path.path.author, args.at(3)).map_err(with_code)?;
     let results = edit(cx, args.at(1), name, |editor| {
         let locations = editor.locate(&path.path)?;
         editor.each(&locations, |editor, location| {
@@ -62,7 +62,7 @@ fn result_at(
     let are_integers = !number.is_float() && !operand.is_float();
     let is_in_range = operator.apply(number, operand).is_ok_and(|result| result.is_float() != are_integers);
     if is_in_range
-        || !matches!(author, Author::Simurgh | Author::Redis8)
+        || !matches!(author, Author::Simurgh | Author::EarlyRedis8 | Author::Redis8)
         || !is_among_its_kind(editor, location, number)?
     {
         return operator.apply_as(author, number, operand);

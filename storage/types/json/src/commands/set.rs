@@ -29,7 +29,7 @@ pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (condition, precision) = set_options(args)?;
     let (key, path) = (args.at(1), Path::of_request(args, args.at(2))?);
     let rounding = precision.map(if path.author.is_foreign() { Rounding::Exact } else { Rounding::Printed });
-    let value = text::parse_with_precision(args.at(3), rounding)?;
+    let value = text::parse_with_precision(path.author, args.at(3), rounding)?;
     if matches!(rounding, Some(Rounding::Exact(_))) && is_rounded_in_part(value.value()) {
         return Err(JsonError::UncertainResult.into());
     }
@@ -114,7 +114,7 @@ pub(super) fn set_matches(
     value: &Node,
     condition: Condition,
 ) -> Result<bool, CommandError> {
-    if path.author != Author::Redis8 && value.value().container().is_some() {
+    if !matches!(path.author, Author::EarlyRedis8 | Author::Redis8) && value.value().container().is_some() {
         editor.check_overlaps(path, |_| true, Overlap::Nested)?;
     }
     let locations = editor.locate_outermost(path)?;
@@ -196,7 +196,8 @@ pub(super) fn add_to(
 /// `JSON.MERGE key path patch`: applies a merge patch to each match. Without a match, it stores the patch as JSON.SET would.
 pub fn merge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     (4..args.len()).step_by(2).try_for_each(|at| check_format(args, at))?;
-    let (key, path, patch) = (args.at(1), Path::of_request(args, args.at(2))?, text::parse(args.at(3))?);
+    let (key, path) = (args.at(1), Path::of_request(args, args.at(2))?);
+    let patch = text::parse_as(path.author, args.at(3))?;
     let is_merged = match edit(cx, key, "json.merge", |editor| merge_matches(editor, &path, &patch))? {
         Some(is_merged) => is_merged,
         None => create(cx, key, &path, patch, "json.merge")?,
@@ -220,6 +221,8 @@ fn merge_matches(editor: &mut Editor<'_>, path: &Path, patch: &Node) -> Result<b
     editor.check_copies(locations.len(), patch)?;
     editor.allow_for(patch.value());
     editor.begin_changes();
-    editor.each(&locations, |editor, location| Ok(merge_at(editor, &mut location.to_vec(), patch.value())?))?;
+    editor.each(&locations, |editor, location| {
+        Ok(merge_at(editor, &mut location.to_vec(), patch.value(), path.author)?)
+    })?;
     Ok(true)
 }

@@ -215,13 +215,21 @@ impl<'a, 'w> Selection<'a, 'w> {
         match (self.author, value) {
             // Valkey tests an object itself, and not its members.
             (Author::Valkey, Value::Object(_)) => self.visit_if(&filter.condition, value, rest, found),
-            // In RedisJSON 2.8.3, a write misses the members that a filter selects.
-            (Author::RedisStack | Author::SomeRedis, Value::Object(_)) => {
-                let mut doubtful = self.doubtful_matches;
+            // In some releases up to 8.2.0, a write takes the positions of the members that a filter selects for their names.
+            (Author::RedisStack | Author::EarlyRedis8 | Author::SomeRedis, Value::Object(_)) => {
+                let is_position = |name| {
+                    std::str::from_utf8(name).is_ok_and(|it| it.parse().is_ok_and(|at: usize| at < container.len()))
+                };
+                let may_hit_others = container.items().any(|(name, _)| is_position(name));
+                let before = self.doubtful_matches;
+                let mut doubtful = before;
                 self.select_where(Some(&filter.condition), container, rest, &mut |value, location| {
                     doubtful += 1;
                     found(value, location)
                 })?;
+                if may_hit_others && doubtful > before {
+                    return Err(JsonError::UncertainResult);
+                }
                 self.doubtful_matches = doubtful;
                 Ok(())
             }

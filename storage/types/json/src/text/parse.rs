@@ -1,18 +1,38 @@
 //! From text to a value. `serde_json` checks the syntax and the depth, and feeds the builder without a tree in between.
 
+use super::redis_floats::as_redis_reads;
+use crate::author::Author;
 use crate::error::JsonError;
 use crate::number::Number;
 use crate::precision::Rounding;
 use crate::value::{Builder, Kind, Node, Open, Value};
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use std::borrow::Cow;
 use std::fmt;
 
 pub(crate) fn parse(text: &[u8]) -> Result<Node, JsonError> {
-    parse_with_precision(text, None)
+    parse_exactly(text, None)
+}
+
+/// As that server reads the value of a write.
+pub(crate) fn parse_as(author: Author, text: &[u8]) -> Result<Node, JsonError> {
+    parse_with_precision(author, text, None)
 }
 
 /// With a `precision`, every array of numbers is rounded to it.
-pub(crate) fn parse_with_precision(text: &[u8], precision: Option<Rounding>) -> Result<Node, JsonError> {
+pub(crate) fn parse_with_precision(
+    author: Author,
+    text: &[u8],
+    precision: Option<Rounding>,
+) -> Result<Node, JsonError> {
+    let exact = parse_exactly(text, precision)?;
+    match author.is_redis().then(|| as_redis_reads(text)) {
+        Some(Cow::Owned(changed)) => parse_exactly(&changed, precision),
+        Some(Cow::Borrowed(_)) | None => Ok(exact),
+    }
+}
+
+fn parse_exactly(text: &[u8], precision: Option<Rounding>) -> Result<Node, JsonError> {
     let text = std::str::from_utf8(text).map_err(|_| JsonError::NotUtf8)?;
     let mut parser = Parser { builder: Builder::with_capacity(text.len().min(1 << 16) + 16), precision };
     let mut input = serde_json::Deserializer::from_str(text);

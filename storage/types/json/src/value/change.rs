@@ -29,6 +29,8 @@ pub(crate) enum Change<'a> {
     },
     /// Removes items of an array or an object.
     Remove(Range<usize>),
+    /// Removes a member that is not the last, and puts the last in its place.
+    Displace(usize),
     /// Removes all other elements of an array.
     Keep(Range<usize>),
 }
@@ -53,12 +55,17 @@ impl NewItems<'_> {
 }
 
 impl Change<'_> {
+    /// Removes a member as Redis does: the last one takes its place.
+    pub fn remove_member(object: Container<'_>, position: usize) -> Self {
+        if position + 1 < object.len() { Self::Displace(position) } else { Self::Remove(position..position + 1) }
+    }
+
     /// The values that it brings into the document.
     pub fn new_values(&self) -> &[Node] {
         match self {
             Self::Replace(value) | Self::Add { value, .. } => std::slice::from_ref(value),
             Self::Insert { values, .. } => values,
-            Self::Append(_) | Self::Remove(_) | Self::Keep(_) => &[],
+            Self::Append(_) | Self::Remove(_) | Self::Displace(_) | Self::Keep(_) => &[],
         }
     }
 
@@ -71,6 +78,7 @@ impl Change<'_> {
     pub fn dropped_weight(&self, target: Value<'_>) -> usize {
         match self {
             Self::Remove(positions) if positions.len() == 1 => target.at(&[positions.start]).weight(),
+            Self::Displace(position) => target.at(&[*position]).weight(),
             Self::Replace(_) | Self::Remove(_) | Self::Keep(_) => target.weight(),
             Self::Append(_) | Self::Insert { .. } | Self::Add { .. } => 0,
         }
@@ -82,7 +90,9 @@ impl Change<'_> {
             Self::Insert { position, values } => (*position..*position, NewItems { name: &[], values }),
             Self::Add { name, .. } => (count..count, NewItems { name, values: self.new_values() }),
             Self::Remove(positions) => (positions.clone(), NewItems::NONE),
-            Self::Replace(_) | Self::Append(_) | Self::Keep(_) => unreachable!("it is not one splice"),
+            Self::Replace(_) | Self::Append(_) | Self::Displace(_) | Self::Keep(_) => {
+                unreachable!("it is not one splice")
+            }
         }
     }
 }
@@ -143,6 +153,9 @@ fn apply_to_large(large: &mut Large, location: &[usize], change: &Change<'_>) {
     if let [position, inside @ ..] = location {
         return large.change_item(*position, inside, change);
     }
+    if let Change::Displace(position) = change {
+        return large.displace(*position);
+    }
     let (positions, items) = change.as_splice(large.items().totals().items);
     if items.values.is_empty() { large.remove(positions) } else { large.insert(positions.start, items) }
 }
@@ -174,6 +187,8 @@ fn write_changed_container(builder: &mut Builder, packed: Packed<'_>, location: 
     let open = builder.open(packed.kind());
     let count = if let [position, inside @ ..] = location {
         write_changed_item(builder, open, packed, *position, inside, change)
+    } else if let Change::Displace(position) = change {
+        write_displaced(builder, packed, *position)
     } else {
         let (positions, items) = change.as_splice(packed.count());
         write_spliced(builder, open, packed, positions, items)
@@ -197,6 +212,17 @@ pub(super) fn write_changed_item(
     write_changed(builder, value, location, change);
     builder.copy(items);
     packed.count()
+}
+
+/// Writes the items of `packed`, with the last one in place of that at `position`. Returns their number.
+fn write_displaced(builder: &mut Builder, packed: Packed<'_>, position: usize) -> usize {
+    let mut items = packed.items();
+    builder.copy(items.take_front(position));
+    items.take_front(1);
+    let between = items.take_front(packed.count() - position - 2);
+    builder.copy(items);
+    builder.copy(between);
+    packed.count() - 1
 }
 
 /// Writes the items of `packed`, with new ones in place of those at `positions`. Returns their number.

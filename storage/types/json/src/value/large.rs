@@ -65,7 +65,8 @@ impl Large {
     /// In an object, `items` is one member with a new name, and `position` is the end.
     pub(super) fn insert(&mut self, position: usize, items: NewItems<'_>) {
         if let Some(names) = &mut self.names {
-            names.add(items.name);
+            names.add(items.name, names.next_serial);
+            names.next_serial += 1;
         }
         self.with_list(&|list| list.insert(position, items));
     }
@@ -75,6 +76,29 @@ impl Large {
             Items::of_tree(&self.items, positions.start).take(positions.len()).for_each(|(name, _)| names.remove(name));
         }
         self.with_list(&|list| list.remove(positions.clone()));
+    }
+
+    /// Removes a member. The last one takes its place and its serial number.
+    pub(super) fn displace(&mut self, position: usize) {
+        let last = self.items.totals().items - 1;
+        let (name, node) = self.share_item(last);
+        self.remove(last..last + 1);
+        let (removed, _) = Items::of_tree(&self.items, position).next().expect("it is not the last");
+        let names = self.names.as_mut().expect("it is an object");
+        let serial = names.expect(removed).1;
+        // In this order the tree of names is never empty.
+        names.add(&name, serial.cast_signed());
+        names.remove(removed);
+        self.with_list(&|list| list.replace(position, NewItems { name: &name, values: std::slice::from_ref(&node) }));
+    }
+
+    /// Copies only what is packed.
+    fn share_item(&self, position: usize) -> (Box<[u8]>, Node) {
+        if let Some((Part { content: Content::Single { name, node }, .. }, _)) = self.items.part_at(position) {
+            return (name.clone(), node.clone());
+        }
+        let (name, value) = Items::of_tree(&self.items, position).next().expect("the position exists");
+        (name.into(), Node::of(value))
     }
 
     fn with_list(&mut self, edit: &dyn Fn(&mut List<'_>)) {
@@ -128,11 +152,10 @@ impl Names {
         self.find(name).expect("the index has every member's name")
     }
 
-    fn add(&mut self, name: &[u8]) {
+    fn add(&mut self, name: &[u8], serial: i64) {
         let (_, start) = self.search(name);
         let position = start + Items::of_tree(&self.sorted, start).take_while(|(other, _)| *other < name).count();
-        let serial = Node::of(Value::Number(Number::Integer(self.next_serial)));
-        self.next_serial += 1;
+        let serial = Node::of(Value::Number(Number::Integer(serial)));
         self.list().insert(position, NewItems { name, values: &[serial] });
     }
 

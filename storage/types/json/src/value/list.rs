@@ -41,6 +41,19 @@ impl List<'_> {
         });
     }
 
+    /// Puts `items` in place of the item at `position`.
+    pub fn replace(&mut self, position: usize, items: NewItems<'_>) {
+        self.edit(position, |leaf, offset| {
+            let old = &leaf.parts[leaf.index];
+            if old.run().is_none() {
+                let parts = leaf.make_parts(&|builder, open| items.write(builder, open), Some(old.label));
+                leaf.parts.splice(leaf.index..=leaf.index, parts);
+                return;
+            }
+            leaf.rewrite_run(&|builder, open, run| write_spliced(builder, open, run, offset..offset + 1, items));
+        });
+    }
+
     pub fn remove(&mut self, positions: Range<usize>) {
         let mut left = positions.len();
         while left > 0 {

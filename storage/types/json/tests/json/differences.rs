@@ -51,6 +51,7 @@ fn a_foreign_write_with_an_uncertain_result_is_refused() {
     refused("[1,2,3]", "JsoN.DEL k $[0,0]", UNCERTAIN);
     refused("[[[1]]]", "jsoN.ARRINSERT k $..* 0 0", UNCERTAIN);
     refused(r#"[{"a":2},[2]]"#, "jsoN.DEL k $.*[?(@>1)]", UNCERTAIN);
+    refused(r#"{"a":2,"0":1}"#, "JsOn.DEL k $[?(@>1)]", UNCERTAIN);
     refused("[[2]]", "jSOn.DEL k $[*][?(@>1)]", UNCERTAIN);
     refused(r#"["a","b"]"#, r#"jsoN.DEL k $[?(@=~"a|\\w")]"#, UNCERTAIN);
     refused(r#"["\"","b"]"#, r#"JSoN.DEL k $[?(@!="\"")]"#, UNCERTAIN);
@@ -104,12 +105,40 @@ fn a_path_without_a_match_is_refused_in_the_words_of_redis_8() {
 }
 
 #[test]
-fn nothing_in_a_request_is_ignored() {
+fn a_malformed_request_is_refused() {
     refused("[1]", "JSON.SET k $ [1]2", "-trailing characters at line 1 column 4");
-    refused("[1]", "JSON.DEL k $ more", "-ERR wrong number of arguments for 'json.del' command");
+    refused("[1]", "JSON.CLEAR k $ more", "-ERR wrong number of arguments for 'json.clear' command");
     refused("[1]", "JSON.ARRPOP k $ x", "-Couldn't parse as integer");
     refused("[1]", "JSON.SET k $ 1 FORMAT BSON", "-ERR FORMAT BSON is not supported");
     refused("[1]", "JSON.DEL k a[0", "-Error occurred on position 3, expected ]");
+}
+
+#[test]
+fn a_removal_that_early_releases_leave_unfinished_is_refused() {
+    let uncertain = "-ERR this write might have another result here than on the server that first ran it";
+    for (document, path, rest) in
+        [("[0,1,2,3,4,5,6,7,8,9,10]", "$[1:]", "[0]"), (r#"{"k":1,"kind":{"k":1}}"#, "$..k", r#"{"kind":{}}"#)]
+    {
+        for name in ["jsoN.DEL", "JsOn.DEL", "JSoN.DEL"] {
+            refused(document, &format!("{name} k {path}"), uncertain);
+        }
+        let mut keyspace = Keyspace::with(document);
+        keyspace.run(&["JsoN.DEL", "k", path]);
+        assert_eq!(keyspace.get("."), rest);
+    }
+    check(r#"{"a":{"k":1},"ab":{"k":1}}"#, "jsoN.DEL k $..k", ":2", r#"{"a":{},"ab":{}}"#);
+}
+
+#[test]
+fn only_valkey_keeps_the_order_of_members_and_only_redis_changes_a_last_digit() {
+    let members = r#"{"a":1,"b":2,"c":3}"#;
+    check(members, "JSON.DEL k a", ":1", r#"{"c":3,"b":2}"#);
+    check(members, "jSOn.DEL k a", ":1", r#"{"b":2,"c":3}"#);
+    let long = format!(r#""b":"{}""#, "x".repeat(5000));
+    check(&format!(r#"{{"a":1,{long}}}"#), "JSON.DEL k a", ":1", &format!("{{{long}}}"));
+    for (name, digit) in [("JSON.SET", 7), ("jSOn.SET", 7), ("jsoN.SET", 6), ("JsoN.SET", 6)] {
+        check("0", &format!("{name} k $ 96225629.44110137"), "+OK", &format!("96225629.4411013{digit}"));
+    }
 }
 
 #[test]

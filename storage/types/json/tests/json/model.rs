@@ -182,7 +182,7 @@ proptest! {
     }
 
     #[test]
-    fn a_large_object_keeps_the_order_of_its_members(seed: u64) {
+    fn a_large_object_moves_its_last_member_into_each_gap(seed: u64) {
         let (mut dice, mut keyspace) = (Dice(seed), Keyspace::with(r#"{"first":0}"#));
         let mut members: Vec<(String, String)> = Vec::new();
         for turn in 0..900 {
@@ -190,7 +190,7 @@ proptest! {
             let value = dice.scalar().to_string();
             match members.iter().position(|(known, _)| *known == name) {
                 Some(position) if dice.below(3) > 0 => {
-                    prop_assert_eq!(keyspace.get(&name).replace("e+", "e"), members.remove(position).1.replace("e+", "e"));
+                    prop_assert_eq!(keyspace.get(&name).replace("e+", "e"), members.swap_remove(position).1.replace("e+", "e"));
                     keyspace.run(&["JSON.DEL", "k", &name]);
                     continue;
                 }

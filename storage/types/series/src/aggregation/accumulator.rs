@@ -51,6 +51,22 @@ impl Accumulator {
         Self { aggregator, state }
     }
 
+    /// The same numbers for another bucket.
+    pub fn moved_to(mut self, bucket: Bucket) -> Self {
+        if let State::Weighted(weighted) = &mut self.state {
+            weighted.bucket = bucket;
+        }
+        self
+    }
+
+    /// Whether it has counted something that changes a bucket's value.
+    pub fn has_counted(&self) -> bool {
+        match self.state {
+            State::Weighted(weighted) => weighted.count > 0,
+            state => state != Self::new(self.aggregator, Bucket { start: 0, end: 0 }, None).state,
+        }
+    }
+
     /// Adds the next sample, which the aggregator must [take](Aggregator::takes).
     #[inline]
     pub fn add(&mut self, sample: Sample) {
@@ -97,7 +113,9 @@ impl Accumulator {
 #[inline]
 fn add_to_mean(total: &mut f64, count: &mut f64, has_overflowed: &mut bool, value: f64) {
     *count += 1.0;
-    if *has_overflowed {
+    if !total.is_finite() || !value.is_finite() {
+        *total += value;
+    } else if *has_overflowed {
         *total += value / *count - *total / *count;
     } else if (*total + value).is_infinite() {
         (*total, *has_overflowed) = (*total / *count + value / *count, true);

@@ -4,7 +4,7 @@ use super::compaction::create_with_sample;
 use super::options::Options;
 use crate::context::{SeriesContext, with_code};
 use crate::links::{Links, deliver, reach_all};
-use crate::redis_rules::{self, Change};
+use crate::redis_rules::{self, Change, RedisRelease};
 use crate::sample::{Sample, parse_time, parse_value};
 use crate::series::{Delivery, Series};
 use crate::settings::DuplicatePolicy;
@@ -23,7 +23,7 @@ struct Write {
     is_increment: bool,
     /// In place of the series' own.
     policy: Option<DuplicatePolicy>,
-    is_from_redis: bool,
+    redis: Option<RedisRelease>,
 }
 
 /// What a write has done.
@@ -48,10 +48,13 @@ impl Write {
             let text = "TSDB: timestamp must be equal to or higher than the maximum existing timestamp";
             return Err(CommandError::Text(text));
         }
-        if last.value.is_nan() {
+        if last.value.is_nan() && self.redis != Some(RedisRelease::Stack) {
             return Err(CommandError::Text("ERR TSDB: cannot increment/decrement NaN value"));
         }
-        Ok(Sample { value: last.value + self.sample.value, ..self.sample })
+        let value = last.value + self.sample.value;
+        // Redis Stack replaces no sample with a NaN.
+        let is_skipped = value.is_nan() && self.sample.time == last.time && self.redis == Some(RedisRelease::Stack);
+        Ok(if is_skipped { last } else { Sample { value, ..self.sample } })
     }
 
     #[inline]
@@ -68,8 +71,22 @@ impl Write {
             return unchanged(sample.time);
         };
         links.into_iter().for_each(|links| links.prune(series));
-        let deliveries = if self.is_from_redis { redis_rules::put(series, resolved) } else { series.put(resolved) };
+        let deliveries = match self.redis {
+            Some(release) => redis_rules::put(series, resolved, release),
+            None => series.put(resolved),
+        };
         Ok(Attempt::Done(Written { time: sample.time, is_stored: true }, deliveries))
+    }
+
+    fn check_doubt(
+        &self,
+        cx: &mut dyn SeriesContext,
+        key: &[u8],
+        release: RedisRelease,
+    ) -> Result<Option<CommandError>, CommandError> {
+        let Some(Ok(sample)) = cx.peek(key, |series| self.sample_for(series)) else { return Ok(None) };
+        let doubt = cx.doubt(key, Change::Put(sample, release))?;
+        cx.defer(doubt)
     }
 
     /// Writes to the key's series and to its destinations. Returns `None` if the key does not exist.
@@ -80,7 +97,7 @@ impl Write {
         key: &[u8],
         event: &'static str,
     ) -> Result<Option<Written>, CommandError> {
-        let doubt = if self.is_from_redis { cx.check_doubt(key, Change::Put(self.sample))? } else { None };
+        let doubt = self.redis.map_or(Ok(None), |release| self.check_doubt(cx, key, release))?;
         let mut links = None;
         loop {
             let attempt = |series: Option<&mut Series>| series.map(|it| self.attempt(it, links.as_ref())).transpose();
@@ -137,7 +154,7 @@ fn sample_at(cx: &dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Sampl
 
 /// A write of Redis's keeps its spelling, so that a replay follows the same rules.
 fn recorded_name<'a>(cx: &dyn SeriesContext, args: &Args<'a>, usual: &'a str) -> &'a [u8] {
-    if cx.is_from_redis(args.at(0)) { args.at(0) } else { usual.as_bytes() }
+    if cx.first_run_by(args.at(0)).is_some() { args.at(0) } else { usual.as_bytes() }
 }
 
 fn in_own_words(error: CommandError) -> CommandError {
@@ -147,8 +164,8 @@ fn in_own_words(error: CommandError) -> CommandError {
 /// `TS.ADD key time value [ON_DUPLICATE policy]`, with the options of TS.CREATE for a new series.
 pub fn add(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandError> {
     let (sample, options) = (sample_at(cx, args, 1)?, Options { args: *args, first: 4 });
-    let is_from_redis = cx.is_from_redis(args.at(0));
-    let write = Write { sample, is_increment: false, policy: options.policy("ON_DUPLICATE")?, is_from_redis };
+    let redis = cx.first_run_by(args.at(0));
+    let write = Write { sample, is_increment: false, policy: options.policy("ON_DUPLICATE")?, redis };
     let (mut digits, is_now) = (itoa::Buffer::new(), args.at(2) == b"*");
     let time = if is_now { digits.format(sample.time).as_bytes() } else { args.at(2) };
     let policy = write.policy.map_or("", DuplicatePolicy::name).as_bytes();
@@ -167,7 +184,12 @@ pub fn madd(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
     let mut stored = Vec::with_capacity(args.len() / 3);
     let mut failure = None;
     for at in (1..args.len()).step_by(3) {
-        match add_one(cx, args, at) {
+        let written = add_one(cx, args, at);
+        // As in Redis, each key gets its event.
+        if !written.as_ref().is_ok_and(|written| written.is_stored) {
+            cx.notify("ts.add", args.at(at));
+        }
+        match written {
             Ok(written) => {
                 stored.extend(written.is_stored.then_some(at));
                 cx.reply().integer(written.time.cast_signed());
@@ -184,8 +206,8 @@ pub fn madd(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
 }
 
 fn add_one(cx: &mut dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Written, CommandError> {
-    let is_from_redis = cx.is_from_redis(args.at(0));
-    let write = Write { sample: sample_at(cx, args, at)?, is_increment: false, policy: None, is_from_redis };
+    let redis = cx.first_run_by(args.at(0));
+    let write = Write { sample: sample_at(cx, args, at)?, is_increment: false, policy: None, redis };
     write.apply(cx, args.at(at), "ts.add")?.ok_or(NO_SERIES)
 }
 
@@ -216,12 +238,12 @@ fn increment(cx: &mut dyn SeriesContext, args: &Args<'_>, name: &'static str, si
     let time = given.map_or_else(|| time_of(cx, b"*"), |word| parse_time(word).ok_or(INVALID_TIME))?;
     // Adding to zero keeps a new series from beginning with -0.
     let sample = Sample { time, value: 0.0 + sign * amount };
-    let is_from_redis = cx.is_from_redis(args.at(0));
-    let write = Write { sample, is_increment: true, policy: Some(DuplicatePolicy::Last), is_from_redis };
+    let redis = cx.first_run_by(args.at(0));
+    let write = Write { sample, is_increment: true, policy: Some(DuplicatePolicy::Last), redis };
     let mut digits = itoa::Buffer::new();
     let record = [recorded_name(cx, args, name), args.at(1), args.at(2), b"TIMESTAMP", digits.format(time).as_bytes()];
     // A record still counts, with the present time, for an operator who accepts that.
-    let lacks_time = is_from_redis && given.is_none();
+    let lacks_time = redis.is_some() && given.is_none();
     if !lacks_time || cx.client_limits().is_none() {
         write.apply_or_create(cx, options, name, (&record, given.is_none())).map_err(with_code)?;
     }

@@ -74,7 +74,7 @@ fn add_rules(cx: &mut dyn SeriesContext, source: &mut Series) -> Result<Vec<Seri
         destinations.push(Series { source: Some(source.name.clone()), ..Series::new(&name, settings, labels) });
         let aggregator = Aggregator::named(rule.aggregator.as_bytes()).ok_or(aggregation::UNKNOWN)?;
         let grid = Grid { duration: rule.duration, alignment: rule.alignment };
-        source.rules.push(Rule { destination: name, aggregator, grid, open: None });
+        source.rules.push(Rule::new(name, aggregator, grid));
     }
     source.rules.shrink_to_fit();
     Ok(destinations)

@@ -2,6 +2,8 @@
 
 use super::options::{Options, store_new};
 use crate::context::SeriesContext;
+use crate::redis_rules::{revived, revives_by_retention};
+use crate::series::Series;
 use crate::settings::Settings;
 use simurgh_protocol::{Args, CommandError};
 
@@ -23,6 +25,11 @@ pub fn alter(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandE
     let labels = options.labels(cx)?;
     // A wrong option is reported before a missing key.
     options.settings(Settings::default())?;
+    let revives = |series: &Series| {
+        options.settings(series.settings).is_ok_and(|settings| revives_by_retention(series, settings.retention))
+    };
+    let is_in_doubt = cx.first_run_by(args.at(0)).is_some() && cx.peek(key, revives) == Some(true);
+    let doubt = cx.defer(is_in_doubt.then(|| revived(key)))?;
     cx.change(key, |series| {
         series.alter(Settings { encoding: series.settings.encoding, ..options.settings(series.settings)? });
         labels.iter().for_each(|labels| series.labels = labels.clone());
@@ -33,6 +40,7 @@ pub fn alter(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandE
     }
     cx.changed(key);
     cx.notify("ts.alter", key);
+    doubt.map_or(Ok(()), Err)?;
     cx.reply().ok();
     Ok(())
 }

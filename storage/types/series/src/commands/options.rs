@@ -5,6 +5,7 @@
 
 use crate::context::SeriesContext;
 use crate::labels::Labels;
+use crate::redis_rules::RedisRelease;
 use crate::sample::parse_time;
 use crate::series::Series;
 use crate::settings::{Defaults, DuplicatePolicy, Encoding, Settings};
@@ -72,10 +73,10 @@ impl<'a> Options<'a> {
     /// All pairs after LABELS. A last word without a value is skipped.
     pub fn labels(&self, cx: &dyn SeriesContext) -> Result<Option<Labels>, CommandError> {
         let Some(first) = self.find("LABELS") else { return Ok(None) };
-        // Redis 8 records an increment with its time appended, which is no label.
+        // Redis 8.10 records an increment with its time appended, which is no label.
         let is_increment = self.args.is(0, "TS.INCRBY") || self.args.is(0, "TS.DECRBY");
         let ends_with_time = is_increment && self.find("TIMESTAMP") == Some(self.args.len() - 1);
-        let appended = usize::from(ends_with_time && cx.is_from_redis(self.args.at(0)));
+        let appended = usize::from(ends_with_time && cx.first_run_by(self.args.at(0)) == Some(RedisRelease::Unknown));
         let count = ((self.args.len() - first) / 2).saturating_sub(appended);
         if count > LABELS_MAX && cx.client_limits().is_some() {
             return Err(CommandError::Text("ERR TSDB: a series has at most 1024 labels"));

@@ -25,7 +25,7 @@ fn parse_rule(args: &Args<'_>) -> Result<Rule, CommandError> {
     };
     let alignment = args.get(6).map_or(Some(0), parse_time);
     let alignment = alignment.ok_or(CommandError::Text("ERR TSDB: Couldn't parse alignTimestamp"))?;
-    Ok(Rule { destination: args.at(2).into(), aggregator, grid: Grid { duration, alignment }, open: None })
+    Ok(Rule::new(args.at(2).into(), aggregator, Grid { duration, alignment }))
 }
 
 /// The links of a series that must exist.

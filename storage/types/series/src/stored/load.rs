@@ -87,12 +87,15 @@ fn read_rule(input: &mut PieceReader<'_>, version: u16) -> Result<Rule, LoadErro
     let accumulator = Accumulator { aggregator, state: read_state(input, version, aggregator, bucket)? };
     // An empty bucket of `twa` still has the sample before it.
     let is_kept = has_samples || matches!(accumulator.state, State::Weighted(Weighted { count: 0, .. }));
+    // Before version 6 a flag, and not the numbers, said that a state is empty.
+    let is_unplaced = start == NO_BUCKET && version >= 6 && accumulator.has_counted();
     planted!(OpenBucketLost, let start = NO_BUCKET);
     Ok(Rule {
         destination,
         aggregator,
         grid,
         open: (is_kept && start != NO_BUCKET).then_some(OpenBucket { bucket, accumulator }),
+        unplaced: is_unplaced.then(|| Box::new(accumulator.moved_to(Bucket { start: 0, end: 0 }))),
     })
 }
 

@@ -68,7 +68,8 @@ fn write_rule(out: &mut PieceWriter<'_>, rule: &Rule) {
     out.string(&rule.destination);
     write_numbers(out, &[rule.grid.duration, rule.grid.alignment, rule.aggregator as u64, start]);
     let empty = || Accumulator::new(rule.aggregator, Bucket { start: 0, end: 0 }, None);
-    match rule.open.map_or_else(empty, |open| open.accumulator).state {
+    let counted = rule.open.map(|open| open.accumulator).or(rule.unplaced.as_deref().copied());
+    match counted.unwrap_or_else(empty).state {
         State::Extremes { max, min } => write_doubles(out, &[max, min]),
         State::Number(number) => write_doubles(out, &[number]),
         State::Mean { total, count, has_overflowed } => {

@@ -58,8 +58,8 @@ impl SeriesContext for Keyspace {
         Defaults::default()
     }
 
-    fn is_from_redis(&self, _name: &[u8]) -> bool {
-        false
+    fn first_run_by(&self, _name: &[u8]) -> Option<simurgh_series::RedisRelease> {
+        None
     }
 
     fn reach(&mut self, _partners: &[Box<[u8]>]) -> Result<(), CommandError> {
