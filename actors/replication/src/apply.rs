@@ -114,7 +114,7 @@ impl StreamApplier {
             }
         }
         self.primary().check_flushes(commands, lookups.categories).await?;
-        let marked = self.mark_author(commands, lookups).await;
+        let marked = self.mark_author(commands, lookups).await?;
         let mut commands = commands;
         commands.bytes = marked.as_deref().unwrap_or(commands.bytes);
         let applied = self.apply_or_undo(commands, lookups, None).await?;
@@ -126,15 +126,19 @@ impl StreamApplier {
     }
 
     /// The bytes of a batch with the author in its commands, if it needs that. The log and our replicas get them too.
-    async fn mark_author(&mut self, commands: StreamCommands<'_>, lookups: &BatchLookups) -> Option<Vec<u8>> {
+    async fn mark_author(
+        &mut self,
+        commands: StreamCommands<'_>,
+        lookups: &BatchLookups,
+    ) -> Result<Option<Vec<u8>>, LinkError> {
         if !Author::matters_to(lookups.categories) {
-            return None;
+            return Ok(None);
         }
         if self.json_author.is_none() {
-            self.json_author = Some(self.primary().json_author().await);
+            self.json_author = Some(self.primary().json_author().await?);
         }
-        let author = self.json_author.filter(|author| *author != Author::Simurgh)?;
-        Some(author.mark_all(commands.iter().map(|(_, raw)| raw)))
+        let author = self.json_author.filter(|author| *author != Author::Simurgh);
+        Ok(author.map(|author| author.mark_all(commands.iter().map(|(_, raw)| raw))))
     }
 
     fn primary(&self) -> ForeignPrimary<'_> {
@@ -168,6 +172,12 @@ impl StreamApplier {
         check_epoch(node, self.epoch)?;
         if node.store.puts_off_changes() {
             return Ok(0);
+        }
+        if Author::matters_to(lookups.categories)
+            && !node.store.commitment.is_in_group()
+            && commands.iter().any(|(args, _)| Author::is_marked(args.at(0)))
+        {
+            ForeignPrimary { node, epoch: self.epoch }.judge_replicas(&held)?;
         }
         rarely!(BatchPutOff, return Ok(0));
         session.begin_hold();

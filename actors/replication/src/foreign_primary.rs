@@ -13,8 +13,9 @@ use simurgh_protocol::command::Categories;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::json::Author;
+use simurgh_store::shard::AllShards;
 use simurgh_store::stream::peers::Upstream;
-use simurgh_store::verdict::{Accepted, ModuleSettings, Verdict};
+use simurgh_store::verdict::{Accepted, LossKind, ModuleSettings, Verdict};
 use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,25 +32,35 @@ pub(super) struct ForeignPrimary<'a> {
 impl ForeignPrimary<'_> {
     /// Fails if the primary has other values of the directives with this prefix.
     pub async fn judge_settings(self, prefix: &str) -> Result<(), LinkError> {
-        let Some(theirs) = self.probe().await else { return Ok(()) };
+        let Some(theirs) = self.probe().await? else { return Ok(()) };
         let live = self.node.configuration.current();
         let mut verdict = Verdict::default();
         theirs.judge(&ModuleSettings::of(&live.settings), prefix, &mut verdict);
-        verdict.check(Accepted::by(&live.settings))?;
+        theirs.judge_untold(&live.settings, prefix, &mut verdict);
+        self.judge(&verdict)
+    }
+
+    fn judge(self, verdict: &Verdict) -> Result<(), LinkError> {
+        verdict.check(Accepted::by(&self.node.configuration.current().settings))?;
         verdict.losses().iter().for_each(|loss| tracing::warn!("Accepted loss: {loss}"));
-        if let Some(module) = theirs.untold.first() {
-            tracing::warn!("The primary does not tell the defaults of its module {module}. Give this server the same");
-        }
         Ok(())
     }
 
     /// Whose rules the JSON commands of its stream follow.
-    pub async fn json_author(self) -> Author {
-        let settings = self.probe().await;
-        if settings.is_none() && self.is_ours() != Some(true) {
-            tracing::warn!("The primary has not told its modules, so its JSON commands run by this server's rules");
+    pub async fn json_author(self) -> Result<Author, LinkError> {
+        Ok(self.probe().await?.unwrap_or_default().json_author)
+    }
+
+    /// Fails if a replica of this node would run marked writes by other rules. No replica begins to sync while all shards are held.
+    pub fn judge_replicas(self, _held: &AllShards<'_>) -> Result<(), LinkError> {
+        let replication = &self.node.store.replication;
+        replication.note_marked_write();
+        let mut verdict = Verdict::default();
+        for replica in replication.peers().replicas.values().filter(|replica| replica.ignores_marks) {
+            let loss = format!("the replica {} would run Redis's writes by other rules (upgrade it)", replica.address);
+            verdict.add(LossKind::Data, &loss);
         }
-        settings.unwrap_or_default().json_author
+        Ok(verdict.check(Accepted::by(&self.node.configuration.current().settings))?)
     }
 
     /// Fails if these writes, or earlier ones, have failed here. The link then stays down until that is accepted.
@@ -65,7 +76,8 @@ impl ForeignPrimary<'_> {
             self.with_upstream(|upstream| upstream.dropped = dropped);
         }
         if self.is_ours().is_none() {
-            self.probe().await;
+            // The refusal stands unless the answer says that the primary is ours.
+            let _ = self.probe().await;
         }
         if self.is_ours() == Some(true) { Ok(()) } else { Err(refusal.into()) }
     }
@@ -83,7 +95,9 @@ impl ForeignPrimary<'_> {
             args.is(0, "FLUSHDB") && !is_indexed
         });
         let has_indexes = store.indexes.roster().catalog.definitions().next().is_some();
-        if !flushes_another || !(has_indexes || categories.contains(Categories::SEARCH)) || self.probe().await.is_none()
+        if !flushes_another
+            || !(has_indexes || categories.contains(Categories::SEARCH))
+            || self.probe().await?.is_none()
         {
             return Ok(());
         }
@@ -101,14 +115,17 @@ impl ForeignPrimary<'_> {
         self.node.store.replication.peers().upstream.as_ref()?.is_ours
     }
 
-    /// `None` for a primary of ours, whose stream depends on no setting, and for one that does not answer.
-    async fn probe(self) -> Option<ModuleSettings> {
-        let address = self.node.store.replication.peers().upstream.as_ref()?.address.clone();
-        if self.is_ours() == Some(true) {
-            return None;
-        }
+    /// `None` for a primary of ours, whose stream depends on no setting, and for one whose silence is accepted.
+    async fn probe(self) -> Result<Option<ModuleSettings>, LinkError> {
+        let address = self.node.store.replication.peers().upstream.as_ref().map(|upstream| upstream.address.clone());
+        let Some(address) = address.filter(|_| self.is_ours() != Some(true)) else { return Ok(None) };
         let asked = time::timeout(TIMEOUT, Box::pin(self.ask(&address))).await.unwrap_or(Err(LinkError::Closed));
-        asked.inspect_err(|error| tracing::warn!("The modules of the primary are not compared: {error}")).ok()?
+        asked.or_else(|error| {
+            let mut verdict = Verdict::default();
+            let loss = format!("the primary has not told its modules on a second connection ({error})");
+            verdict.add(LossKind::Setting, &loss);
+            self.judge(&verdict).map(|()| None)
+        })
     }
 
     async fn ask(self, address: &HostPort) -> Result<Option<ModuleSettings>, LinkError> {
@@ -120,6 +137,9 @@ impl ForeignPrimary<'_> {
         let is_ours = mentions(&info, "simurgh_version:") || mentions(&config, "skip-missing-types");
         if is_ours || matches!(info, Value::Bulk(_)) {
             self.with_upstream(|upstream| upstream.is_ours = Some(is_ours));
+        }
+        if !is_ours && !matches!(hello, Value::Array(_)) {
+            return Err(LinkError::Refused("it refuses HELLO".to_owned()));
         }
         Ok((!is_ours).then(|| ModuleSettings::from_replies(&hello, &config)))
     }

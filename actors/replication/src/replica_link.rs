@@ -112,6 +112,7 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
         acknowledges: request != SyncRequest::Legacy,
         is_member: profile.member.is_some(),
         is_foreign: profile.is_foreign_server(),
+        ignores_marks: profile.ignores_marks(),
         applied: 0,
         synced: None,
         heard_ns: time::monotonic_ns(),
@@ -147,7 +148,8 @@ impl ReplicaLink<'_> {
     /// Grants a partial resync if that is possible, and the replica has the stream up to `readable_from`.
     async fn try_continue(&mut self, readable_from: u64) -> Result<bool, LinkError> {
         let SyncRequest::Continue(history) = self.request else { return Ok(false) };
-        let history = history.filter(|&(_, offset)| offset >= readable_from);
+        let misreads = self.profile.ignores_marks() && self.node.store.replication.has_marked_writes();
+        let history = history.filter(|&(_, offset)| offset >= readable_from && !misreads);
         let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
         let Some((id, first_bytes)) = found else {
             sometimes!(ContinuationRefused);

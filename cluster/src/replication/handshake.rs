@@ -85,8 +85,8 @@ impl ReplicaHandshake {
         if let Some(address) = greeting.address {
             handshake.add("REPLCONF", &[b"ip-address", address]);
         }
-        handshake
-            .add("REPLCONF", &[b"capa", b"eof", b"capa", b"psync2", b"capa", b"simurgh", b"capa", b"simurgh-ancestry"]);
+        let capabilities = ["eof", "psync2", "simurgh", "simurgh-ancestry", "simurgh-marks"];
+        handshake.add("REPLCONF", capabilities.map(|name| [b"capa", name.as_bytes()]).as_flattened());
         if let Some(member) = greeting.member {
             handshake.add("REPLCONF", &[b"simurgh-member", member.to_string().as_bytes(), b"capa", b"simurgh-terms"]);
         }

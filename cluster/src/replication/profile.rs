@@ -77,6 +77,7 @@ pub struct ReplicaProfile {
     pub member: Option<MemberClaim>,
     reads_version_12: bool,
     is_simurgh: bool,
+    reads_marks: bool,
     valkey_major: Option<u8>,
 }
 
@@ -94,6 +95,7 @@ impl ReplicaProfile {
                 b"rdb-channel-repl" => self.reads_version_12 = true,
                 b"simurgh" => (self.reads_version_12, self.is_simurgh) = (true, true),
                 b"simurgh-ancestry" => self.reads_ancestry = true,
+                b"simurgh-marks" => self.reads_marks = true,
                 b"simurgh-terms" => self.reads_terms = true,
                 _ => {}
             },
@@ -132,6 +134,12 @@ impl ReplicaProfile {
     #[must_use]
     pub fn is_foreign_server(&self) -> bool {
         self.reads_new_id && !self.is_simurgh
+    }
+
+    /// Whether it is a replica of ours from before 0.5, which runs the writes of Redis's modules by our rules.
+    #[must_use]
+    pub fn ignores_marks(&self) -> bool {
+        self.is_simurgh && !self.reads_marks && !self.snapshot_only && self.member.is_none()
     }
 
     /// It was found to be such a server.

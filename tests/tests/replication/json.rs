@@ -1,7 +1,8 @@
 //! JSON documents travel between this server and Redis, and stay exact on replicas and in replay.
 
 use super::group::Peer;
-use simurgh_tests::kit::{ask_ok, assert_has, run_background_job};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask_ok, assert_has, connect, run_background_job, wait_until};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::our_tool;
 
@@ -140,6 +141,43 @@ fn the_rules_of_a_foreign_primary_hold_on_further_replicas_and_after_a_restart()
         replica.launch();
         assert_same(&mut redis, &mut replica);
     }
+}
+
+#[test]
+#[ignore = "needs the oracles"]
+fn a_replica_waits_for_a_primary_that_does_not_tell_its_modules() {
+    let mut redis = Peer::of(REDIS, "");
+    let mut replica = redis.replica("");
+    run(&mut redis, "CONFIG SET maxclients 2; JSON.SET emptied $ [1]; JSON.DEL emptied $[0]");
+    wait_until("the replica refuses", || replica.info("replica_refusal").contains("has not told its modules"));
+    assert_eq!(replica.ask("DBSIZE"), "0");
+    run(&mut redis, "CONFIG SET maxclients 9");
+    replica.catch_up(&mut redis);
+    assert_eq!(replica.ask("JSON.GET emptied"), "[]");
+}
+
+/// Asks for the stream as release 0.4 does. Returns the first word of the reply.
+fn attach_old_replica(peer: &mut Peer) -> (TestClient, String) {
+    let mut client = connect(&peer.server);
+    ask_ok(&mut client, "REPLCONF capa psync2 capa simurgh");
+    let next = peer.info("master_repl_offset").parse::<u64>().unwrap() + 1;
+    let reply = ask_ok(&mut client, &format!("PSYNC {} {next}", peer.info("master_replid")));
+    (client, reply.split(' ').next().unwrap().to_owned())
+}
+
+#[test]
+fn a_marked_write_reaches_no_replica_that_would_ignore_the_mark() {
+    let mut primary = Peer::ours("");
+    let mut replica = primary.replica("");
+    let (old, reply) = attach_old_replica(&mut replica);
+    assert_eq!(reply, "CONTINUE");
+    run(&mut primary, "JSON.SET own $ 1");
+    replica.catch_up(&mut primary);
+    run(&mut primary, "jsoN.SET theirs $ 1");
+    wait_until("the replica refuses", || replica.info("replica_refusal").contains("by other rules"));
+    drop(old);
+    replica.assert_copy_of(&mut primary);
+    assert_eq!(attach_old_replica(&mut replica).1, "FULLRESYNC");
 }
 
 #[test]

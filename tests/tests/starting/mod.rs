@@ -1,5 +1,6 @@
 //! Starting on data that is already there: folders of other servers, of earlier versions, and those that an operator has changed.
 
+mod appended;
 mod copies;
 mod folders;
 mod foreign;

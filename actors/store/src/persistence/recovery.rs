@@ -22,11 +22,11 @@ pub(crate) use strays::Strays;
 
 use super::manifest_file::{ManifestInstalled, announce_manifest, install_manifest};
 use crate::news::Topic;
-use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions, StreamOrigin};
+use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingDefinitions, StreamOrigin, write_error};
 use crate::persistence::{AofLocation, Store, last_snapshot, write_new};
 use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
-use simurgh_kernel::disk::{Disk, Failure, LogFile, Sync};
+use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::{random, time};
 use simurgh_protocol::{planted, sometimes};
 use simurgh_storage::Shard;
@@ -103,14 +103,17 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
         _ => loader.load_all(&manifest, path_of).await?,
     }
     manifest.has_foreign_rules = loader.author.has_marked;
-    let LoadedData { shards: loaded, sealer, end, definitions, origin, whole, .. } = loader.finish().await?;
+    let appended = std::mem::take(&mut loader.appended);
+    let LoadedData { shards: loaded, mut sealer, mut end, definitions, origin, whole, .. } = loader.finish().await?;
     *shards = loaded;
     definitions.install();
 
     disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
     strays.set_aside(disk, &place).await?;
-    if let (Some(end), Some(last)) = (&end, manifest.data_files().last()) {
+    if let (Some(end), Some(last)) = (&mut end, manifest.data_files().last()) {
         cut(disk, &path_of(&last.name), end).await?;
+        appended.write_marks(disk, &path_of(&last.name), end).await?;
+        sealer = sealer.map(|sealer| end.sealer.unwrap_or(sealer));
     }
     if matches!(source, BaseSource::Snapshot(_)) {
         last_snapshot::forget(store).await.map_err(disk_error(""))?;
@@ -378,10 +381,6 @@ async fn write_start(file: &mut LogFile, sealer: &Sealer, path: &str) -> Result<
 /// Appends and syncs.
 pub(crate) async fn append_all(file: &mut LogFile, bytes: Vec<u8>, path: &str) -> Result<(), RecoveryError> {
     file.append(bytes, Sync::Data).await.result.map_err(write_error(path))
-}
-
-fn write_error(path: &str) -> impl FnOnce(Failure) -> RecoveryError + '_ {
-    move |failure| disk_error(path)(io::Error::other(failure.to_string()))
 }
 
 /// The base of an empty data set.

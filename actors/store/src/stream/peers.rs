@@ -69,6 +69,8 @@ pub struct AttachedReplica {
     pub is_member: bool,
     /// It is Redis or Valkey.
     pub is_foreign: bool,
+    /// It runs another server's writes by our rules.
+    pub ignores_marks: bool,
     /// The offset that it has applied.
     pub applied: u64,
     /// The offset that its append-only file has synced.
@@ -224,6 +226,7 @@ pub struct Replication {
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
     pub(crate) awaits_base: AtomicBool,
     has_old_peers: AtomicBool,
+    has_marked_writes: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
     is_flushed: AtomicBool,
     /// A member has dropped its data from memory. Its files and its stream are as before.
@@ -303,6 +306,15 @@ impl Replication {
     #[inline]
     pub fn has_old_peers(&self) -> bool {
         self.has_old_peers.load(Ordering::Relaxed)
+    }
+
+    /// Notes that the stream or the log has a write that runs by another server's rules.
+    pub fn note_marked_write(&self) {
+        self.has_marked_writes.store(true, Ordering::SeqCst);
+    }
+
+    pub fn has_marked_writes(&self) -> bool {
+        self.has_marked_writes.load(Ordering::SeqCst)
     }
 
     /// The data has come from another process, and no append-only file holds it.

@@ -15,6 +15,8 @@ const STACK_INDEXES_VERSION: u16 = 23;
 pub struct SnapshotAuthor {
     author: Option<Author>,
     keeps_own_rules: bool,
+    /// An unknown server has continued a file of ours.
+    is_after_own: bool,
     /// Whether a command has been given the author's rules.
     pub(crate) has_marked: bool,
 }
@@ -26,6 +28,7 @@ impl SnapshotAuthor {
             self.author = match (&**name, &**value) {
                 (b"valkey-ver", _) => Some(Author::Valkey),
                 (b"redis-ver", [b'1'..=b'7', b'.', ..]) => self.author.or(Some(Author::RedisStack)),
+                (b"redis-ver", [b'8', b'.', b'0', b'.', ..] | b"8.2.0") => self.author.or(Some(Author::EarlyRedis8)),
                 (b"redis-ver", _) => self.author.or(Some(Author::Redis8)),
                 _ if name.starts_with(b"simurgh-") => Some(Author::Simurgh),
                 _ => self.author,
@@ -47,20 +50,27 @@ impl SnapshotAuthor {
         self.keeps_own_rules = manifest.lineage.is_some() && !manifest.has_foreign_rules;
     }
 
+    pub(crate) fn note_appended(&mut self) {
+        self.is_after_own = true;
+    }
+
     pub fn get(self) -> Author {
         if self.keeps_own_rules { Author::Simurgh } else { self.author.unwrap_or(Author::SomeRedis) }
     }
 
     /// A copy of a command with its name marked, in the parts that make an [`Args`].
     pub(crate) fn mark(&mut self, args: &Args<'_>) -> (Vec<u8>, Vec<Range>) {
-        self.has_marked = self.get() != Author::Simurgh;
+        self.has_marked |= !self.keeps_own_rules;
+        // A snapshot of ours says nothing about the server that has gone on from it.
+        let is_unknown = self.is_after_own || (self.get() == Author::Simurgh && !self.keeps_own_rules);
+        let author = if is_unknown { Author::SomeRedis } else { self.get() };
         let mut bytes = Vec::new();
         let mut ranges = Vec::new();
         for word in args.from(0) {
             ranges.push(Range { start: bytes.len() as u32, length: word.len() as u32 });
             bytes.extend_from_slice(word);
         }
-        self.get().mark(&mut bytes[..args.at(0).len()]);
+        author.mark(&mut bytes[..args.at(0).len()]);
         (bytes, ranges)
     }
 }

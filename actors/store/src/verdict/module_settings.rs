@@ -35,7 +35,7 @@ pub struct ModuleSettings {
     values: BTreeMap<&'static str, String>,
     /// For each module, why one of its arguments has no directive.
     pub untranslated: BTreeMap<&'static str, String>,
-    /// The modules that it has, but whose defaults it does not tell.
+    /// The prefixes of the directives that it has, but does not tell.
     pub untold: Vec<&'static str>,
     /// Whose rules its JSON commands follow.
     pub json_author: Author,
@@ -55,9 +55,10 @@ impl ModuleSettings {
         let listed = |name: &str| modules.iter().find(|module| bytes(field(module, "name")) == name.as_bytes());
         found.json_author = match listed("ReJSON").map(|module| (field(module, "ver"), bytes(field(module, "path")))) {
             Some((Value::Integer(..CONFIGURABLE_VERSION), _)) => Author::RedisStack,
+            Some((Value::Integer(..80100 | 80200), [_, ..])) => Author::EarlyRedis8,
             Some((_, [_, ..])) => Author::Redis8,
             None if listed("json").is_some() => Author::Valkey,
-            None if listed("bf").is_some_and(is_of_redis_8) => Author::Redis8,
+            None if ["bf", "timeseries"].into_iter().filter_map(listed).any(is_of_redis_8) => Author::Redis8,
             None if listed("timeseries").is_some() => Author::RedisStack,
             _ => Author::Simurgh,
         };
@@ -68,9 +69,10 @@ impl ModuleSettings {
             let Some(key) = ConfigKey::named(bytes(name)) else { continue };
             found.note(key, || bytes(value).to_vec());
         }
-        for family in DefaultsFamily::ALL.iter().filter(|family| listed(family.module).is_some()) {
+        let is_ours = listed("ReJSON").is_some() && found.json_author == Author::Simurgh;
+        for family in DefaultsFamily::ALL.iter().filter(|family| listed(family.module).is_some() && !is_ours) {
             if !found.values.keys().any(|name| name.starts_with(family.prefix)) {
-                found.untold.push(family.module);
+                found.untold.push(family.prefix);
             }
         }
         found
@@ -121,6 +123,16 @@ impl ModuleSettings {
         }
     }
 
+    /// Adds defaults with this prefix that it does not tell. An operator who has set one of them in `target` has compared them.
+    pub fn judge_untold(&self, target: &ConfigValues, prefix: &str, verdict: &mut Verdict) {
+        let is_given =
+            |key: &ConfigKey| key.row().name.starts_with(prefix) && *target.origin(*key) != ConfigSource::Default;
+        if self.untold.contains(&prefix) && !ConfigKey::ALL.iter().any(is_given) {
+            let advice = "permit CONFIG GET there, or set at least one of them here";
+            verdict.add(LossKind::Setting, &format!("the source does not tell its {prefix}* settings ({advice})"));
+        }
+    }
+
     /// Adds an argument of this module that has no directive, unless the target has it too.
     pub fn judge_arguments(&self, target: &Self, module: &str, verdict: &mut Verdict) {
         if let Some(reason) = self.untranslated.get(module).filter(|&own| target.untranslated.get(module) != Some(own))
@@ -154,4 +166,27 @@ fn bytes(reply: &Value) -> &[u8] {
 fn field<'a>(map: &'a Value, name: &str) -> &'a Value {
     let found = items(map).as_chunks().0.iter().find(|[key, _]| bytes(key) == name.as_bytes());
     found.map_or(&Value::Null, |[_, value]| value)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn defaults_that_are_not_told_are_a_loss_until_one_is_given() {
+        let word = |text: &str| Value::Bulk(text.into());
+        let module =
+            vec![word("name"), word("timeseries"), word("ver"), Value::Integer(80200), word("path"), word("ts.so")];
+        let hello = Value::Array(vec![word("modules"), Value::Array(vec![Value::Array(module)])]);
+        let theirs = ModuleSettings::from_replies(&hello, &Value::Error(b"NOPERM".into()));
+        let is_whole = |own: &ConfigValues, prefix| {
+            let mut verdict = Verdict::default();
+            theirs.judge_untold(own, prefix, &mut verdict);
+            verdict.is_whole()
+        };
+        let mut own = ConfigValues::default();
+        assert!(!is_whole(&own, "ts-") && is_whole(&own, "bf-"));
+        assert!(own.apply_variable("SIMURGH_TS_DUPLICATE_POLICY", b"block").is_ok());
+        assert!(is_whole(&own, "ts-"));
+    }
 }

@@ -60,6 +60,8 @@ pub struct AofRecord<'a> {
     pub in_transaction: bool,
     /// Another server has written it: no start line of ours precedes it in its file.
     pub is_foreign: bool,
+    /// Another server may have appended it to our file: no seal has followed so far, and its group begins with SELECT.
+    pub may_be_appended: bool,
     /// Where it begins in the file.
     pub offset: u64,
 }
@@ -130,6 +132,8 @@ struct Sealed {
     units: Vec<RecordBoundary>,
     /// The tail grew longer than a group may be: it is handed out as it is read.
     streaming: bool,
+    /// Whether the first record since is SELECT.
+    begins_with_select: Option<bool>,
     /// An annotation that we did not write, since the last seal.
     unknown_annotation: Option<u64>,
 }
@@ -214,7 +218,9 @@ impl Replay {
         let start = (held.offset - self.buffer_offset) as usize;
         let arguments = Args::new(&self.buffer[start..], &self.held.ranges[held.ranges.clone()]);
         let HeldRecord { offset, database, in_transaction, is_foreign, .. } = *held;
-        Ok(Some(AofRecord { arguments, database, in_transaction, is_foreign, offset }))
+        let may_be_appended =
+            self.seals.as_ref().is_some_and(|it| offset >= it.end && it.begins_with_select == Some(true));
+        Ok(Some(AofRecord { arguments, database, in_transaction, is_foreign, may_be_appended, offset }))
     }
 
     /// The length covered by valid seals so far, and their number.
@@ -291,6 +297,9 @@ impl Replay {
         }
         self.stream.record(&self.buffer[self.scan..self.scan + length]);
         self.scan += length;
+        if let Some(sealed) = &mut self.seals {
+            sealed.begins_with_select.get_or_insert(matches!(role, RecordRole::Select(_)));
+        }
         match role {
             RecordRole::Multi => self.transaction = self.transaction.or(Some(offset)),
             RecordRole::Exec => self.transaction = None,
@@ -429,6 +438,7 @@ impl Replay {
             summed: end,
             units,
             streaming: false,
+            begins_with_select: None,
             unknown_annotation: None,
         });
         self.accepted = end;

@@ -1,7 +1,7 @@
 //! Why data does not load. Each text names the file, the cause and the next step.
 
 use crate::verdict::MoveRefused;
-use simurgh_kernel::disk::Disk;
+use simurgh_kernel::disk::{Disk, Failure};
 use simurgh_storage::aof::manifest::ManifestError;
 use simurgh_storage::aof::replay::{DamageReason, ReplayError};
 use simurgh_storage::aof::whole::FileChecksum;
@@ -124,6 +124,10 @@ pub enum RecoveryError {
 
 pub(crate) fn disk_error(path: &str) -> impl FnOnce(io::Error) -> RecoveryError + '_ {
     move |error| RecoveryError::Disk { path: if path.is_empty() { "the data folder" } else { path }.to_owned(), error }
+}
+
+pub(crate) fn write_error(path: &str) -> impl FnOnce(Failure) -> RecoveryError + '_ {
+    move |failure| disk_error(path)(io::Error::other(failure.to_string()))
 }
 
 /// The length of a file, if it exists.

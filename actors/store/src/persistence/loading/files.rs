@@ -1,5 +1,7 @@
 //! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
+mod records;
+
 use super::attachment::attach_root;
 use super::definitions::PendingDefinitions;
 use super::delay::LoadDelay;
@@ -7,19 +9,18 @@ use super::origin::StreamOrigin;
 use super::pool::slice_sizes;
 use super::scripts::ReplayedScripts;
 use super::skipped::RecordPlace;
-use super::{LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
+use super::{Appended, LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
 use crate::memory::transient::CopyGuard;
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
 use crate::verdict::{Accepted, SnapshotAuthor, TYPE_MODULE, Verdict};
-use simurgh_cluster::replication::IncrementPlace;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
-use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
+use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::cold::EngineMarker;
@@ -86,6 +87,10 @@ pub struct Loader<'a> {
     pub definitions: PendingDefinitions,
     delay: LoadDelay,
     pub author: SnapshotAuthor,
+    /// Another server has written the manifest.
+    has_foreign_manifest: bool,
+    /// What another server has appended to the current file.
+    pub(crate) appended: Appended,
     /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
     unspilled_bytes: Option<usize>,
 }
@@ -115,6 +120,8 @@ impl<'a> Loader<'a> {
             definitions: PendingDefinitions::of(store),
             delay: LoadDelay::default(),
             author: SnapshotAuthor::default(),
+            has_foreign_manifest: false,
+            appended: Appended::default(),
             unspilled_bytes: store.engine.as_ref().map(|_| 0),
         })
     }
@@ -148,6 +155,7 @@ impl<'a> Loader<'a> {
     ) -> Result<(), RecoveryError> {
         let Some(last) = manifest.data_files().last() else { return Ok(()) };
         self.author.note_manifest(manifest);
+        self.has_foreign_manifest = manifest.lineage.is_none();
         for file in manifest.data_files() {
             // The single file of an old server may be torn at its end; a base that was written as a whole may not.
             self.load(path_of(&file.name), file, file == last && file.whole.is_none()).await?;
@@ -334,76 +342,6 @@ impl<'a> Loader<'a> {
         Ok(())
     }
 
-    async fn load_records(
-        &mut self,
-        path: &str,
-        file: &ManifestFile,
-        bytes: std::ops::Range<u64>,
-        is_last: bool,
-    ) -> Result<(), RecoveryError> {
-        let (offset, length) = (bytes.start, bytes.end);
-        let mut replay = Replay::new(ReplayOptions {
-            load_truncated: self.context.live.config.aof_load_truncated && is_last,
-            offset,
-            before: self.before,
-            backlog_bytes: self.context.live.config.replication.backlog_bytes as usize,
-            // A member must know the exact end of its log, and has acknowledged no record without a seal.
-            needs_seal: self.store.loading.is_member.load(Ordering::Relaxed),
-            ..ReplayOptions::default()
-        });
-        let shared: Arc<str> = path.into();
-        let failed = |error| {
-            if let ReplayError::Truncated { offset, reason, .. } = error
-                && !is_last
-            {
-                return RecoveryError::Incomplete { path: path.to_owned(), offset, reason };
-            }
-            RecoveryError::Log { path: path.to_owned(), error }
-        };
-        let (mut read, mut replayed) = (offset, 0);
-        while read < length {
-            let wanted = (length - read).min(Knob::FilePiece.or(PIECE) as u64) as usize;
-            let piece = self.store.disk.read_range(path, read, wanted).await.map_err(disk_error(path))?;
-            if piece.is_empty() {
-                break;
-            }
-            // The reader of a snapshot at the front has read beyond its end.
-            let summed = usize::try_from(self.read.bytes.saturating_sub(read)).unwrap_or(usize::MAX);
-            self.read.absorb(piece.get(summed..).unwrap_or_default());
-            read += piece.len() as u64;
-            replay.feed(&piece);
-            while let Some(record) = replay.next_record().map_err(failed)? {
-                self.run(&record, &shared).await?;
-                replayed += 1;
-            }
-            self.index_increment(file, &replay);
-            self.progress(read).await?;
-        }
-        replay.own_end().into_iter().for_each(|offset| self.context.skipped.note_own_end(offset));
-        let end = replay.finish().map_err(failed)?;
-        while let Some(record) = replay.next_record().map_err(failed)? {
-            self.run(&record, &shared).await?;
-            replayed += 1;
-        }
-        assert_eq!(replayed, end.records, "every record that is kept in {path} has been replayed");
-        self.origin.note_file(replay.into_mark(), end.records);
-        if file.kind == FileKind::Increment {
-            self.before = self.before.then(&end);
-        }
-        self.end = Some(end);
-        self.progress(read).await
-    }
-
-    /// A member that has just started may have to serve another from its files, or cut them, and must find the place quickly.
-    fn index_increment(&self, file: &ManifestFile, replay: &Replay) {
-        let loading = &self.store.loading;
-        let is_starting_member = loading.is_member.load(Ordering::Relaxed) && loading.is_loading();
-        if let Some(sealed) = replay.last_mark().filter(|_| is_starting_member && file.kind == FileKind::Increment) {
-            let place = IncrementPlace { sequence: file.sequence, byte: sealed.seal_end };
-            self.store.files.index(sealed.mark.offset, place);
-        }
-    }
-
     /// Waits until the workers have applied everything so far. Returns the warnings so far.
     pub async fn settle(&mut self) -> Result<Vec<String>, RecoveryError> {
         self.pool.all_shards().await?;
@@ -432,6 +370,10 @@ impl<'a> Loader<'a> {
         let needs_mark = record.is_foreign && Author::matters_to(command.spec().categories);
         let marked = needs_mark.then(|| self.author.mark(args));
         let args = &marked.as_ref().map_or(*args, |(bytes, ranges)| Args::new(bytes, ranges));
+        if Author::is_marked(args.at(0)) {
+            self.store.replication.note_marked_write();
+            self.appended.note_mark(offset);
+        }
         let failure = if check_arity(command.spec(), args.len()).is_err() {
             Some("ERR wrong number of arguments".to_owned())
         } else if let Command::Data(command) = command {

@@ -8,6 +8,7 @@
 //! | file | what |
 //! | --- | --- |
 //! | `files` | reads files, checks sums, reports progress |
+//! | `appended` | records that another server has appended to our file |
 //! | `attachment` | takes the keys of an engine's checkpoint |
 //! | `pool` | the workers' batches and queues |
 //! | `worker` | builds entries, runs records |
@@ -23,6 +24,7 @@
 //! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
 //! read-ahead.
 
+mod appended;
 mod attachment;
 mod cache;
 mod definitions;
@@ -36,9 +38,10 @@ mod scripts;
 mod skipped;
 mod worker;
 
+use appended::Appended;
 pub use definitions::PendingDefinitions;
 pub use error::RecoveryError;
-pub(crate) use error::{disk_error, length_of};
+pub(crate) use error::{disk_error, length_of, write_error};
 pub(crate) use files::PIECE;
 pub use files::{LoadedData, Loader};
 pub(crate) use origin::StreamOrigin;

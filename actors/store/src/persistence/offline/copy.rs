@@ -91,7 +91,9 @@ pub async fn copy_log(
         seal(target.0, &path(target, last), &place).await?;
     }
     // Without an end the copy gets a replication id of its own at its first start.
-    kept.set_end(None);
+    // An end that another server has written past tells its records from ours.
+    let end = manifest.increments().last().and_then(|last| last.end_offset);
+    kept.set_end(end.filter(|end| plan.cut.is_none() && Some(*end) < plan.position));
     kept.lineage = manifest.lineage;
     kept.has_foreign_rules = manifest.has_foreign_rules;
     Ok(FinishedCopy { manifest: kept, position: plan.position, is_whole: plan.cut.is_none() })

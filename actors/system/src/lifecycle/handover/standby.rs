@@ -110,6 +110,7 @@ impl<'a> Standby<'a> {
                         database,
                         in_transaction: false,
                         is_foreign: false,
+                        may_be_appended: false,
                         offset: self.image.stream.offset,
                     };
                     self.loader.run(&record, &self.source).await?;
