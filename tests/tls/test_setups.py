@@ -165,7 +165,7 @@ def check_follow(files: Trial, primary: Server, replica: Server, works: bool) ->
         # The tool takes no passphrase.
         assert done.returncode != 0 and "the key is encrypted" in done.stderr, done.stderr
     elif works:
-        assert "Sampled keys" in done.stdout, done.stderr
+        assert "Compared keys" in done.stdout, done.stderr
     else:
         assert done.returncode != 0 and files.setup.cause in done.stderr, done.stderr
 

@@ -6,6 +6,7 @@ mod cluster;
 mod comparison;
 mod differences;
 mod document;
+mod glance;
 mod pair;
 mod profile;
 mod progress;
@@ -24,7 +25,7 @@ use super::url::ServerUrl;
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Arg, ArgMatches};
 use cluster::ClusterMove;
-use comparison::{SAMPLES, compare_keys, draw};
+use comparison::compare_all;
 use differences::{Differences, NOTES_HEADING, STEPS_HEADING, Severity};
 use pair::ServerPair;
 use profile::ServerProfile;
@@ -33,7 +34,6 @@ use simurgh_kernel::core;
 use simurgh_store::verdict::Accepted;
 use std::cell::RefCell;
 use std::io::Write;
-use std::time::Duration;
 
 pub fn arguments() -> Vec<Arg> {
     let own = vec![
@@ -86,16 +86,15 @@ async fn follow(
     pair.catch_up().await?;
     progress::await_builds(&mut pair.target).await?;
     pair.catch_up().await?;
-    let keys = draw(std::slice::from_mut(&mut pair.source), SAMPLES).await?;
-    let mut sampled = compare_keys(&mut pair, &keys, Duration::MAX, accepted).await?;
-    pair.compare_counts(&mut sampled.losses).await?;
+    let mut compared = compare_all(&mut pair, accepted).await?;
+    pair.compare_counts(&mut compared.losses).await?;
     let original = ServerProfile::read(&mut pair.source).await?;
     let copy = ServerProfile::read(&mut pair.target).await?;
     writeln!(out, "Keys: {} on {source}, {} on {target}.", original.info.keys(), copy.info.keys())?;
-    writeln!(out, "{}", sampled.summary())?;
+    writeln!(out, "{}", compared.summary())?;
 
     let mut differences = Differences::default();
-    differences.add_losses(&sampled.losses, accepted);
+    differences.add_losses(&compared.losses, accepted);
     differences.compare(&original, &copy, accepted);
     differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
     if obstacle_to_failover(&pair, &original).is_none() {

@@ -30,6 +30,17 @@ fn data_moves_in_and_out_with_a_password() {
 }
 
 #[test]
+fn every_key_is_compared() {
+    let (mut old, mut new) = (Peer::ours(""), Peer::ours("--replica-read-only no"));
+    old.ask("DEBUG POPULATE 5000");
+    assert_has(&follow("", &old, &new).unwrap(), "5000 equal");
+    new.ask("APPEND key:4321 x");
+    new.ask("EXPIRE key:17 1000");
+    let refusal = follow("", &old, &new).unwrap_err();
+    assert_has(&refusal, "the key 'key:17' in database 0 differs; the key 'key:4321' in database 0 differs.");
+}
+
+#[test]
 fn swapped_arguments_delete_nothing_and_a_difference_is_named() {
     let (mut old, mut new) = (Peer::ours(""), Peer::ours("--replica-read-only no"));
     old.ask("HSET key field 1");

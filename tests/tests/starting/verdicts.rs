@@ -171,7 +171,7 @@ fn follow_remembers_a_dropped_write_after_the_statistics_are_reset() {
     let old = start_program("redis-8.2", &["--rename-command", "SETNX", "unknown-here", "--repl-diskless-sync", "no"]);
     let new = start_program("ours", &["--accept-loss", "yes"]);
     let follow = ["follow", &old.address.to_string(), &new.address.to_string()];
-    assert_says(&our_tool(&follow).1, &["Sampled keys"]);
+    assert_says(&our_tool(&follow).1, &["Compared keys"]);
     run(&old, "unknown-here key 1\nDEL key");
     wait_for_info(&mut connect(&new), "replica_dropped_writes", "1");
     run(&new, "CONFIG RESETSTAT");

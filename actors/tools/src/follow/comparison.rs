@@ -1,7 +1,8 @@
-//! Compares random keys with their copies while the source takes writes, for one server and for a cluster alike.
+//! Compares keys with their copies while the source takes writes, for one server and for a cluster alike.
 
+use super::glance::unsettled;
 use super::progress::{bar, show_progress};
-use super::sample::KeySample;
+use super::sample::{KeySample, bytes_of};
 use crate::import::payload::EXPIRING_MS;
 use crate::moving;
 use crate::pipeline::shown;
@@ -17,8 +18,8 @@ use simurgh_store::verdict::{Accepted, LossKind, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How many keys are drawn while the source takes writes.
-pub const SAMPLES: u64 = 1000;
+/// The search for further differences ends after so many, unless they are accepted.
+const DIFFERENCES_MAX: usize = 20;
 /// So many keys are compared however long it takes.
 const SAMPLES_MIN: usize = 20;
 
@@ -29,8 +30,18 @@ pub struct Divergence(pub String);
 
 /// Connections to the primaries of a source and of its target.
 pub trait ComparedServers {
+    /// The primaries of the source, by their shards, and those of the target.
+    fn sides(&mut self) -> (&mut [RemoteServer], &mut [RemoteServer]);
+
+    /// The index of the target's primary that has a key.
+    fn owner_of(&self, key: &[u8]) -> usize;
+
     /// The primary of a shard of the source, and the server that has the copy of its `key`.
-    fn holders(&mut self, shard: usize, key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer);
+    fn holders(&mut self, shard: usize, key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer) {
+        let owner = self.owner_of(key);
+        let (sources, targets) = self.sides();
+        (&mut sources[shard], &mut targets[owner])
+    }
 
     /// Waits until the target has every write that this shard has now.
     async fn catch_up_with(&mut self, shard: usize) -> Result<()>;
@@ -47,17 +58,108 @@ pub struct DrawnKey {
 }
 
 #[derive(Default)]
-pub struct SampledKeys {
+pub struct ComparedKeys {
     pub equal: usize,
     changing: usize,
-    /// The keys that differ.
+    differing: usize,
     pub losses: Verdict,
 }
 
-impl SampledKeys {
+impl ComparedKeys {
     pub fn summary(&self) -> String {
-        format!("Sampled keys: {} equal, {} skipped because they were changing.", self.equal, self.changing)
+        format!("Compared keys: {} equal, {} skipped because they were changing.", self.equal, self.changing)
     }
+
+    /// Compares one more key. Its database is selected.
+    async fn add(
+        &mut self,
+        servers: &mut impl ComparedServers,
+        shard: usize,
+        database: &str,
+        key: &[u8],
+    ) -> Result<()> {
+        match compare_key(servers, shard, key).await? {
+            Some(true) => self.equal += 1,
+            None => self.changing += 1,
+            Some(false) => {
+                let (_, target) = servers.holders(shard, key);
+                let has_evicted = target.info().await.is_ok_and(|info| info.number("evicted_keys") > 0);
+                let cause = if has_evicted { ". The target has evicted keys: raise its maxmemory" } else { "" };
+                let key = shown(key);
+                self.losses.add(LossKind::Data, &format!("the key {key} in database {database} differs{cause}"));
+                self.differing += 1;
+            }
+        }
+        Ok(())
+    }
+
+    fn judge(&self, accepted: Accepted) -> Result<()> {
+        show_progress("");
+        moving::judge(&self.losses, accepted).map_err(|error| Divergence(format!("Do not switch: {error}")))?;
+        Ok(())
+    }
+}
+
+/// Compares every key of the source. Fails if one differs, unless that is accepted.
+pub async fn compare_all(servers: &mut impl ComparedServers, accepted: Accepted) -> Result<ComparedKeys> {
+    let mut compared = ComparedKeys::default();
+    let (sources, targets) = servers.sides();
+    let infos = together(sources.iter_mut().map(RemoteServer::info)).await?;
+    let total = infos.iter().map(RemoteInfo::keys).sum::<u64>().max(1);
+    // Eviction should not take every key for a recently used one. Older servers lack this.
+    for server in sources.iter_mut().chain(targets) {
+        server.exchange(&["CLIENT", "NO-TOUCH", "ON"]).await?;
+    }
+    for (shard, info) in infos.iter().enumerate() {
+        for (database, _) in info.databases() {
+            let (sources, targets) = servers.sides();
+            for server in targets.iter_mut().chain([&mut sources[shard]]) {
+                server.ask(&["SELECT", database]).await?;
+            }
+            compare_database(servers, (shard, database), total, accepted, &mut compared).await?;
+        }
+    }
+    compared.judge(accepted).map(|()| compared)
+}
+
+async fn compare_database(
+    servers: &mut impl ComparedServers,
+    (shard, database): (usize, &str),
+    total: u64,
+    accepted: Accepted,
+    compared: &mut ComparedKeys,
+) -> Result<()> {
+    let mut cursor = Some("0".to_owned());
+    while cursor.is_some() {
+        let Some(keys) = scan(&mut servers.sides().0[shard], &mut cursor).await? else {
+            compared.losses.add(LossKind::Data, "the source refuses SCAN, so its keys cannot be compared");
+            return Ok(());
+        };
+        let mut by_owner: BTreeMap<usize, Vec<&[u8]>> = BTreeMap::new();
+        keys.iter().for_each(|key| by_owner.entry(servers.owner_of(key)).or_default().push(key));
+        for keys in by_owner.values() {
+            let (source, target) = servers.holders(shard, keys[0]);
+            let unsettled = unsettled(source, target, keys).await?;
+            compared.equal += keys.len() - unsettled.len();
+            for key in unsettled {
+                compared.add(servers, shard, database, key).await?;
+                if compared.differing == DIFFERENCES_MAX && !accepted.covers(LossKind::Data) {
+                    compared.judge(accepted)?;
+                }
+            }
+        }
+        let done = (compared.equal + compared.changing + compared.differing) as u64;
+        show_progress(&format!("comparing {}", bar(done.min(total), total)));
+    }
+    Ok(())
+}
+
+/// The next keys, or `None` if the server refuses. `cursor` is `None` after the last ones.
+async fn scan(server: &mut RemoteServer, cursor: &mut Option<String>) -> Result<Option<Vec<Vec<u8>>>> {
+    let reply = server.exchange(&["SCAN", &cursor.take().unwrap_or_default(), "COUNT", "1000"]).await?;
+    let [next, found] = items_of(&reply) else { return Ok(None) };
+    *cursor = Some(text_of(next)).filter(|next| next != "0");
+    Ok(Some(items_of(found).iter().map(|key| bytes_of(key).to_vec()).collect()))
 }
 
 /// About `count` random keys, shared among shards and databases by their sizes. A source with no more gives all.
@@ -94,16 +196,12 @@ async fn random_keys(server: &mut RemoteServer, count: u64) -> Result<Vec<Value>
 /// Ends early if the database has grown beyond `count` keys.
 async fn all_keys(server: &mut RemoteServer, count: u64) -> Result<Vec<Value>> {
     let mut keys = Vec::new();
-    let mut cursor = "0".to_owned();
-    loop {
-        let reply = server.exchange(&["SCAN", &cursor, "COUNT", "1000"]).await?;
-        let [next, found] = items_of(&reply) else { return random_keys(server, count).await };
-        keys.extend_from_slice(items_of(found));
-        cursor = text_of(next);
-        if cursor == "0" || keys.len() as u64 > count {
-            return Ok(keys);
-        }
+    let mut cursor = Some("0".to_owned());
+    while cursor.is_some() && keys.len() as u64 <= count {
+        let Some(found) = scan(server, &mut cursor).await? else { return random_keys(server, count).await };
+        keys.extend(found.into_iter().map(Value::Bulk));
     }
+    Ok(keys)
 }
 
 /// Fails if a key differs, unless that is accepted.
@@ -113,8 +211,8 @@ pub async fn compare_keys(
     keys: &BTreeSet<DrawnKey>,
     limit: Duration,
     accepted: Accepted,
-) -> Result<SampledKeys> {
-    let mut sampled = SampledKeys::default();
+) -> Result<ComparedKeys> {
+    let mut sampled = ComparedKeys::default();
     let mut selected = BTreeMap::new();
     let start_ns = time::monotonic_ns();
     for (done, DrawnKey { shard, database, key, .. }) in keys.iter().enumerate() {
@@ -128,21 +226,9 @@ pub async fn compare_keys(
                 server.ask(&["SELECT", database]).await?;
             }
         }
-        match compare_key(servers, *shard, key).await? {
-            Some(true) => sampled.equal += 1,
-            None => sampled.changing += 1,
-            Some(false) => {
-                let (_, target) = servers.holders(*shard, key);
-                let has_evicted = target.info().await.is_ok_and(|info| info.number("evicted_keys") > 0);
-                let cause = if has_evicted { ". The target has evicted keys: raise its maxmemory" } else { "" };
-                let key = shown(key);
-                sampled.losses.add(LossKind::Data, &format!("the key {key} in database {database} differs{cause}"));
-            }
-        }
+        sampled.add(servers, *shard, database, key).await?;
     }
-    show_progress("");
-    moving::judge(&sampled.losses, accepted).map_err(|error| Divergence(format!("Do not switch: {error}")))?;
-    Ok(sampled)
+    sampled.judge(accepted).map(|()| sampled)
 }
 
 /// Whether the key is equal on both, or nothing if it changed meanwhile.

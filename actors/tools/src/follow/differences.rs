@@ -154,11 +154,8 @@ impl Differences {
             let address = &silent.url.address;
             return self.add(Severity::Step, format!("Compare the settings yourself: {address} refuses CONFIG GET."));
         }
-        for module in &source.modules.untold {
-            self.add(
-                Severity::Step,
-                format!("Compare the arguments of the module {module} yourself: the source hides them."),
-            );
+        for prefix in &source.modules.untold {
+            self.add(Severity::Step, format!("Compare the {prefix}* settings yourself: the source hides them."));
         }
         let name = if target.info.is_in_cluster() { "cluster-databases" } else { "databases" };
         if let Some((old, new)) = source.number(name).zip(target.number(name))

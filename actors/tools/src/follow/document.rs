@@ -1,14 +1,10 @@
-//! Compares JSON documents by their meaning. Older versions of Redis reorder members, and may change the last digit of a float.
+//! Compares JSON documents by their values and the order of their members. Servers spell numbers and strings differently.
 
 use super::sample::WHOLE_BYTES_MAX;
 use crate::remote::RemoteServer;
 use anyhow::Result;
-use serde_json::Value as Json;
 use simurgh_protocol::resp::decode::Value;
-use simurgh_storage::json::shortened_forms;
-
-/// The relative error of a float that has been read from text a few times.
-const FLOAT_TOLERANCE: f64 = 1e-14;
+use simurgh_storage::json::{Container, Json, Number, Value as Part, shortened_forms};
 
 /// The type of a document's root, and the contents of a small one.
 #[derive(Debug)]
@@ -26,7 +22,7 @@ impl DocumentSample {
             return Ok(Self { root_type, contents: None });
         }
         let text = server.exchange(&[&b"JSON.GET"[..], key]).await?;
-        let contents = if let Value::Bulk(text) = text { serde_json::from_slice(&text).ok() } else { None };
+        let contents = if let Value::Bulk(text) = text { Json::parse(&text).ok() } else { None };
         Ok(Self { root_type, contents })
     }
 }
@@ -34,51 +30,59 @@ impl DocumentSample {
 impl PartialEq for DocumentSample {
     fn eq(&self, other: &Self) -> bool {
         let both = self.contents.as_ref().zip(other.contents.as_ref());
-        self.root_type == other.root_type && both.is_none_or(|(left, right)| is_alike(left, right))
+        self.root_type == other.root_type && both.is_none_or(|(left, right)| is_alike(left.root(), right.root()))
     }
 }
 
-fn is_alike(left: &Json, right: &Json) -> bool {
+fn is_alike(left: Part<'_>, right: Part<'_>) -> bool {
     match (left, right) {
-        (Json::Array(left), Json::Array(right)) => {
+        (Part::Array(left), Part::Array(right)) => {
             are_alike(left, right) || is_printed_as(left, right) || is_printed_as(right, left)
         }
-        (Json::Object(left), Json::Object(right)) => {
-            let is_shared = |(name, left): (&String, &Json)| right.get(name).is_some_and(|right| is_alike(left, right));
-            left.len() == right.len() && left.iter().all(is_shared)
-        }
-        _ if left.is_f64() && right.is_f64() => {
-            let floats = left.as_f64().zip(right.as_f64());
-            floats.is_some_and(|(left, right)| (left - right).abs() <= left.abs() * FLOAT_TOLERANCE)
-        }
-        _ => left == right,
+        (Part::Object(left), Part::Object(right)) => are_alike(left, right),
+        (Part::Number(left), Part::Number(right)) => left == right,
+        (Part::String(left), Part::String(right)) => left == right,
+        (Part::Boolean(left), Part::Boolean(right)) => left == right,
+        _ => matches!((left, right), (Part::Null, Part::Null)),
     }
 }
 
-fn are_alike(left: &[Json], right: &[Json]) -> bool {
-    left.len() == right.len() && left.iter().zip(right).all(|(left, right)| is_alike(left, right))
+fn are_alike(left: Container<'_>, right: Container<'_>) -> bool {
+    let mut pairs = left.items().zip(right.items());
+    left.len() == right.len() && pairs.all(|(left, right)| left.0 == right.0 && is_alike(left.1, right.1))
 }
 
-fn is_printed_as(held: &[Json], printed: &[Json]) -> bool {
-    let floats: Option<Vec<_>> = held.iter().map(|item| item.as_f64().filter(|_| item.is_f64())).collect();
-    let Some(floats) = floats else { return false };
-    shortened_forms(&floats).any(|form| are_alike(&Vec::from_iter(form.into_iter().map(Json::from)), printed))
+fn is_printed_as(held: Container<'_>, printed: Container<'_>) -> bool {
+    let Some((held, printed)) = floats_of(held).zip(floats_of(printed)) else { return false };
+    shortened_forms(&held).any(|form| form == printed)
+}
+
+fn floats_of(array: Container<'_>) -> Option<Vec<f64>> {
+    array.values().map(|item| if let Part::Number(Number::Float(float)) = item { Some(float) } else { None }).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    fn alike(left: &str, right: &str) -> bool {
+        is_alike(Json::parse(left.as_bytes()).unwrap().root(), Json::parse(right.as_bytes()).unwrap().root())
+    }
+
     #[test]
-    fn only_the_order_of_members_and_a_last_digit_may_differ() {
-        let alike = |left, right| is_alike(&serde_json::from_str(left).unwrap(), &serde_json::from_str(right).unwrap());
-        assert!(alike(r#"{"a":[96225629.44110137],"b":1}"#, r#"{"b":1,"a":[96225629.44110136]}"#));
+    fn only_the_spelling_may_differ() {
+        assert!(alike(r#"{"a":[1.50,null],"\u00e9":true}"#, r#"{"a":[1.5,null],"é":true}"#));
         assert!(alike("[508.3]", "[508.25]"));
-        assert!(!alike("[508.3,0.1]", "[508.25,0.1]"));
-        assert!(!alike("[2049.0]", "[2048.0]"));
-        for (left, right) in
-            [("[1,2]", "[2,1]"), ("[1]", "[1,1]"), ("1", "1.0"), ("0.5", "0.5001"), ("{}", r#"{"a":1}"#)]
-        {
+        for (left, right) in [
+            ("[96225629.44110137]", "[96225629.44110136]"),
+            (r#"{"a":1,"b":1}"#, r#"{"b":1,"a":1}"#),
+            ("[508.3,0.1]", "[508.25,0.1]"),
+            ("[2049.0]", "[2048.0]"),
+            ("[1,2]", "[2,1]"),
+            ("[1]", "[1,1]"),
+            ("1", "1.0"),
+            ("{}", r#"{"a":1}"#),
+        ] {
             assert!(!alike(left, right), "{left} and {right}");
         }
     }

@@ -209,7 +209,7 @@ impl ServerPair {
         )
     }
 
-    /// Finds missing and surplus keys that the sample has passed by. It can tell only while nothing is written.
+    /// Finds keys that only the target has. It can tell only while nothing is written.
     pub async fn compare_counts(&mut self, verdict: &mut Verdict) -> Result<()> {
         let before = self.source.info().await?;
         self.catch_up().await?;
@@ -229,8 +229,12 @@ impl ServerPair {
 }
 
 impl ComparedServers for ServerPair {
-    fn holders(&mut self, _shard: usize, _key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer) {
-        (&mut self.source, &mut self.target)
+    fn sides(&mut self) -> (&mut [RemoteServer], &mut [RemoteServer]) {
+        (std::slice::from_mut(&mut self.source), std::slice::from_mut(&mut self.target))
+    }
+
+    fn owner_of(&self, _key: &[u8]) -> usize {
+        0
     }
 
     async fn catch_up_with(&mut self, _shard: usize) -> Result<()> {

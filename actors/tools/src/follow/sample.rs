@@ -136,7 +136,7 @@ async fn stored_digest(server: &mut RemoteServer, key: &[u8]) -> Result<Option<u
 }
 
 /// Sends the requests as one pipeline.
-async fn ask_all(server: &mut RemoteServer, requests: Vec<Vec<&[u8]>>) -> Result<Vec<Value>> {
+pub async fn ask_all(server: &mut RemoteServer, requests: Vec<Vec<&[u8]>>) -> Result<Vec<Value>> {
     let mut bytes = Vec::new();
     requests.iter().for_each(|words| encode_command(&mut bytes, words.iter().copied()));
     server.send(&bytes).await?;
@@ -216,7 +216,7 @@ fn registers_of(value: &[u8]) -> Option<Vec<u8>> {
     (registers.len() == REGISTERS).then_some(registers)
 }
 
-fn bytes_of(value: &Value) -> &[u8] {
+pub fn bytes_of(value: &Value) -> &[u8] {
     if let Value::Bulk(bytes) = value { bytes } else { b"" }
 }
 

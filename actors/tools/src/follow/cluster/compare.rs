@@ -144,8 +144,12 @@ impl<'a> ClusterPair<'a> {
 }
 
 impl ComparedServers for ClusterPair<'_> {
-    fn holders(&mut self, shard: usize, key: &[u8]) -> (&mut RemoteServer, &mut RemoteServer) {
-        (&mut self.sources[shard], &mut self.targets[self.whole.target.owner_of(HashSlot::of_key(key))])
+    fn sides(&mut self) -> (&mut [RemoteServer], &mut [RemoteServer]) {
+        (&mut self.sources, &mut self.targets)
+    }
+
+    fn owner_of(&self, key: &[u8]) -> usize {
+        self.whole.target.owner_of(HashSlot::of_key(key))
     }
 
     async fn catch_up_with(&mut self, shard: usize) -> Result<()> {

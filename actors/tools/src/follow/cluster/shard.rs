@@ -14,8 +14,9 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_cluster::replication::{CommandSplitter, PayloadFrame};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
+use simurgh_protocol::config::HostPort;
 use simurgh_storage::rdb::read::{RawItem, RawKey, RdbItem};
-use simurgh_store::verdict::SnapshotAuthor;
+use simurgh_store::verdict::{LossKind, SnapshotAuthor};
 use std::convert::Infallible;
 use std::time::Duration;
 
@@ -39,6 +40,8 @@ pub struct ShardCopy<'a> {
     shard: &'a SourceShard,
     writer: TargetWriter<'a>,
     replay: StreamReplay,
+    /// The target's, until it has been named as a loss.
+    old_node: Option<&'a HostPort>,
     snapshots: u32,
     /// Since when there is no link.
     down_since_ns: Option<u64>,
@@ -47,7 +50,8 @@ pub struct ShardCopy<'a> {
 impl<'a> ShardCopy<'a> {
     pub async fn new(whole: &'a ClusterMove<'a>, shard: &'a SourceShard) -> Result<Self> {
         let writer = TargetWriter::open(&whole.target, &shard.slots, whole.tls).await?;
-        Ok(Self { whole, shard, writer, replay: StreamReplay::default(), snapshots: 0, down_since_ns: None })
+        let old_node = whole.target.old_node.as_ref();
+        Ok(Self { whole, shard, writer, replay: StreamReplay::default(), old_node, snapshots: 0, down_since_ns: None })
     }
 
     /// Ends only with an error.
@@ -154,8 +158,12 @@ impl<'a> ShardCopy<'a> {
         Ok(())
     }
 
-    fn judge_losses(&self) -> Result<()> {
-        self.whole.judge(&std::mem::take(&mut self.shard.catalog.borrow_mut().losses))
+    fn judge_losses(&mut self) -> Result<()> {
+        let mut losses = std::mem::take(&mut self.shard.catalog.borrow_mut().losses);
+        if let Some(node) = self.old_node.take_if(|_| self.replay.has_marked) {
+            losses.add(LossKind::Data, &format!("the node {node} may run Redis's writes by other rules (upgrade it)"));
+        }
+        self.whole.judge(&losses)
     }
 
     /// A later snapshot replaces what the target has of the shard.

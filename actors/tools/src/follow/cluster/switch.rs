@@ -4,7 +4,7 @@
 //! in the background or in a container.
 
 use super::super::client_command;
-use super::super::comparison::{Divergence, SAMPLES, compare_keys, draw};
+use super::super::comparison::{Divergence, compare_all, compare_keys, draw};
 use super::super::differences::Severity;
 use super::super::progress::show_progress;
 use super::ClusterMove;
@@ -21,8 +21,7 @@ use std::time::Duration;
 const POLL: Duration = Duration::from_millis(100);
 /// How many keys are compared while the source is paused.
 const PAUSED_SAMPLES: u64 = 100;
-/// How long the keys are compared while the source takes writes, and how long while it is paused.
-const SAMPLING: Duration = Duration::from_secs(10);
+/// And for how long.
 const PAUSED_SAMPLING: Duration = Duration::from_millis(500);
 /// The pause ends by itself if the tool is killed during the switch.
 const SWITCH_PAUSE: Duration = Duration::from_secs(60);
@@ -40,10 +39,12 @@ impl ClusterMove<'_> {
         listener.ask(&["SUBSCRIBE", &channel]).await.context("the order to switch comes as a message")?;
         let publish = format!("  {} publish {channel}", client_command(&listener.url, self.tls_options));
         let mut order = "compare".to_owned();
+        let mut has_compared = false;
         loop {
             self.wait_for_snapshots().await;
             let result = match order.as_str() {
-                "compare" => self.compare(&publish).await,
+                "compare" => self.compare(&publish).await.inspect(|()| has_compared = true),
+                "switch" if !has_compared => Err(anyhow!("the keys have not been compared")),
                 "switch" => match self.switch().await {
                     Ok(()) => return Ok(()),
                     Err(error) => Err(error),
@@ -81,12 +82,11 @@ impl ClusterMove<'_> {
         pair.catch_up().await?;
         pair.catch_up().await?;
         let (original, copy) = pair.count().await?;
-        let keys = draw(&mut pair.sources, SAMPLES).await?;
-        let sampled = compare_keys(&mut pair, &keys, SAMPLING, self.accepted).await?;
-        self.judge(&sampled.losses)?;
+        let compared = compare_all(&mut pair, self.accepted).await?;
+        self.judge(&compared.losses)?;
         let differences = pair.compare_servers().await?;
         self.say(&format!("Keys: {} on the source, {} on the target.", original.total(), copy.total()));
-        self.say(&sampled.summary());
+        self.say(&compared.summary());
         differences.verdict(MEND).iter().for_each(|line| self.say(line));
         if differences.has(Severity::Danger) {
             self.say("Then compare again:");
