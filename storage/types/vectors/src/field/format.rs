@@ -251,8 +251,7 @@ impl Format {
         Vector(blob)
     }
 
-    /// The format whose distances choose the links of a graph. Under IP all nodes would want links to the few longest vectors, which
-    /// have no room for them, so links follow L2. For vectors of one length both give the same order.
+    /// The format whose distances choose the links of a graph. Under IP they are [scaled](super::linking::Distances) further.
     pub(super) fn for_links(self) -> Self {
         if self.metric == Metric::InnerProduct { Self { metric: Metric::L2, ..self } } else { self }
     }
@@ -262,15 +261,20 @@ impl Format {
         if self.metric == Metric::L2 {
             return self.squared_distance(a, b);
         }
-        let dot = match self.element {
+        let dot = self.dot(a, b);
+        if self.element == ElementType::Float64 { 1.0 - dot } else { f64::from(1.0 - dot as f32) }
+    }
+
+    #[inline]
+    pub(super) fn dot(&self, a: &[u8], b: &[u8]) -> f64 {
+        f64::from(match self.element {
             ElementType::Float32 => dot_floats(a, b),
-            ElementType::Float64 => return 1.0 - sums::dot_doubles(a, b),
+            ElementType::Float64 => return sums::dot_doubles(a, b),
             ElementType::Float16 => sums::dot_halves(a, b),
             ElementType::BFloat16 => sums::dot_brains(a, b),
             ElementType::Int8 => self.scaled_dot(a, b, dot_bytes),
             ElementType::Uint8 => self.scaled_dot(a, b, sums::dot_unsigned),
-        };
-        f64::from(1.0 - dot)
+        })
     }
 
     fn squared_distance(&self, a: &[u8], b: &[u8]) -> f64 {

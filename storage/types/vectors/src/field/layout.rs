@@ -104,6 +104,12 @@ impl Layout {
         Some(self.estimate_of(split::rough_squares(a, b), split::length(a), split::length(b))?.likely)
     }
 
+    /// The squared length of a row with this front.
+    #[inline]
+    pub fn squared_length(&self, front: &[u8]) -> f64 {
+        if self.is_split { f64::from(split::length(front)).powi(2) } else { self.format.dot(front, front) }
+    }
+
     /// What [`Self::estimate`] needs of a query. It is `None` if the rows are not split.
     pub fn probe<'a>(&self, query: &'a Vector) -> Option<Probe<'a>> {
         let floats = self.format.row_of(query);

@@ -19,6 +19,12 @@ const SCANNED_PER_WIDTH: usize = 4;
 const SCANNED_NODES: usize = 128;
 /// A search for a radius keeps at least this many nodes in view, so that it finds its way to the radius.
 const RADIUS_WIDTH_MIN: usize = 32;
+/// A search for the nearest keeps up to this many different distances in view, however many documents share each.
+const DISTINCT_WIDTH_MAX: usize = 32;
+/// Under IP the best cluster is often no neighbour of the second best. So the last upper layer is searched with so many nodes in view.
+const INNER_PRODUCT_DESCENT_WIDTH: usize = 6;
+/// A guide remembers about two to the power of this many distances.
+const REMEMBERED_BITS: u32 = 6;
 /// A node that is reached by a link is seldom in the cache, and passes through two heaps.
 const LINKED_NODE_STEPS: usize = 2;
 /// After a walk by estimates, this many documents and half as many again as are wanted get their exact distances.
@@ -56,7 +62,7 @@ impl FieldIndex {
         if let Some(width) = width.filter(|width| self.is_worth_a_walk(*width)) {
             let mut found = Found::new(width, u64::MAX);
             // A walk that ends with room left has run out of links, and may have missed documents.
-            if search.walk(&mut found, None)? && found.best.is_full() {
+            if search.walk(&mut found, Guide::new(width.min(DISTINCT_WIDTH_MAX), 0))? && found.best.is_full() {
                 let found = search.rank_exactly(found, k)?;
                 return search.finish(found, self.linked(), k);
             }
@@ -83,9 +89,9 @@ impl FieldIndex {
         let width = |hnsw: &Hnsw| hnsw.ef_runtime.max(RADIUS_WIDTH_MIN);
         if let Some(hnsw) = self.hnsw().filter(|hnsw| self.is_worth_a_walk(width(hnsw))) {
             let reach = radius.max(radius + radius.abs() * epsilon.unwrap_or(hnsw.epsilon));
-            let guide = Guide { beam: Best::new(width(&hnsw), u64::MAX), reach: rank_of(reach) };
+            let guide = Guide::new(width(&hnsw), rank_of(reach));
             let mut found = nothing_found();
-            if search.walk(&mut found, Some(guide))? {
+            if search.walk(&mut found, guide)? {
                 return search.finish(found, self.linked(), usize::MAX);
             }
         }
@@ -125,18 +131,26 @@ impl Found {
     }
 }
 
-/// What leads a search for a radius, whatever the filter says.
+/// What leads a search, whatever the filter says. Copies of one vector count once, or they would end the walk at the first of them.
 struct Guide {
     /// The nearest nodes so far.
     beam: Best,
+    /// The ranks that it has taken lately, by their hashes.
+    taken: [u64; 1 << REMEMBERED_BITS],
     /// The links of all nodes up to this rank are followed.
     reach: u64,
 }
 
 impl Guide {
+    fn new(width: usize, reach: u64) -> Self {
+        Self { beam: Best::new(width, u64::MAX), taken: [0; _], reach }
+    }
+
     /// Returns whether the node's links are worth following.
+    #[inline]
     fn meet(&mut self, rank: u64, node: NodeId) -> bool {
-        let is_nearer = self.beam.is_improved_by(rank);
+        let hash = (rank.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - REMEMBERED_BITS)) as usize;
+        let is_nearer = self.beam.is_improved_by(rank) && std::mem::replace(&mut self.taken[hash], rank) != rank;
         if is_nearer {
             self.beam.add(rank, node);
         }
@@ -315,28 +329,43 @@ impl<'a> Search<'a> {
         Ok(())
     }
 
-    /// Walks greedily through the upper layers, and returns the node at which the search of the bottom one begins.
+    /// Walks through the upper layers, and returns the node at which the search of the bottom one begins.
     fn descend(&mut self) -> Result<NodeId, Stopped> {
         let (graph, store) = (&self.index.graph, &self.index.store);
         let entry = graph.entry().expect("an empty graph is not worth a walk");
         let mut nearest = (self.walked_rank(entry, store.front(entry)), entry);
         for layer in (1..=graph.top_level()).rev() {
-            let mut left = None;
-            while left.replace(nearest.1) != Some(nearest.1) {
-                let links = graph.links().of(nearest.1, layer);
-                self.spend(links.len() * self.distance_steps)?;
-                links.iter().for_each(|link| self.request_front(link.node));
-                for link in links {
-                    nearest = nearest.min((self.walked_rank(link.node, store.front(link.node)), link.node));
-                }
-            }
+            let is_wide = layer == 1 && self.index.format().metric() == Metric::InnerProduct;
+            nearest = self.search_upper(layer, nearest, if is_wide { INNER_PRODUCT_DESCENT_WIDTH } else { 1 })?;
         }
         Ok(nearest.1)
     }
 
+    /// The best node that a walk with `width` nodes in view finds in an upper layer, with its rank.
+    fn search_upper(&mut self, layer: usize, start: (u64, NodeId), width: usize) -> Result<(u64, NodeId), Stopped> {
+        // The best come first, each with whether its links have been followed.
+        let (index, mut beam) = (self.index, vec![(start, false)]);
+        while let Some(((_, node), is_followed)) = beam.iter_mut().find(|(_, is_followed)| !is_followed) {
+            *is_followed = true;
+            let links = index.graph.links().of(*node, layer);
+            self.spend(links.len() * self.distance_steps)?;
+            links.iter().for_each(|link| self.request_front(link.node));
+            for link in links {
+                let met = (self.walked_rank(link.node, index.store.front(link.node)), link.node);
+                if let Err(place) = beam.binary_search_by_key(&met, |(known, _)| *known)
+                    && place < width
+                {
+                    beam.truncate(width - 1);
+                    beam.insert(place, (met, false));
+                }
+            }
+        }
+        Ok(beam[0].0)
+    }
+
     /// Follows links for as long as they may lead to better hits. Returns false if it has given up, because it has met so many nodes
     /// that a scan is quicker.
-    fn walk(&mut self, found: &mut Found, mut guide: Option<Guide>) -> Result<bool, Stopped> {
+    fn walk(&mut self, found: &mut Found, mut guide: Guide) -> Result<bool, Stopped> {
         let mut walk = Walk::new(self.index, self.descend()?);
         while walk.met <= self.index.linked() as usize / 2 {
             self.spend(walk.fresh.len() * (self.distance_steps + LINKED_NODE_STEPS))?;
@@ -345,7 +374,7 @@ impl<'a> Search<'a> {
                     self.request(*later, front);
                 }
                 let rank = self.walked_rank(*node, front);
-                let is_guided = guide.as_mut().is_some_and(|guide| guide.meet(rank, *node));
+                let is_guided = guide.meet(rank, *node);
                 if is_guided || found.best.is_improved_by(rank) {
                     walk.frontier.push(Reverse((rank, *node)));
                 }
@@ -355,7 +384,7 @@ impl<'a> Search<'a> {
                     self.add(found, owner, rank)?;
                 }
             }
-            let is_promising = |rank| found.best.admits(rank) || guide.as_ref().is_some_and(|guide| guide.admits(rank));
+            let is_promising = |rank| found.best.admits(rank) || guide.admits(rank);
             match walk.frontier.pop() {
                 Some(Reverse((rank, node))) if is_promising(rank) => walk.expand(node, self),
                 Some(_) | None => return Ok(true),

@@ -1,5 +1,6 @@
 //! The head of a hint, and the reading of its nodes.
 
+use crate::field::format::Metric;
 use crate::field::index::FieldIndex;
 use crate::graph::LEVEL_MAX;
 
@@ -8,11 +9,15 @@ pub const VERSION: [u8; 2] = 1_u16.to_le_bytes();
 /// The ordinal of a node without a document.
 pub const NO_ORDINAL: u32 = u32::MAX;
 
+/// In place of the number of IP, which stands for links by plain L2. Those find too few of the long vectors.
+const INVERTED_LINKS: u8 = 3;
+
 /// The part of the head that says for which indexes the links are good.
 pub fn kind_of(index: &FieldIndex) -> Vec<u8> {
     let format = index.format();
     let sizes = [format.dimension(), index.graph.links().m()].map(|size| (size as u32).to_le_bytes());
-    [&[format.element() as u8, format.metric() as u8], sizes.as_flattened()].concat()
+    let metric = if format.metric() == Metric::InnerProduct { INVERTED_LINKS } else { format.metric() as u8 };
+    [&[format.element() as u8, metric], sizes.as_flattened()].concat()
 }
 
 /// Takes the next `N` bytes.

@@ -4,6 +4,7 @@ mod distances;
 mod estimates;
 mod hints;
 mod queries;
+mod recall;
 
 use super::*;
 use crate::tests::Numbers;
