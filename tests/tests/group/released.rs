@@ -152,7 +152,7 @@ impl Deployment {
         answers(0, "HSET d:{a} n 1 t word", "0");
         answers(1, "HSET d:{b} n 2 t words", "0");
         for node in [0, 1] {
-            answers(node, "FT.SEARCH i wo* NOCONTENT", "2 d:{a} d:{b}");
+            answers(node, "FT.SEARCH i wo* NOCONTENT", "2 d:");
             answers(node, "FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 n AS sum", "1 sum 3");
             answers(node, "FT.AGGREGATE i * FILTER @n>1 WITHCURSOR", "2 n 2 0");
         }

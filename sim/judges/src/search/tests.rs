@@ -124,3 +124,17 @@ fn a_replica_answers_from_between_two_readings_of_its_head() {
     assert!(history.fits_between(0, 2, &seen(&[1])) && history.fits_between(0, 1, &Seen::NoIndex));
     assert!(!history.fits_between(2, 2, &seen(&[1])) && !history.fits_between(1, 2, &Seen::NoIndex));
 }
+
+#[test]
+fn pages_may_mix_states_but_neither_repeat_nor_invent_a_match() {
+    let mut history = ShelfHistory::new(0);
+    history.begin(0, shelf(&[("red", 1), ("blue", 2)]), 10);
+    history.see(10, 20, Seen::State(1));
+    assert!(history.has_rested_since(21) && !history.has_rested_since(20));
+    history.begin(1, shelf(&[("red", 3)]), 30);
+    assert!(!history.has_rested_since(99));
+    assert!(history.fits_hit_by_hit(&reds(&[1, 3])));
+    for wrong in [&[3, 1][..], &[1, 1], &[1, 2]] {
+        assert!(!history.fits_hit_by_hit(&reds(wrong)), "{wrong:?}");
+    }
+}
