@@ -101,7 +101,7 @@ impl Field {
         while field.parse_option(arguments)? {}
         while field.parse_last_option(arguments, definition.kind()) {}
         if field.indexes_missing && !field.is_indexed {
-            refuse!("Field `{}` cannot be defined with both `NOINDEX` and `INDEXMISSING`", shown(name));
+            refuse!("'Field cannot be defined with both `NOINDEX` and `INDEXMISSING` `{}` '", shown(name));
         }
         Ok(field)
     }
