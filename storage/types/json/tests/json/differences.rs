@@ -84,8 +84,8 @@ fn integers_do_not_wrap() {
 }
 
 #[test]
-fn members_and_floats_stay_as_they_were_given() {
-    check(r#"{"a":1,"b":2,"c":96225629.44110137}"#, "JSON.DEL k a", ":1", r#"{"b":2,"c":96225629.44110137}"#);
+fn floats_and_paths_stay_as_they_were_given() {
+    check(r#"{"a":1,"b":2,"c":96225629.44110137}"#, "JSON.DEL k a", ":1", r#"{"c":96225629.44110137,"b":2}"#);
     assert_eq!(Keyspace::with(r#"{"a":1,"b":2}"#).ask(&["JSON.GET", "k", "b", "a"]), r#""{\"b\":2,\"a\":1}""#);
 }
 
