@@ -10,6 +10,7 @@ use super::replica_link::ReplicaLink;
 use simurgh_cluster::group::{LinkFrame, LinkTerms, MemberTicket};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::{core, time};
+use simurgh_store::news::Topic;
 use simurgh_store::stream::StreamHead;
 use simurgh_store::stream::log::Pacer;
 use std::task::{Context, Poll};
@@ -29,7 +30,9 @@ const FULL_FRAME_BYTES: usize = 32 << 10;
 pub(super) struct MemberFeed {
     sent: LinkFrame,
     /// The last round that the member has answered.
-    pub answered_round: u64,
+    answered_round: u64,
+    /// The stream's head at the start of the link, until the member has synced it.
+    first_head: Option<StreamHead>,
     frame: Vec<u8>,
     /// The next frame asks for no sync.
     is_unhurried: bool,
@@ -71,13 +74,26 @@ impl ReplicaLink<'_> {
         Ok(())
     }
 
+    /// The member has synced up to `offset`, and has answered `round`.
+    pub(super) fn note_member_ack(&mut self, claim: MemberClaim, offset: u64, round: u64) {
+        let store = &self.node.store;
+        let core = self.client.core();
+        self.feed.answered_round = round;
+        store.commitment.note_ack(&store.log, core, claim, offset, round);
+        // The member serves reads once what it has at first is committed. An earlier wish could drop this very member.
+        if let Some(head) = self.feed.first_head.take_if(|head| head.offset <= offset) {
+            store.commitment.want_committed(&store.log, core, head.file_position);
+        }
+        store.news.announce(Topic::Log);
+    }
+
     pub(super) async fn feed_member(&mut self, claim: MemberClaim) -> Result<(), LinkError> {
         let (node, core, mut bytes) = (self.node, self.client.core(), Vec::new());
         let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
         let mut head = node.store.stream.marked_head();
         let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
-        // The member serves reads once what it has at first is committed.
-        node.store.commitment.want_committed(&node.store.log, core, head.map_or(0, |head| head.file_position));
+        self.feed.first_head = head;
+        node.store.log.sync_soon(core, head.map_or(0, |head| head.file_position));
         loop {
             if let Some(head) = head {
                 node.store.commitment.note_sent(claim.epoch, head.offset, head.file_position);

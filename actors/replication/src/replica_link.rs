@@ -351,13 +351,10 @@ impl ReplicaLink<'_> {
             if has_applied_more {
                 self.pace.note_applied();
             }
-            let store = &self.node.store;
             if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
-                self.feed.answered_round = round;
-                store.commitment.note_ack(&store.log, self.client.core(), claim, offset, round);
-                store.news.announce(Topic::Log);
+                self.note_member_ack(claim, offset, round);
             }
-            store.news.announce(Topic::Replicas);
+            self.node.store.news.announce(Topic::Replicas);
         }
         Ok(())
     }

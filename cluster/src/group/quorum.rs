@@ -142,13 +142,21 @@ impl Quorum {
         values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }
 
+    /// The position that a majority has if the primary has synced up to `own`.
+    fn position_of_majority(&self, own: u64) -> u64 {
+        self.of_majority(own, |progress| self.checkpoints.position_within(progress.synced_offset).unwrap_or(0))
+    }
+
+    /// Up to this position, a commit waits for nothing but the primary's own disk.
+    #[must_use]
+    pub fn copied_position(&self) -> u64 {
+        self.position_of_majority(u64::MAX)
+    }
+
     fn count(&mut self) {
-        let checkpoints = &self.checkpoints;
-        let own_offset = checkpoints.offset_within(self.own_position).unwrap_or(0);
+        let own_offset = self.checkpoints.offset_within(self.own_position).unwrap_or(0);
         let offset = self.of_majority(own_offset, |progress| progress.synced_offset);
-        let position = self.of_majority(self.own_position, |progress| {
-            checkpoints.position_within(progress.synced_offset).unwrap_or(0)
-        });
+        let position = self.position_of_majority(self.own_position);
         if offset >= self.first_offset {
             self.committed_offset = self.committed_offset.max(Some(offset));
             self.committed_position = self.committed_position.max(Some(position));
@@ -220,6 +228,15 @@ mod tests {
         assert_eq!((quorum.committed_offset(), quorum.confirmed_round(8)), (None, None));
         quorum.note_ack(NodeId(2), 100, 7);
         assert_eq!((quorum.committed_offset(), quorum.confirmed_round(8)), (Some(100), Some(7)));
+    }
+
+    #[test]
+    fn what_all_members_have_is_copied_before_the_primary_has_synced_it() {
+        let mut quorum = quorum(3).unanimous_if(true);
+        quorum.note_ack(NodeId(2), 120, 0);
+        assert_eq!(quorum.copied_position(), 0);
+        quorum.note_ack(NodeId(3), 110, 0);
+        assert_eq!((quorum.copied_position(), quorum.committed_position()), (1050, None));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! A group as one node sees it, for INFO, GROUP STATUS, Sentinel's commands and the health checks.
 
 use super::condition::{Hindrance, SafetySettings};
-use super::map::{ClusterMap, majority_of};
+use super::map::{ClusterMap, copies_needed};
 use super::message::NodeLoad;
 use super::names::{GroupId, LogEnd, Members, NodeId};
 use super::node_entry::NodeEntry;
@@ -328,6 +328,6 @@ impl GroupView {
     /// The copies that a write needs.
     #[must_use]
     pub fn acks(&self) -> usize {
-        if self.members == 0 || self.is_unanimous { self.members } else { majority_of(self.members) }
+        copies_needed(self.members, self.is_unanimous).min(self.members)
     }
 }

@@ -7,7 +7,8 @@ use simurgh_tests::kit::{ask, connect, wait_until};
 fn cluster(node_timeout_ms: u64) -> [GroupNode; 5] {
     let options =
         format!("--cluster-enabled yes --cluster-node-timeout {node_timeout_ms} --repl-diskless-sync-delay 0");
-    let nodes = ["a", "b", "c", "d", "e"].map(|name| GroupNode::start(name, &options));
+    let start = |name| if name == "a" { GroupNode::start_on_failing_disk } else { GroupNode::start }(name, &options);
+    let nodes = ["a", "b", "c", "d", "e"].map(start);
     let [a, b, c, ..] = &nodes;
     assert_eq!(a.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
     for node in &nodes[1..] {
@@ -106,4 +107,21 @@ fn a_replica_whose_link_is_up_can_take_over() {
     wait_until("the link is up", || c.ask("INFO replication").contains("master_link_status:up"));
     a.server.kill();
     wait_until("c serves", || c.ask("GET k") == "2");
+}
+
+#[test]
+fn the_return_of_a_replica_to_a_slow_primary_costs_no_replica_its_place() {
+    let [a, b, mut c, _d, _e] = cluster(600_000);
+    c.server.kill();
+    a.wait_for("group_state", "degraded");
+    a.server.fail("sync -1").unwrap();
+    let mut client = connect(&a.server);
+    assert_eq!(ask(&mut client, "INCR k"), "2");
+    let epoch = a.field("group_epoch");
+    c.server.launch().unwrap();
+    wait_until("both replicas have synced the write", || ask(&mut client, "WAITAOF 0 2 100") == "0 2");
+    [&b, &c].into_iter().for_each(|replica| replica.signal("STOP"));
+    // Longer than a group bears with a silent member while somebody waits for a commit.
+    std::thread::sleep(std::time::Duration::from_secs(5));
+    assert_eq!(a.field("group_epoch"), epoch);
 }

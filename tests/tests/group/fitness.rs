@@ -1,9 +1,7 @@
 //! A node stays alive and cannot do its part. The simulator has more faults of disks and links.
 
-use super::nodes::{GroupNode, free_port, primary_of, three, wait_until_whole};
-use simurgh_tests::failing_disk::shim;
+use super::nodes::{GroupNode, primary_of, three, wait_until_whole};
 use simurgh_tests::kit::{ask, assert_has, connect, wait_until};
-use simurgh_tests::server::{Program, Server};
 use std::fs;
 use std::time::Instant;
 
@@ -79,10 +77,7 @@ fn a_slow_command_on_the_only_thread_causes_no_election() {
 
 #[test]
 fn a_primary_whose_disk_hangs_sends_its_clients_away() {
-    let group_port = free_port();
-    let options = ["--threads", "1", "--appendonly", "yes", "--group-port", &group_port.to_string()];
-    let server = Server::start_on_failing_disk(&Program::Ours, &options, &shim().unwrap()).unwrap();
-    let a = GroupNode { server, name: "a".to_owned(), group_port };
+    let a = GroupNode::start_on_failing_disk("a", "--threads 1");
     assert_eq!(a.ask("GROUP CREATE"), "OK");
     let [b, c] = ["b", "c"].map(|name| a.start_beside(name, ""));
     wait_until_whole(&[&a, &b, &c]);

@@ -1,7 +1,8 @@
 //! A group that begins with GROUP CREATE, and that further nodes join.
 
+use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask, connect, info_field, start_program, wait_until};
-use simurgh_tests::server::{Server, free_address};
+use simurgh_tests::server::{Program, Server, free_address};
 
 pub struct GroupNode {
     pub server: Server,
@@ -21,15 +22,21 @@ impl GroupNode {
 
     /// The same with another release.
     pub fn start_program(program: &str, name: &str, options: &str) -> Self {
+        Self::start_by(|words| start_program(program, words), name, options)
+    }
+
+    /// The same with a disk that fails when the test says so.
+    pub fn start_on_failing_disk(name: &str, options: &str) -> Self {
+        let start = |words: &[&str]| Server::start_on_failing_disk(&Program::Ours, words, &shim().unwrap()).unwrap();
+        Self::start_by(start, name, options)
+    }
+
+    fn start_by(start: impl FnOnce(&[&str]) -> Server, name: &str, options: &str) -> Self {
         let group_port = free_port();
         let all = format!(
             "--appendonly yes --enable-debug-command yes --group-port {group_port} --group-node-name {name} {options}"
         );
-        Self {
-            server: start_program(program, &all.split_whitespace().collect::<Vec<_>>()),
-            name: name.to_owned(),
-            group_port,
-        }
+        Self { server: start(&all.split_whitespace().collect::<Vec<_>>()), name: name.to_owned(), group_port }
     }
 
     /// A node that asks this one to let it join.

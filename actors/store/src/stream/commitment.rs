@@ -253,9 +253,10 @@ impl Commitment {
         }
     }
 
-    /// Whether anything waits for the members of an asynchronous group.
+    /// Whether anything waits for the members of an asynchronous group. Dropping one would not shorten a wait for this node's disk.
     pub fn is_awaited(&self, log: &AofLog) -> bool {
-        self.awaited_position.load(SeqCst) > log.kept(Promise::Quorum) || self.has_open_round(log)
+        let copied = self.leadership.lock().as_ref().map_or(0, |leadership| leadership.quorum.copied_position());
+        self.awaited_position.load(SeqCst) > copied.max(log.kept(Promise::Quorum)) || self.has_open_round(log)
     }
 
     /// Whether a read waits for a round above `round`. If not, `waker` is woken when one does, or when a commit is wanted.
