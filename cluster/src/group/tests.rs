@@ -113,6 +113,7 @@ impl TestGroup {
             groups_wanted: 1,
             is_cluster: self.is_cluster,
             is_sharded: self.is_cluster,
+            requires_coverage: true,
             refuses_failover: self.refuses_failover,
             nodes_file: node.nodes_file.as_ref().and_then(|text| NodesFile::parse(text.as_bytes()).unwrap()),
             announced: Announced { follows_last_slot: true, ..Announced::default() },

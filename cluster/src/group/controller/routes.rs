@@ -4,8 +4,9 @@ use super::hearsay::is_overheard;
 use super::local::LocalNode;
 use super::outbox::Outbox;
 use super::{GroupAction, SlotAssignment};
-use crate::group::map::{ClusterMap, GroupRecord};
-use crate::group::names::GroupId;
+use crate::group::condition::Hindrance;
+use crate::group::map::{ClusterMap, GroupRecord, majority_of};
+use crate::group::names::{GroupId, NodeId};
 use crate::group::versions::ProtocolVersion;
 use simurgh_protocol::HashSlot;
 use std::collections::BTreeMap;
@@ -84,8 +85,24 @@ impl Routes {
     pub fn is_cluster_down(&self, local: &LocalNode) -> bool {
         // A failover that works has ended by then.
         let patience_ms = local.settings.rules.failover_ms + local.settings.rules.timeout_ms;
-        let has_failed = self.unserved_since_ms.values().any(|since_ms| local.now_ms - since_ms > patience_ms);
+        let is_overdue = self.unserved_since_ms.values().any(|since_ms| local.now_ms - since_ms > patience_ms);
+        let was_down = self.told.is_some_and(|(is_down, _)| is_down);
+        let has_failed = is_overdue && (was_down || !do_scripts_delay_verdict(local));
         let is_covered = self.assigned_slots == usize::from(HashSlot::COUNT) && !has_failed;
         self.assigned_slots == 0 || (local.settings.requires_coverage && !is_covered)
     }
+}
+
+/// Redis closes all slots once a majority of its primaries has found a failure, and one that is busy with a script finds none. An
+/// asynchronous cluster closes its sound slots no sooner.
+fn do_scripts_delay_verdict(local: &LocalNode) -> bool {
+    let Some(map) = local.map().filter(|_| local.settings.rules.is_asynchronous) else { return false };
+    let owners = map.groups.values().filter(|group| !group.slots.is_empty());
+    let primaries: Vec<NodeId> = owners.filter_map(GroupRecord::shown_primary).collect();
+    let hindrance_of = |node: NodeId| {
+        if node == local.id() { local.data.hindrance } else { local.peers.heard.get(&node)?.beacon.hindrance() }
+    };
+    let alive = || primaries.iter().copied().filter(|node| !local.is_down(*node));
+    let busy = alive().filter(|node| hindrance_of(*node) == Some(Hindrance::Script)).count();
+    busy > 0 && alive().count() - busy < majority_of(primaries.len())
 }

@@ -131,6 +131,21 @@ fn a_long_script_deposes_no_asynchronous_primary_and_no_second_one_of_a_group() 
 }
 
 #[test]
+fn a_dead_group_closes_the_others_only_after_the_script_of_a_second_primary() {
+    let mut cluster = TestGroup::cluster(3);
+    cluster.nodes[2].data.hindrance = Some(Hindrance::Script);
+    [0, 1].into_iter().for_each(|node| cluster.kill(node));
+    cluster.run(8000);
+    assert!(!cluster.view(4).is_cluster_down);
+    cluster.nodes[2].data.hindrance = None;
+    cluster.run(1000);
+    assert!(cluster.view(4).is_cluster_down);
+    cluster.nodes[2].data.hindrance = Some(Hindrance::Script);
+    cluster.run(1000);
+    assert!(cluster.view(4).is_cluster_down);
+}
+
+#[test]
 fn seven_groups_outlive_any_three_voters() {
     let mut cluster = TestGroup::cluster(7);
     cluster.run(1000);
