@@ -164,9 +164,24 @@ class HostedCluster:
                 assert (len(lines), sum("slave" in line for line in lines)) == (len(nodes), len(replicas)), lines
             is_whole = self.server != "ours" or all("group_state:ok" in node.ask("INFO group") for node in nodes)
             has_copies = all("master_link_status:up" in node.ask("INFO replication") for node in replicas)
+            if self.server != "ours":
+                has_copies &= all(map(self._follows_a_primary, replicas))
             return has_copies and (is_whole or len(nodes) < len(self.nodes))
 
         wait_for(is_settled, "a settled cluster", seconds=40, pause=0.1, passing=(AssertionError, OSError))
+
+    def _follows_a_primary(self, replica: Node) -> bool:
+        """A replica of Redis that has missed a failover can stay with the former primary, and would never take over."""
+
+        def source_of(node: Node) -> Node:
+            info = node.ask("INFO replication")
+            return next((other for other in self.nodes if f"master_host:{other.host.address}\r" in info), node)
+
+        source = source_of(replica)
+        if source.is_primary():
+            return True
+        replica.ask("CLUSTER REPLICATE", source_of(source).id)
+        return False
 
     def route(self, entry: Node, *words: object) -> Any:
         address = entry.host.address
