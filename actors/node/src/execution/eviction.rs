@@ -175,6 +175,9 @@ pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize)
                 node.store.memory.next_shard.store(next, Relaxed);
                 return Continue(());
             }
+            if pass.is_over {
+                return Break(Room::Enough);
+            }
         }
         // The keys of a slot that is arriving count as stock, but cannot be evicted.
         Break(if Stock::of(held.get(first)) >= pass.least_stock { Room::None } else { Room::Unknown })
@@ -245,7 +248,7 @@ fn evict_from_next(node: &Node, pass: &mut EvictionPass<'_>, skipped: &mut usize
             }
             continue;
         };
-        if pass.is_off {
+        if pass.is_over {
             return Break(Room::Enough);
         }
         if progress == Progress::More {

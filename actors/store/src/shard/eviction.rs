@@ -119,8 +119,8 @@ pub struct EvictionPass<'a> {
     pub least_stock: Stock,
     /// The shards that it has spared since its last eviction.
     pub spared: usize,
-    /// A pause or a new role has begun.
-    pub is_off: bool,
+    /// Another core has made room, or a pause or a new role has begun.
+    pub is_over: bool,
 }
 
 impl<'a> EvictionPass<'a> {
@@ -132,14 +132,15 @@ impl<'a> EvictionPass<'a> {
         }
         let (terms, random) = eviction_terms(cx, live, policy);
         cx.memory.recent_ranks.begin_pass(time::wall_ms());
-        Some(Self { cx, live, terms, random, least_stock: least_stock(policy), spared: 0, is_off: false })
+        Some(Self { cx, live, terms, random, least_stock: least_stock(policy), spared: 0, is_over: false })
     }
 
     /// Evicts one key from the held shard `index`, or one step of the gauge, unless it spares the shard. Returns false
-    /// if it finds no key.
+    /// if it finds no key, or needs none.
     pub(super) fn step(&mut self, shards: &mut dyn Shards, index: usize) -> bool {
-        self.is_off = is_eviction_off(self.cx, self.live);
-        if self.is_off {
+        let has_room = self.cx.memory.used() <= self.live.config.max_memory_bytes as usize;
+        self.is_over = has_room || is_eviction_off(self.cx, self.live);
+        if self.is_over {
             return false;
         }
         if Stock::of(shards.shard(index)) < self.least_stock {
