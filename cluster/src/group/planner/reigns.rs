@@ -189,7 +189,7 @@ impl ReignPlanner<'_> {
         if members != reign.members || (is_unanimous != reign.is_unanimous && members.len() > 1) {
             return Some(MapEntry::Reconfigure { after: reign.epoch, members, is_unanimous });
         }
-        if !primary.may_lead_alone && !primary.condition.is_applying && self.is_unreachable(reign) {
+        if !primary.may_lead_alone && !primary.condition.is_applying && self.is_unreachable(reign, primary) {
             elect(None)
         } else {
             None
@@ -197,7 +197,7 @@ impl ReignPlanner<'_> {
     }
 
     /// Whether enough members could follow the primary and do not, and one of them may take its place.
-    fn is_unreachable(&self, reign: &Reign) -> bool {
+    fn is_unreachable(&self, reign: &Reign, primary: &Beacon) -> bool {
         let others =
             || reign.members.iter().filter(|node| **node != reign.primary).filter_map(|node| self.beacon(*node));
         // A member that has just started has not tried its link yet.
@@ -205,14 +205,15 @@ impl ReignPlanner<'_> {
         let sound = others().filter(|beacon| has_tried(beacon) && beacon.can_copy()).count();
         // Between two nodes, nobody can tell which end of the link has failed. Dropping the member costs less.
         let may_drop_member = self.data_nodes().len() == 2 && self.may_go_alone(reign.primary);
-        let patience_ms = self.link_patience_ms() * if may_drop_member { 2 } else { 1 };
+        // A primary begins its epoch only after its saves. A successor that is slow too would begin no sooner.
+        let is_starting = primary.synced.epoch < reign.epoch
+            && others().chain([primary]).all(|beacon| beacon.condition.has_slow_saves);
+        let rules = self.planner.rules;
+        let patience_ms =
+            if is_starting { rules.slow_save_ms() } else { rules.give_up_ms() * if may_drop_member { 2 } else { 1 } };
         sound + 1 >= majority_of(reign.members.len())
             && others().any(Beacon::can_take_over)
             && !self.is_followed(reign, patience_ms, true)
-    }
-
-    fn link_patience_ms(&self) -> u64 {
-        self.planner.rules.give_up_ms()
     }
 
     /// Whether enough members for a commit have heard the primary's stream within `patience_ms`. While the primary `is_heard`
