@@ -182,7 +182,7 @@ impl GroupActor {
 
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
-        self.lease.renew(&self.node.store, self.controller.rules());
+        self.lease.renew(&self.node.store, &self.controller);
         self.outwait_failing_disk().await;
         let saves = self.file.progress();
         self.release(saves.written);

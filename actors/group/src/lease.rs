@@ -2,7 +2,7 @@
 //!
 //! No promise of a quorum rests on this, because it depends on the clock.
 
-use simurgh_cluster::group::FailoverRules;
+use simurgh_cluster::group::GroupController;
 use simurgh_kernel::time;
 use simurgh_store::control::pause::WriteFence;
 use simurgh_store::persistence::Store;
@@ -10,20 +10,23 @@ use simurgh_store::stream::log::Promise;
 
 #[derive(Default)]
 pub(super) struct Lease {
-    /// The round that would confirm the role, and until when writes wait for it.
+    /// The round that would confirm the role, and since when writes wait for it.
     awaited: Option<(u64, u64)>,
 }
 
 impl Lease {
     /// Runs at each step of the group's actor, which is also what tells the others that this node is alive.
-    pub fn renew(&mut self, store: &Store, rules: FailoverRules) {
+    pub fn renew(&mut self, store: &Store, controller: &GroupController) {
+        let rules = controller.rules();
         let (pause, leads) = (&store.pause, store.commitment.led().is_some());
         pause.check_lease();
         pause.set_lease(leads.then(|| time::monotonic_in((rules.failover_ms * 3 / 4).cast_signed())));
         if leads && pause.has_fence(WriteFence::Unconfirmed) {
-            let ask = || (store.commitment.ask_round(&store.log), time::monotonic_in(rules.timeout_ms.cast_signed()));
-            let (round, until_ns) = *self.awaited.get_or_insert_with(ask);
-            if store.log.kept(Promise::Confirmed) < round && time::monotonic_ns() < until_ns {
+            let now_ns = time::monotonic_ns();
+            let ask = || (store.commitment.ask_round(&store.log), now_ns);
+            let (round, since_ns) = *self.awaited.get_or_insert_with(ask);
+            let waited_ms = (now_ns - since_ns) / 1_000_000;
+            if store.log.kept(Promise::Confirmed) < round && waited_ms < controller.confirmation_patience_ms() {
                 return;
             }
         }

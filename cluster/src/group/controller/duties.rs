@@ -229,13 +229,15 @@ fn is_cut_off(local: &LocalNode, members: &Members) -> bool {
         local.has_majority() && data_nodes.as_ref().is_some_and(hears_most)
     };
     let could_commit = members.iter().filter(is_near).count() >= local.copies_needed(members.len());
-    !could_commit && !awaits_members() && (!local.settings.rules.is_asynchronous || may_be_replaced_unseen(local))
+    let may_be_replaced =
+        || !local.settings.rules.is_asynchronous || may_be_replaced_unseen(local, local.patience_ms());
+    !could_commit && !awaits_members() && may_be_replaced()
 }
 
-/// Whether the voters could elect a successor without this node learning of it.
-fn may_be_replaced_unseen(local: &LocalNode) -> bool {
+/// Whether the voters could elect a successor without this node learning of it, to judge by whom it has heard within `lately_ms`.
+pub(super) fn may_be_replaced_unseen(local: &LocalNode, lately_ms: u64) -> bool {
     let Some(voters) = local.membership.voters() else { return true };
-    let heard: Vec<_> = local.peers.alive(local.now_ms, local.patience_ms()).collect();
+    let heard: Vec<_> = local.peers.alive(local.now_ms, lately_ms).collect();
     let is_heard = |address: &NodeAddress| {
         heard.iter().any(|(_, peer)| peer.beacon.node.address == *address)
             || local.own_address().as_ref() == Some(address)

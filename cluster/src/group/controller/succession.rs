@@ -3,6 +3,7 @@
 //! In a *handover* the primary holds writes back until its successor has them all, and then asks for an election. A primary that
 //! is stuck asks without waiting. The election keeps every committed write either way.
 
+use super::duties::may_be_replaced_unseen;
 use super::fitness::Fitness;
 use super::local::LocalNode;
 use super::switchovers::OrderedSwitchover;
@@ -10,6 +11,7 @@ use super::{Duty, GroupController};
 use crate::group::condition::{Hindrance, stall_ms};
 use crate::group::map::{MapChange, Reign};
 use crate::group::names::NodeId;
+use crate::group::peers::Peer;
 use crate::group::view::{GroupView, NodeHealth, NodeRole, NodeView};
 
 /// Writes would wait noticeably for a successor that lacks more than this.
@@ -22,6 +24,21 @@ impl GroupController {
         let is_under_way =
             matches!(self.duties.duty(&self.local), Duty::Lead { successor: Some(_), .. } | Duty::Promise { .. });
         self.fitness.hindrance() == Some(Hindrance::Stopping) && !(is_under_way && self.local.has_majority())
+    }
+
+    /// For how long a primary that has stood still holds its writes back while its members do not answer. An asynchronous one would
+    /// lose them if it has been replaced, so it waits until its map is up to date.
+    #[must_use]
+    pub fn confirmation_patience_ms(&self) -> u64 {
+        let local = &self.local;
+        let rules = local.settings.rules;
+        let has_newer_map = |peer: &Peer| {
+            peer.cluster == local.membership.cluster() && peer.beacon.map_index > local.membership.map_rank()
+        };
+        // The first beacons after a pause are old ones from the sockets. They no longer count when the timeout is over.
+        let may_be_deposed =
+            may_be_replaced_unseen(local, rules.timeout_ms / 2) || local.alive().any(|(_, peer)| has_newer_map(peer));
+        if rules.is_asynchronous && may_be_deposed { rules.alone_ms() } else { rules.timeout_ms }
     }
 
     pub(super) fn review_leading(&mut self) {

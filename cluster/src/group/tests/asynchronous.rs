@@ -146,6 +146,21 @@ fn a_dead_group_closes_the_others_only_after_the_script_of_a_second_primary() {
 }
 
 #[test]
+fn a_primary_that_has_stood_still_holds_writes_until_its_map_is_up_to_date() {
+    let mut cluster = TestGroup::cluster(3);
+    let patience_ms = |it: &TestGroup| it.nodes[0].controller.as_ref().unwrap().confirmation_patience_ms();
+    assert_eq!(patience_ms(&cluster), 1000);
+    let frozen = cluster.nodes[0].controller.take();
+    cluster.until("the replica leads", |it| it.leads(1));
+    cluster.run(3000);
+    cluster.nodes[0].controller = frozen;
+    cluster.deliver(0, GroupEvent::DataChanged);
+    assert_eq!(patience_ms(&cluster), 3000);
+    cluster.run(2000);
+    assert_eq!((cluster.leads(0), patience_ms(&cluster)), (false, 1000));
+}
+
+#[test]
 fn seven_groups_outlive_any_three_voters() {
     let mut cluster = TestGroup::cluster(7);
     cluster.run(1000);
