@@ -6,6 +6,7 @@
 use crate::client::TestClient;
 use crate::resp::{RespValue, write_request};
 use crate::server::{Program, Server, our_tool};
+use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -90,6 +91,14 @@ pub fn connect_raw(address: SocketAddr) -> TcpStream {
     stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout can be set");
     stream.set_nodelay(true).expect("TCP_NODELAY can be set");
     stream
+}
+
+/// The whole response, with its status line.
+#[track_caller]
+pub fn http_get(address: SocketAddr, path: &str) -> String {
+    let mut stream = connect_raw(address);
+    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).expect("the connection is open");
+    std::io::read_to_string(stream).expect("the server answers")
 }
 
 /// Sends a request without reading its reply.

@@ -1,13 +1,22 @@
 //! A group of three in an asynchronous cluster goes on with any one of its nodes.
 
 use crate::group::nodes::{GroupNode, wait_until_whole};
-use simurgh_tests::kit::{ask, connect, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, http_get, wait_until};
+use simurgh_tests::server::free_address;
 
 /// A primary with the key `k`, its two replicas, and two nodes that only vote.
 fn cluster(node_timeout_ms: u64) -> [GroupNode; 5] {
+    cluster_with(node_timeout_ms, "")
+}
+
+/// The same with further options for the primary.
+fn cluster_with(node_timeout_ms: u64, of_primary: &str) -> [GroupNode; 5] {
     let options =
         format!("--cluster-enabled yes --cluster-node-timeout {node_timeout_ms} --repl-diskless-sync-delay 0");
-    let start = |name| if name == "a" { GroupNode::start_on_failing_disk } else { GroupNode::start }(name, &options);
+    let start = |name| match name {
+        "a" => GroupNode::start_on_failing_disk(name, &format!("{options} {of_primary}")),
+        _ => GroupNode::start(name, &options),
+    };
     let nodes = ["a", "b", "c", "d", "e"].map(start);
     let [a, b, c, ..] = &nodes;
     assert_eq!(a.ask("CLUSTER ADDSLOTSRANGE 0 16383"), "OK");
@@ -123,5 +132,21 @@ fn the_return_of_a_replica_to_a_slow_primary_costs_no_replica_its_place() {
     [&b, &c].into_iter().for_each(|replica| replica.signal("STOP"));
     // Longer than a group bears with a silent member while somebody waits for a commit.
     std::thread::sleep(std::time::Duration::from_secs(5));
+    assert_eq!(a.field("group_epoch"), epoch);
+}
+
+#[test]
+fn a_probe_of_the_primary_costs_no_silent_replica_its_place() {
+    let http = free_address().unwrap();
+    let [a, b, _c, _d, _e] = cluster_with(600_000, &format!("--http-port {}", http.port()));
+    let epoch = a.field("group_epoch");
+    b.signal("STOP");
+    a.wait_for("group_state", "degraded");
+    // The paused node may have led Raft.
+    assert_eq!(a.ask("ACL SETUSER probe"), "OK");
+    for _ in 0..8 {
+        assert_has(&http_get(http, "/primary"), "200 OK");
+        std::thread::sleep(std::time::Duration::from_millis(500));
+    }
     assert_eq!(a.field("group_epoch"), epoch);
 }

@@ -3,9 +3,9 @@
 
 use super::site::Site;
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, assert_has, connect_raw, info, is_silent, read, send, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect_raw, http_get, info, is_silent, read, send, wait_until};
 use simurgh_tests::server::free_address;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::process::Command;
 
@@ -141,10 +141,7 @@ fn a_hanging_log_stops_nobody_and_says_what_it_has_dropped() {
 }
 
 fn readiness(http: SocketAddr) -> String {
-    let (mut stream, mut response) = (connect_raw(http), String::new());
-    stream.write_all(b"GET /readyz HTTP/1.0\r\n\r\n").unwrap();
-    stream.read_to_string(&mut response).unwrap();
-    response
+    http_get(http, "/readyz")
 }
 
 #[test]

@@ -100,7 +100,7 @@ impl ReplyHolds {
         let store = &session.node.store;
         if !store.replication.is_replica() {
             planted!(UnconfirmedReads, return);
-            let round = store.commitment.ask_round(&store.log);
+            let round = store.commitment.await_round(&store.log);
             self.add(session, start, round, Promise::Confirmed);
         }
     }

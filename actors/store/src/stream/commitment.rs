@@ -43,8 +43,10 @@ pub struct Commitment {
     needs_full_sync: AtomicBool,
     may_be_cut: AtomicBool,
     leadership: Lock<Option<Leadership>>,
-    /// The highest round of confirmation that a read waits for.
+    /// The highest round of confirmation that was asked for.
     asked_round: AtomicU64,
+    /// The highest round that a reply waits for. A probe or a lease gives up by itself.
+    awaited_round: AtomicU64,
     /// The highest position whose commit somebody waits for, where that is not the rule.
     awaited_position: AtomicU64,
     /// No link has sent a higher round.
@@ -223,7 +225,14 @@ impl Commitment {
         self.count(log, Some(core), |epoch| epoch == claim.epoch, |quorum| quorum.note_ack(claim.node, offset, round));
     }
 
-    /// The round that confirms a read which has just run. Its answers prove that no later epoch had begun by then.
+    /// The round that confirms a read which has just run.
+    pub fn await_round(&self, log: &AofLog) -> u64 {
+        let round = self.ask_round(log);
+        self.awaited_round.fetch_max(round, SeqCst);
+        round
+    }
+
+    /// The round whose answers prove that no later epoch had begun by now.
     pub fn ask_round(&self, log: &AofLog) -> u64 {
         let round = self.sent_round.load(SeqCst) + 1;
         planted!(RoundReused, let round = round - 1);
@@ -279,7 +288,7 @@ impl Commitment {
 
     /// Whether a read waits for a round that has not been answered.
     pub fn has_open_round(&self, log: &AofLog) -> bool {
-        self.asked_round.load(SeqCst) > log.kept(Promise::Confirmed)
+        self.awaited_round.load(SeqCst) > log.kept(Promise::Confirmed)
     }
 
     /// The round for a frame that is sent now.

@@ -2,10 +2,12 @@
 
 use super::HttpServer;
 use super::response::HttpResponse;
+use simurgh_cluster::group::FailoverRules;
 use simurgh_group::readiness::{absence, own_hindrance};
 use simurgh_kernel::time;
 use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_store::control::pause::WriteFence;
 use simurgh_store::news::Topic;
 use simurgh_store::stream::log::Promise;
 use std::sync::Weak;
@@ -48,10 +50,10 @@ pub(super) fn readiness(server: &HttpServer, traffic: Traffic) -> HttpResponse {
     if lines.is_empty() { HttpResponse::text(200, "ok") } else { HttpResponse::text(503, lines.join("\n")) }
 }
 
-/// 200 on a primary. In a group, a majority of the members must first confirm that it still is one.
+/// 200 on a primary. In a group, the members or else the voters must first confirm that it still is one.
 pub(super) async fn primary(server: &HttpServer) -> HttpResponse {
     let store = &server.node.store;
-    if store.commitment.led().is_some() {
+    if store.commitment.led().is_some() && !is_confirmed_by_voters(&server.node) {
         let round = store.commitment.ask_round(&store.log);
         let confirmed = store.news.until(Topic::Log, || store.log.kept(Promise::Confirmed) >= round);
         if time::timeout(CONFIRMATION, confirmed).await.is_err() {
@@ -62,6 +64,15 @@ pub(super) async fn primary(server: &HttpServer) -> HttpResponse {
         return HttpResponse::text(503, "this server is not the primary");
     }
     readiness(server, Traffic::Reads)
+}
+
+/// An asynchronous primary serves on beside silent replicas, which answer no round.
+fn is_confirmed_by_voters(node: &Node) -> bool {
+    let pause = &node.store.pause;
+    pause.check_lease();
+    FailoverRules::of(&node.configuration.current().config).is_asynchronous
+        && !pause.has_fence(WriteFence::Unconfirmed)
+        && node.group.view().is_some_and(|view| view.hears_majority())
 }
 
 /// 200 on a replica that serves reads.
