@@ -78,6 +78,10 @@ impl SurveyedNode {
                  `simurgh cluster recover`"
             )),
             "online" => Some(format!("{name} reports the state {state} for its group")),
+            "loading" if state == "no-primary" => Some(format!(
+                "{name} waits for the primary of its group, which may have later writes. Start the silent nodes again. If they \
+                 are gone for good, run `simurgh cluster recover`"
+            )),
             "loading" => Some(format!("{name} has no copy of its group's data yet")),
             _ => Some(format!("the other nodes do not hear {name}")),
         }
