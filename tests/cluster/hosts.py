@@ -112,6 +112,10 @@ class Node:
     def is_primary(self) -> bool:
         return "role:master" in self.ask("INFO replication")
 
+    def is_voter(self) -> bool:
+        own = next(line for line in self.ask("GROUP STATUS").splitlines() if line.endswith("this node"))
+        return "no vote" not in own
+
     def keys(self) -> set[str]:
         return {key.decode() for key in ask_at(self.host.address, "KEYS", "*")}
 
