@@ -61,11 +61,11 @@ impl Contents {
         all.into_iter().filter(move |&part| is_shown(part) && self.0.get(part) != copy.0.get(part))
     }
 
-    /// Fails unless each part of `copy` is as here or as in `witness`. The types in `lost`, and names that begin so, may differ.
+    /// Fails unless each part of `copy` is as here or as in `witness`. Names that begin with one of `lost` may differ.
     pub fn check(&self, copy: &Self, witness: &Self, lost: &[&str]) -> Result<()> {
         let mut lines = Vec::new();
         for part in self.differing(copy).filter(|&part| witness.0.get(part) != copy.0.get(part)) {
-            if !lost.iter().any(|name| part[0] == *name || part[1].starts_with(name)) {
+            if !lost.iter().any(|name| part[1].starts_with(name)) {
                 let [old, new] = [self, copy].map(|side| side.0.get(part).map_or("(absent)", String::as_str));
                 lines.push(format!("  {}\n    source {old:.400}\n    target {new:.400}", part.join(", ")));
             }

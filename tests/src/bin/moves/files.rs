@@ -1,7 +1,8 @@
 //! The ways that begin with the source's files.
 
 use crate::contents::Contents;
-use crate::source::{OTHER_BUCKETS, SERIES_TYPE, Source, UNKNOWN_WRITE};
+use crate::corners::DOUBTFUL;
+use crate::source::{IN_DOUBT, Source, UNKNOWN_WRITE};
 use crate::target::{Target, run_tool};
 use crate::{Passed, Score};
 use anyhow::{Result, ensure};
@@ -66,9 +67,9 @@ impl FileMove<'_> {
             causes.push(UNKNOWN_WRITE);
             lost.push("private");
         }
-        if refusal.contains(OTHER_BUCKETS) && self.file != SNAPSHOT {
-            causes.push(OTHER_BUCKETS);
-            lost.push(SERIES_TYPE);
+        if self.source.has_doubtful_series && refusal.contains(IN_DOUBT) && self.file != SNAPSHOT {
+            causes.push(IN_DOUBT);
+            lost.push(DOUBTFUL);
         }
         if self.target == Target::Cluster {
             // These series have no hash tag.

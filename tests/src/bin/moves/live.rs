@@ -1,7 +1,8 @@
 //! The ways that follow a running source. They get the first half of its history as a snapshot, and the second as a stream.
 
 use crate::contents::Contents;
-use crate::source::{OTHER_BUCKETS, SERIES_TYPE, Source, UNKNOWN_WRITE};
+use crate::corners::DOUBTFUL;
+use crate::source::{IN_DOUBT, Source, UNKNOWN_WRITE};
 use crate::target::{Target, run_tool};
 use crate::{Passed, Score};
 use anyhow::{Result, anyhow, ensure};
@@ -102,8 +103,8 @@ fn judge_replica(source: &Source, servers: &[Server], original: &Contents, witne
     ask_ok(&mut connect(&source.server), "PUBLISH later 1");
     let outcome = catch_up(source, &servers[0]);
     let mut lost = Vec::from_iter(source.has_unknown_write.then_some("private"));
-    if outcome.as_ref().is_err_and(|refusal| refusal.to_string().contains(OTHER_BUCKETS)) {
-        lost.push(SERIES_TYPE);
+    if source.has_doubtful_series && outcome.as_ref().is_err_and(|refusal| refusal.to_string().contains(IN_DOUBT)) {
+        lost.push(DOUBTFUL);
     } else if source.has_unknown_write {
         expect_refusal(outcome, UNKNOWN_WRITE)?;
     } else {
@@ -125,8 +126,8 @@ fn judge_follow(outcome: Result<()>, servers: &[Server], original: &Contents, wi
         return Ok(Passed::Equal);
     };
     let refusal = refusal.to_string().replace(['"', '\''], "");
-    let is_in_log = refusal.contains("Its log names them") && servers[0].has_logged(OTHER_BUCKETS);
-    if is_in_log || refusal.contains(OTHER_BUCKETS) {
+    let is_in_log = refusal.contains("Its log names them") && servers[0].has_logged(IN_DOUBT);
+    if is_in_log || (refusal.contains(IN_DOUBT) && refusal.contains(DOUBTFUL)) {
         return Ok(Passed::Refused);
     }
     let named = Vec::from_iter(refusal.split("the key ").skip(1));

@@ -8,6 +8,7 @@
 //! loss accepted. Redis's own files and stream omit a few things, so a value may also be as a second Redis has it from them.
 
 mod contents;
+mod corners;
 mod files;
 mod live;
 mod source;

@@ -1,11 +1,10 @@
 //! A real server with the history of a seed.
 
+use crate::corners;
 use anyhow::{Context, Result};
-use simurgh_tests::client::TestClient;
 use simurgh_tests::grammar::{CLIENTS, Dialect, GeneratedOperation, RequestWords, search_history, stream};
 use simurgh_tests::kit::{ask, ask_ok, connect, run_background_job, wait_until};
 use simurgh_tests::random::TestRandom;
-use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, Server, free_address, oracles};
 
 /// Redis 8.8 with all modules, which has every type.
@@ -16,9 +15,8 @@ pub const ORACLES: [&str; 8] = [STACK, "redis-6.2", STACK, "redis-7.0", STACK, "
 const OMITTED: [&str; 4] = ["FLUSHALL", "FLUSHDB", "CONFIG", "DEBUG"];
 /// The name of a write that only the source knows.
 pub const UNKNOWN_WRITE: &str = "PRIVATE.WRITE";
-/// What a refusal says if the destination of a rule may differ.
-pub const OTHER_BUCKETS: &str = "Redis may have computed other buckets";
-pub const SERIES_TYPE: &str = "TSDB-TYPE";
+/// What a refusal says if a series may differ. Only the series of `corners::doubtful` give a cause for that.
+pub const IN_DOUBT: &str = "TSDB: Redis may have";
 /// Arguments of the modules, and the directives that say the same.
 const SERIES_ARGUMENTS: &str = "DUPLICATE_POLICY LAST COMPACTION_POLICY max:10m:0";
 const BLOOM_ARGUMENTS: &str = "INITIAL_SIZE 7";
@@ -46,8 +44,8 @@ pub struct Source {
     has_tags: bool,
     /// It has writes that Redis does not record: replaced vectors, and chunks of cuckoo filters.
     has_unrecorded_writes: bool,
-    /// Its second half has a rule that may begin with a late sample, and sees deletions.
-    has_revised_buckets: bool,
+    /// Its second half has writes to series whose result may be in doubt.
+    pub has_doubtful_series: bool,
 }
 
 impl Source {
@@ -91,7 +89,7 @@ impl Source {
             has_rewrite,
             has_tags,
             has_unrecorded_writes: random.one_in(3),
-            has_revised_buckets: random.one_in(2),
+            has_doubtful_series: random.one_in(2) && has_modules,
         })
     }
 
@@ -126,10 +124,8 @@ impl Source {
             ask_ok(&mut client, &[UNKNOWN_WRITE, "private", "b"]);
         }
         if self.has_modules {
-            if self.has_revised_buckets {
-                for line in revisions(self.seed) {
-                    client.ask(&Vec::from_iter(line.split(' ')))?;
-                }
+            if self.has_doubtful_series {
+                self.send_lines(corners::doubtful(self.seed))?;
             }
             // The versions of RedisJSON disagree on whether this leaves a key.
             ask_ok(&mut client, "JSON.SET cart $ [1]");
@@ -146,10 +142,16 @@ impl Source {
                 self.send(commands(seed, 400, dialect))?;
                 ask_ok(&mut connect(&self.server), &["EVAL", DELETE_STRAY_ARRAYS, "0"]);
             }
+            self.send_lines([corners::documents(seed), corners::series(seed)].concat())?;
             let plain = BY_DEFAULTS.map(|line| line.split(' ').map(Vec::from).collect());
             self.send(search_history(seed, 60).into_iter().chain(plain).map(|request| (0, request)).collect())?;
         }
         Ok(())
+    }
+
+    fn send_lines(&self, lines: Vec<String>) -> Result<()> {
+        let mut client = connect(&self.server);
+        lines.iter().try_for_each(|line| client.ask(&Vec::from_iter(line.split(' '))).map(drop))
     }
 
     fn send(&self, requests: Vec<(usize, RequestWords)>) -> Result<()> {
@@ -173,43 +175,9 @@ impl Source {
             // Redis 6 rounds this time-out down to none.
             request.iter_mut().filter(|word| *word == b"0.001").for_each(|word| word[4] = b'2');
             clients[client].ask(&request).with_context(|| request.join(&b' ').escape_ascii().to_string())?;
-            if request[0].eq_ignore_ascii_case(b"TS.CREATERULE") && request.len() > 1 {
-                open_bucket(&mut clients[client], &request[1])?;
-            }
         }
         Ok(())
     }
-}
-
-/// Late samples and deletions in a series with a rule, which the grammar leaves out.
-fn revisions(seed: u64) -> Vec<String> {
-    let mut random = TestRandom::new(seed);
-    let aggregator = random.pick(&["sum", "min", "twa"]);
-    let mut lines = vec![
-        "TS.CREATE {revised}".to_owned(),
-        "TS.MADD {revised} 0 1 {revised} 28 1".to_owned(),
-        "TS.CREATE {revised}:rule".to_owned(),
-        format!("TS.CREATERULE {{revised}} {{revised}}:rule AGGREGATION {aggregator} 10"),
-    ];
-    for value in 0..8 {
-        let time = 1 + random.below(50);
-        lines.push(if random.one_in(4) {
-            format!("TS.DEL {{revised}} {time} {}", time + random.below(15))
-        } else {
-            format!("TS.ADD {{revised}} {time} {value}")
-        });
-    }
-    lines
-}
-
-/// Appends a sample, so that the grammar's many rules cause no refusal, and their buckets are compared.
-fn open_bucket(client: &mut TestClient, series: &[u8]) -> Result<()> {
-    if let RespValue::Array(last) = client.ask(&[b"TS.GET", series])?
-        && let Some(RespValue::Integer(time)) = last.first()
-    {
-        client.ask(&[b"TS.ADD", series, time.saturating_add(1).to_string().as_bytes(), b"1"])?;
-    }
-    Ok(())
 }
 
 /// The commands of the grammar, each with its client.
