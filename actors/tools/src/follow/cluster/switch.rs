@@ -57,7 +57,9 @@ impl ClusterMove<'_> {
                 self.say(&format!("Cannot {order} now: {error:#}. The copy goes on. To compare again:"));
                 self.say(&format!("{publish} compare"));
             }
-            let Value::Array(message) = listener.reply().await? else { bail!("the target sends no messages") };
+            // The operator may take hours. The copy notices a target that is gone.
+            let message = listener.connection.read().await?;
+            let Value::Array(message) = message else { bail!("the target sends no messages") };
             order = message.last().map(text_of).unwrap_or_default().to_lowercase();
         }
     }
