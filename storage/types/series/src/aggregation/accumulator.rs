@@ -61,10 +61,10 @@ impl Accumulator {
 
     /// Whether it has counted something that changes a bucket's value.
     pub fn has_counted(&self) -> bool {
-        match self.state {
-            State::Weighted(weighted) => weighted.count > 0,
-            state => state != Self::new(self.aggregator, Bucket { start: 0, end: 0 }, None).state,
+        if let State::Weighted(weighted) = self.state {
+            return weighted.count > 0;
         }
+        *self != Self::new(self.aggregator, Bucket { start: 0, end: 0 }, None)
     }
 
     /// Adds the next sample, which the aggregator must [take](Aggregator::takes).
