@@ -31,8 +31,8 @@ pub(super) struct MemberFeed {
     sent: LinkFrame,
     /// The last round that the member has answered.
     answered_round: u64,
-    /// The stream's head at the start of the link, until the member has synced it.
-    first_head: Option<StreamHead>,
+    /// The stream's offset at the start of the link, until the member has synced it.
+    first_offset: Option<u64>,
     frame: Vec<u8>,
     /// The next frame asks for no sync.
     is_unhurried: bool,
@@ -81,8 +81,8 @@ impl ReplicaLink<'_> {
         self.feed.answered_round = round;
         store.commitment.note_ack(&store.log, core, claim, offset, round);
         // The member serves reads once what it has at first is committed. An earlier wish could drop this very member.
-        if let Some(head) = self.feed.first_head.take_if(|head| head.offset <= offset) {
-            store.commitment.want_committed(&store.log, core, head.file_position);
+        if let Some(first) = self.feed.first_offset.take_if(|first| *first <= offset) {
+            store.commitment.want_offset_committed(&store.log, core, first);
         }
         store.news.announce(Topic::Log);
     }
@@ -92,7 +92,7 @@ impl ReplicaLink<'_> {
         let heartbeat = Duration::from_millis(node.configuration.current().config.group_timeout_ms) / HEARTBEATS;
         let mut head = node.store.stream.marked_head();
         let (mut sent, mut hurried_offset, mut patience, mut pacer) = (head, 0, heartbeat, Pacer::default());
-        self.feed.first_head = head;
+        self.feed.first_offset = head.map(|head| head.offset);
         node.store.log.sync_soon(core, head.map_or(0, |head| head.file_position));
         loop {
             if let Some(head) = head {

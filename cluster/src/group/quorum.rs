@@ -142,9 +142,15 @@ impl Quorum {
         values().filter(|value| values().filter(|other| other >= value).count() >= needed).max().unwrap_or(0)
     }
 
+    /// The position that is committed once `offset` is.
+    #[must_use]
+    pub fn position_within(&self, offset: u64) -> u64 {
+        self.checkpoints.position_within(offset).unwrap_or(0)
+    }
+
     /// The position that a majority has if the primary has synced up to `own`.
     fn position_of_majority(&self, own: u64) -> u64 {
-        self.of_majority(own, |progress| self.checkpoints.position_within(progress.synced_offset).unwrap_or(0))
+        self.of_majority(own, |progress| self.position_within(progress.synced_offset))
     }
 
     /// Up to this position, a commit waits for nothing but the primary's own disk.

@@ -129,6 +129,8 @@ fn the_return_of_a_replica_to_a_slow_primary_costs_no_replica_its_place() {
     let epoch = a.field("group_epoch");
     c.server.launch().unwrap();
     wait_until("both replicas have synced the write", || ask(&mut client, "WAITAOF 0 2 100") == "0 2");
+    // WAITAOF itself adds to the stream, which the replicas sync within about a second.
+    std::thread::sleep(std::time::Duration::from_secs(2));
     [&b, &c].into_iter().for_each(|replica| replica.signal("STOP"));
     // Longer than a group bears with a silent member while somebody waits for a commit.
     std::thread::sleep(std::time::Duration::from_secs(5));

@@ -262,6 +262,12 @@ impl Commitment {
         }
     }
 
+    /// The same for an offset of the stream. The file may have grown by marks since that offset, and no member acknowledges those.
+    pub fn want_offset_committed(&self, log: &AofLog, core: usize, offset: u64) {
+        let position = self.leadership.lock().as_ref().map_or(0, |it| it.quorum.position_within(offset));
+        self.want_committed(log, core, position);
+    }
+
     /// Whether anything waits for the members of an asynchronous group. Dropping one would not shorten a wait for this node's disk.
     pub fn is_awaited(&self, log: &AofLog) -> bool {
         let copied = self.leadership.lock().as_ref().map_or(0, |leadership| leadership.quorum.copied_position());
