@@ -85,13 +85,14 @@ impl ReplicaHandshake {
         if let Some(address) = greeting.address {
             handshake.add("REPLCONF", &[b"ip-address", address]);
         }
-        let capabilities = ["eof", "psync2", "simurgh", "simurgh-ancestry", "simurgh-marks"];
+        // Before a login, a request of more than ten words ends the connection, and would hide the reply NOAUTH.
+        let capabilities = ["eof", "psync2", "simurgh", "simurgh-ancestry"];
         handshake.add("REPLCONF", capabilities.map(|name| [b"capa", name.as_bytes()]).as_flattened());
         if let Some(member) = greeting.member {
             handshake.add("REPLCONF", &[b"simurgh-member", member.to_string().as_bytes(), b"capa", b"simurgh-terms"]);
         }
         // Valkey sends hashes with expiring fields only to replicas of this version or later.
-        handshake.add("REPLCONF", &[b"version", b"9.0.0"]);
+        handshake.add("REPLCONF", &[b"version", b"9.0.0", b"capa", b"simurgh-marks"]);
         handshake.add_psync(greeting.history);
         handshake
     }
