@@ -74,7 +74,9 @@ impl Request {
                     listed.push(Part { body: Body::Lists(vec![list]), ..part });
                     ends.extend(end);
                 }
-                body => listed.push(Part { body, ..part }),
+                Body::Lists(_) | Body::Tags(_) | Body::Spelling { .. } | Body::Figures(_) | Body::Aggregated(_) => {
+                    listed.push(part)
+                }
             }
         }
         if !listed.is_empty() {
