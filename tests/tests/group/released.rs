@@ -265,7 +265,10 @@ fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
     cluster.migrate(KEYS[0], 0, 1);
     cluster.migrate(KEYS[1], 1, 0);
     assert_eq!(cluster.ask_as_primary(0, &[&[b"TS.QUERYINDEX", b"a=b"]]), "");
-    cluster.query_both_groups();
+    // 0.3.0 has no search.
+    if cluster.nodes[0].field("group_protocol") != "3" {
+        cluster.query_both_groups();
+    }
 
     // Old nodes take over in the first group, and new nodes in the second.
     cluster.fail_over_from(0);

@@ -151,6 +151,7 @@ fn a_primary_that_has_stood_still_holds_writes_until_its_map_is_up_to_date() {
     let patience_ms = |it: &TestGroup| it.nodes[0].controller.as_ref().unwrap().confirmation_patience_ms();
     assert_eq!(patience_ms(&cluster), 1000);
     let frozen = cluster.nodes[0].controller.take();
+    cluster.kill(0);
     cluster.until("the replica leads", |it| it.leads(1));
     cluster.run(3000);
     cluster.nodes[0].controller = frozen;
