@@ -193,7 +193,8 @@ def failovers(plan: Plan) -> Iterator[Stage]:
     for name in "cli", "procedures", "clients", "redis_py_suite":
         yield script(f"cluster-{name.replace('_', '-')}", f"tests/cluster/{name}", about=SLOTS)
     # Each of these schedules has found a fault.
-    schedules = "tests/cluster/schedules " + plan.amount("4 7103008 7103070 7103095 8302007 8302042 8401061", f"{plan.seed} --count 100")
+    regressions = "4 7103008 7103070 7103095 8302007 8302042 8401061"
+    schedules = "tests/cluster/schedules " + plan.amount(regressions, f"{plan.seed} --count 100")
     yield script("cluster-schedules", schedules, width=ALONE)
     for kind in "kill", "coordinated":
         yield serving(f"sentinel-{kind}", f"{PYTHON} tests/sentinel/run {kind} {plan.amount(5, 100)}", about="sentinel")
