@@ -68,7 +68,7 @@ fn a_dropped_write_shows_until_the_next_full_sync_which_a_restart_makes() {
         primary.ask("unknown-here k v");
         replica.wait_for("replica_dropped_writes", "1");
         replica.wait_for("master_link_status", "down");
-        assert!(replica.info("replica_refusal").contains("UNKNOWN-HERE"));
+        replica.wait_for_refusal("UNKNOWN-HERE");
         assert_eq!(primary.ask("WAIT 1 1"), "0");
         replica.ask("CONFIG SET accept-loss yes");
         replica.ask("CONFIG RESETSTAT");

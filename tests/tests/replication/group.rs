@@ -56,6 +56,13 @@ impl Peer {
         wait_until(&format!("{name}:{value}"), || self.info(name) == value);
     }
 
+    /// INFO has the field only while the replica refuses its primary.
+    #[track_caller]
+    pub fn wait_for_refusal(&mut self, cause: &str) {
+        let names_cause = |line: &str| line.starts_with("replica_refusal:") && line.contains(cause);
+        wait_until(&format!("a refusal with '{cause}'"), || self.ask("INFO replication").lines().any(names_cause));
+    }
+
     pub fn follow(&mut self, port: u16) {
         assert_eq!(self.ask(&format!("REPLICAOF 127.0.0.1 {port}")), "OK");
     }

@@ -2,7 +2,7 @@
 
 use super::group::Peer;
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask_ok, assert_has, connect, run_background_job, wait_until};
+use simurgh_tests::kit::{ask_ok, assert_has, connect, run_background_job};
 use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::our_tool;
 
@@ -149,7 +149,7 @@ fn a_replica_waits_for_a_primary_that_does_not_tell_its_modules() {
     let mut redis = Peer::of(REDIS, "");
     let mut replica = redis.replica("");
     run(&mut redis, "CONFIG SET maxclients 2; JSON.SET emptied $ [1]; JSON.DEL emptied $[0]");
-    wait_until("the replica refuses", || replica.info("replica_refusal").contains("has not told its modules"));
+    replica.wait_for_refusal("has not told its modules");
     assert_eq!(replica.ask("DBSIZE"), "0");
     run(&mut redis, "CONFIG SET maxclients 9");
     replica.catch_up(&mut redis);
@@ -174,7 +174,7 @@ fn a_marked_write_reaches_no_replica_that_would_ignore_the_mark() {
     run(&mut primary, "JSON.SET own $ 1");
     replica.catch_up(&mut primary);
     run(&mut primary, "jsoN.SET theirs $ 1");
-    wait_until("the replica refuses", || replica.info("replica_refusal").contains("by other rules"));
+    replica.wait_for_refusal("by other rules");
     drop(old);
     replica.assert_copy_of(&mut primary);
     assert_eq!(attach_old_replica(&mut replica).1, "FULLRESYNC");

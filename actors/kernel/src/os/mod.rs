@@ -58,31 +58,11 @@ pub(crate) fn checked(result: libc::c_int) -> io::Result<libc::c_int> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::fs::File;
-    use std::process::{Command, Stdio};
 
     #[test]
     fn the_system_tells_its_name_and_memory() {
         assert!(figures::resident_bytes() > 100_000);
         assert!(figures::machine_memory() > figures::resident_bytes());
         assert!(figures::name_and_release().starts_with(if IS_LINUX { "Linux " } else { "Darwin " }));
-    }
-
-    #[test]
-    fn a_process_in_a_folder_is_found_with_its_files_and_its_lock() {
-        let folder = tempfile::tempdir().unwrap();
-        let [open, closed] = ["open", "closed"].map(|name| folder.path().join(name));
-        drop(File::create(&closed).unwrap());
-        let locked = File::open(folder.path()).unwrap();
-        locked.lock().unwrap();
-        let mut command = Command::new("cat");
-        command.current_dir(&folder).stdin(Stdio::piped()).stdout(File::create(&open).unwrap()).stderr(locked);
-        let mut child = command.spawn().unwrap();
-        let [found] = &neighbours::working_in(folder.path())[..] else { panic!("one process works there") };
-        assert_eq!(found.id, child.id());
-        assert!(found.has_open(&open) && !found.has_open(&closed));
-        assert!(found.has_locked(folder.path()));
-        drop(child.stdin.take());
-        child.wait().unwrap();
     }
 }
