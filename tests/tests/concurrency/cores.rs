@@ -30,25 +30,27 @@ fn assert_a_busy_connection_moves(backend: &str) {
     let mut clients: Vec<TestClient> = (0..4).map(|_| connect(&server)).collect();
     clients.retain_mut(|client| thread_of(client) == "0");
     assert_eq!(clients.len(), 2);
-    let (mut observer, is_done) = (connect(&server), AtomicBool::new(false));
-    ask_ok(&mut observer, "SETRANGE bits 1000000 x");
+    ask_ok(&mut clients[0], "SETRANGE bits 1000000 x");
+    // Each client tells its own core. A further connection that polled would have work too, and might be the one that moves.
+    let (is_on_first_core, is_done) = ([true, true].map(AtomicBool::new), AtomicBool::new(false));
     std::thread::scope(|scope| {
         for (number, client) in clients.iter_mut().enumerate() {
-            let is_done = &is_done;
+            let (is_on_first_core, is_done) = (&is_on_first_core[number], &is_done);
             scope.spawn(move || {
                 for count in (1..).take_while(|_| !is_done.load(SeqCst)) {
                     client.send(format!("{}INCR n{number}\r\n", "BITCOUNT bits\r\n".repeat(20)).as_bytes()).unwrap();
                     (0..20).for_each(|_| assert_eq!(read(client), "4"));
                     assert_eq!(read(client), count.to_string());
+                    is_on_first_core.store(thread_of(client) == "0", SeqCst);
                 }
             });
         }
-        let has_moved = || wait_until("a connection moves", || info_number(&mut observer, "moved_connections") > 0);
-        let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(has_moved));
+        let are_apart = || is_on_first_core[0].load(SeqCst) != is_on_first_core[1].load(SeqCst);
+        let outcome = std::panic::catch_unwind(|| wait_until("the connections are on two cores", are_apart));
         is_done.store(true, SeqCst);
         outcome.unwrap();
     });
-    assert_ne!(thread_of(&mut clients[0]), thread_of(&mut clients[1]));
+    assert!(info_number(&mut clients[0], "moved_connections") > 0);
 }
 
 fn fill_set(client: &mut TestClient, key: &str, count: usize) {
