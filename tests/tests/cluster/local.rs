@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
 
-const NODES_MAX: u16 = 4;
+const NODES_MAX: u16 = 6;
 const GROUP_PORT_DISTANCE: u16 = 10_000;
 /// These ports and their group ports lie below those of outgoing connections, which could take one during a restart.
 const PORTS_DEFAULT: &str = "18000-18999";
@@ -122,6 +122,7 @@ impl LocalCluster {
     }
 
     fn run(nodes: u16, groups: Option<u16>, prepare: impl FnOnce(&Path, u16)) -> Self {
+        assert!(nodes <= NODES_MAX, "the next ports belong to another test");
         let first_port = free_ports();
         let folder = Folder(std::env::temp_dir().join(format!("simurgh-tools-{}-{first_port}", std::process::id())));
         fs::create_dir_all(&folder.0).unwrap();
