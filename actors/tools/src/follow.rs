@@ -85,6 +85,8 @@ async fn follow(
     // The second round covers the writes during the full sync and the builds.
     pair.catch_up().await?;
     progress::await_builds(&mut pair.target).await?;
+    // The source's `timeout` may have closed the idle connection.
+    pair.source = pair.source.connect_again(pair.tls.as_ref()).await?;
     pair.catch_up().await?;
     let mut compared = compare_all(&mut pair, accepted).await?;
     pair.compare_counts(&mut compared.losses).await?;
@@ -96,6 +98,7 @@ async fn follow(
     let mut differences = Differences::default();
     differences.add_losses(&compared.losses, accepted);
     differences.compare(&original, &copy, accepted);
+    differences.add_old_replica(&original, &copy, accepted);
     differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
     if obstacle_to_failover(&pair, &original).is_none() {
         differences.add_failover_needs(&original, &copy);

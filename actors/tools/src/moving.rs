@@ -33,7 +33,11 @@ pub fn judge(verdict: &Verdict, accepted: Accepted) -> Result<Vec<String>> {
 
 pub async fn settings_of(server: &mut RemoteServer) -> Result<ModuleSettings> {
     let hello = server.exchange(&["HELLO", "2"]).await?;
-    Ok(ModuleSettings::from_replies(&hello, &server.exchange(&["CONFIG", "GET", "*"]).await?))
+    let mut settings = ModuleSettings::from_replies(&hello, &server.exchange(&["CONFIG", "GET", "*"]).await?);
+    if ModuleSettings::has_old_search(&hello) {
+        settings.note_search_settings(&server.exchange(&["FT.CONFIG", "GET", "*"]).await?);
+    }
+    Ok(settings)
 }
 
 /// The settings in the file of `--source-config`.

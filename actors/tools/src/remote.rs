@@ -27,6 +27,14 @@ pub struct Refusal {
     pub reply: String,
 }
 
+/// The limit at which a server evicts keys or refuses writes.
+pub struct DataLimit {
+    pub setting: &'static str,
+    /// 0 is no limit.
+    pub bytes: u64,
+    pub used: u64,
+}
+
 /// The reply to INFO.
 pub struct RemoteInfo(pub String);
 
@@ -55,6 +63,20 @@ impl RemoteInfo {
     /// The memory that counts against `maxmemory`.
     pub fn counted_memory(&self) -> u64 {
         self.number("used_memory").saturating_sub(self.number("mem_not_counted_for_evict"))
+    }
+
+    /// With a storage engine, `maxmemory` limits only a cache.
+    pub fn data_limit(&self) -> DataLimit {
+        if self.has_engine() {
+            let (bytes, used) = (self.number("engine_max_size"), self.number("engine_data_bytes"));
+            DataLimit { setting: "engine-max-size", bytes, used }
+        } else {
+            DataLimit { setting: "maxmemory", bytes: self.number("maxmemory"), used: self.counted_memory() }
+        }
+    }
+
+    pub fn has_engine(&self) -> bool {
+        !matches!(self.text("storage_engine"), "" | "none")
     }
 
     /// How much a counter has grown.
@@ -178,12 +200,16 @@ impl RemoteServer {
     /// Fails on an error reply.
     pub async fn ask(&mut self, words: &[impl AsRef<[u8]>]) -> Result<Value> {
         match self.exchange(words).await? {
-            Value::Error(text) => bail!(Refusal {
-                address: self.url.address.to_string(),
-                command: words[0].as_ref().escape_ascii().to_string(),
-                reply: String::from_utf8_lossy(&text).into_owned(),
-            }),
+            Value::Error(text) => bail!(self.refusal(words[0].as_ref(), &text)),
             reply => Ok(reply),
+        }
+    }
+
+    pub fn refusal(&self, command: &[u8], reply: &[u8]) -> Refusal {
+        Refusal {
+            address: self.url.address.to_string(),
+            command: command.escape_ascii().to_string(),
+            reply: String::from_utf8_lossy(reply).into_owned(),
         }
     }
 

@@ -136,7 +136,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
             "Each is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT][/DB]. REDISCLI_AUTH may hold the password. All databases are copied.",
             "For a cluster, name any node. The command must then reach every node, and runs until the switch that it tells you to order.",
             "If Sentinels watch SOURCE, switch only with --switch-by. It holds the writes of SOURCE during the failover, so none is lost.",
-            "It compares about 1000 random keys: type, size, whether they expire, and up to 1000 elements.",
+            "It compares every key: a small value whole, and of a large one its size and some elements.",
             "It also compares memory limits, databases, users, functions, the commands in use, and settings that clients notice.",
             "The exit code is 1 if a switch would lose data or break clients. Run the command again to compare again.",
         ],

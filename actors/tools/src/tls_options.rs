@@ -52,7 +52,11 @@ impl TlsOptions {
 
     /// Loads the certificates if a server `uses_tls`, and prints the warnings about them.
     pub fn client(&self, uses_tls: bool, out: &mut dyn Write) -> Result<Option<TlsClient>> {
-        ensure!(uses_tls || self.as_typed().is_empty(), "certificates need TLS. Add --tls, or use rediss://");
+        let files = [&self.authority_file, &self.authority_folder, &self.certificate, &self.key];
+        ensure!(
+            uses_tls || files.into_iter().all(Option::is_none),
+            "certificates need TLS. Add --tls, or use rediss://"
+        );
         let tls = uses_tls.then(|| self.load_certificates()).transpose()?;
         for warning in tls.iter().flat_map(TlsClient::warnings) {
             writeln!(out, "warning: {warning}")?;

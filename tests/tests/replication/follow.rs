@@ -264,3 +264,45 @@ fn search_indexes_follow_from_redis_and_their_loss_forbids_a_switch() {
     );
     assert_has(&follow("", &new, &plain).unwrap_err(), "The search index early is missing on the target");
 }
+
+#[test]
+fn an_engine_is_judged_by_its_own_limit() {
+    let (mut old, mut new) =
+        (Peer::ours(""), Peer::ours("--storage-engine fjall --maxmemory 64mb --engine-max-size 1mb"));
+    run(&mut old, "DEBUG POPULATE 300 key 10000");
+    assert_has(&follow("", &old, &new).unwrap_err(), "its engine-max-size is 1048576");
+    run(&mut new, "CONFIG SET engine-max-size 1gb maxmemory 2mb");
+    assert_has(&follow("", &old, &new).unwrap(), "safe to switch");
+}
+
+#[test]
+fn a_missing_right_is_named_and_is_no_difference() {
+    let (mut old, new) = (Peer::ours(""), Peer::ours(""));
+    run(&mut old, "TS.ADD t 1 1;ACL SETUSER mover on >secret ~* &* +@all -ts.range -dump");
+    let text = follow("mover:secret@", &old, &new).unwrap_err();
+    assert!(text.contains("cannot be compared") && text.contains("refused TS.RANGE: NOPERM"), "{text}");
+}
+
+#[test]
+#[ignore = "needs the oracles"]
+fn a_dialect_that_was_set_at_run_time_is_noticed() {
+    let (mut old, new) = (Peer::of("redis-stack", ""), Peer::ours(""));
+    run(&mut old, "FT.CREATE i SCHEMA t TEXT;FT.CONFIG SET DEFAULT_DIALECT 2");
+    assert_has(&follow("", &old, &new).unwrap_err(), "search-default-dialect is '2' on the source");
+}
+
+#[test]
+#[ignore = "needs the oracles"]
+fn a_claim_of_a_deleted_entry_has_the_result_of_its_server() {
+    for (program, pending) in [("redis-6.2", "1"), ("redis-7.0", "0"), ("redis-8.8", "0"), ("valkey-9.1", "0")] {
+        let mut old = Peer::of(program, "");
+        let mut new = old.replica("");
+        run(
+            &mut old,
+            "XADD s 1-1 a 1;XGROUP CREATE s g 0;XREADGROUP GROUP g c STREAMS s >;XDEL s 1-1;XAUTOCLAIM s g d 0 0",
+        );
+        new.catch_up(&mut old);
+        assert!(old.ask("XPENDING s g").starts_with(pending), "{program}");
+        assert_eq!(new.ask("XPENDING s g"), old.ask("XPENDING s g"), "{program}");
+    }
+}

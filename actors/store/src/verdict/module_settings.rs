@@ -4,7 +4,7 @@
 use super::{LossKind, Verdict};
 use simurgh_protocol::command::Categories;
 use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigSupport, ConfigValues, Given};
-use simurgh_protocol::config::{is_module_key, is_same_module_value, module_settings};
+use simurgh_protocol::config::{SEARCH_ARGUMENTS, is_module_key, is_same_module_value, module_settings};
 use simurgh_protocol::data_types::MODULES;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_storage::json::Author;
@@ -76,6 +76,24 @@ impl ModuleSettings {
             }
         }
         found
+    }
+
+    /// Whether this reply to HELLO lists a module of search that shows its settings only by FT.CONFIG.
+    pub fn has_old_search(hello: &Value) -> bool {
+        let is_old = |module: &Value| matches!(field(module, "ver"), Value::Integer(..CONFIGURABLE_VERSION));
+        items(field(hello, "modules")).iter().any(|module| bytes(field(module, "name")) == b"search" && is_old(module))
+    }
+
+    /// Reads the reply to `FT.CONFIG GET *`. Its limits are left out, because their defaults differ from ours.
+    pub fn note_search_settings(&mut self, reply: &Value) {
+        for pair in items(reply) {
+            if let [Value::Simple(name) | Value::Bulk(name), Value::Simple(value) | Value::Bulk(value)] = items(pair)
+                && let Some((_, key)) = SEARCH_ARGUMENTS.iter().find(|(known, _)| known.as_bytes() == name)
+                && matches!(key, ConfigKey::SearchDefaultDialect | ConfigKey::SearchMinPrefix)
+            {
+                self.note(*key, || value.clone());
+            }
+        }
     }
 
     fn note(&mut self, key: ConfigKey, value: impl FnOnce() -> Vec<u8>) {

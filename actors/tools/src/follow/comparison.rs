@@ -6,7 +6,7 @@ use super::sample::{KeySample, bytes_of};
 use crate::import::payload::EXPIRING_MS;
 use crate::moving;
 use crate::pipeline::shown;
-use crate::remote::{RemoteInfo, RemoteServer, text_of};
+use crate::remote::{Refusal, RemoteInfo, RemoteServer, text_of};
 use crate::reply_fields::items_of;
 use crate::together::together;
 use crate::waiting::time_since;
@@ -22,6 +22,9 @@ use std::time::Duration;
 const DIFFERENCES_MAX: usize = 20;
 /// So many keys are compared however long it takes.
 const SAMPLES_MIN: usize = 20;
+
+/// Servers close a connection after their `timeout`, which is at least a second.
+const IDLE_MAX: Duration = Duration::from_millis(500);
 
 /// An error that ends the move although it arose in a comparison, which can otherwise be repeated.
 #[derive(Debug, thiserror::Error)]
@@ -62,6 +65,8 @@ pub struct ComparedKeys {
     pub equal: usize,
     changing: usize,
     differing: usize,
+    /// When all servers were last asked.
+    greeted_ns: u64,
     pub losses: Verdict,
 }
 
@@ -78,10 +83,18 @@ impl ComparedKeys {
         database: &str,
         key: &[u8],
     ) -> Result<()> {
-        match compare_key(servers, shard, key).await? {
-            Some(true) => self.equal += 1,
-            None => self.changing += 1,
-            Some(false) => {
+        self.keep_connections(servers).await?;
+        match compare_key(servers, shard, key).await {
+            Ok(Some(true)) => self.equal += 1,
+            Ok(None) => self.changing += 1,
+            Err(error) if error.downcast_ref().is_some_and(|refusal: &Refusal| refusal.reply.starts_with("NOPERM")) => {
+                let key = shown(key);
+                self.losses
+                    .add(LossKind::Data, &format!("the key {key} in database {database} cannot be compared: {error}"));
+                self.differing += 1;
+            }
+            Err(error) => return Err(error),
+            Ok(Some(false)) => {
                 let (_, target) = servers.holders(shard, key);
                 let has_evicted = target.info().await.is_ok_and(|info| info.number("evicted_keys") > 0);
                 let cause = if has_evicted { ". The target has evicted keys: raise its maxmemory" } else { "" };
@@ -89,6 +102,16 @@ impl ComparedKeys {
                 self.losses.add(LossKind::Data, &format!("the key {key} in database {database} differs{cause}"));
                 self.differing += 1;
             }
+        }
+        Ok(())
+    }
+
+    /// Greets all servers now and then, because most of a cluster's are idle while one shard is compared.
+    async fn keep_connections(&mut self, servers: &mut impl ComparedServers) -> Result<()> {
+        if time_since(self.greeted_ns) >= IDLE_MAX {
+            let (sources, targets) = servers.sides();
+            together(sources.iter_mut().chain(targets).map(|server| server.exchange(&["PING"]))).await?;
+            self.greeted_ns = time::monotonic_ns();
         }
         Ok(())
     }
@@ -138,6 +161,7 @@ async fn compare_database(
         let mut by_owner: BTreeMap<usize, Vec<&[u8]>> = BTreeMap::new();
         keys.iter().for_each(|key| by_owner.entry(servers.owner_of(key)).or_default().push(key));
         for keys in by_owner.values() {
+            compared.keep_connections(servers).await?;
             let (source, target) = servers.holders(shard, keys[0]);
             let unsettled = unsettled(source, target, keys).await?;
             compared.equal += keys.len() - unsettled.len();

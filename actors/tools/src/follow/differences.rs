@@ -2,6 +2,7 @@
 
 use super::profile::ServerProfile;
 use super::users::UserRules;
+use crate::remote::DataLimit;
 use simurgh_store::verdict::{Accepted, DefaultsFamily, LossKind, ModuleSettings, Verdict};
 
 pub const NOTES_HEADING: &str = "These differ, and may be meant to:";
@@ -109,16 +110,16 @@ impl Differences {
         lines
     }
 
-    /// A replica ignores its `maxmemory`, so a limit that is too small shows only after the switch.
+    /// A replica ignores its limit, so one that is too small shows only after the switch.
     fn compare_memory(&mut self, source: &ServerProfile, target: &ServerProfile) {
-        let (old_limit, limit) = (source.info.number("maxmemory"), target.info.number("maxmemory"));
+        let DataLimit { setting: old_setting, bytes: old_limit, .. } = source.info.data_limit();
+        let DataLimit { setting, bytes: limit, used } = target.info.data_limit();
         let (old_policy, policy) = (source.info.text("maxmemory_policy"), target.info.text("maxmemory_policy"));
-        let used = target.info.counted_memory();
         if limit == 0 {
             if old_limit > 0 {
                 let severity = if old_policy == "noeviction" { Severity::Note } else { Severity::Danger };
                 let text = format!(
-                    "The source has maxmemory {old_limit} with {old_policy}. The target would grow without a limit."
+                    "The source has {old_setting} {old_limit} with {old_policy}. Without {setting} the target would grow without a limit."
                 );
                 self.add(severity, text);
             }
@@ -130,14 +131,14 @@ impl Differences {
             let effect = if policy == "noeviction" { "refuse writes" } else { "evict keys, and its replicas too" };
             self.add(
                 Severity::Danger,
-                format!("The target uses {used} bytes, and its maxmemory is {limit}. As a primary it would {effect}."),
+                format!("The target uses {used} bytes, and its {setting} is {limit}. As a primary it would {effect}."),
             );
         } else if old_limit == 0 || limit < old_limit {
             let old_limit = if old_limit == 0 { "no limit".to_owned() } else { old_limit.to_string() };
             self.add(
                 Severity::Note,
                 format!(
-                    "The target has maxmemory {limit} with {policy}, and uses {used} bytes. The source has {old_limit}."
+                    "The target has {setting} {limit} with {policy}, and uses {used} bytes. The source has {old_limit}."
                 ),
             );
         }
@@ -302,6 +303,17 @@ impl Differences {
             ),
             None => self
                 .add(Severity::Step, format!("Compare the commands yourself: {} refuses COMMAND.", target.url.address)),
+        }
+    }
+
+    /// A replica of release 0.4 runs the writes of Redis's modules by our rules.
+    pub fn add_old_replica(&mut self, source: &ServerProfile, target: &ServerProfile, accepted: Accepted) {
+        let is_old = target.info.is_simurgh() && target.settings.is_some() && target.setting("accept-loss").is_none();
+        let is_of_module = |name: &String| ["json.", "ts.", "bf."].iter().any(|prefix| name.starts_with(prefix));
+        if is_old && !source.info.is_simurgh() && source.used_commands.iter().any(is_of_module) {
+            let mut verdict = Verdict::default();
+            verdict.add(LossKind::Data, "The target may run Redis's writes by other rules (upgrade it)");
+            self.add_losses(&verdict, accepted);
         }
     }
 

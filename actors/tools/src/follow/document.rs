@@ -1,6 +1,6 @@
 //! Compares JSON documents by their values and the order of their members. Servers spell numbers and strings differently.
 
-use super::sample::WHOLE_BYTES_MAX;
+use super::sample::{WHOLE_BYTES_MAX, read_one};
 use crate::remote::RemoteServer;
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
@@ -16,12 +16,12 @@ pub struct DocumentSample {
 
 impl DocumentSample {
     pub async fn read(server: &mut RemoteServer, key: &[u8]) -> Result<Self> {
-        let root_type = server.exchange(&[&b"JSON.TYPE"[..], key]).await?;
+        let root_type = read_one(server, vec![b"JSON.TYPE", key]).await?;
         let bytes = server.exchange(&[&b"JSON.DEBUG"[..], b"MEMORY", key]).await?;
         if matches!(bytes, Value::Integer(bytes) if bytes > WHOLE_BYTES_MAX) {
             return Ok(Self { root_type, contents: None });
         }
-        let text = server.exchange(&[&b"JSON.GET"[..], key]).await?;
+        let text = read_one(server, vec![b"JSON.GET", key]).await?;
         let contents = if let Value::Bulk(text) = text { Json::parse(&text).ok() } else { None };
         Ok(Self { root_type, contents })
     }

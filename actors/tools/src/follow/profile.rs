@@ -11,7 +11,8 @@ use simurgh_store::verdict::ModuleSettings;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Replicas, Sentinel and operators send these. Applications do not miss them.
-const NOT_FOR_APPLICATIONS: [&str; 8] = ["psync", "sync", "replconf", "debug", "config", "acl", "module", "commandlog"];
+const NOT_FOR_APPLICATIONS: [&str; 9] =
+    ["psync", "sync", "replconf", "debug", "config", "ft.config", "acl", "module", "commandlog"];
 /// With these, the nodes of a Redis cluster talk to each other about search.
 const INTERNAL_PREFIXES: [&str; 2] = ["_ft.", "search."];
 

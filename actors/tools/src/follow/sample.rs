@@ -72,17 +72,17 @@ impl Reading {
             Comparison::Document => Self::Document(DocumentSample::read(server, key).await?),
             Comparison::Fields { command, names } => {
                 let words: Vec<&[u8]> = command.split(' ').map(str::as_bytes).chain([key]).collect();
-                Self::Exact(named_fields(&server.exchange(&words).await?, names))
+                Self::Exact(named_fields(&read_one(server, words).await?, names))
             }
             Comparison::Numbers { reads, tolerance } => {
-                let replies = ask_all(server, reads.iter().map(|read| with_key(read, key)).collect()).await?;
+                let replies = read_all(server, reads.iter().map(|read| with_key(read, key)).collect()).await?;
                 let texts = leaves(&Value::Array(replies));
                 Self::Numbers(texts.iter().filter_map(|text| text_of(text).parse().ok()).collect(), tolerance)
             }
             Comparison::Picked { pick, reads } => {
                 let names = match picked {
                     Some(names) => names,
-                    None => picked.insert(server.exchange(&with_key(pick, key)).await?),
+                    None => picked.insert(read_one(server, with_key(pick, key)).await?),
                 };
                 let mut requests = Vec::new();
                 for name in items_of(names) {
@@ -92,15 +92,15 @@ impl Reading {
                         requests.push(words);
                     }
                 }
-                Self::Exact(ask_all(server, requests).await?)
+                Self::Exact(read_all(server, requests).await?)
             }
             Comparison::Replies { measure, read, elements } => {
-                let size = server.exchange(&with_key(measure, key)).await?;
+                let size = read_one(server, with_key(measure, key)).await?;
                 let is_large = matches!(size, Value::Integer(size) if size > UNORDERED_MAX);
                 if is_large && matches!(elements, Elements::Unordered(_)) {
                     return Ok(Self::Exact(vec![size]));
                 }
-                Self::Exact(normalized(size, server.exchange(&with_key(read, key)).await?, elements))
+                Self::Exact(normalized(size, read_one(server, with_key(read, key)).await?, elements))
             }
         })
     }
@@ -133,6 +133,24 @@ async fn stored_digest(server: &mut RemoteServer, key: &[u8]) -> Result<Option<u
     };
     let payload = server.exchange(&[b"DUMP", key]).await?;
     Ok(ValueCodec::new().digest_between_servers(bytes_of(&payload)))
+}
+
+/// As [`ask_all`], but a missing right fails, and is no part of a sample.
+async fn read_all(server: &mut RemoteServer, requests: Vec<Vec<&[u8]>>) -> Result<Vec<Value>> {
+    let commands: Vec<&[u8]> = requests.iter().map(|words| words[0]).collect();
+    let replies = ask_all(server, requests).await?;
+    for (command, reply) in commands.into_iter().zip(&replies) {
+        if let Value::Error(text) = reply
+            && text.starts_with(b"NOPERM")
+        {
+            return Err(server.refusal(command, text).into());
+        }
+    }
+    Ok(replies)
+}
+
+pub async fn read_one(server: &mut RemoteServer, words: Vec<&[u8]>) -> Result<Value> {
+    Ok(read_all(server, vec![words]).await?.remove(0))
 }
 
 /// Sends the requests as one pipeline.

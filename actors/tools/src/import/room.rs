@@ -2,6 +2,7 @@
 
 use super::checks::CheckedPrimary;
 use crate::cluster::figures::size_text;
+use crate::remote::DataLimit;
 use anyhow::{Result, ensure};
 use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_storage::rdb::read::RawKey;
@@ -78,15 +79,15 @@ impl Demand {
 /// Fails if the keys of the primary's slots would take it beyond its limit. `largest_bytes` is the longest request.
 pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) -> Result<()> {
     let (info, keys) = (&primary.info, demand.within(&primary.slots));
-    let (setting, limit, used, needed) = if matches!(info.text("storage_engine"), "" | "none") {
-        let used = info.counted_memory();
+    let DataLimit { setting, bytes: limit, used } = info.data_limit();
+    let needed = if info.has_engine() {
+        check_value_fits_cache(primary, largest_bytes as u64)?;
+        keys.stored_bytes
+    } else {
         let foreign_bytes = if info.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
         let margin_bytes = keys.memory_bytes / MARGIN_DIVISOR;
         let buffer_bytes = BUFFER_BYTES.max(largest_bytes as u64).min(keys.stored_bytes);
-        ("maxmemory", info.number("maxmemory"), used, keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes)
-    } else {
-        check_value_fits_cache(primary, largest_bytes as u64)?;
-        ("engine-max-size", info.number("engine_max_size"), info.number("engine_data_bytes"), keys.stored_bytes)
+        keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes
     };
     let free = limit.saturating_sub(used);
     let outcome = if info.text("maxmemory_policy") == "noeviction" { "refuse" } else { "evict" };

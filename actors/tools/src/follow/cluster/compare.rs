@@ -124,6 +124,8 @@ impl<'a> ClusterPair<'a> {
         if let Some(obstacle) = self.whole.copy_indexes(&mut self.targets, Stage::Comparison).await? {
             found.add(Severity::Danger, obstacle);
         }
+        // Their `timeout` may have closed the connections that were idle during the builds.
+        *self = Self::connect(self.whole).await?;
         let temporary = self.whole.temporary_indexes();
         let (mut originals, mut used) = (Vec::new(), BTreeSet::new());
         for (shard, source) in self.whole.source.shards.iter().zip(&mut self.sources) {
