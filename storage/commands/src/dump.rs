@@ -152,7 +152,10 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         }
     };
     let access = options.access(cx.settings.access, cx.settings.access.clock_ms(cx.now_ms, &cx.layout.turnover));
-    let entry = loaded.into_entry(key.bytes, expires_at, access).compressed(cx.settings.packing.string_codec);
+    let mut entry = loaded.into_entry(key.bytes, expires_at, access).compressed(cx.settings.packing.string_codec);
+    if crate::series::restore_drops_links(args.at(3)) {
+        crate::series::change_series(&mut entry, |series, _| series.drop_links());
+    }
     let new_type = entry.view().type_name();
     let old_type = cx.put(&key, entry);
     cx.notify(Class::GENERIC, "restore", &key);

@@ -1,7 +1,9 @@
 //! The writes to series in a log of Redis give its result, or stop the move. The results are those of Redis 8.10.
 
 use super::operator::*;
-use simurgh_tests::kit::start;
+use simurgh_storage::rdb::crc64::crc64;
+use simurgh_storage::rdb::module::ModuleType;
+use simurgh_tests::kit::{ask_ok, connect, start, tool};
 
 /// A log without a snapshot, which any release may have written. A single file is that of Redis Stack 6.2.
 fn of_any_redis(writes: &str) -> Files {
@@ -116,4 +118,40 @@ fn samples_that_redis_may_bring_back_are_named() {
     ] {
         assert_eq!(run(&started_on("ours", &LOG_ON, &of_any_redis(&writes)), "TS.RANGE s - +"), samples, "{writes}");
     }
+}
+
+/// An empty series in version 4 of the stored form, after its type byte. `links` has its source, labels and rules.
+fn old_series(name: u8, links: &[u8]) -> Vec<u8> {
+    let id = ModuleType::new("TSDB-TYPE", 4).0.to_be_bytes();
+    let settings = b"\x02\x00\x02\x30\x02\x02\x02\x00\x04\0\0\0\0\0\0\0\0\x02\x00\x02\x00";
+    [&[0x81], &id[..], &[5, 1, name], settings, links, b"\x02\x00\x00"].concat()
+}
+
+/// RedisTimeSeries 1.12 drops the rule of such a payload, and keeps that of a snapshot.
+#[test]
+fn an_old_series_loses_its_rule_in_restore_and_keeps_it_in_an_import() {
+    let sum_of_ten = b"\x05\x01d\x02\x0a\x02\x03\x02\x00\x04\0\0\0\0\0\0\0\0\x02\x01";
+    let source = old_series(b's', &[b"\x02\x00\x02\x00\x02\x01", &sum_of_ten[..]].concat());
+    let destination = old_series(b'd', b"\x02\x01\x05\x01s\x02\x00\x02\x00");
+    let buckets = "TS.MADD s 1 2 s 11 3\nTS.RANGE d - +";
+
+    let restored = start(&[]);
+    for (key, value) in [(b"s", &source), (b"d", &destination)] {
+        let summed = [&[7], &value[..], &[9, 0]].concat();
+        let payload = [&summed[..], &crc64(0, &summed).to_le_bytes()].concat();
+        ask_ok(&mut connect(&restored), &[&b"RESTORE"[..], key, b"0", &payload]);
+    }
+    assert_eq!(run(&restored, buckets), "");
+
+    let imported = start(&[]);
+    let snapshot = [&b"REDIS0009\x07\x01s"[..], &source, b"\x07\x01d", &destination, b"\xff", &[0; 8]].concat();
+    put(&imported, &one_file("old.rdb", &snapshot));
+    tool(&["import", &at(&imported, "old.rdb"), &imported.address.to_string()]);
+    assert_eq!(run(&imported, buckets), "0 2");
+}
+
+#[test]
+fn a_key_that_redis_takes_for_an_option_is_named() {
+    let mut server = prepared("ours", &LOG_ON, &of_any_redis("TS.ADD retention 5 1"));
+    assert_says(&refusal(&mut server), &["may have taken this key for an option"]);
 }

@@ -14,8 +14,6 @@ use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_storage::rdb::missing::MissingKey;
 use std::collections::BTreeSet;
 
-/// The type byte of a module's value in a snapshot. Only such a value has ties, or leaves a setting to its server.
-pub const TYPE_MODULE: u8 = 7;
 /// A verdict names so many losses, and counts the rest.
 const NAMED_MAX: usize = 1000;
 /// The same for the single line of a refusal.

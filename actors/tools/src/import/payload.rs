@@ -7,13 +7,14 @@ use simurgh_kernel::{random, time};
 use simurgh_protocol::config::{ConfigValues, Packing};
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::rdb::crc64::crc64;
-use simurgh_storage::rdb::dump::{dump, restore};
+use simurgh_storage::rdb::dump::{dump, dump_loaded, restore};
 use simurgh_storage::rdb::read::{RawKey, build_value};
 use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
-use simurgh_storage::rdb::{REDIS_VERSION_MAX, VALKEY_VERSIONS, VERSION_WRITTEN};
+use simurgh_storage::rdb::{REDIS_VERSION_MAX, TYPE_MODULE, VALKEY_VERSIONS, VERSION_WRITTEN};
+use simurgh_storage::series::restore_drops_links;
 use simurgh_storage::{Collection, KeyHasher, LENGTH_MAX};
-use simurgh_store::verdict::{TYPE_MODULE, Ties};
+use simurgh_store::verdict::Ties;
 
 /// The last type byte of Redis 7.0.
 const TYPE_CLASSIC_MAX: u8 = 19;
@@ -31,7 +32,7 @@ pub fn is_classic(kind: u8) -> bool {
     kind <= TYPE_CLASSIC_MAX && kind != TYPE_MODULE
 }
 
-/// The value as DUMP would give it. Its bytes stay as they are in the snapshot.
+/// The value as DUMP would give it. Its bytes stay as they are in the snapshot, unless RESTORE would then drop its rules.
 pub fn payload_of(key: &RawKey<'_>) -> Vec<u8> {
     let (kind, version) = match key.kind {
         0..=TYPE_CLASSIC_MAX => (key.kind, VERSION_WRITTEN),
@@ -42,6 +43,13 @@ pub fn payload_of(key: &RawKey<'_>) -> Vec<u8> {
     let mut payload = [&[kind][..], key.value, &version.to_le_bytes(), &[0; 8]].concat();
     let (summed, sum) = payload.split_last_chunk_mut().expect("there is room for the sum");
     *sum = crc64(0, summed).to_le_bytes();
+    if restore_drops_links(&payload)
+        && let Ok(series) = restore(&payload, &ValueCodec::new().loading())
+    {
+        let mut rewritten = Vec::new();
+        dump_loaded(&mut rewritten, series);
+        return rewritten;
+    }
     payload
 }
 

@@ -11,9 +11,10 @@ pub use tail::read;
 
 use crate::context::Context;
 use crate::family::Adapter;
+use simurgh_formats::rdb::dump::module_type_of;
 use simurgh_protocol::config::{CompactionRule, ConfigKey, ConfigValues};
 use simurgh_protocol::number::{parse_f64, parse_i64};
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, data_types};
 use simurgh_series::{Defaults, DuplicatePolicy, Encoding, Series};
 use simurgh_values::collection::CollectionKind;
 use simurgh_values::entry::{Entry, EntryRef};
@@ -64,10 +65,15 @@ pub fn with_series<R>(entry: EntryRef<'_>, read: impl FnOnce(&Series) -> R) -> O
 
 /// Tells a series the key that RENAME, COPY or RESTORE gives it.
 pub(crate) fn name_after_key(entry: &mut Entry) {
+    change_series(entry, Series::set_name);
+}
+
+/// Changes an entry that is not in a database yet, if it is a series. `change` also gets its key.
+pub(crate) fn change_series(entry: &mut Entry, change: impl Fn(&mut Series, &[u8])) {
     if with_series(entry.view(), |_| ()).is_some()
         && let Some(mut collection) = entry.take_collection()
     {
-        Series::of_mut(&mut collection).into_iter().for_each(|series| series.set_name(entry.view().key()));
+        Series::of_mut(&mut collection).into_iter().for_each(|series| change(series, entry.view().key()));
         entry.put_collection(collection);
     }
 }
@@ -75,4 +81,9 @@ pub(crate) fn name_after_key(entry: &mut Entry) {
 /// What DUMP shows in place of a series with rules: as in Redis, a copy without them. The caller frees it.
 pub(crate) fn copy_without_links(entry: EntryRef<'_>) -> Option<Entry> {
     with_series(entry, Series::has_links)?.then(|| Entry::copy_of(entry, entry.key(), 0))
+}
+
+/// Whether RESTORE drops the rules and the source that a payload names. Before version 5 of the stored form, DUMP left them in.
+pub fn restore_drops_links(payload: &[u8]) -> bool {
+    module_type_of(payload).is_some_and(|found| found.is_of(data_types::SERIES.name, 0..=4))
 }

@@ -30,6 +30,8 @@ struct XclaimOptions {
     only_ids: bool,
     /// `LASTID`.
     last_id: StreamId,
+    /// It is the record of a change, which a replay makes again.
+    is_record: bool,
 }
 
 impl XclaimOptions {
@@ -197,6 +199,7 @@ pub fn xclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     }
     let min_idle = read_min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let mut options = XclaimOptions::read(args, now_ms)?;
+    options.is_record = cx.is_repeating() && options.is_forced;
     // A replay keeps the recorded time. A client's time must be between 0 and now.
     options.delivered_ms = options.delivered_ms.filter(|at| cx.is_repeating() || (0..=now_ms).contains(at));
     let done = edit_replying(cx, &key, |stream, reply| {
@@ -236,8 +239,11 @@ fn claim(
     let (mark, mut count) = (reply.open_array(), 0);
     for id in &options.ids {
         let entry = entries.get(*id);
+        // Redis 6.2 claims a deleted entry like any other. Later servers drop it, and record that under its old consumer.
+        let was_claimed =
+            |pending: PendingEntry| options.is_record && pending.consumer.is_some_and(|old| old != member.id);
         let before = match group.pending().get(id).copied() {
-            Some(pending) if entry.is_none() => {
+            Some(pending) if entry.is_none() && !was_claimed(pending) => {
                 claims.note(group, *id, pending);
                 group.forget(*id);
                 continue;

@@ -9,10 +9,12 @@
 //! Unlike them, we do not let a value reach into the footer: `\0\5abc` is refused here, and restored as `abc\n\0`
 //! there.
 
+use super::length::read_length;
+use super::module::ModuleType;
 use super::value::{
     LoadOptions, LoadedValue, ValueRefusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value,
 };
-use super::{REDIS_VERSION_MAX, TYPE_STRING, VALKEY_VERSIONS};
+use super::{REDIS_VERSION_MAX, TYPE_MODULE, TYPE_STRING, VALKEY_VERSIONS};
 use simurgh_values::codec::crc64::crc64;
 use simurgh_values::codec::cursor::Cursor;
 use simurgh_values::entry::EntryRef;
@@ -68,6 +70,12 @@ pub fn dump_loaded(out: &mut Vec<u8>, value: LoadedValue<'_>) {
 pub fn is_read_everywhere(payload: &[u8]) -> bool {
     let version = payload.last_chunk::<10>().map(|footer| u16::from_le_bytes([footer[0], footer[1]]));
     version.is_some_and(|version| version <= version_of(TYPE_STRING))
+}
+
+/// The type of a payload's value, if that is a module's.
+pub fn module_type_of(payload: &[u8]) -> Option<ModuleType> {
+    let value = payload.strip_prefix(&[TYPE_MODULE])?;
+    read_length(&mut Cursor::new(value)).ok().map(ModuleType)
 }
 
 /// Checks version and sum; returns type and value without the footer.

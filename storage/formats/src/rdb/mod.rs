@@ -36,6 +36,8 @@ pub const VALKEY_VERSIONS: std::ops::RangeInclusive<u16> = 80..=80;
 
 /// The byte that stands before a value that is a string.
 pub const TYPE_STRING: u8 = 0;
+/// The byte before a module's value. Only such a value has ties to other keys, or leaves a setting to its server.
+pub const TYPE_MODULE: u8 = 7;
 
 /// The auxiliary field with the definitions of indexes. Redis skips such a field, but would stop at the data of a module that it lacks.
 pub const CATALOG_FIELD: &[u8] = b"simurgh-indexes";

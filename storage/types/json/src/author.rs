@@ -111,6 +111,10 @@ impl Author {
         self != Self::Simurgh
     }
 
+    pub(crate) fn may_be_stack(self) -> bool {
+        matches!(self, Self::RedisStack | Self::SomeRedis)
+    }
+
     pub(crate) fn may_be_redis_8(self) -> bool {
         matches!(self, Self::EarlyRedis8 | Self::Redis8 | Self::SomeRedis)
     }

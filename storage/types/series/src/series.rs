@@ -52,6 +52,11 @@ impl Series {
         self.source.is_some() || !self.rules.is_empty()
     }
 
+    /// Forgets its source and its rules.
+    pub fn drop_links(&mut self) {
+        (self.source, self.rules) = (None, Vec::new());
+    }
+
     /// The key that it names as its source.
     pub fn named_source(&self) -> Option<&[u8]> {
         self.source.as_deref()

@@ -13,7 +13,7 @@ use super::{Appended, LoadContext, RecoveryError, WorkerPool, disk_error, length
 use crate::memory::transient::CopyGuard;
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
-use crate::verdict::{Accepted, SnapshotAuthor, TYPE_MODULE, Verdict};
+use crate::verdict::{Accepted, SnapshotAuthor, Verdict};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup, check_arity};
@@ -25,9 +25,9 @@ use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::cold::EngineMarker;
 use simurgh_storage::json::Author;
-use simurgh_storage::rdb::CATALOG_FIELD;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
+use simurgh_storage::rdb::{CATALOG_FIELD, TYPE_MODULE};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 

@@ -13,6 +13,10 @@ use std::cmp::Ordering;
 impl<'a> Selection<'a, '_> {
     /// Whether a filter keeps `current`. A query holds if it has a match, and any other value unless it is `false`.
     pub fn test(&mut self, expression: &'a Expression, current: Value<'a>) -> Result<bool, JsonError> {
+        // RedisJSON 2.8.3 takes even `false` for a match.
+        if matches!(expression, Expression::Literal(_)) && self.author.may_be_stack() {
+            return Err(JsonError::UncertainResult);
+        }
         let terms = self.evaluate(expression, current)?;
         let is_query = matches!(expression, Expression::FromRoot(_) | Expression::FromCurrent(_));
         Ok(terms.values().any(|value| is_query || !matches!(value, Value::Boolean(false))))

@@ -59,11 +59,8 @@ impl Path {
     pub(crate) fn of_request(args: &Args<'_>, text: &[u8]) -> Result<Self, JsonError> {
         let is_always_logged = args.is(0, "JSON.MSET") || args.is(0, "JSON.ARRPOP");
         let path = Self { author: Author::of(args), is_always_logged, ..Self::parse(text)? };
-        // In a filter, RedisJSON 2.8.3 reads some escapes and keeps the backslash of others.
-        if matches!(path.author, Author::RedisStack | Author::SomeRedis)
-            && !path.is_singular()
-            && text.iter().skip_while(|byte| **byte != b'?').any(|byte| *byte == b'\\')
-        {
+        // RedisJSON 2.8.3 reads some escapes and keeps the backslash of others. It takes `$ .a` for a legacy path.
+        if path.author.may_be_stack() && (text.contains(&b'\\') || text.starts_with(b"$ ")) {
             return Err(JsonError::UncertainResult);
         }
         Ok(path)

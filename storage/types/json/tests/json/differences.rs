@@ -54,6 +54,8 @@ fn a_foreign_write_with_an_uncertain_result_is_refused() {
     refused(r#"{"a":2,"0":1}"#, "JsOn.DEL k $[?(@>1)]", UNCERTAIN);
     refused("[[2]]", "jSOn.DEL k $[*][?(@>1)]", UNCERTAIN);
     refused(r#"["a","b"]"#, r#"jsoN.DEL k $[?(@=~"a|\\w")]"#, UNCERTAIN);
+    refused("[1]", "jsoN.DEL k $[?(false)]", UNCERTAIN);
+    refused(r#"{"it's":1}"#, r"jsoN.SET k $['it\'s'] 2", UNCERTAIN);
     refused(r#"["\"","b"]"#, r#"JSoN.DEL k $[?(@!="\"")]"#, UNCERTAIN);
     refused("[1.5]", "JsoN.NUMINCRBY k $[0] 0.1", UNCERTAIN);
     refused("[231.25,1322.0]", "JsoN.NUMMULTBY k $[*] 58.40625", UNCERTAIN);

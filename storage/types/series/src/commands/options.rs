@@ -14,6 +14,9 @@ use simurgh_protocol::{Args, CommandError};
 
 /// A filter reads all labels of each candidate.
 const LABELS_MAX: usize = 1024;
+/// The options of a new series. Redis looks for them in its key too.
+const KEYWORDS: [&str; 7] =
+    ["RETENTION", "CHUNK_SIZE", "ENCODING", "UNCOMPRESSED", "DUPLICATE_POLICY", "IGNORE", "LABELS"];
 
 /// The words of a request after its fixed arguments.
 #[derive(Clone, Copy)]
@@ -91,6 +94,9 @@ impl<'a> Options<'a> {
 
     /// An empty series for the key in argument 1.
     pub fn new_series(&self, cx: &dyn SeriesContext) -> Result<Series, CommandError> {
+        if cx.first_run_by(self.args.at(0)).is_some() && KEYWORDS.iter().any(|keyword| self.args.is(1, keyword)) {
+            return Err(CommandError::Text("ERR TSDB: Redis may have taken this key for an option"));
+        }
         let labels = self.labels(cx)?.unwrap_or_default();
         let Defaults { mut settings, rules } = cx.defaults();
         // In Redis `ts-encoding` is only for the destinations of a policy.
