@@ -267,7 +267,7 @@ impl Waiter {
 }
 
 /// A key that has changed and that commands wait for.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReadyKey {
     /// Its database.
     pub database: usize,

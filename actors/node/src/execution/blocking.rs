@@ -34,6 +34,7 @@ use simurgh_storage::{Shard, Shards, WaitCursor};
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::placement::place;
 use simurgh_store::stream::log::Promise;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -180,6 +181,11 @@ impl Client {
     pub(crate) fn serve_ready(&mut self, held: &mut ShardHold<'_>) {
         // The waking command may have been slow, and its keys may have expired since.
         self.batch.read_clock();
+        if self.effects.ready.len() > 1 {
+            // A command may change a key many times, and each turn runs all its waiters.
+            let mut seen = BTreeSet::new();
+            self.effects.ready.retain(|ready| seen.insert(ready.clone()));
+        }
         while let Some(ready) = self.effects.ready.pop_front() {
             let key = self.node.store.layout.hasher.key(&ready.key);
             let index = self.node.store.layout.shard_of(&key);
