@@ -104,6 +104,7 @@ def notices(arch, static):
         if is_linked and package["source"]:
             for text in list(licence_texts(package)) or ["These crates name their licence but do not include its text."]:
                 users.setdefault(text, set()).add(f"{package['name']} {package['version']} ({package['license']})")
+    users[(ROOT / "storage/types/search/NOTICE").read_text().strip()] = {"Unihan 15.0 (Unicode-DFS-2016)"}
     head = "Simurgh contains Rust's standard library (MIT OR Apache-2.0) and the software below.\n"
     if static:
         head += STATIC_NOTICE.format(arch.glibc_version())

@@ -21,6 +21,7 @@ use simurgh_store::persistence::Store;
 use simurgh_store::shard::ShardMessage;
 use simurgh_store::shard::documents::{DocumentReader, HitCopies, ReadFailure};
 use std::sync::Arc;
+use std::time::Duration;
 
 /// One round copies at most so many hits, and about so many bytes.
 pub(crate) const BATCH_KEYS: usize = 256;
@@ -28,6 +29,8 @@ pub(crate) const BATCH_BYTES: usize = HitCopies::BYTES_MAX;
 /// A query ends after so many attempts. A keeper fails only for a cold key or a huge hash that keeps changing.
 const ATTEMPTS_MAX: usize = 32;
 
+/// FT.INFO waits until a build is so old. The figures of a small index are then whole from the start.
+const YOUNG_BUILD: Duration = Duration::from_millis(100);
 const NOT_BUILT: CommandError = CommandError::Text("LOADING The index is being built. FT.INFO shows how far it is");
 const UNSTEADY: CommandError =
     CommandError::Text("TRYAGAIN The documents or the index kept changing while the query ran");
@@ -38,6 +41,8 @@ pub(crate) enum Setback {
     Changed(Member),
     /// The index is not built yet.
     Unbuilt(Member),
+    /// The same for FT.INFO, while the build is young.
+    Young(Member),
     /// The index or the node's slots are others by now.
     Outdated,
     Failed(Failure),
@@ -99,6 +104,13 @@ pub(crate) fn persevere<Stake, R>(
             Err(Setback::Outdated) => false,
             // If there was a keeper, it may have been full.
             Err(Setback::Changed(member)) => keeps_for.replace(member).is_some() && quota.can_grow(),
+            Err(Setback::Young(Member { life, .. })) => {
+                let patience = YOUNG_BUILD.saturating_sub(life.age());
+                if pace.wait(async move { time::timeout(patience, life.walked()).await }).is_none() {
+                    return (Err(timed_out()), position);
+                }
+                false
+            }
             Err(Setback::Unbuilt(member)) => {
                 quota = Quota::new(bytes_max);
                 let life = member.life.clone();
@@ -168,6 +180,9 @@ impl<'a> Attempt<'a> {
         planted!(HalfBuiltAnswers, let answers = true);
         if !answers {
             return Err(Setback::Unbuilt(opened.member));
+        }
+        if request.is_info() && !opened.state.is_built && opened.member.life.age() < YOUNG_BUILD {
+            return Err(Setback::Young(opened.member));
         }
         let result = read(self, &opened);
         // If the index was dropped meanwhile, this may be its last copy, and freeing that takes long.

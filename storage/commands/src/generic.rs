@@ -44,10 +44,15 @@ pub fn unlink(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 /// `FT.DEL index key [DD]`. A document is its key, so this is DEL.
 pub fn delete_document(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    if args.len() > 4 || (args.len() == 4 && !args.is(3, "DD")) {
+    // Older clients send an empty word in place of the option.
+    if args.len() > 4 || (args.len() == 4 && !args.is(3, "DD") && !args.at(3).is_empty()) {
         return Err(CommandError::Syntax);
     }
     let key = cx.key(args.at(2));
+    let feed = cx.shards.shard(cx.layout.shard_of(&key)).feed();
+    if !feed.is_some_and(|feed| feed.has_index(args.at(1))) && !cx.is_repeating() {
+        return Err(CommandError::Text("Unknown Index name"));
+    }
     let is_removed = cx.remove(&key);
     if is_removed {
         cx.log_instead(&[b"DEL", key.bytes]);

@@ -24,6 +24,9 @@ const STAMPS: usize = 1 << 15;
 /// Knows the keys that indexes cover.
 pub trait Coverage: Send + Sync {
     fn covers(&self, key: &[u8]) -> bool;
+
+    /// Whether an index has this name or alias.
+    fn has_index(&self, name: &[u8]) -> bool;
 }
 
 /// A query that wants covered keys as they were before their next change.
@@ -68,6 +71,10 @@ impl Feed {
         }
         self.keepers.retain(|keeper| keeper.upgrade().inspect(|keeper| keeper.keep(key.bytes, old)).is_some());
         self.noted.insert(key.bytes.into(), NotedKey { hash: key.hash, may_be_indexed });
+    }
+
+    pub fn has_index(&self, name: &[u8]) -> bool {
+        self.coverage.has_index(name)
     }
 
     pub fn has_notes(&self) -> bool {

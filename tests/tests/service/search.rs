@@ -217,3 +217,32 @@ fn a_long_query_is_not_idle_and_ends_when_its_client_has_gone() {
     drop(impatient);
     wait_until("the client is gone", || info_number(&mut client, "connected_clients") == 1);
 }
+
+#[test]
+fn a_document_is_deleted_only_by_an_index_that_exists() {
+    let (_server, mut client) = with_index();
+    ask_ok(&mut client, "HSET d:1 t a");
+    assert_eq!(ask(&mut client, "FT.DEL other d:1"), "Unknown Index name");
+    ask_ok(&mut client, "FT.ALIASADD other i");
+    assert_eq!(ask(&mut client, "FT.DEL other d:1"), "1");
+}
+
+#[test]
+fn a_key_that_is_refused_during_a_build_is_one_failure() {
+    let (_server, mut client) = with_index();
+    let requests = "MULTI; FT.CREATE j PREFIX 1 e: SCHEMA n NUMERIC; HSET e:1 n word; EXEC; FT.SEARCH j *";
+    requests.split("; ").for_each(|request| drop(ask_ok(&mut client, request)));
+    assert_has(&ask(&mut client, "FT.INFO j"), "hash_indexing_failures 1 ");
+}
+
+/// RediSearch 8.4 does so. Redis Stack keeps the key, and answers a null without it.
+#[test]
+fn an_emptied_dictionary_of_suggestions_loses_its_key() {
+    let mut server = start(&[]);
+    let mut client = connect(&server);
+    ask_ok(&mut client, "FT.SUGADD k help 1");
+    assert_eq!(["FT.SUGDEL k help", "EXISTS k", "FT.SUGGET k h"].map(|it| ask(&mut client, it)), ["1", "0", ""]);
+    server.kill();
+    server.launch().unwrap();
+    assert_eq!(ask(&mut connect(&server), "EXISTS k"), "0");
+}

@@ -58,7 +58,7 @@ fn a_cursor_reads_on_from_its_last_key_whatever_has_changed() {
     ] {
         ask_ok(&mut client, request);
     }
-    assert_eq!(batch(&mut client, &format!("{next} COUNT 2")).0, "0 n 2 n 55");
+    assert_eq!(batch(&mut client, &format!("{next} COUNT 2")).0, "1 n 2 n 55");
     for request in ["MULTI", "HSET d:9 n 99", &format!("{next} COUNT 9")] {
         ask_ok(&mut client, request);
     }
@@ -75,7 +75,7 @@ fn a_cursor_survives_a_failed_read_but_not_its_index() {
         ask_ok(&mut client, request);
     }
     assert_has(&ask(&mut client, "EXEC"), "LOADING");
-    assert_eq!(batch(&mut client, &next).0, "0 n 2");
+    assert_eq!(batch(&mut client, &next).0, "1 n 2");
     for ending in ["FT.DROPINDEX i", "FLUSHALL"] {
         let (_, next) = batch(&mut client, "FT.AGGREGATE i * WITHCURSOR COUNT 1");
         ask_ok(&mut client, ending);

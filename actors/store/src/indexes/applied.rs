@@ -15,6 +15,8 @@ use std::sync::Arc;
 const UPKEEP_STEPS: usize = 16_000;
 /// While events wait, upkeep gets this small a part of that.
 const HURRIED_SHARE: usize = 8;
+/// A build remembers so many refused keys of up to so many bytes. Any other may count as two failures.
+const REFUSED_MAX: usize = 1024;
 
 /// One index at one moment.
 #[derive(Clone, Debug)]
@@ -28,6 +30,8 @@ pub struct IndexState {
     pub awaits_hints: bool,
     /// The vectors that were linked since its graphs were last saved.
     pub unsaved_vectors: usize,
+    /// Keys that were written and refused during its build, which must not count them again.
+    refused: Arc<BTreeSet<Box<[u8]>>>,
 }
 
 impl IndexState {
@@ -38,6 +42,7 @@ impl IndexState {
             served_fields: None,
             awaits_hints: member.definition.has_graph(),
             unsaved_vectors: 0,
+            refused: Arc::default(),
         }
     }
 
@@ -49,7 +54,26 @@ impl IndexState {
         self.is_built = member.life.begins_built;
         if !self.is_built {
             self.index.forget_failures();
+            self.refused = Arc::default();
         }
+    }
+
+    /// A build's copy of a key is never newer than the last one from a commit.
+    fn apply(&mut self, document: &Document, is_walked: bool) {
+        let (key, failures) = (&document.key[..], self.index.failure_count());
+        match &document.content {
+            _ if is_walked && self.refused.contains(key) => {}
+            Some(content) => self.index.put(key, document.slot(), document.expires_at, content),
+            None => _ = self.index.remove(key),
+        }
+        let is_refused = self.index.failure_count() > failures;
+        if is_refused && !self.is_built && !is_walked && self.refused.len() < REFUSED_MAX && key.len() <= REFUSED_MAX {
+            Arc::make_mut(&mut self.refused).insert(key.into());
+        }
+    }
+
+    fn end_build(&mut self) {
+        (self.is_built, self.refused) = (true, Arc::default());
     }
 
     /// Whether `request` need not wait for its build.
@@ -152,7 +176,7 @@ impl Applied {
             Event::Walked(members, documents) => self.apply_some(documents, Some(members), allowance),
             Event::Built(members) => {
                 let places: Vec<usize> = members.iter().filter_map(|member| self.roster.place_of(member)).collect();
-                places.into_iter().for_each(|place| Arc::make_mut(&mut self.states[place]).is_built = true);
+                places.into_iter().for_each(|place| Arc::make_mut(&mut self.states[place]).end_build());
                 (0, true)
             }
             Event::Roster(roster) => {
@@ -189,10 +213,7 @@ impl Applied {
             self.removals += u64::from(document.content.is_none());
             for place in roster.covering(&document.key).filter(|at| only.as_ref().is_none_or(|only| only.contains(at)))
             {
-                self.change(place, |IndexState { index, .. }| match &document.content {
-                    Some(content) => index.put(&document.key, document.slot(), document.expires_at, content),
-                    None => _ = index.remove(&document.key),
-                });
+                self.change(place, |state| state.apply(&document, only.is_some()));
             }
             (applied, *allowance) = (applied + weight, allowance.saturating_sub(weight));
         }

@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 /// One index from a build to the next. FT.ALTER, SWAPDB and a full sync each begin a new life.
 #[derive(Debug, Default)]
@@ -30,6 +31,7 @@ pub struct Life {
     obstacle: Lock<Option<Obstacle>>,
     uses: AtomicU64,
     used_at_ns: AtomicU64,
+    began_ns: u64,
 }
 
 /// How a life begins.
@@ -57,6 +59,7 @@ impl Life {
             is_walked: AtomicBool::new(begins_built),
             uses: AtomicU64::new(before.map_or(0, Self::uses)),
             used_at_ns: AtomicU64::new(time::monotonic_ns()),
+            began_ns: time::monotonic_ns(),
             ..Self::default()
         })
     }
@@ -119,6 +122,10 @@ impl Life {
 
     pub fn uses(&self) -> u64 {
         self.uses.load(Relaxed)
+    }
+
+    pub fn age(&self) -> Duration {
+        Duration::from_nanos(time::monotonic_ns().saturating_sub(self.began_ns))
     }
 
     pub fn idle_ns(&self) -> u64 {
@@ -278,5 +285,9 @@ impl Roster {
 impl Coverage for Roster {
     fn covers(&self, key: &[u8]) -> bool {
         self.covering(key).next().is_some()
+    }
+
+    fn has_index(&self, name: &[u8]) -> bool {
+        self.resolve(name).is_some()
     }
 }

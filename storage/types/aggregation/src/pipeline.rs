@@ -75,7 +75,8 @@ impl Pipeline {
     /// No rows yet, with the columns of its result.
     #[must_use]
     pub fn no_rows(&self) -> Rows {
-        Rows::new(self.layout.clone())
+        let offset = |step: &Step| if let Step::Limit(window) = step { window.offset } else { 0 };
+        Rows::new(self.layout.clone(), self.is_streaming().then(|| self.steps.iter().map(offset).sum()))
     }
 
     /// Begins a run that keeps at most about `memory_limit` bytes. Of its results, `seed` changes only RANDOM_SAMPLE.

@@ -47,12 +47,14 @@ pub struct Rows {
     count: usize,
     bytes: usize,
     pub(crate) total: usize,
+    /// If its pipeline is [streaming](crate::Pipeline::is_streaming): the rows that LIMIT skips.
+    streamed_after: Option<usize>,
 }
 
 impl Rows {
-    pub(crate) fn new(layout: Layout) -> Self {
+    pub(crate) fn new(layout: Layout, streamed_after: Option<usize>) -> Self {
         let bytes = size_of::<Self>() + 2 * layout.name_bytes;
-        Self { layout, cells: Vec::new(), count: 0, bytes, total: 0 }
+        Self { layout, cells: Vec::new(), count: 0, bytes, total: 0, streamed_after }
     }
 
     pub(crate) fn add(&mut self, row: &mut [Value], budget: &mut Budget<'_>) -> Result<()> {
@@ -104,6 +106,20 @@ impl Rows {
     #[must_use]
     pub fn total(&self) -> usize {
         self.total
+    }
+
+    /// The total of a reply with so many rows, which is a cursor's batch or the whole answer.
+    ///
+    /// Redis 8 counts the rows that it has read since the last reply. In RESP2 it must write that number after the first.
+    #[must_use]
+    pub fn total_of_batch(&self, rows: usize, is_first: bool, protocol: Protocol) -> usize {
+        match (self.streamed_after, protocol, is_first) {
+            (Some(skipped), Protocol::Resp3, true) if rows > 0 => skipped + rows,
+            (_, _, true) => self.total,
+            (Some(_), Protocol::Resp3, false) => rows,
+            (Some(_), Protocol::Resp2, false) => rows.min(1),
+            (None, _, false) => 0,
+        }
     }
 
     /// Its bytes in memory.

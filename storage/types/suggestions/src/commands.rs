@@ -135,12 +135,12 @@ fn parse_count(word: Option<&[u8]>) -> Result<usize, &'static str> {
     is_in_range.then_some(count as usize).ok_or("MAX: Value is outside acceptable bounds")
 }
 
-/// `FT.SUGGET key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX count]`: the best completions, or null without the key.
+/// `FT.SUGGET key prefix [FUZZY] [WITHSCORES] [WITHPAYLOADS] [MAX count]`: the best completions.
 pub fn sugget(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
     let options = GetOptions::parse(args)?;
     cx.look(args.at(1), |dictionary: Option<&Dictionary>, reply| {
         let Some(dictionary) = dictionary else {
-            reply.null();
+            reply.array(0);
             return Ok(());
         };
         let pattern = Pattern::new(args.at(2), options.is_fuzzy).ok_or(CommandError::Text("Invalid query"))?;
@@ -156,16 +156,22 @@ pub fn sugget(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
     })
 }
 
-/// `FT.SUGDEL key text`: answers whether the text was there, in this letter case. As in Redis, an emptied dictionary keeps its key.
+/// `FT.SUGDEL key text`: answers whether the text was there, in this letter case.
+///
+/// As in Redis 8, an emptied dictionary loses its key. It keeps it in a replay, because Redis Stack and release 0.4 go on with it.
 pub fn sugdel(cx: &mut dyn FamilyContext, args: &Args<'_>) -> Outcome {
     check_arity(args, 3..=3, "FT.SUGDEL")?;
-    let was_there = cx.edit(args.at(1), |dictionary: Option<&mut Dictionary>, _| {
-        Ok(dictionary.is_some_and(|dictionary| dictionary.remove(args.at(2))))
+    let key = args.at(1);
+    let left = cx.edit(key, |dictionary: Option<&mut Dictionary>, _| {
+        Ok(dictionary.and_then(|dictionary| dictionary.remove(args.at(2)).then(|| dictionary.len())))
     })?;
-    if was_there {
-        cx.changed(args.at(1));
+    if left == Some(0) && cx.client_limits().is_some() {
+        cx.remove(key);
+        cx.log_instead(&[b"DEL", key]);
+    } else if left.is_some() {
+        cx.changed(key);
     }
-    cx.reply().count(was_there.into());
+    cx.reply().count(left.is_some().into());
     Ok(())
 }
 

@@ -34,6 +34,15 @@ pub(super) struct Arrangement {
     pub(super) window: Option<Window>,
 }
 
+impl Arrangement {
+    /// As in Redis, nothing takes back a `LIMIT 0 0`.
+    fn set_window(&mut self, window: Option<Window>) {
+        if self.window.is_none_or(|old| old.end() > 0) {
+            self.window = window;
+        }
+    }
+}
+
 /// Gathers the steps of a request. Names are resolved by [`PipelineBuilder::build`], since PARAMS may come last.
 #[derive(Debug, Clone, Default)]
 pub struct PipelineBuilder {
@@ -134,10 +143,9 @@ impl PipelineBuilder {
         arrangement.orders = parse_orders(words.list("SORTBY")?)?;
         if words.skip("MAX") {
             let count = words.take().and_then(parse_count).ok_or_else(|| bad_arguments("MAX", MALFORMED))?;
-            if count > 0 {
-                let offset = arrangement.window.map_or(0, |window| window.offset);
-                arrangement.window = Some(Window { offset, count });
-            }
+            let offset = arrangement.window.map_or(0, |window| window.offset);
+            // `MAX 0` takes back the count of an earlier LIMIT.
+            arrangement.set_window((offset > 0 || count > 0).then_some(Window { offset, count }));
         }
         Ok(())
     }
@@ -155,7 +163,7 @@ impl PipelineBuilder {
         if count == 0 && offset > 0 {
             return Err(invalid!("The `offset` of the LIMIT must be 0 when `num` is 0"));
         }
-        self.arrangement().window = Some(Window { offset, count });
+        self.arrangement().set_window(Some(Window { offset, count }));
         Ok(())
     }
 }

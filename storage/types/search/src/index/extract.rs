@@ -10,7 +10,7 @@ use crate::schema::{Definition, Field, FieldKind, VectorField};
 use crate::text::{Language, fold};
 use simurgh_json::Value;
 use simurgh_shapes::Shape;
-use simurgh_vectors::field::Vector;
+use simurgh_vectors::field::{Vector, VectorError};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// The most bytes that are indexed of one document. Indexing takes several times as much memory, and cannot be interrupted.
@@ -220,18 +220,15 @@ impl<'a> Input<'a> {
         tags
     }
 
-    fn vectors(&self, VectorField { format, .. }: VectorField) -> Result<Vec<Vector>, String> {
-        let blobs = self.texts.iter().map(|blob| {
-            let (size, expected) = (blob.len(), format.blob_bytes());
-            if size != expected {
-                return Err(format!("Could not add vector with blob size {size} (expected size {expected})"));
+    fn vectors(&self, schema: VectorField) -> Result<Vec<Vector>, String> {
+        let reason = |error| match error {
+            VectorError::BlobSize { given, expected } => {
+                format!("Could not add vector with blob size {given} (expected size {expected})")
             }
-            format.parse_blob(blob).map_err(|error| format!("Could not add vector: {error}"))
-        });
-        let arrays = self
-            .numbers
-            .chunks(format.dimension())
-            .map(|numbers| format.parse_numbers(numbers).map_err(|error| format!("Could not add vector: {error}")));
-        blobs.chain(arrays).collect()
+            VectorError::Dimension { .. } | VectorError::Element(_) => format!("Could not add vector: {error}"),
+        };
+        let blobs = self.texts.iter().map(|blob| schema.parse_blob(blob));
+        let arrays = self.numbers.chunks(schema.format.dimension()).map(|numbers| schema.format.parse_numbers(numbers));
+        blobs.chain(arrays).collect::<Result<_, _>>().map_err(reason)
     }
 }

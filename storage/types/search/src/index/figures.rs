@@ -75,6 +75,11 @@ impl Failures {
         self.last = Some((reason.to_owned(), key[..key.len().min(KEY_BYTES_MAX)].to_vec()));
     }
 
+    /// Whether the last is a build that waits for memory. Nodes send only its text.
+    pub fn is_for_memory(&self) -> bool {
+        self.last.as_ref().is_some_and(|(reason, _)| reason.ends_with(&Obstacle::Memory.to_string()))
+    }
+
     fn add(&mut self, other: Self) {
         self.count = self.count.saturating_add(other.count);
         self.last = other.last.or(self.last.take());

@@ -58,7 +58,7 @@ impl VectorQuery {
         else {
             refuse!("Expected a VECTOR field `{}`", shown(name));
         };
-        let vector = schema.format.parse_blob(blob);
+        let vector = schema.parse_blob(blob);
         let vector = vector.map_err(|error| refusal!("Error parsing vector similarity query: query {error}"))?;
         Ok(Self {
             field,

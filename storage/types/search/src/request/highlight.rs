@@ -17,7 +17,7 @@ use std::ops::Range;
 /// Redis measures a fragment's surroundings in bytes, with this for a word.
 const WORD_BYTES: usize = 6;
 /// A match after more words than this begins a new fragment.
-const GAP_MAX: usize = 8;
+const GAP_MAX: usize = 7;
 const WORD_STEPS: usize = 16;
 
 #[derive(Debug)]
@@ -87,7 +87,10 @@ impl Summary {
         let surround = |(rank, &group): (usize, &usize)| {
             let (inner, members) = (span(group), groups[group]);
             let between = members[members.len() - 1].word - members[0].word + 1 - members.len();
-            let reach = (self.words.saturating_sub(between) / 2).saturating_mul(WORD_BYTES);
+            if between >= self.words || text.is_empty() {
+                return inner;
+            }
+            let reach = ((self.words - between) / 2).saturating_mul(WORD_BYTES);
             let least = rank.checked_sub(1).map_or(0, |earlier| span(best[earlier]).end);
             let most = best.get(rank + 1).map_or(text.len() - 1, |later| span(*later).start);
             start_after(text, inner.start.saturating_sub(reach).max(least), inner.start)
@@ -196,7 +199,11 @@ impl Highlighter {
     }
 
     fn matches(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>) -> Result<Vec<Match>> {
-        let (mut matches, mut term, mut word, mut previous) = (Vec::<Match>::new(), Vec::new(), 0, 0);
+        if text.is_empty() && self.terms.contains(text) {
+            return Ok(vec![Match { place: 0..0, word: 0 }]);
+        }
+        let (mut matches, mut term, mut word) = (Vec::<Match>::new(), Vec::new(), 0);
+        let (mut previous, mut pair) = (0, Vec::new());
         for place in Tokens::new(text, self.language) {
             term.clear();
             fold_into(&mut term, &text[place.clone()], self.language);
@@ -204,7 +211,11 @@ impl Highlighter {
             if self.stop_words.contains(&term) {
                 continue;
             }
-            let start = if self.pairs.contains(&text[previous..place.end]) {
+            if !self.pairs.is_empty() {
+                pair.clear();
+                fold_into(&mut pair, &text[previous..place.end], self.language);
+            }
+            let start = if self.pairs.contains(&pair) {
                 Some(previous)
             } else {
                 self.is_wanted(field, &term).then_some(place.start)

@@ -105,9 +105,7 @@ fn write_contents(request: &Request, contents: &Contents, warnings: &[&str], ela
     match (contents, &*request.plan) {
         (Contents::List(list), Plan::Search(search)) => write_search(search, list, warnings, reply),
         (Contents::List(list), Plan::Get(keys, _, is_many)) => write_documents(keys, list, *is_many, reply),
-        (Contents::Reduced(rows, _), _) => {
-            write_rows(rows, rows.total(), 0..rows.len(), request.format, warnings, reply)
-        }
+        (Contents::Reduced(rows, _), _) => write_rows(rows, true, 0..rows.len(), request.format, warnings, reply),
         (Contents::Fused { total, rows }, _) => write_fused(request.format, *total, rows, warnings, elapsed_ms, reply),
         (Contents::Tags(tags), _) => {
             reply.set(tags.len());
@@ -163,12 +161,13 @@ fn write_warnings(name: &str, warnings: &[&str], reply: &mut Reply) {
 
 pub(super) fn write_rows(
     rows: &Rows,
-    total: usize,
+    is_first: bool,
     batch: Range<usize>,
     format: Format,
     warnings: &[&str],
     reply: &mut Reply,
 ) {
+    let total = rows.total_of_batch(batch.len(), is_first, reply.protocol());
     begin_results(total as u64, batch.len(), batch.len(), format, reply);
     rows.write_rows(batch, reply, format);
     end_results(warnings, reply);

@@ -131,17 +131,14 @@ impl Cursor {
     }
 
     /// Writes the next batch, followed by `id` if rows may be left and else by 0. Returns whether rows may be left.
-    ///
-    /// As in Redis, the total of a later batch is 0.
     pub fn write_next(&mut self, id: u64, count: Option<usize>, reply: &mut Reply) -> bool {
         self.set_count(count);
         let batch = self.next..self.next.saturating_add(self.options.count).min(self.rows.len());
-        let total = if self.has_replied { 0 } else { self.rows.total() };
-        self.has_replied = true;
+        let is_first = !std::mem::replace(&mut self.has_replied, true);
         self.sent += batch.len();
         self.next = batch.end;
         reply.array(2);
-        write_rows(&self.rows, total, batch, self.format, &self.warnings, reply);
+        write_rows(&self.rows, is_first, batch, self.format, &self.warnings, reply);
         let has_more = self.next < self.rows.len() || self.rest.is_some();
         write_count(if has_more { id } else { 0 }, reply);
         if self.rest.is_some() {

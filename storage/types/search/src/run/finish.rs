@@ -12,6 +12,7 @@ use crate::error::{Result, SearchError, refusal};
 use crate::matching::Selection;
 use crate::request::{Aggregate, Extent, Flow, Plan, Request, Search};
 use crate::settings::Scorer;
+use crate::tape::Piece;
 use simurgh_aggregation::{Rows, Run, Value};
 use simurgh_protocol::meter::Meter;
 use std::collections::BTreeMap;
@@ -177,7 +178,18 @@ impl List {
     fn sort(&mut self, selection: &Selection, order: Order, budget: &mut Budget<'_>) -> Result<()> {
         self.sort_rows(order, budget)?;
         let divisor = score_divisor(selection, self.best_score);
-        self.rows.iter_mut().for_each(|row| row.hit.score /= divisor);
+        for Row { hit, .. } in &mut self.rows {
+            let plain = hit.score;
+            hit.score /= divisor;
+            if selection.scorer == Some(Scorer::Bm25StdNorm)
+                && let Some(heading) = hit.notes.as_mut().and_then(|notes| notes.explanation.0.get_mut(1))
+            {
+                let (score, best) = (hit.score, self.best_score);
+                let text =
+                    format!("Final BM25STD.NORM: {score:.2} = Original Score: {plain:.2} / Max Score: {best:.2}");
+                *heading = Piece::Status(text);
+            }
+        }
         Ok(())
     }
 

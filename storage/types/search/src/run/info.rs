@@ -67,16 +67,16 @@ pub(super) fn write(definition: &Definition, figures: &Figures, reply: &mut Repl
         map.name("stopwords_list").array(words.len());
         words.iter().for_each(|word| map.reply.bulk(word));
     }
-    write_failures(&figures.failures, map.name("Index Errors"));
+    let mut errors = failure_map(&figures.failures, map.name("Index Errors"));
+    errors.text("background indexing status", if figures.failures.is_for_memory() { "OOM failure" } else { "OK" });
+    errors.close();
     map.name("field statistics").array(definition.fields.len());
     for (position, field) in definition.fields.iter().enumerate() {
         let mut statistics = Map::open(map.reply);
         statistics.text("identifier", &field.source.text);
         statistics.text("attribute", &field.name);
-        write_failures(
-            figures.field_failures.get(position).unwrap_or(&Failures::default()),
-            statistics.name("Index Errors"),
-        );
+        let failures = figures.field_failures.get(position).cloned().unwrap_or_default();
+        failure_map(&failures, statistics.name("Index Errors")).close();
         statistics.close();
     }
     map.close();
@@ -147,14 +147,15 @@ fn field_flags(field: &Field) -> Vec<&'static str> {
 
 fn write_vector(schema: &VectorField, map: &mut Map<'_>) {
     map.text("algorithm", schema.algorithm_name);
-    map.text("data_type", schema.format.element().name());
+    map.text("data_type", schema.element.name());
     map.count("dim", schema.format.dimension() as u64);
     map.text("distance_metric", schema.format.metric().name());
     let Algorithm::Hnsw(hnsw) = schema.algorithm else { return };
     if schema.is_svs() {
         map.count("graph_max_degree", 2 * hnsw.m as u64);
         map.count("construction_window_size", hnsw.ef_construction as u64);
-        map.text("compression", "NO_COMPRESSION");
+        let is_compressed = schema.format.element() != schema.element;
+        map.text("compression", if is_compressed { schema.format.element().name() } else { "NO_COMPRESSION" });
     } else {
         map.count("M", hnsw.m as u64);
         map.count("ef_construction", hnsw.ef_construction as u64);
@@ -199,11 +200,11 @@ fn write_activity(activity: Activity, map: &mut Map<'_>) {
     cursors.close();
 }
 
-fn write_failures(failures: &Failures, reply: &mut Reply) {
+fn failure_map<'a>(failures: &Failures, reply: &'a mut Reply) -> Map<'a> {
     let (reason, key) = failures.last.as_ref().map_or(("N/A", &b"N/A"[..]), |(reason, key)| (reason, key));
     let mut map = Map::open(reply);
     map.count("indexing failures", failures.count);
     map.text("last indexing error", reason);
     map.name("last indexing error key").bulk(key);
-    map.close();
+    map
 }

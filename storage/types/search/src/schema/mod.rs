@@ -218,6 +218,8 @@ impl Definition {
             "NOFIELDS" => self.options.no_fields = true,
             "NOFREQS" => self.options.no_frequencies = true,
             "SKIPINITIALSCAN" => self.scanned_statements = 0,
+            // Every build runs in the background, and no index has a list by score.
+            "ASYNC" | "NOSCOREIDX" => {}
             "INDEXALL" if arguments.accept("ENABLE") => self.options.indexes_all = true,
             "INDEXALL" if arguments.accept("DISABLE") => self.options.indexes_all = false,
             "INDEXALL" => refuse!("Invalid argument for `INDEXALL`, use ENABLE/DISABLE"),

@@ -2,7 +2,9 @@
 
 use crate::arguments::{Arguments, float, is, keyword, unsigned};
 use crate::error::{Result, SearchError, refusal, refuse, shown};
-use simurgh_vectors::field::{Algorithm, ElementType, FieldIndex, Format, Hnsw, Metric, ParameterError};
+use simurgh_vectors::field::{
+    Algorithm, ElementType, FieldIndex, Format, Hnsw, Metric, ParameterError, Vector, VectorError,
+};
 
 const SVS: &str = "SVS-VAMANA";
 const COMPRESSIONS: [&str; 6] = ["LVQ8", "LVQ4", "LVQ4x4", "LVQ4x8", "LeanVec4x8", "LeanVec8x8"];
@@ -11,6 +13,9 @@ const COMPRESSIONS: [&str; 6] = ["LVQ8", "LVQ4", "LVQ4x4", "LVQ4x8", "LeanVec4x8
 pub(crate) struct VectorField {
     /// As FT.CREATE names it. SVS-VAMANA is built as HNSW.
     pub algorithm_name: &'static str,
+    /// TYPE: what clients send.
+    pub element: ElementType,
+    /// What the index keeps. With COMPRESSION its elements are smaller.
     pub format: Format,
     pub algorithm: Algorithm,
 }
@@ -21,6 +26,7 @@ struct Parameters {
     dimension: Option<usize>,
     metric: Option<Metric>,
     hnsw: Hnsw,
+    is_compressed: bool,
 }
 
 impl VectorField {
@@ -36,10 +42,17 @@ impl VectorField {
         let element = parameters.element.ok_or_else(|| missing("TYPE"))?;
         let dimension = parameters.dimension.ok_or_else(|| missing("DIM"))?;
         let metric = parameters.metric.ok_or_else(|| missing("DISTANCE_METRIC"))?;
-        let format = Format::new(element, metric, dimension).map_err(|error| out_of_bounds(name, error))?;
+        let kept =
+            if parameters.is_compressed && element == ElementType::Float32 { ElementType::BFloat16 } else { element };
+        let format = Format::new(kept, metric, dimension).map_err(|error| out_of_bounds(name, error))?;
         let algorithm = if name == "FLAT" { Algorithm::Flat } else { Algorithm::Hnsw(parameters.hnsw) };
         FieldIndex::new(format, algorithm).map_err(|error| out_of_bounds(name, error))?;
-        Ok(Self { algorithm_name: name, format, algorithm })
+        Ok(Self { algorithm_name: name, element, format, algorithm })
+    }
+
+    /// Reads a field of a hash, or the parameter of a query.
+    pub fn parse_blob(&self, blob: &[u8]) -> Result<Vector, VectorError> {
+        self.format.parse_blob_of(self.element, blob)
     }
 
     pub fn empty_index(&self) -> FieldIndex {
@@ -90,11 +103,11 @@ impl Parameters {
                 self.hnsw.ef_runtime = words.converted(&title, unsigned)?;
             }
             ("EPSILON", "HNSW" | SVS) => self.hnsw.epsilon = words.converted(&title, float)?,
-            // These say how Redis should allocate or compress. Our pages grow by themselves, and hold whole vectors.
+            // Redis 8 ignores the first two as well. The others tune a trained compression, and ours needs no training.
             ("INITIAL_CAP" | "BLOCK_SIZE", "FLAT" | "HNSW") | ("TRAINING_THRESHOLD" | "REDUCE", SVS) => {
                 words.converted(&title, unsigned)?;
             }
-            ("COMPRESSION", SVS) if COMPRESSIONS.iter().any(|known| words.accept(known)) => {}
+            ("COMPRESSION", SVS) if COMPRESSIONS.iter().any(|known| words.accept(known)) => self.is_compressed = true,
             ("COMPRESSION", SVS) => return Err(unknown()),
             _ => refuse!("Bad arguments for algorithm {algorithm}: {}", shown(word)),
         }

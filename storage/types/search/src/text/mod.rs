@@ -3,6 +3,7 @@
 mod language;
 mod pattern;
 pub(crate) mod phonetic;
+mod simplified;
 mod stop_words;
 mod tokens;
 

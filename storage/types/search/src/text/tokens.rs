@@ -3,6 +3,7 @@
 //! Chinese has no blanks, so each of its characters is a word. `query/chinese.rs` puts them together again.
 
 use super::Language;
+use super::simplified::simplified;
 use std::ops::Range;
 
 /// From a letter, digit or sign of ASCII to the form that is as wide as an ideograph.
@@ -116,22 +117,26 @@ pub(crate) fn fold_into(out: &mut Vec<u8>, token: &[u8], language: Language) {
     if token.iter().all(|byte| byte.is_ascii() && *byte != b'\\') {
         out.extend(token.iter().map(u8::to_ascii_lowercase));
     } else if language.is_chinese() {
-        out.append(&mut fold(&narrow(&unescape(token))));
+        out.append(&mut fold(&plain_forms(&unescape(token))));
     } else {
         out.append(&mut fold(&unescape(token)));
     }
 }
 
-/// With ASCII in place of wide letters and digits.
-fn narrow(mut text: &[u8]) -> Vec<u8> {
-    let mut narrow = Vec::with_capacity(text.len());
-    while let [first, ..] = *text {
-        let (byte, length) =
-            if let Some(Wide::Letter(letter)) = Wide::at_start_of(text) { (letter, WIDE_BYTES) } else { (first, 1) };
-        narrow.push(byte);
-        text = &text[length..];
+/// With ASCII in place of wide letters and digits, and with simplified characters in place of traditional ones.
+fn plain_forms(mut text: &[u8]) -> Vec<u8> {
+    let mut plain = Vec::with_capacity(text.len());
+    while !text.is_empty() {
+        let wide = Wide::at_start_of(text);
+        let (character, rest) = text.split_at(if wide.is_some() { WIDE_BYTES } else { 1 });
+        match wide {
+            Some(Wide::Letter(letter)) => plain.push(letter),
+            Some(Wide::Ideograph) => plain.extend_from_slice(simplified(character).unwrap_or(character)),
+            Some(Wide::Punctuation) | None => plain.extend_from_slice(character),
+        }
+        text = rest;
     }
-    narrow
+    plain
 }
 
 /// In small letters. Bytes that are no UTF-8 stay.

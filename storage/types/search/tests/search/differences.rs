@@ -130,7 +130,7 @@ fn a_cursor_keeps_its_rows_after_the_keys_are_gone() {
     };
     assert_eq!(ask("FT.AGGREGATE i * LOAD 1 n WITHCURSOR COUNT 1"), "[[:1, [n, 1]], :1]");
     ask("FT.DROPINDEX i DD");
-    assert_eq!(ask("FT.CURSOR READ i 1 COUNT 2"), "[[:0, [n, 2], [n, 3]], :0]");
+    assert_eq!(ask("FT.CURSOR READ i 1 COUNT 2"), "[[:1, [n, 2], [n, 3]], :0]");
     assert_eq!(ask("FT.CURSOR READ i 1"), "-Cursor not found");
 }
 
@@ -180,4 +180,50 @@ fn a_word_for_fields_without_stems_gets_none() {
     let mut node = Node::after("FT.CREATE i SCHEMA t TEXT u TEXT NOSTEM\nHSET a t run u run");
     assert_eq!(node.ask("FT.SEARCH i @t:running NOCONTENT"), "[:1, a]");
     assert_eq!(node.ask("FT.SEARCH i @u:running NOCONTENT"), "[:0]");
+}
+
+#[test]
+fn traditional_and_simplified_characters_find_each_other() {
+    let mut node = Node::after("FT.CREATE i LANGUAGE chinese SCHEMA t TEXT\nHSET a t 那时的苹果\nHSET b t 那時的蘋果");
+    for query in ["苹果", "蘋果", "那時*"] {
+        assert_eq!(node.ask(&format!("FT.SEARCH i {query} NOCONTENT")), "[:2, a, b]", "{query}");
+    }
+    let marked = "那時的<b>蘋果</b>".as_bytes().escape_ascii();
+    assert_eq!(node.ask("FT.SEARCH i 苹果 INKEYS 1 b HIGHLIGHT"), format!("[:1, b, [t, {marked}]]"));
+}
+
+/// RediSearch 8.4 has these totals. In RESP3, 2.10 has those of RESP2.
+#[test]
+fn the_total_of_rows_that_stream_is_their_number_in_resp3() {
+    let mut node = Node::after("FT.CREATE i SCHEMA n NUMERIC\nHSET a n 1\nHSET b n 2\nHSET c n 3");
+    for (steps, total) in
+        [("", 3), ("LIMIT 0 2", 2), ("LIMIT 1 1", 2), ("WITHCURSOR COUNT 2", 2), ("SORTBY 1 @n MAX 1", 3)]
+    {
+        let reply = node.ask_as(&format!("FT.AGGREGATE i * {steps}"), Protocol::Resp3, Spread::Whole);
+        assert!(reply.contains(&format!("+\"total_results\" => :{total},")), "{steps}: {reply}");
+    }
+}
+
+#[test]
+fn the_explanation_of_a_normalized_score_ends_in_that_score() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT NOSTEM\nHSET a t shoe\nHSET b t \"shoe rack shoe horn\"");
+    let reply = node.ask("FT.SEARCH i shoe NOCONTENT WITHSCORES EXPLAINSCORE SCORER BM25STD.NORM");
+    assert!(reply.contains("Final BM25STD.NORM: 0.89 = Original Score: 0.21 / Max Score: 0.24"), "{reply}");
+}
+
+#[test]
+fn compression_halves_the_vectors_of_an_index() {
+    let bytes_and_reply = |options: &str| {
+        let mut node = Node::after(&format!(
+            "FT.CREATE i SCHEMA v VECTOR SVS-VAMANA {options} TYPE FLOAT32 DIM 512 DISTANCE_METRIC L2"
+        ));
+        (0..100u8).for_each(|key| drop(node.ask(&format!("HSET k{key} v {}", blob(&[key.into(); 512])))));
+        let nearest =
+            node.ask(&format!("FT.SEARCH i \"*=>[KNN 2 @v $b]\" NOCONTENT PARAMS 2 b {} DIALECT 2", blob(&[7.3; 512])));
+        assert_eq!(nearest, "[:2, k7, k8]");
+        (node.indexes[&b"i"[..]].bytes(), node.ask("FT.INFO i"))
+    };
+    let ((whole, _), (halved, info)) = (bytes_and_reply("6"), bytes_and_reply("8 COMPRESSION LVQ8"));
+    assert!(halved * 3 < whole * 2, "{halved} of {whole}");
+    assert!(info.contains("+FLOAT32") && info.contains("+compression, +BFLOAT16"), "{info}");
 }

@@ -199,6 +199,15 @@ impl Format {
         Ok(self.prepare(blob.to_vec()))
     }
 
+    /// The same for a blob of another type, whose elements are rounded to this format's.
+    pub fn parse_blob_of(&self, element: ElementType, blob: &[u8]) -> Result<Vector, VectorError> {
+        let expected = self.dimension * element.bytes();
+        if blob.len() != expected {
+            return Err(VectorError::BlobSize { given: blob.len(), expected });
+        }
+        if element == self.element { self.parse_blob(blob) } else { self.parse_numbers(&element.decode(blob)) }
+    }
+
     /// Reads the numbers of a JSON array.
     pub fn parse_numbers(&self, numbers: &[f64]) -> Result<Vector, VectorError> {
         if numbers.len() != self.dimension {
