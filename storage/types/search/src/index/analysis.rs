@@ -3,6 +3,7 @@
 use super::occurrences::Occurrence;
 use crate::schema::{Definition, Field, TextMask};
 use crate::text::{Language, SOUND_MARK, STEM_MARK, Tokens, fold_into, phonetic};
+use std::borrow::Cow;
 
 /// The words between two values of one field, so that no phrase spans them. It is Redis's MULTI_TEXT_SLOP.
 const GAP_BETWEEN_VALUES: u32 = 99;
@@ -10,8 +11,27 @@ const GAP_BETWEEN_VALUES: u32 = 99;
 /// As in Redis, a stem gets only a fifth of its field's weight, but at least 1.
 const STEM_WEIGHT_DIVISOR: u32 = 5;
 
-/// Hears of a term, its occurrences, and whether it is a word of the text.
-pub(super) type TermVisit<'a> = &'a mut dyn FnMut(&[u8], &[Occurrence], bool);
+/// Takes the terms of a document.
+pub(super) trait Terms {
+    /// Returns what the index remembers of the term's stem.
+    fn add(&mut self, term: &[u8], occurrences: &[Occurrence], is_word: bool) -> &mut KnownStem;
+}
+
+/// A word's stem in the language in which it was last indexed. Most stems begin their word, and stemming is slow.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct KnownStem(Option<(Language, u8)>);
+
+impl KnownStem {
+    fn of<'w>(&mut self, word: &'w [u8], language: Language) -> Option<Cow<'w, [u8]>> {
+        if let Some((_, length)) = self.0.filter(|(known, _)| *known == language) {
+            return Some(Cow::Borrowed(&word[..length.into()]));
+        }
+        let stem = language.stem(word)?;
+        let length = u8::try_from(stem.len()).ok().filter(|_| word.starts_with(stem.as_bytes()));
+        self.0 = length.map(|length| (language, length));
+        Some(Cow::Owned(stem.into_owned().into_bytes()))
+    }
+}
 
 pub(super) struct Analysis<'a> {
     definition: &'a Definition,
@@ -61,17 +81,17 @@ impl<'a> Analysis<'a> {
         self.words.note(start, Occurrence { position: self.position, ..occurrence });
     }
 
-    /// Visits each word once, then each stem and each sound.
-    pub fn finish(self, visit: TermVisit<'_>) {
+    /// Adds each word once, then each stem and each sound.
+    pub fn finish(self, terms: &mut impl Terms) {
         let mut derived = Tally::default();
         self.words.each_term(&mut |word, occurrences| {
-            visit(word, occurrences, true);
+            let known = terms.add(word, occurrences, true);
             let is_in = |fields: TextMask| occurrences.iter().any(|occurrence| fields >> occurrence.field & 1 == 1);
             if word.len() >= self.stem_length_min
                 && is_in(self.stemmed_fields)
-                && let Some(stem) = self.language.stem(word).filter(|stem| stem.as_bytes() != word)
+                && let Some(stem) = known.of(word, self.language).filter(|stem| **stem != *word)
             {
-                derived.derive(STEM_MARK, stem.as_bytes(), occurrences, self.stemmed_fields);
+                derived.derive(STEM_MARK, &stem, occurrences, self.stemmed_fields);
             }
             if is_in(self.phonetic_fields)
                 && let Some(code) = phonetic::code(word)
@@ -79,7 +99,7 @@ impl<'a> Analysis<'a> {
                 derived.derive(SOUND_MARK, &code, occurrences, self.phonetic_fields);
             }
         });
-        derived.each_term(&mut |term, occurrences| visit(term, occurrences, false));
+        derived.each_term(&mut |term, occurrences| _ = terms.add(term, occurrences, false));
     }
 }
 

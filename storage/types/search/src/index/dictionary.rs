@@ -1,5 +1,6 @@
 //! The terms of all text fields, or of one tag field, with their postings.
 
+use super::analysis::KnownStem;
 use super::numbering::Numbering;
 use crate::budget::{Budget, Stop};
 use crate::collections::{Bytes, Doc, Postings, Tree};
@@ -28,6 +29,7 @@ pub(crate) struct Dictionary {
 pub(crate) struct Term {
     pub word: Bytes,
     pub postings: Postings,
+    stem: KnownStem,
 }
 
 pub(crate) type Visit<'v, 'a> = &'v mut dyn FnMut(&'a Term) -> ControlFlow<()>;
@@ -90,17 +92,26 @@ impl Dictionary {
         self.terms.iter().map(|(number, term)| (*number, term))
     }
 
-    /// Adds or replaces a posting, and returns the term's number. `old` are the ascending numbers of the document's terms so far.
-    pub fn put(&mut self, word: &[u8], (doc, old): (Doc, &[u32]), payload: &[u8], scratch: &mut Vec<u8>) -> u32 {
+    /// Adds or replaces a posting, and returns the term's number and stem. `old` are the ascending numbers of the document's terms so far.
+    pub fn put(
+        &mut self,
+        word: &[u8],
+        (doc, old): (Doc, &[u32]),
+        payload: &[u8],
+        scratch: &mut Vec<u8>,
+    ) -> (u32, &mut KnownStem) {
         let word = Bytes::new(word);
         let number = self.numbers.get(&word).copied().unwrap_or_else(|| self.add_term(word));
-        if old.binary_search(&number).is_err() {
-            self.change(number, |postings| postings.insert(doc, payload, scratch));
-            self.postings += 1;
-        } else if !payload.is_empty() {
-            self.change(number, |postings| postings.replace(doc, payload, scratch));
-        }
-        number
+        let is_new = old.binary_search(&number).is_err();
+        self.postings += usize::from(is_new);
+        let term = self.change(number, |postings| {
+            if is_new {
+                postings.insert(doc, payload, scratch);
+            } else if !payload.is_empty() {
+                postings.replace(doc, payload, scratch);
+            }
+        });
+        (number, &mut term.stem)
     }
 
     /// Removes a document from its `old` terms, except those that it keeps. Both lists ascend.
@@ -112,18 +123,17 @@ impl Dictionary {
 
     fn remove(&mut self, number: u32, doc: Doc, scratch: &mut Vec<u8>) {
         self.postings -= 1;
-        if self.change(number, |postings| postings.remove(doc, scratch)) == 0 {
+        if self.change(number, |postings| postings.remove(doc, scratch)).postings.len() == 0 {
             self.remove_term(number);
         }
     }
 
-    /// Returns the new count of postings.
-    fn change(&mut self, number: u32, change: impl FnOnce(&mut Postings)) -> usize {
-        let postings = &mut self.terms.get_mut(&number).expect("the number is a term's").postings;
-        self.term_bytes -= postings.heap_bytes();
-        change(postings);
-        self.term_bytes += postings.heap_bytes();
-        postings.len()
+    fn change(&mut self, number: u32, change: impl FnOnce(&mut Postings)) -> &mut Term {
+        let term = self.terms.get_mut(&number).expect("the number is a term's");
+        self.term_bytes -= term.postings.heap_bytes();
+        change(&mut term.postings);
+        self.term_bytes += term.postings.heap_bytes();
+        term
     }
 
     fn add_term(&mut self, word: Bytes) -> u32 {
@@ -135,12 +145,12 @@ impl Dictionary {
         }
         self.term_bytes += word.heap_bytes();
         self.numbers.insert(word.clone(), number);
-        self.terms.insert(number, Term { word, postings: Postings::default() });
+        self.terms.insert(number, Term { word, postings: Postings::default(), stem: KnownStem::default() });
         number
     }
 
     fn remove_term(&mut self, number: u32) {
-        let Term { word, postings } = self.terms.remove(&number).expect("the number is a term's");
+        let Term { word, postings, .. } = self.terms.remove(&number).expect("the number is a term's");
         if let Some(tree) = &mut self.suffixes {
             for suffix in suffixes(&word) {
                 tree.remove(&(suffix, number));

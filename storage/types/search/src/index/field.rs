@@ -121,7 +121,7 @@ impl Values {
 fn replace_tags(dictionary: &mut Dictionary, doc: Doc, old: &[u8], tags: &[Vec<u8>]) -> Vec<u32> {
     let old: Vec<u32> = varint::read_ascending(old).collect();
     let mut scratch = Vec::new();
-    let mut numbers: Vec<u32> = tags.iter().map(|tag| dictionary.put(tag, (doc, &old), &[], &mut scratch)).collect();
+    let mut numbers: Vec<u32> = tags.iter().map(|tag| dictionary.put(tag, (doc, &old), &[], &mut scratch).0).collect();
     numbers.sort_unstable();
     dictionary.remove_all((doc, &old), &numbers, &mut scratch);
     numbers

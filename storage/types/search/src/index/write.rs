@@ -1,13 +1,13 @@
 //! Adds, replaces and removes documents. The work grows with the document, and with the logarithm of the index.
 
-use super::Index;
-use super::analysis::Analysis;
+use super::analysis::{Analysis, KnownStem, Terms};
 use super::document::{Document, NEVER, Section};
 use super::extract::{Failure, Inputs, Parsed};
-use super::occurrences;
+use super::occurrences::{self, Occurrence};
+use super::{Dictionary, Index};
 use crate::collections::{Bytes, Doc, Key, varint};
 use crate::content::Content;
-use crate::schema::Definition;
+use crate::schema::{Definition, Options};
 use crate::text::fold_for_sorting;
 use std::sync::Arc;
 use xxhash_rust::xxh3::xxh3_64;
@@ -162,15 +162,11 @@ impl Index {
         for (field, input) in self.definition.fields.iter().zip(&inputs.fields).filter(|(field, _)| field.is_indexed) {
             analysis.add_field(field, &input.texts);
         }
-        let (mut numbers, mut payload, mut scratch) = (Vec::new(), Vec::new(), Vec::new());
-        analysis.finish(&mut |term, found, is_word| {
-            payload.clear();
-            let frequency = occurrences::write(&mut payload, found, self.definition.options);
-            document.length = document.length.saturating_add(if is_word { frequency } else { 0 });
-            document.frequency_max = document.frequency_max.max(frequency);
-            numbers.push(self.text.put(term, doc, &payload, &mut scratch));
-        });
-        numbers
+        let (dictionary, options) = (&mut self.text, self.definition.options);
+        let (numbers, payload, scratch) = Default::default();
+        let mut writer = TextWriter { dictionary, options, doc, document, numbers, payload, scratch };
+        analysis.finish(&mut writer);
+        writer.numbers
     }
 
     fn list(&mut self, doc: Doc, document: Document) {
@@ -192,6 +188,29 @@ impl Index {
         }
         self.length -= u64::from(document.length);
         self.document_bytes -= document.heap_bytes();
+    }
+}
+
+/// Writes the postings of one document, and adds up its lengths.
+struct TextWriter<'a> {
+    dictionary: &'a mut Dictionary,
+    options: Options,
+    doc: (Doc, &'a [u32]),
+    document: &'a mut Document,
+    numbers: Vec<u32>,
+    payload: Vec<u8>,
+    scratch: Vec<u8>,
+}
+
+impl Terms for TextWriter<'_> {
+    fn add(&mut self, term: &[u8], found: &[Occurrence], is_word: bool) -> &mut KnownStem {
+        self.payload.clear();
+        let frequency = occurrences::write(&mut self.payload, found, self.options);
+        self.document.length = self.document.length.saturating_add(if is_word { frequency } else { 0 });
+        self.document.frequency_max = self.document.frequency_max.max(frequency);
+        let (number, stem) = self.dictionary.put(term, self.doc, &self.payload, &mut self.scratch);
+        self.numbers.push(number);
+        stem
     }
 }
 

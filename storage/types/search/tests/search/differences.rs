@@ -28,6 +28,14 @@ fn text_is_split_and_folded_as_the_manual_says() {
 }
 
 #[test]
+fn a_word_has_its_stem_in_each_language() {
+    let documents =
+        "HSET a t kinder l english\nHSET b t kinder l german\nHSET c t kinder l german\nHSET d t kinder l english";
+    let mut node = Node::after(&format!("FT.CREATE i LANGUAGE_FIELD l SCHEMA t TEXT\n{documents}"));
+    assert_eq!(node.ask("FT.SEARCH i kindern NOCONTENT LANGUAGE german"), "[:2, b, c]");
+}
+
+#[test]
 fn chinese_is_found_by_words_prefixes_and_synonyms() {
     let documents =
         "HSET a t 黑色的智能手机，苹果ｉＰｈｏｎｅ l chinese\nHSET b t 果苹色黑 l chinese\nFT.SYNUPDATE i g 电话 手机";
