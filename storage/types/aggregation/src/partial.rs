@@ -41,7 +41,7 @@ struct Passed {
     values: Vec<Value>,
 }
 
-/// The run of one part. Its rows come in the order of their keys. After an error it must be dropped.
+/// The run of one part. Its rows come in the order of their keys, unless [any will do](Pipeline::groups_any_order). After an error it must be dropped.
 #[derive(Debug)]
 pub struct PartRun {
     run: Run,

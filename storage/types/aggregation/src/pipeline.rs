@@ -72,6 +72,12 @@ impl Pipeline {
         self.steps.iter().all(|step| step.is_stateless() || matches!(step, Step::Limit(window) if window.count > 0))
     }
 
+    /// Whether a [part](Self::start_part) may take its rows in any order, if they have only texts and numbers.
+    #[must_use]
+    pub fn groups_any_order(&self) -> bool {
+        matches!(self.steps.first(), Some(Step::Group(grouping)) if grouping.takes_any_order())
+    }
+
     /// No rows yet, with the columns of its result.
     #[must_use]
     pub fn no_rows(&self) -> Rows {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::distinct::Distinct;
-use super::reducer::{Dice, Reducer, State};
+use super::reducer::{Dice, Reducer, Reduction, State};
 use super::{Origin, Receiver};
 use crate::budget::{BYTES_PER_UNIT, Budget};
 use crate::error::{Result, misfit};
@@ -44,6 +44,13 @@ impl Grouping {
 
     pub(crate) fn set_seed(&mut self, seed: u64) {
         self.dice = Dice::new(seed);
+    }
+
+    pub(crate) fn takes_any_order(&self) -> bool {
+        !self
+            .reducers
+            .iter()
+            .any(|it| matches!(it.reduction, Reduction::List | Reduction::First | Reduction::Sample(_)))
     }
 
     /// The number of groups.
@@ -91,6 +98,9 @@ impl Grouping {
             self.origins.push(Origin::new(origin));
             budget.keep(self.origins[group].bytes() + self.reducers.iter().map(Reducer::state_bytes).sum::<usize>())?;
             self.states.extend(self.reducers.iter().map(Reducer::start));
+        } else if self.origins[group].follows(origin) {
+            // It is no longer than the old one, whose bytes are counted.
+            self.origins[group] = Origin::new(origin);
         }
         Ok(group * self.reducers.len())
     }

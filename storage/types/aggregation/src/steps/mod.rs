@@ -31,6 +31,11 @@ impl Origin {
         Self(key.into())
     }
 
+    #[inline]
+    pub(crate) fn follows(&self, key: &[u8]) -> bool {
+        (self.0.len(), &self.0[..]) > (key.len(), key)
+    }
+
     pub(crate) fn bytes(&self) -> usize {
         size_of::<Self>() + self.0.heap_bytes()
     }

@@ -44,7 +44,13 @@ impl From<&[u8]> for Text {
             return Self(Form::Shared(text.into()));
         }
         let mut bytes = [0; INLINE_MAX];
-        bytes[..text.len()].copy_from_slice(text);
+        if text.len() <= size_of::<u64>() {
+            // One store of a word can be read back at once. The single bytes of a short copy cannot.
+            let word = text.iter().rev().fold(0, |word, byte| word << u8::BITS | u64::from(*byte));
+            bytes[..size_of::<u64>()].copy_from_slice(&word.to_le_bytes());
+        } else {
+            bytes[..text.len()].copy_from_slice(text);
+        }
         Self(Form::Inline { length: text.len() as u8, bytes })
     }
 }

@@ -32,7 +32,11 @@ impl Matches {
 
     /// In the order of their numbers.
     pub fn documents<'a>(&self, index: &'a Index) -> impl Iterator<Item = (Doc, &'a Document)> {
-        let (mut documents, mut from) = (Finger::new(&index.documents), 1);
+        self.documents_from(1, index)
+    }
+
+    pub fn documents_from<'a>(&self, mut from: Doc, index: &'a Index) -> impl Iterator<Item = (Doc, &'a Document)> {
+        let mut documents = Finger::new(&index.documents);
         std::iter::from_fn(move || {
             loop {
                 let least = if self.is_inverted { from } else { self.docs.first_from(from) };

@@ -208,6 +208,12 @@ impl Columns {
         Ok(())
     }
 
+    /// The same for a row without content. `out` has a place for each column.
+    #[inline]
+    pub fn read_in_place(&self, row: RowSource<'_>, out: &mut [Value]) {
+        self.columns.iter().zip(out).for_each(|(column, value)| *value = self.recorded(column, row));
+    }
+
     /// The value of the only column, which needs no content.
     #[inline]
     pub fn read_recorded(&self, row: RowSource<'_>) -> Value {

@@ -33,11 +33,13 @@ pub(super) struct Choice<'a> {
     pub wants_payloads: bool,
     /// For a page of a cursor: only later keys are kept.
     pub after: Option<&'a Key>,
+    /// All matches are kept, and they need not come in their order.
+    pub takes_any_order: bool,
 }
 
 impl Choice<'_> {
     pub fn new(order: Order, count: usize) -> Self {
-        Self { order, count, sort_key: None, hybrid: None, wants_payloads: false, after: None }
+        Self { order, count, sort_key: None, hybrid: None, wants_payloads: false, after: None, takes_any_order: false }
     }
 }
 
@@ -96,6 +98,10 @@ impl<'a> Collector<'a> {
         let (Choice { order, count, sort_key, wants_payloads, .. }, index) = (self.choice, self.view.index);
         self.queue.list.total = matches.len() as u64;
         if count == 0 {
+            return Ok(());
+        }
+        if self.choice.takes_any_order {
+            self.queue.walk = Some(KeyWalk::in_any_order(matches));
             return Ok(());
         }
         if matches!(order, Order::Key) && !wants_payloads && KeyWalk::suits(&matches, index) {

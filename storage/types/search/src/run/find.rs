@@ -132,7 +132,9 @@ impl<'a> Finder<'a> {
             Some(nearest) => self.share_of(nearest.count),
             None => aggregate.flow.pipeline.input_rows_max().unwrap_or(ALL),
         };
-        self.collect(&aggregate.selection, Choice::new(Order::of_aggregate(aggregate), count), budget)
+        let takes_any_order = self.request.groups_in_any_order(aggregate) && self.scope.merge != Merge::ByKey;
+        let choice = Choice { takes_any_order, ..Choice::new(Order::of_aggregate(aggregate), count) };
+        self.collect(&aggregate.selection, choice, budget)
     }
 
     /// How many of the `count` nearest this index sends.

@@ -98,11 +98,14 @@ impl Hits {
         Ok(hits)
     }
 
-    fn sink_for(&self, Aggregate { flow, .. }: &Aggregate) -> Option<Sink> {
+    fn sink_for(&self, aggregate: &Aggregate) -> Option<Sink> {
+        let flow = &aggregate.flow;
+        let part = || Some(Sink::Part(Reduction::new(flow, self.request.seed, self.memory.left())));
         match (self.request.extent(), self.merge) {
             (Some(Extent::Page(_)), Merge::Alone | Merge::Disjoint) | (Some(Extent::Reduced), Merge::Disjoint) => {
-                Some(Sink::Part(Reduction::new(flow, self.request.seed, self.memory.left())))
+                part()
             }
+            (_, Merge::Alone) if self.request.groups_in_any_order(aggregate) => part(),
             (Some(Extent::Count(_)), _) | (_, Merge::Disjoint | Merge::ByKey) => None,
             (_, Merge::Alone) => Some(Sink::Whole(Feeder::new(flow, self.request.seed, self.memory))),
         }
@@ -275,13 +278,12 @@ impl Hits {
 
     /// Passes the rest of the walk straight into the pipeline, without making hits of it.
     fn feed_walk(&mut self, columns: &Columns, index: &Index, budget: &mut Budget<'_>) -> Result<()> {
-        let mut values = Vec::new();
+        let mut values = vec![Value::Missing; columns.len()];
         while self.sink.is_some() && !self.is_satisfied() {
             let batch = self.walk_on(index, budget)?;
             for &(doc, document) in &batch {
                 let row = RowSource { index, doc, document, content: None, terms: None, now_ms: self.now_ms };
-                values.clear();
-                columns.read(row, &mut values, budget, self.memory)?;
+                columns.read_in_place(row, &mut values);
                 self.pager.iter_mut().for_each(|pager| pager.note_match(&document.key));
                 self.sink.iter_mut().try_for_each(|sink| sink.push(&document.key, &mut values, 0.0, budget))?;
                 if self.is_satisfied() {

@@ -55,6 +55,13 @@ impl Request {
         self.portion.as_ref().map(|portion| &portion.0)
     }
 
+    /// Whether its rows go straight from the index into groups, which are put into the order of their first keys afterwards.
+    pub(super) fn groups_in_any_order(&self, Aggregate { flow, .. }: &Aggregate) -> bool {
+        matches!(self.extent(), Some(Extent::Reduced))
+            && flow.pipeline.groups_any_order()
+            && !flow.columns.needs_content()
+    }
+
     /// Gives all parts to `run`. Returns the key up to which they are complete, unless they have all matches.
     pub(super) fn merge_portions(
         &self,

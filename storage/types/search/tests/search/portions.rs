@@ -93,6 +93,18 @@ fn pages_give_the_batches_of_one_run() {
 }
 
 #[test]
+fn groups_do_not_depend_on_the_order_in_which_documents_came() {
+    let document = |key: usize| format!("\nHSET k{key} g g{} n {}", key % 7, 1.1_f64.powi(key as i32) / 3.0);
+    let documents: String = (0..300).map(|turn| document(turn * 77 % 300)).collect();
+    let node = Node::after(&format!("FT.CREATE i SCHEMA g TAG SORTABLE n NUMERIC SORTABLE{documents}"));
+    for reducer in ["COUNT 0", "SUM 1 @n", "STDDEV 1 @n", "QUANTILE 2 @n 0.3", "FIRST_VALUE 1 @n", "TOLIST 1 @n"] {
+        for query in ["*", "\"@n:[5 inf]\"", "-@g:{g3}"] {
+            assert_same(&node, &format!("FT.AGGREGATE i {query} GROUPBY 1 @g REDUCE {reducer}"));
+        }
+    }
+}
+
+#[test]
 fn neither_memory_nor_the_bytes_of_parts_grow_with_the_documents() {
     let nodes = [300, 3000].map(|count| {
         let mut node = catalogue(count);
