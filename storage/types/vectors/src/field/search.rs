@@ -23,6 +23,8 @@ const RADIUS_WIDTH_MIN: usize = 32;
 const DISTINCT_WIDTH_MAX: usize = 32;
 /// Under IP the best cluster is often no neighbour of the second best. So the last upper layer is searched with so many nodes in view.
 const INNER_PRODUCT_DESCENT_WIDTH: usize = 6;
+/// Under IP the best of a dense cluster lie at its edge, far from one another. So a walk keeps this many more documents in view.
+const INNER_PRODUCT_EXTRA_WIDTH: usize = 32;
 /// A guide remembers about two to the power of this many distances.
 const REMEMBERED_BITS: u32 = 6;
 /// A node that is reached by a link is seldom in the cache, and passes through two heaps.
@@ -58,7 +60,8 @@ impl FieldIndex {
             return Ok(Vec::new());
         }
         let mut search = Search::new(self, query, filter, work);
-        let width = self.hnsw().map(|hnsw| ef.unwrap_or(hnsw.ef_runtime).max(k));
+        let extra = if self.format().metric() == Metric::InnerProduct { INNER_PRODUCT_EXTRA_WIDTH } else { 0 };
+        let width = self.hnsw().map(|hnsw| ef.unwrap_or(hnsw.ef_runtime).max(k).saturating_add(extra));
         if let Some(width) = width.filter(|width| self.is_worth_a_walk(*width)) {
             let mut found = Found::new(width, u64::MAX);
             // A walk that ends with room left has run out of links, and may have missed documents.

@@ -104,7 +104,7 @@ fn a_walk_finds_radii_filtered_documents_and_the_best_of_several_vectors() {
         let hits = index.nearest(&query, 4, None, &|document| document % modulus == 0, &mut |_| true).unwrap();
         assert!(hits.iter().eq(truth.iter().filter(|hit| hit.document % modulus == 0).take(4)));
     }
-    let [walked, scanned] = [10, usize::MAX].map(|ef| {
+    let [walked, scanned] = [1, usize::MAX].map(|ef| {
         let mut steps = 0;
         let mut count = |more| {
             steps += more;

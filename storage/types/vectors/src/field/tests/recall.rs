@@ -4,7 +4,7 @@ use super::*;
 
 const COUNT: u32 = 700;
 
-/// The share of the hits that are as near as the true fifth, with no more than five in view.
+/// The share of the hits that are as near as the true fifth, with the least `EF_RUNTIME`.
 fn narrow_recall(metric: Metric, point: fn(u32) -> Vec<f32>) -> f64 {
     let mut index = empty(metric, SMALL_GRAPH);
     for document in 0..COUNT {
@@ -42,7 +42,7 @@ fn repeated(seed: u32) -> Vec<f32> {
 fn each_metric_finds_unequal_clustered_and_repeated_vectors() {
     let recalls = Metric::ALL.map(|metric| [unequal, clustered, repeated].map(|point| narrow_recall(metric, point)));
     // For L2, IP and COSINE. Nothing is random, and each is 0.02 below what the graph finds.
-    let floors = [[0.85, 0.65, 0.80], [0.95, 0.87, 0.86], [0.92, 0.84, 0.83]];
+    let floors = [[0.85, 0.65, 0.80], [0.98, 0.96, 0.98], [0.92, 0.84, 0.83]];
     let mut pairs = recalls.as_flattened().iter().zip(floors.as_flattened());
     assert!(pairs.all(|(recall, floor)| recall >= floor), "{recalls:.2?}");
 }
