@@ -62,7 +62,7 @@ fn a_cursor_reads_on_from_its_last_key_whatever_has_changed() {
     for request in ["MULTI", "HSET d:9 n 99", &format!("{next} COUNT 9")] {
         ask_ok(&mut client, request);
     }
-    assert_eq!(ask(&mut client, "EXEC"), "0 0 n 6 n 7 n 8 n 99 0");
+    assert_eq!(ask(&mut client, "EXEC"), "0 1 n 6 n 7 n 8 n 99 0");
     assert_eq!(info_number(&mut client, "search_global_total"), 0);
 }
 
@@ -123,4 +123,16 @@ fn a_script_with_a_query_begins_only_when_the_indexes_have_caught_up() {
     let reply = ask(&mut client, &["EVAL", script, "0"]);
     assert!(info_field(&reply, "search_queued_bytes").parse::<usize>().unwrap() <= 16 << 10, "{reply}");
     assert_eq!(info_field(&reply, "found"), "1000");
+}
+
+#[test]
+fn a_number_whose_scan_was_skipped_is_read_from_its_key() {
+    let (_server, mut client) = catalogue(0, 0);
+    for request in
+        ["HSET d:1 n 1 m 10", "HSET d:2 n 2 m 9", "FT.SEARCH i *", "FT.ALTER i SKIPINITIALSCAN SCHEMA ADD m NUMERIC"]
+    {
+        ask_ok(&mut client, request);
+    }
+    assert_eq!(ask(&mut client, "FT.SEARCH i * SORTBY m RETURN 1 m"), "2 d:2 m 9 d:1 m 10");
+    assert_eq!(ask(&mut client, "FT.AGGREGATE i * GROUPBY 0 REDUCE SUM 1 @m AS s"), "1 s 19");
 }

@@ -90,6 +90,9 @@ fn operand(value: &Value) -> Result<f64> {
 }
 
 fn equals(left: &Value, right: &Value) -> bool {
+    if let (Some(left), Some(right)) = (left.as_text(), right.as_text()) {
+        return left == right;
+    }
     match (left.plain(), right.plain()) {
         (Value::Number(number), other) | (other, Value::Number(number)) => other.to_number() == Some(*number),
         (left, right) => left.order(right).is_eq(),

@@ -167,5 +167,5 @@ impl Grouping {
 
 fn key_part(value: &Value, choice: usize) -> Value {
     let part = if let Value::Array(elements) = value { elements.get(choice) } else { Some(value) };
-    part.filter(|part| !part.is_missing()).cloned().unwrap_or(Value::Null)
+    part.filter(|part| !matches!(part.plain(), Value::Missing | Value::Null)).cloned().unwrap_or(Value::Null)
 }

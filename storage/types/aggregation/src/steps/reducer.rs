@@ -202,7 +202,7 @@ impl Reducer {
 }
 
 impl State {
-    /// The reducer's result. A group without numbers gives 0.
+    /// The reducer's result. A group without numbers has the sum NaN, and infinite extremes.
     pub(super) fn finish(self) -> Value {
         match self {
             Self::Count(rows) => Value::Number(rows),

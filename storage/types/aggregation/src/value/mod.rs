@@ -30,7 +30,7 @@ pub enum Value {
     Array(Arc<[Value]>),
     /// Names with values: a document's fields for `LOAD *`, or a JSON object for `FORMAT EXPAND`.
     Map(Arc<[(Text, Value)]>),
-    /// What a JSON path has matched, from dialect 3 on.
+    /// What a JSON path has matched, from dialect 3 on, or a number with its [spelling](Value::spelling).
     Matches(Arc<Matches>),
 }
 
@@ -85,10 +85,20 @@ impl Value {
         value
     }
 
-    /// The bytes of a text.
+    /// The text from which a number was read, if it is kept. It tells apart long ids that round to one number.
+    pub(crate) fn spelling(&self) -> Option<&Text> {
+        let Self::Matches(matches) = self else { return None };
+        match (&matches.first, &matches.shown) {
+            // JSON's matches are shown as an array.
+            (Self::Number(_), Self::Text(text)) if !text.starts_with(b"[") => Some(text),
+            _ => None,
+        }
+    }
+
+    /// The bytes of a text, or a number's spelling.
     #[must_use]
     pub fn as_text(&self) -> Option<&[u8]> {
-        if let Self::Text(text) = self.plain() { Some(text) } else { None }
+        if let Self::Text(text) = self.plain() { Some(text) } else { self.spelling().map(|text| &text[..]) }
     }
 
     /// A number, or the number that a text spells.
@@ -103,7 +113,7 @@ impl Value {
     pub fn to_text(&self) -> Text {
         match self.plain() {
             Self::Text(text) => text.clone(),
-            Self::Number(number) => format_number(*number).as_str().into(),
+            Self::Number(number) => self.spelling().cloned().unwrap_or_else(|| format_number(*number).as_str().into()),
             Self::Missing | Self::Null | Self::Array(_) | Self::Map(_) | Self::Matches(_) => "".into(),
         }
     }

@@ -15,7 +15,9 @@ impl Value {
     #[must_use]
     pub fn order(&self, other: &Self) -> Ordering {
         match (self.plain(), other.plain()) {
-            (Self::Number(left), Self::Number(right)) => ordered_bits(*left).cmp(&ordered_bits(*right)),
+            (Self::Number(left), Self::Number(right)) => {
+                ordered_bits(*left).cmp(&ordered_bits(*right)).then_with(|| self.as_text().cmp(&other.as_text()))
+            }
             (Self::Text(left), Self::Text(right)) => left.cmp(right),
             (Self::Array(left), Self::Array(right)) => {
                 let elements = left.iter().zip(right.iter()).map(|(left, right)| left.order(right));

@@ -185,8 +185,11 @@ impl<'a> Input<'a> {
         let texts = self.texts.iter();
         Ok(match field.kind {
             FieldKind::Numeric => {
+                // A number beyond the range, such as 1e400, has digits, and `inf` has none.
+                let read =
+                    |text: &[u8]| float(text).filter(|it| it.is_finite() || !text.iter().any(u8::is_ascii_digit));
                 let parse =
-                    |text: &&[u8]| float(text).ok_or_else(|| format!("Invalid numeric value: '{}'", shown(text)));
+                    |text: &&[u8]| read(text).ok_or_else(|| format!("Invalid numeric value: '{}'", shown(text)));
                 let numbers = texts.map(parse).chain(self.numbers.iter().copied().map(Ok));
                 Parsed::Codes(numbers.map(|number| number.map(code_of)).collect::<Result<_, _>>()?)
             }

@@ -1,7 +1,8 @@
 //! The values that a request wants of each hit, and where they come from.
 
-use super::highlight::Highlighter;
+use super::highlight::{Highlighter, Reading};
 use super::options::Options;
+use crate::arguments::float;
 use crate::budget::Budget;
 use crate::collections::Doc;
 use crate::content::{Content, HashFields};
@@ -9,6 +10,7 @@ use crate::error::{Result, refuse};
 use crate::index::{Document, Index, Section, number_of};
 use crate::query::Query;
 use crate::schema::{Definition, Field, KeyKind, Source};
+use crate::text::Language;
 use crate::values::{expanded, of_json};
 use simurgh_aggregation::{Format, Value};
 use simurgh_json::Value as JsonValue;
@@ -28,8 +30,8 @@ pub(super) enum Column {
     Distance(Distance),
     /// A field's first number or its sortable text, from the index.
     Recorded(usize),
-    /// A NUMERIC field of a hash, for steps that compute with its number, while the row shows its text.
-    Written(usize, Arc<Field>),
+    /// A NUMERIC field from a hash, for steps that compute with its number, while the row shows its text.
+    Written(Arc<Field>),
     /// A field of the schema, or any other, from the key.
     Field(Arc<Field>),
     Other(Source),
@@ -123,9 +125,12 @@ impl Columns {
                     is_hash && (field.is_numeric() || field.is_unnormalized) && field.text().is_none();
                 let is_kept_for_sorting =
                     is_for_sorting && (field.is_sortable || field.is_numeric()) && (is_hash || !self.shows_all_matches);
-                let is_recorded = is_kept_as_it_is || is_kept_for_sorting;
-                if is_recorded {
+                // Only the form for sorting cannot be had from the key.
+                let is_complete = position < self.definition.complete_fields || (is_for_sorting && !field.is_numeric());
+                if (is_kept_as_it_is || is_kept_for_sorting) && is_complete {
                     Column::Recorded(position)
+                } else if is_hash && field.is_numeric() {
+                    Column::Written(self.definition.fields[position].clone())
                 } else {
                     Column::Field(self.definition.fields[position].clone())
                 }
@@ -141,7 +146,7 @@ impl Columns {
         if let Column::Recorded(position) = column
             && self.definition.fields[position].is_numeric()
         {
-            return Column::Written(position, self.definition.fields[position].clone());
+            return Column::Written(self.definition.fields[position].clone());
         }
         column
     }
@@ -153,9 +158,7 @@ impl Columns {
     /// The positions of the fields that it takes from the index.
     pub fn indexed_fields(&self) -> impl Iterator<Item = usize> {
         self.columns.iter().filter_map(|column| {
-            if let Column::Recorded(field) | Column::Written(field, _) | Column::Distance(Distance { field, .. }) =
-                column
-            {
+            if let Column::Recorded(field) | Column::Distance(Distance { field, .. }) = column {
                 Some(*field)
             } else {
                 None
@@ -177,8 +180,9 @@ impl Columns {
 
     /// The fields of a hash that it reads, sorted. `None` stands for all.
     pub fn hash_fields(&self) -> Option<Vec<Vec<u8>>> {
-        let mut names: Vec<_> =
-            self.columns.iter().filter_map(Column::source).map(|source| source.text.clone()).collect();
+        let language = self.highlighter.as_ref().and(self.definition.language_field.as_deref());
+        let sources = self.columns.iter().filter_map(Column::source).chain(language);
+        let mut names: Vec<_> = sources.map(|source| source.text.clone()).collect();
         names.sort_unstable();
         names.dedup();
         (!self.columns.iter().any(|column| matches!(column, Column::All))).then_some(names)
@@ -254,29 +258,41 @@ impl Columns {
                 let is_sortable = matches!(column, Column::Field(field) if field.is_sortable);
                 match source.select(document)?[..] {
                     // As in Redis, the only value of a SORTABLE field is in no array.
+                    [JsonValue::Null] if is_sortable && self.shows_all_matches => Value::Missing,
+                    [truth @ JsonValue::Boolean(_)] if is_sortable && self.shows_all_matches => {
+                        Value::text(&truth.to_text())
+                    }
                     [only] if is_sortable && only.container().is_none() => of_json(only),
                     ref matches => self.of_matches(matches, budget, memory)?,
                 }
             }
             (Some(content), None) if matches!(column, Column::All) => {
-                return self.all(content, row.now_ms, budget, memory);
+                return self.all(content, row, budget, memory);
             }
             _ => return Ok(self.recorded(column, row)),
         };
         match (column, &self.highlighter, &value) {
             (Column::Field(field), Some(highlighter), Value::Text(text)) => {
-                highlighter.apply(field, text, budget, memory)
+                highlighter.apply(field, text, self.reading(row)?, budget, memory)
             }
-            (Column::Written(position, _), _, Value::Text(_)) => {
-                Ok(Value::matches(self.recorded(&Column::Recorded(*position), row), value))
+            (Column::Written(_), _, Value::Text(text)) if let Some(number) = float(text) => {
+                Ok(Value::matches(Value::Number(number), value))
             }
             _ => Ok(value),
         }
     }
 
-    fn all(&self, content: &Content, now_ms: i64, budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
+    /// How a hit's texts were indexed and matched.
+    fn reading<'a>(&self, row: RowSource<'a>) -> Result<Reading<'a>> {
+        let source = self.definition.language_field.as_ref().zip(row.content);
+        let name = source.map_or(Ok(None), |(source, content)| source.first_text(content))?;
+        let language = name.and_then(|name| Language::named(&name)).unwrap_or(self.definition.language);
+        Ok(Reading { language, matched: row.terms.filter(|terms| !terms.is_missing()) })
+    }
+
+    fn all(&self, content: &Content, row: RowSource<'_>, budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
         match content {
-            Content::Hash(fields) => self.all_of_hash(fields, now_ms, budget, memory),
+            Content::Hash(fields) => self.all_of_hash(fields, row, budget, memory),
             Content::Json(document) if self.shows_all_matches => {
                 Ok(Value::Map([("$".into(), self.shown(&[document.root()], budget, memory)?)].into()))
             }
@@ -285,13 +301,22 @@ impl Columns {
     }
 
     /// As in Redis, the fields with the language, the score and the payload are left out.
-    fn all_of_hash(&self, fields: &HashFields, now_ms: i64, budget: &mut Budget<'_>, memory: Meter) -> Result<Value> {
+    fn all_of_hash(
+        &self,
+        fields: &HashFields,
+        row: RowSource<'_>,
+        budget: &mut Budget<'_>,
+        memory: Meter,
+    ) -> Result<Value> {
         let is_special = |name: &[u8]| self.definition.special_fields().any(|source| source.text == name);
         let mut members = Vec::new();
-        for found in fields.iter().filter(|field| field.is_live(now_ms) && !is_special(field.name)) {
+        for found in fields.iter().filter(|field| field.is_live(row.now_ms) && !is_special(field.name)) {
             let highlighted = self.highlighter.as_ref().and_then(|highlighter| {
                 let (field, _) = self.definition.text_fields().find(|(field, _)| field.source.text == found.name)?;
-                Some(highlighter.apply(field, found.value, budget, memory))
+                Some(
+                    self.reading(row)
+                        .and_then(|reading| highlighter.apply(field, found.value, reading, budget, memory)),
+                )
             });
             members.push((found.name.into(), highlighted.unwrap_or_else(|| Ok(Value::text(found.value)))?));
         }
@@ -328,7 +353,7 @@ impl Columns {
 impl Column {
     fn source(&self) -> Option<&Source> {
         match self {
-            Self::Field(field) | Self::Written(_, field) => Some(&field.source),
+            Self::Field(field) | Self::Written(field) => Some(&field.source),
             Self::Other(source) => Some(source),
             Self::Key | Self::Late | Self::Terms | Self::Distance(_) | Self::Recorded(_) | Self::All => None,
         }

@@ -7,7 +7,7 @@ use crate::query::{Node, NodeKind};
 use crate::schema::{Definition, Field};
 use crate::text::{
     Language, Pattern, SOUND_MARK, STEM_MARK, StopWords, Tokens, Verdict, fold_into, is_ideograph, is_separator,
-    phonetic,
+    phonetic, shown_term,
 };
 use simurgh_aggregation::Value;
 use simurgh_protocol::meter::Meter;
@@ -119,6 +119,14 @@ struct Match {
     word: usize,
 }
 
+/// What differs between the hits of one query.
+#[derive(Clone, Copy)]
+pub(super) struct Reading<'a> {
+    pub language: Language,
+    /// The terms by which it has matched, if [they are needed](Highlighter::needs_matched_terms).
+    pub matched: Option<&'a Value>,
+}
+
 #[derive(Debug)]
 pub(super) struct Highlighter {
     highlight: Option<Highlight>,
@@ -127,22 +135,24 @@ pub(super) struct Highlighter {
     /// Chinese characters that are wanted only side by side.
     pairs: BTreeSet<Vec<u8>>,
     patterns: Vec<Pattern>,
-    language: Language,
     stop_words: StopWords,
 }
 
 impl Highlighter {
-    pub fn new(
-        highlight: Option<Highlight>,
-        summary: Option<Summary>,
-        root: &Node,
-        language: Language,
-        stop_words: StopWords,
-    ) -> Self {
+    pub fn new(highlight: Option<Highlight>, summary: Option<Summary>, root: &Node, stop_words: StopWords) -> Self {
         let (terms, pairs, patterns) = Default::default();
-        let mut highlighter = Self { highlight, summary, terms, pairs, patterns, language, stop_words };
+        let mut highlighter = Self { highlight, summary, terms, pairs, patterns, stop_words };
         highlighter.want(root);
         highlighter
+    }
+
+    /// Whether a hit may have words of an alternative that it does not meet, as `cat dog` in `(dog zebra)|cat`.
+    pub fn needs_matched_terms(root: &Node) -> bool {
+        let is_choice = |node: &Node| matches!(node.kind, NodeKind::Or(_) | NodeKind::Optional(_));
+        let is_row = |node: &Node| matches!(node.kind, NodeKind::And(_) | NodeKind::Phrase(_));
+        let mut is_needed = false;
+        root.visit_positive(&mut |node| is_needed |= is_choice(node) && node.children().iter().any(is_row));
+        is_needed
     }
 
     fn want(&mut self, node: &Node) {
@@ -177,11 +187,21 @@ impl Highlighter {
         }
     }
 
-    pub fn apply(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>, mut memory: Meter) -> Result<Value> {
+    pub fn apply(
+        &self,
+        field: &Field,
+        text: &[u8],
+        reading: Reading<'_>,
+        budget: &mut Budget<'_>,
+        mut memory: Meter,
+    ) -> Result<Value> {
         let highlight = self.highlight.as_ref().filter(|highlight| is_among(field, &highlight.fields));
         let summary = self.summary.as_ref().filter(|summary| is_among(field, &summary.fields));
-        let matches =
-            if highlight.is_some() || summary.is_some() { self.matches(field, text, budget)? } else { Vec::new() };
+        let matches = if highlight.is_some() || summary.is_some() {
+            self.matches(field, text, reading, budget)?
+        } else {
+            Vec::new()
+        };
         let tag_bytes = highlight.map_or(0, |highlight| highlight.open.len() + highlight.close.len());
         memory.take(matches.len().saturating_mul(tag_bytes + summary.map_or(0, |summary| summary.separator.len())))?;
         let mut out = Vec::new();
@@ -198,27 +218,38 @@ impl Highlighter {
         Ok(Value::text(&out))
     }
 
-    fn matches(&self, field: &Field, text: &[u8], budget: &mut Budget<'_>) -> Result<Vec<Match>> {
+    fn matches(
+        &self,
+        field: &Field,
+        text: &[u8],
+        Reading { language, matched }: Reading<'_>,
+        budget: &mut Budget<'_>,
+    ) -> Result<Vec<Match>> {
         if text.is_empty() && self.terms.contains(text) {
             return Ok(vec![Match { place: 0..0, word: 0 }]);
         }
         let (mut matches, mut term, mut word) = (Vec::<Match>::new(), Vec::new(), 0);
         let (mut previous, mut pair) = (0, Vec::new());
-        for place in Tokens::new(text, self.language) {
+        let matched = matched.map(|terms| if let Value::Array(terms) = terms { &terms[..] } else { &[] });
+        budget.spend(matched.map_or(0, <[_]>::len))?;
+        let matched: Option<BTreeSet<&[u8]>> = matched.map(|terms| terms.iter().filter_map(Value::as_text).collect());
+        let has_matched =
+            |term: &[u8]| matched.as_ref().is_none_or(|terms| terms.contains(shown_term(term).as_bytes()));
+        for place in Tokens::new(text, language) {
             term.clear();
-            fold_into(&mut term, &text[place.clone()], self.language);
+            fold_into(&mut term, &text[place.clone()], language);
             budget.spend(WORD_STEPS + self.patterns.iter().map(|pattern| pattern.steps(&term)).sum::<usize>())?;
             if self.stop_words.contains(&term) {
                 continue;
             }
             if !self.pairs.is_empty() {
                 pair.clear();
-                fold_into(&mut pair, &text[previous..place.end], self.language);
+                fold_into(&mut pair, &text[previous..place.end], language);
             }
-            let start = if self.pairs.contains(&pair) {
+            let start = if self.pairs.contains(&pair) && has_matched(&term) {
                 Some(previous)
             } else {
-                self.is_wanted(field, &term).then_some(place.start)
+                self.is_wanted(field, &term, language, &has_matched).then_some(place.start)
             };
             match (start, matches.last_mut()) {
                 // Only Chinese characters touch, and those get one pair of tags.
@@ -232,12 +263,16 @@ impl Highlighter {
         Ok(matches)
     }
 
-    fn is_wanted(&self, field: &Field, term: &[u8]) -> bool {
+    fn is_wanted(&self, field: &Field, term: &[u8], language: Language, has_matched: &dyn Fn(&[u8]) -> bool) -> bool {
         let Some(options) = field.text() else { return false };
-        let has = |mark: u8, text: &[u8]| self.terms.contains(&[&[mark], text].concat());
-        self.terms.contains(term)
-            || self.patterns.iter().any(|pattern| pattern.test(term) == Verdict::Match)
-            || (options.has_stems && self.language.stem(term).is_some_and(|stem| has(STEM_MARK, stem.as_bytes())))
+        let has = |mark: u8, text: &[u8]| {
+            let marked = [&[mark], text].concat();
+            self.terms.contains(&marked) && has_matched(&marked)
+        };
+        let is_asked =
+            self.terms.contains(term) || self.patterns.iter().any(|pattern| pattern.test(term) == Verdict::Match);
+        (is_asked && has_matched(term))
+            || (options.has_stems && language.stem(term).is_some_and(|stem| has(STEM_MARK, stem.as_bytes())))
             || (options.is_phonetic && phonetic::code(term).is_some_and(|code| has(SOUND_MARK, &code)))
     }
 }

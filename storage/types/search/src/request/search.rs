@@ -107,8 +107,8 @@ impl Search {
                 refuse!("Cannot use highlight/summarize because NOOFSETS was specified at index level");
             }
             let (root, stop_words) = (&search.selection.query.root, definition.stop_words.clone());
-            let highlighter =
-                Highlighter::new(given.highlight, given.summary, root, options.language(definition), stop_words);
+            let highlighter = Highlighter::new(given.highlight, given.summary, root, stop_words);
+            search.selection.lists_terms = search.has_content && Highlighter::needs_matched_terms(root);
             highlighter.check_fields(definition, &search.names)?;
             search.columns.highlighter = Some(highlighter);
         }

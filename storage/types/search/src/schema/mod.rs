@@ -45,6 +45,8 @@ pub struct Definition {
     pub(crate) statements: Vec<Arc<[Vec<u8>]>>,
     /// The statements after so many had SKIPINITIALSCAN. A later build reads all keys anyway, so equality ignores this.
     pub(crate) scanned_statements: usize,
+    /// Older documents may lack the fields after so many, which FT.ALTER has added with SKIPINITIALSCAN.
+    pub(crate) complete_fields: usize,
     kind: KeyKind,
     prefixes: Vec<Vec<u8>>,
     pub(crate) filter: Option<Arc<Filter>>,
@@ -156,6 +158,7 @@ impl Definition {
             definition.prefixes.push(Vec::new());
         }
         definition.add_fields(arguments, TEXT_FIELDS_MAX)?;
+        definition.complete_fields = definition.fields.len();
         definition.options.is_wide |= definition.text_fields().count() > NARROW_TEXT_FIELDS_MAX;
         definition.resolve(&sources)?;
         Ok(definition.with_hash_fields())
@@ -165,11 +168,12 @@ impl Definition {
     pub(crate) fn altered(&self, words: &[&[u8]], skips_scan: bool) -> Result<Self> {
         let mut definition = self.clone();
         definition.note_statement(words)?;
-        if !skips_scan {
-            definition.scanned_statements = definition.statements.len();
-        }
         let text_fields_max = if self.options.is_wide { TEXT_FIELDS_MAX } else { NARROW_TEXT_FIELDS_MAX };
         definition.add_fields(Arguments::new(words), text_fields_max)?;
+        if !skips_scan {
+            definition.scanned_statements = definition.statements.len();
+            definition.complete_fields = definition.fields.len();
+        }
         Ok(definition.with_hash_fields())
     }
 

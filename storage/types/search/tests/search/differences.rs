@@ -235,3 +235,50 @@ fn compression_halves_the_vectors_of_an_index() {
     assert!(halved * 3 < whole * 2, "{halved} of {whole}");
     assert!(info.contains("+FLOAT32") && info.contains("+compression, +BFLOAT16"), "{info}");
 }
+
+#[test]
+fn long_ids_stay_apart_beside_all_fields() {
+    let mut node =
+        Node::after("FT.CREATE i SCHEMA x NUMERIC\nHSET a x 1384779469626363908\nHSET b x 1384779469626363907");
+    for (steps, expected) in [
+        ("GROUPBY 0 REDUCE COUNT_DISTINCT 1 @x AS d", "[:1, [d, 2]]"),
+        ("FILTER \"@x=='1384779469626363907'\"", "[:2, [x, 1384779469626363907]]"),
+        ("SORTBY 1 @x MAX 1 APPLY upper(@x) AS y", "[:2, [x, 1384779469626363907, y, 1384779469626363907]]"),
+    ] {
+        assert_eq!(node.ask(&format!("FT.AGGREGATE i * LOAD * {steps}")), expected, "{steps}");
+    }
+}
+
+#[test]
+fn only_the_words_of_alternatives_that_match_are_marked() {
+    let mut node = Node::after("FT.CREATE i SCHEMA t TEXT\nHSET a t \"dogs and cats\"");
+    for (query, marked) in [
+        ("(dog zebra)|cat", "dogs and <b>cats</b>"),
+        ("'lazy dogs'|ca*", "dogs and <b>cats</b>"),
+        ("dog ~(cat zebra)", "<b>dogs</b> and cats"),
+        ("(dog cat)|zebra", "<b>dogs</b> and <b>cats</b>"),
+    ] {
+        assert_eq!(
+            node.ask(&format!("FT.SEARCH i \"{query}\" HIGHLIGHT DIALECT 2")),
+            format!("[:1, a, [t, {marked}]]")
+        );
+    }
+}
+
+#[test]
+fn a_text_is_marked_in_its_own_language() {
+    let mut node = Node::after("FT.CREATE i LANGUAGE_FIELD l SCHEMA t TEXT\nHSET a t Kinder l german");
+    assert_eq!(node.ask("FT.SEARCH i kind RETURN 1 t HIGHLIGHT"), "[:1, a, [t, <b>Kinder</b>]]");
+}
+
+#[test]
+fn a_sortable_truth_keeps_its_text_in_dialect_3() {
+    let mut node = Node::after("FT.CREATE i ON JSON SCHEMA $ AS h TAG SORTABLE\nJSON.SET a $ true\nJSON.SET b $ null");
+    assert_eq!(node.ask("FT.SEARCH i * RETURN 1 h DIALECT 3"), "[:2, a, [h, true], b, []]");
+}
+
+#[test]
+fn a_number_beyond_the_range_is_not_indexed() {
+    let mut node = Node::after("FT.CREATE i SCHEMA n NUMERIC\nHSET a n 1e400\nHSET b n inf");
+    assert_eq!(node.ask("FT.SEARCH i * NOCONTENT"), "[:1, b]");
+}
