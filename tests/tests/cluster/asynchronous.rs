@@ -55,6 +55,22 @@ fn a_primary_restarts_without_its_replicas() {
     wait_until("a serves", || a.ask("GET k") == "2");
 }
 
+/// Cluster clients repeat a request after LOADING, but not after READONLY or MASTERDOWN.
+#[test]
+fn a_node_that_loads_says_so_whatever_its_role() {
+    let [mut a, _b, _c, _d, _e] = cluster(600_000);
+    for number in 0..100 {
+        assert_eq!(a.ask(&format!("SET k {number}")), "OK");
+    }
+    a.server.kill();
+    a.server.options.extend(["--key-load-delay", "1000000"].map(str::to_owned));
+    a.server.spawn().unwrap();
+    wait_until("a listens", || std::net::TcpStream::connect(a.server.address).is_ok());
+    for request in ["SET k 2", "GET k", "EVAL return 1 k"] {
+        assert_has(&a.ask(request), "LOADING");
+    }
+}
+
 #[test]
 fn a_primary_that_stops_hands_over_although_another_replica_is_dead() {
     let [mut a, mut b, c, _d, _e] = cluster(600_000);

@@ -17,7 +17,7 @@ use crate::execution::redirect::{awaits_failover, check_redirect};
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
 use crate::execution::role_rules::{
-    check_freshness, check_from_primary, check_role, check_script_role, has_role_rules, is_unhindered_primary,
+    LOADING, check_freshness, check_from_primary, check_role, check_script_role, has_role_rules, is_unhindered_primary,
     must_await_snapshot,
 };
 use crate::execution::routing::Router;
@@ -143,7 +143,7 @@ impl<'a> Admission<'a> {
         refuse_if(
             for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING)
                 || role_may_refuse && self.session.rules.checks_requests && must_await_snapshot(self.session, command),
-            "LOADING Redis is loading the dataset in memory",
+            LOADING,
         )?;
         let uses_keys = flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::REPLICATED);
         refuse_if(

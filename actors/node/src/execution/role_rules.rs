@@ -17,6 +17,7 @@ const LAGGING: CommandError =
     CommandError::Text("MASTERDOWN This replica may be further behind than replica-max-lag-ms allows.");
 const NOT_IN_STEP: CommandError =
     CommandError::Text("MASTERDOWN This node is not in step with a primary of its group. See GROUP STATUS.");
+pub(super) const LOADING: &str = "LOADING Redis is loading the dataset in memory";
 const NO_BASE: CommandError = CommandError::Text("LOADING the append-only file is being rewritten after a full sync");
 
 /// A primary changes data, functions and scripts, and publishes. It cannot administer its replicas.

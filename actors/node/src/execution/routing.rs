@@ -7,7 +7,7 @@ use crate::client::incoming::Prepared;
 use crate::client::session::{Asking, Session};
 use crate::client::state::ScriptRules;
 use crate::execution::residence::database_after;
-use crate::execution::role_rules::{is_unhindered_primary, lags, may_see_copy};
+use crate::execution::role_rules::{LOADING, is_unhindered_primary, lags, may_see_copy};
 use crate::execution::route_wait::RouteWait;
 use simurgh_cluster::group::{ClientRoute, EndpointType, GroupId, SlotMap};
 use simurgh_cluster::{ClusterHealth, HashSlot, RoutedRequest, RoutingError, SlotAccess, Standing};
@@ -199,8 +199,9 @@ impl<'a> Router<'a> {
         exists: impl FnMut(&[u8]) -> bool,
     ) -> Result<(), CommandError> {
         let (session, flags) = (self.session, command.spec().flags);
+        // Cluster clients repeat a request after this error. They give up at those of the node's role, which would come first.
         if session.node.store.loading.is_loading() && !flags.contains(CommandFlags::LOADING) {
-            return Ok(());
+            return Err(CommandError::Text(LOADING));
         }
         let mut keys = Vec::new();
         add_keys(command, args, &mut keys);
