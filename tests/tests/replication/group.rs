@@ -13,7 +13,9 @@ pub struct Peer {
 impl Peer {
     /// `options` are separated by spaces.
     pub fn of(program: &str, options: &str) -> Self {
-        let all = format!("--appendonly no --enable-debug-command yes --repl-diskless-sync-delay 0 {options}");
+        // Redis 6.2 always has DEBUG, and lacks this directive.
+        let debug = if program == "redis-6.2" { "" } else { "--enable-debug-command yes" };
+        let all = format!("--appendonly no {debug} --repl-diskless-sync-delay 0 {options}");
         let server = start_program(program, &all.split_whitespace().collect::<Vec<_>>());
         Self { client: connect(&server), server }
     }
