@@ -33,13 +33,19 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     Ok(is_whole)
 }
 
-/// Writes a line for each damaged key. Returns whether there is none.
+/// Writes a line for each damaged key and file. Returns whether there is none.
 pub fn tell_losses(exported: &Exported, out: &mut dyn Write) -> io::Result<bool> {
+    for file in &exported.repaired_files {
+        writeln!(out, "repaired: the engine's file {file}, with no loss. Check the disk")?;
+    }
+    for file in &exported.damaged_files {
+        writeln!(out, "damaged: a block of the engine's file {file}")?;
+    }
     for loss in &exported.losses {
         writeln!(out, "damaged: \"{}\" in database {}: {}", loss.key.escape_ascii(), loss.database, loss.cause)?;
     }
     if exported.missing_keys > 0 {
         writeln!(out, "lost keys: {}. Those whose names are damaged are not listed", exported.missing_keys)?;
     }
-    Ok(exported.losses.is_empty() && exported.missing_keys == 0)
+    Ok(exported.losses.is_empty() && exported.missing_keys == 0 && exported.damaged_files.is_empty())
 }

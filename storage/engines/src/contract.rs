@@ -63,8 +63,10 @@ pub struct EngineStatus {
     pub is_merging: bool,
     /// Why the last merge has failed. It is tried again.
     pub merge_failure: Option<Error>,
-    /// The files in which a merge has met damage and set it aside.
+    /// The files in which a merge has met damage and set it aside, or in which the opening has found some.
     pub damaged_files: Vec<String>,
+    /// The files that the opening has written anew, with all their records, because they were damaged.
+    pub repaired_files: Vec<String>,
     /// Changes when older views may keep files that a new view does not need.
     pub version: u64,
 }

@@ -13,7 +13,7 @@ pub enum Error {
     /// The disk, a quota, the size limit of a file, or LMDB's map is full.
     #[error("the storage engine has no space left: {0}")]
     DiskFull(String),
-    /// A checksum is wrong, or a file is malformed or missing.
+    /// A checksum is wrong, a sector is lost, or a file is malformed or missing.
     #[error("the storage engine's data is damaged: {0}")]
     Damaged(String),
     /// The folder belongs to another engine.

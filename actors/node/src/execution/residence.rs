@@ -14,7 +14,9 @@ use simurgh_storage::cold::{LoadError, Need};
 use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::{each_needed_key, is_ready, load_for, may_overwrite_unread, need_of};
 use simurgh_storage::{Key, Shards};
-use simurgh_store::persistence::engine::{Loads, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms};
+use simurgh_store::persistence::engine::{
+    Loads, StorageEngine, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
+};
 use simurgh_store::scripting::intent::may_write;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::pages::WantedPages;
@@ -182,7 +184,11 @@ impl<'a> Residence<'a> {
         let looks_ahead = matches!(command, Command::Data(_))
             && !self.0.identity.is_restricted
             && !self.0.live.config.engine_drops_keys;
+        let ahead_max = self.0.node.store.engine.as_ref().map_or(0, StorageEngine::keys_ahead_max);
         for (next, data) in later.iter().map_while(|next| Some((next, next.plain.filter(|_| looks_ahead)?))) {
+            if wanted.keys.len() - wanted.own_keys >= ahead_max {
+                break;
+            }
             self.each_key(Command::Data(data), &incoming.args(next), &mut |database, key, need, request| {
                 wanted.add(WantedPages { database, key, request, is_due: false }, need);
             });

@@ -85,7 +85,14 @@ pub struct ColdFetch<'a> {
     pub reads: Vec<(usize, Fetch)>,
     /// Their results in the same order.
     pub fetched: VecDeque<Fetched>,
-    pub outcome: Result<(), LoadError>,
+    pub failures: Vec<FailedRead>,
+}
+
+/// A key that has not come into memory.
+#[derive(Debug)]
+pub struct FailedRead {
+    pub key: Vec<u8>,
+    pub error: LoadError,
 }
 
 impl ColdFetch<'_> {
@@ -104,10 +111,8 @@ impl ColdFetch<'_> {
 
     pub(super) fn install(&mut self, cx: &ShardContext, shard: &mut Shard) {
         while let Some(next) = self.fetched.pop_front_if(|next| cx.layout.shard_of_hash(next.hash()) == shard.index()) {
-            let installed = shard.install(next);
-            if self.outcome.is_ok() {
-                self.outcome = installed;
-            }
+            let key = next.failed_key().map(<[u8]>::to_vec).unwrap_or_default();
+            self.failures.extend(shard.install(next).err().map(|error| FailedRead { key, error }));
         }
         cx.memory.publish(shard);
     }

@@ -71,9 +71,9 @@ impl Folder {
         if self.is_new {
             sync_folder(&self.records())?;
             fs::rename(self.path.join(NEW_MARKER), self.path.join(MARKER))?;
-            sync_folder(&self.path)?;
         }
-        Ok(())
+        // Also in a folder that exists: after a crash at this point, a power cut would make it a creation that was cut short.
+        Ok(sync_folder(&self.path)?)
     }
 
     fn begin_creation(&self, kind: EngineKind) -> Result<()> {

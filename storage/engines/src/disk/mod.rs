@@ -27,11 +27,13 @@ pub struct Options {
     /// For LMDB only: the address space that it reserves, and so the most that it can store. It costs no memory or
     /// disk.
     pub map_bytes: usize,
+    /// For fjall only: the opening reads all records, so that the engine's status names each damaged file.
+    pub verifies: bool,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Self { cache_bytes: 32 << 20, open_files: 256, map_bytes: 1 << 40 }
+        Self { cache_bytes: 32 << 20, open_files: 256, map_bytes: 1 << 40, verifies: false }
     }
 }
 

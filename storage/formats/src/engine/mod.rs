@@ -2,7 +2,7 @@
 //!
 //! | record | key | value | file |
 //! | --- | --- | --- | --- |
-//! | root | fixed | the spaces, the hash's seed, and where the append-only file goes on | `root` |
+//! | root, and its copy | fixed | the spaces, the hash's seed, and where the append-only file goes on | `root` |
 //! | head | space, hash, key | type, expiry and access field, and a small value or a root of pages | `head` |
 //! | value | space, hash, key | the head again, with a value of middle size | `head` |
 //! | part | space, value id, number | a piece of a page or of a large value, or commands that have changed the latter since | `journal` |

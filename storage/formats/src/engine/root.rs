@@ -36,10 +36,19 @@ fn fingerprint(hash_seed: u64) -> u64 {
     (0..bytes.len()).fold(0, |sum: u64, length| sum.rotate_left(1) ^ hasher.hash(&bytes[..length]))
 }
 
+/// Without the root no key can be found, so a copy stands in for a damaged one.
+fn read_record(view: &dyn View) -> Result<Option<Vec<u8>>, Error> {
+    let found = match view.get(keys::ROOT) {
+        Err(damage @ Error::Damaged(_)) => view.get(keys::ROOT_COPY)?.map(Some).ok_or(damage),
+        found => found,
+    };
+    Ok(found?.map(Vec::from))
+}
+
 impl Root {
     /// Reads the root. `None` before the first checkpoint.
     pub fn read(view: &dyn View) -> Result<Option<Self>, Error> {
-        let Some(bytes) = view.get(keys::ROOT)? else { return Ok(None) };
+        let Some(bytes) = read_record(view)? else { return Ok(None) };
         let mut cursor = Cursor::new(&bytes);
         if cursor.byte().is_ok_and(|version| !(1..=VERSION).contains(&version)) {
             return Err(Error::Damaged("a later version of Simurgh has written it".to_owned()));
@@ -55,7 +64,7 @@ impl Root {
 
     /// Whether an earlier release has written the root, and could not read the next one.
     pub fn has_older_format(view: &dyn View) -> Result<bool, Error> {
-        Ok(view.get(keys::ROOT)?.is_some_and(|bytes| bytes.first().is_some_and(|version| *version < VERSION)))
+        Ok(read_record(view)?.is_some_and(|bytes| bytes.first().is_some_and(|version| *version < VERSION)))
     }
 
     fn decode(cursor: &mut Cursor<'_>) -> Result<(Self, u64), RdbFault> {
@@ -81,6 +90,9 @@ impl Root {
         }
         write_bytes(&mut out, &self.manifest.format());
         write_bytes(&mut out, &self.header);
+        if !is_format_6 {
+            batch.put(keys::ROOT_COPY, out.clone());
+        }
         batch.put(keys::ROOT, out);
     }
 }

@@ -4,6 +4,7 @@ use super::Tier;
 use super::changes::Before;
 use super::checkpoint::{EncodedChange, EncodedKey};
 use super::garbage::Garbage;
+use super::stored_counts::{read_group, read_summary};
 use bytes::Bytes;
 use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
@@ -148,8 +149,8 @@ impl<'a> CheckpointBatch<'a> {
             let group = match self.counts.entry((space, slot / GROUP_SLOTS)) {
                 Entry::Occupied(known) => known.into_mut(),
                 Entry::Vacant(place) => {
-                    let record = self.view.get(&keys::counts(space, slot / GROUP_SLOTS))?;
-                    place.insert(GroupCounts::decode(&record.unwrap_or_default())?)
+                    let stored = read_group(self.view, space, slot / GROUP_SLOTS)?;
+                    place.insert(stored.unwrap_or(GroupCounts([KeyCounts::default(); GROUP_SLOTS])))
                 }
             };
             let counts = &mut group.0[slot % GROUP_SLOTS];
@@ -157,7 +158,7 @@ impl<'a> CheckpointBatch<'a> {
         }
         let summary = match self.summaries.entry(space) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(place) => place.insert(Summary::decode(self.view.get(&keys::summary(space))?.as_deref())?),
+            Entry::Vacant(place) => place.insert(read_summary(self.view, space)?),
         };
         for (facts, bytes, sign) in
             [(old, -1), (new, 1)].into_iter().filter_map(|(it, sign)| Some((it?.0, it?.1, sign)))
@@ -204,7 +205,7 @@ pub(super) fn stored_head(view: &dyn View, space: u64, key: &Key<'_>) -> Result<
 /// The lowest space behind `after` that has a record. This may block.
 pub fn next_space(view: &dyn View, after: Option<u64>) -> Result<Option<u64>, Error> {
     let Some(first) = after.map_or(Some(keys::FIRST_SPACE), |space| space.checked_add(1)) else { return Ok(None) };
-    Ok(view.scan(&keys::spaces_from(first), 0)?.records.first().and_then(|record| keys::space_of(&record.key)))
+    Ok(view.salvage(&keys::spaces_from(first), 0)?.records.first().and_then(|record| keys::space_of(&record.key)))
 }
 
 /// All records of a space.

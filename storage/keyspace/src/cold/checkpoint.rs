@@ -8,6 +8,7 @@
 
 use super::changes::{Before, ChangePlace, ChangeSet};
 use super::series::attach_labels;
+use super::stored_counts::{read_group, read_summary};
 use super::values::with_head;
 use super::{ColdKeys, LargeValue, Root, Space, Tier};
 use crate::database::Database;
@@ -16,9 +17,8 @@ use crate::labels::labels_of;
 use crate::shard::{Layout, Shard, Shards};
 use bytes::Bytes;
 use simurgh_engines::Error;
-use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, Summary};
+use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts};
 use simurgh_formats::engine::head::{Head, KeyFacts, Parts, ValuePlace};
-use simurgh_formats::engine::keys;
 use simurgh_formats::rdb::paged::annex_of;
 use simurgh_formats::rdb::value::write_value;
 use simurgh_protocol::knobs::Knob;
@@ -235,7 +235,7 @@ pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u6
 pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root) -> Result<(), Error> {
     let view = tier.view();
     for (&number, &id) in &root.spaces {
-        let (space, summary) = (tier.open_space(id), Summary::decode(view.get(&keys::summary(id))?.as_deref())?);
+        let (space, summary) = (tier.open_space(id), read_summary(&*view, id)?);
         space.data_bytes.store(summary.data_bytes, Relaxed);
         summary.bins.iter().for_each(|(bin, count)| space.count_size(Some(*bin), count.cast_signed()));
         for index in 0..layout.shards {
@@ -247,8 +247,8 @@ pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root
             outcome => outcome?,
         }
         for group in 0..SLOTS / GROUP_SLOTS {
-            let Some(record) = view.get(&keys::counts(id, group))? else { continue };
-            for (slot, counts) in (group * GROUP_SLOTS..).zip(GroupCounts::decode(&record)?.0) {
+            let Some(GroupCounts(slots)) = read_group(&*view, id, group)? else { continue };
+            for (slot, counts) in (group * GROUP_SLOTS..).zip(slots) {
                 if let Some(cold) = &mut shards.shard(layout.shard_of_slot(slot)).database_mut(number).cold {
                     cold.count_cold(slot, counts)?;
                 }

@@ -21,6 +21,7 @@
 //! | `paging` | collections that go over to pages; loading and dropping those |
 //! | `garbage` | deletes the pages that no tree has any more |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
+//! | `stored_counts` | the records that count keys, and what stands in for a damaged one |
 //! | `listing` | walks over all keys |
 //! | `export`, `paged_export` | the cold keys of a snapshot; a collection in pages among them |
 //! | `sampling` | due keys, and keys to evict from the disk |
@@ -45,6 +46,7 @@ mod residence;
 mod sampling;
 mod series;
 mod slices;
+mod stored_counts;
 pub mod stream_notes;
 mod stub;
 mod tier;

@@ -63,6 +63,12 @@ impl LoadError {
     pub fn too_large(key: &[u8], bytes: u64) -> Self {
         Self::TooLarge { key: key[..key.len().min(NAMED_BYTES_MAX)].escape_ascii().to_string(), bytes }
     }
+
+    /// Whether every later read of the key will fail too.
+    #[must_use]
+    pub fn is_damage(&self) -> bool {
+        matches!(self, Self::Engine(Error::Damaged(_)))
+    }
 }
 
 impl From<LoadError> for CommandError {
@@ -195,6 +201,12 @@ impl Fetched {
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.fetch.hash
+    }
+
+    /// The key, if its read has failed.
+    #[must_use]
+    pub fn failed_key(&self) -> Option<&[u8]> {
+        self.found.is_err().then_some(&self.fetch.key)
     }
 
     /// The length of the key's head, which includes a small value.

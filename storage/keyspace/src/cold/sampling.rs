@@ -138,8 +138,10 @@ impl Space {
         let (due, rest) = read_due(view, &rest.unwrap_or_else(|| keys::due_from(self.id, i64::MIN)))?;
         let mut sampled = Vec::new();
         for (_, name) in due {
-            if let Some(record) = view.get(&keys::head(self.id, &name.key()))? {
-                sampled.push(SampledKey::of_head(name.hash, &Head::decode(&name.bytes, &record)?));
+            match view.get(&keys::head(self.id, &name.key())) {
+                Ok(Some(record)) => sampled.push(SampledKey::of_head(name.hash, &Head::decode(&name.bytes, &record)?)),
+                Ok(None) | Err(Error::Damaged(_)) => {}
+                Err(error) => return Err(error),
             }
         }
         Ok((sampled, rest))

@@ -5,13 +5,14 @@
 use super::{Loads, StorageEngine};
 use crate::persistence::Store;
 use crate::shard::ShardMessage;
-use crate::shard::cold::{ColdFetch, PlacesByShard, WantedKey};
+use crate::shard::cold::{ColdFetch, FailedRead, PlacesByShard, WantedKey};
 use simurgh_engines::View;
 use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_kernel::{blocking, core};
 use simurgh_protocol::knobs::Knob;
-use simurgh_storage::cold::{Fetch, Fetched, LoadError};
+use simurgh_storage::cold::{Fetch, Fetched};
 use std::collections::VecDeque;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// One thread reads this many keys one after the other. Handing work to a thread costs as much as a few reads from a cache.
 const KEYS_PER_THREAD: usize = 32;
@@ -19,21 +20,33 @@ const THREADS_MAX: usize = 8;
 /// A thread leaves the rest of its keys unread once their values have this many bytes.
 const BYTES_PER_THREAD: usize = 512 << 10;
 
+/// The keys of a client's later requests may take this share of `maxmemory`. More would leave memory before their turn.
+const AHEAD_SHARE: u64 = 16;
+
 /// Reads a key, or leaves it unread.
 type Reader = fn(Fetch, &dyn View) -> Option<Fetched>;
 
 /// Lets clients take turns at loading a large value. Otherwise each of them would build a copy of its own.
 pub(super) type LoadTurns = [Mutex<()>; 32];
 
+impl StorageEngine {
+    /// How many keys a client may fetch for its later requests, if they are as large as the last ones that were fetched.
+    pub fn keys_ahead_max(&self) -> usize {
+        let bytes_max = Some(self.tier.limits().memory_max / AHEAD_SHARE).filter(|bytes| *bytes > 0);
+        let keys = bytes_max.and_then(|bytes| bytes.checked_div(self.fetched_key_bytes.load(Relaxed)));
+        keys.map_or(usize::MAX, |keys| keys as usize)
+    }
+}
+
 /// Makes keys resident as far as that takes little memory. Each of their shards handles `then` before anything can be dropped.
 ///
-/// Returns the ascending indexes of the keys that are left for [`fetch_one`], and the first error.
+/// Returns the ascending indexes of the keys that are left for [`fetch_one`], and the reads that have failed.
 pub async fn fetch_small(
     store: &Store,
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
     then: Option<&mut ShardMessage<'_, '_>>,
-) -> (Vec<usize>, Result<(), LoadError>) {
+) -> (Vec<usize>, Vec<FailedRead>) {
     fetch_by(store, engine, wanted, Fetch::read_if_small, then).await
 }
 
@@ -43,7 +56,7 @@ pub async fn fetch_one(
     engine: &StorageEngine,
     wanted: &WantedKey<'_>,
     then: &mut ShardMessage<'_, '_>,
-) -> Result<(), LoadError> {
+) -> Vec<FailedRead> {
     let _turn = engine.load_turns[wanted.key.hash as usize % engine.load_turns.len()].lock().await;
     let read_whole: Reader = |fetch, view| Some(fetch.read(view));
     fetch_by(store, engine, std::slice::from_ref(wanted), read_whole, Some(then)).await.1
@@ -56,21 +69,21 @@ pub async fn fetch_pinned(store: &Store, engine: &StorageEngine, wanted: &Wanted
     store.shards.ask(&[store.layout.shard_of(&wanted.key)], ShardMessage::Weigh(wanted, &mut bytes)).await;
     loads.reserve(bytes).await;
     let mut pin = None;
-    let _ = fetch_one(store, engine, wanted, &mut ShardMessage::Pin(wanted, &mut pin)).await;
+    fetch_one(store, engine, wanted, &mut ShardMessage::Pin(wanted, &mut pin)).await;
     loads.keep(pin);
 }
 
-/// Returns the ascending indexes of the keys that were left unread, and the first error.
+/// Returns the ascending indexes of the keys that were left unread, and the reads that have failed.
 async fn fetch_by(
     store: &Store,
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
     reader: Reader,
     then: Option<&mut ShardMessage<'_, '_>>,
-) -> (Vec<usize>, Result<(), LoadError>) {
+) -> (Vec<usize>, Vec<FailedRead>) {
     let places = PlacesByShard::new(&store.layout, wanted.iter().map(|wanted| wanted.key));
     let mut shards = places.shards();
-    let mut fetch = ColdFetch { wanted, places, reads: Vec::new(), fetched: VecDeque::new(), outcome: Ok(()) };
+    let mut fetch = ColdFetch { wanted, places, reads: Vec::new(), fetched: VecDeque::new(), failures: Vec::new() };
     store.shards.ask(&shards, ShardMessage::Fetch(&mut fetch)).await;
     let (places, fetches): (Vec<_>, Vec<_>) = std::mem::take(&mut fetch.reads).into_iter().unzip();
     let results = read(engine, fetches, reader).await;
@@ -78,12 +91,15 @@ async fn fetch_by(
         places.into_iter().zip(&results).filter_map(|(place, result)| result.is_none().then_some(place)).collect();
     unread.sort_unstable();
     fetch.fetched = results.into_iter().flatten().collect();
+    if let Some(mean) = fetch.fetched.iter().map(Fetched::head_bytes).sum::<usize>().checked_div(fetch.fetched.len()) {
+        engine.fetched_key_bytes.store(mean as u64, Relaxed);
+    }
     if then.is_none() {
         shards = fetch.fetched.iter().map(|fetched| store.layout.shard_of_hash(fetched.hash())).collect();
         shards.dedup();
     }
     store.shards.ask_both(&shards, ShardMessage::Install(&mut fetch), then).await;
-    (unread, fetch.outcome)
+    (unread, fetch.failures)
 }
 
 /// The results are in the order of the fetches.

@@ -64,6 +64,8 @@ pub struct StorageEngine {
     state: Lock<EngineState>,
     load_turns: LoadTurns,
     load_budget: Arc<MemoryPool>,
+    /// The mean size of the keys in the last fetch.
+    fetched_key_bytes: AtomicU64,
     /// How many [`ExactCounts`] live.
     exact_counters: Arc<AtomicU64>,
     has_older_format: AtomicBool,

@@ -6,7 +6,7 @@ use crate::persistence::loading::{RecoveryError, disk_error};
 use crate::persistence::manifest_file::{announce_manifest, install_manifest};
 use crate::persistence::recovery::read_manifest;
 use crate::persistence::{AofLocation, write_new};
-use simurgh_engines::{Engine, EngineKind, Error, Options, View};
+use simurgh_engines::{Engine, EngineKind, EngineStatus, Error, Options, View};
 use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::lock::Lock;
@@ -39,6 +39,10 @@ impl OpenedEngine {
         self.root.as_ref()
     }
 
+    pub fn status(&self) -> EngineStatus {
+        self.engine.status()
+    }
+
     /// `hasher` has the root's seed, if there is a root.
     pub fn into_engine(self, hasher: &KeyHasher, config: &Config) -> StorageEngine {
         let tier = Tier::new(self.view, hasher.clone(), limits_of(config), replay_journal, random::entropy_u64());
@@ -53,6 +57,7 @@ impl OpenedEngine {
             drops_rest_until_ns: 0.into(),
             load_turns: Default::default(),
             load_budget: Arc::default(),
+            fetched_key_bytes: 0.into(),
             exact_counters: Arc::default(),
             has_older_format: self.has_older_format.into(),
             wants_compaction: false.into(),
@@ -119,7 +124,8 @@ pub async fn open_engine(
     }
     disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
     let (path, cache_bytes) = (folder.clone(), usize::try_from(cache_bytes(config)).unwrap_or(usize::MAX));
-    let options = Options { cache_bytes, open_files: config.engine_open_files, map_bytes: config.engine_map_bytes };
+    let (open_files, map_bytes) = (config.engine_open_files, config.engine_map_bytes);
+    let options = Options { cache_bytes, open_files, map_bytes, verifies: false };
     let opened = blocking::run(move || {
         let engine = opener(kind, &path, &options)?;
         let view = engine.view()?;
@@ -132,6 +138,9 @@ pub async fn open_engine(
         })
     });
     let opened = opened.await.map_err(|error| RecoveryError::Engine { folder: folder.clone(), error })?;
+    for file in opened.status().repaired_files {
+        tracing::warn!("The storage engine's file {file} was damaged, and is repaired with no loss. Check the disk");
+    }
     match &opened.root {
         Some(root) if root.manifest.base() == manifest.base() => {}
         Some(root) if follows(&root.manifest, &manifest) && !is_manifest_lost(disk, place, root, &manifest).await? => {

@@ -47,9 +47,12 @@ fn build(
 ) -> Result<(Batch, SpaceSizes), Error> {
     let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
     for Change { key, .. } in in_doubt.changes() {
-        match view.get(key)? {
-            Some(value) => batch.put(key.clone(), value),
-            None => batch.delete(key.clone()),
+        match view.get(key) {
+            Ok(Some(value)) => batch.put(key.clone(), value),
+            Ok(None) => batch.delete(key.clone()),
+            // A damaged record cannot be put back. The change that has replaced it is among these again.
+            Err(Error::Damaged(_)) => {}
+            Err(error) => return Err(error),
         }
     }
     let sizes = CheckpointBatch::build(view, &mut batch, changes.into_iter().flatten())?;

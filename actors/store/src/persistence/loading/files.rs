@@ -28,6 +28,7 @@ use simurgh_storage::json::Author;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
 use simurgh_storage::rdb::{CATALOG_FIELD, TYPE_MODULE};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -57,6 +58,8 @@ pub struct LoadedData {
     pub verdict: Verdict,
     /// How many values of missing types are among them.
     pub left_out: u64,
+    /// In a salvage, the databases and keys of the records that damage has kept from running.
+    pub outdated_keys: BTreeSet<(u32, Vec<u8>)>,
     /// Comes last, so that it outlives the shards.
     _copy: CopyGuard,
 }
@@ -143,6 +146,7 @@ impl<'a> Loader<'a> {
             warnings,
             verdict,
             left_out: self.context.skipped.missing_count(),
+            outdated_keys: self.context.outdated_keys.as_ref().map(|keys| keys.lock().clone()).unwrap_or_default(),
             _copy: self.context.copy.clone(),
         })
     }

@@ -51,8 +51,10 @@ pub use progress::{LoadFigures, LoadProgress};
 use crate::configuration::Live;
 use crate::memory::transient::CopyGuard;
 use crate::verdict::Accepted;
+use simurgh_kernel::lock::Lock;
 use simurgh_storage::Layout;
 use simurgh_storage::aof::replay::AofRecord;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -68,6 +70,8 @@ pub(crate) struct LoadContext {
     /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.
     storage: simurgh_storage::HandlerSettings,
     skipped: skipped::SkippedItems,
+    /// Set in a salvage: the databases and keys of the records that were left out because one of their keys is damaged.
+    outdated_keys: Option<Lock<BTreeSet<(u32, Vec<u8>)>>>,
     /// Keeps what is loaded from evicting the data that it is to replace.
     copy: CopyGuard,
 }
@@ -86,6 +90,11 @@ impl LoadContext {
             seed: store.shards.context.seed,
             storage,
             skipped: skipped::SkippedItems::new(is_first_start && store.layout.hasher.is_for_cluster()),
+            outdated_keys: store
+                .engine
+                .as_ref()
+                .filter(|engine| engine.losses.lock().is_some())
+                .map(|_| Lock::default()),
             copy,
         })
     }

@@ -6,7 +6,7 @@ use super::skipped::RecordPlace;
 use super::{LoadContext, RecoveryError};
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::{core, time};
-use simurgh_protocol::command::{DataCommand, Origin};
+use simurgh_protocol::command::{Command, DataCommand, Origin};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::cold::Need;
@@ -16,6 +16,7 @@ use simurgh_storage::rdb::slice::ValueSlice;
 use simurgh_storage::rdb::value::huge::read_huge_value;
 use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
+use simurgh_storage::residence::each_needed_key;
 use simurgh_storage::values::codec::cursor::RdbFault;
 use simurgh_storage::{Context, Edit, Effects, Key, Random, Shard, Shards};
 use std::sync::Arc;
@@ -263,15 +264,26 @@ impl LoadWorker {
         }
     }
 
-    /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read.
+    /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read, unless a salvage
+    /// finds it damaged.
     pub fn run_record(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) -> Result<(), RecoveryError> {
         let mut reply = std::mem::take(&mut self.reply);
         if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
-            if let Some(error) = self.effects.failed_load.take() {
-                return Err(RecoveryError::ColdKey { path: path.to_owned(), offset: record.offset, error: *error });
+            match (self.effects.failed_load.take(), &self.context.outdated_keys) {
+                (Some(error), Some(outdated)) if error.is_damage() => {
+                    let place = (record.database as usize, self.context.layout.databases);
+                    each_needed_key(Command::Data(record.command), args, place, |database, word, _| {
+                        outdated.lock().insert((database as u32, args.at(word).to_vec()));
+                    });
+                }
+                (Some(error), _) => {
+                    return Err(RecoveryError::ColdKey { path: path.to_owned(), offset: record.offset, error: *error });
+                }
+                (None, _) => {
+                    let place = RecordPlace { path, offset: record.offset, database: record.database };
+                    self.context.skipped.command(record.command.spec().name, args, place, reply.bytes());
+                }
             }
-            let place = RecordPlace { path, offset: record.offset, database: record.database };
-            self.context.skipped.command(record.command.spec().name, args, place, reply.bytes());
         }
         reply.truncate(0);
         self.reply = reply;

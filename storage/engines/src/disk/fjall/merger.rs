@@ -10,6 +10,7 @@ use crate::contract::EngineStatus;
 use crate::error::{Error, Result};
 use crate::range::KeyRange;
 use std::ops::Range;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -119,7 +120,9 @@ impl Shared {
             let asked = state.asked;
             state.is_merging = true;
             drop(state);
-            let outcome = self.merge(version, runs);
+            // Batches wait for this thread, so it must outlive a panic of the library.
+            let outcome = catch_unwind(AssertUnwindSafe(|| self.merge(version, runs)));
+            let outcome = outcome.unwrap_or_else(|_| Err(Error::Io("a merge has panicked".to_owned())));
             state = self.state();
             (state.is_merging, state.failure) = (false, outcome.clone().err());
             if outcome == Ok(true) {

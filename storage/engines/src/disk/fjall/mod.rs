@@ -14,6 +14,8 @@
 //! | `list`, `former_list` | the file that names a version's tables; the one of formats 6 and 7 |
 //! | `policy`, `merger` | which runs are merged, and the thread that does it |
 //! | `quarantine` | sets a damaged block aside, so that merges go on |
+//! | `sectors` | tells a lost sector from a disk that fails for a while |
+//! | `repair` | writes a table anew whose index is damaged |
 
 mod cursor;
 mod former_list;
@@ -21,6 +23,8 @@ mod list;
 mod merger;
 mod policy;
 mod quarantine;
+mod repair;
+mod sectors;
 mod table;
 mod tree;
 mod version;
@@ -36,8 +40,9 @@ use bytes::Bytes;
 use cursor::{Merged, Reading};
 use lsm_tree::{InternalValue, ValueType};
 use merger::Merger;
+use std::collections::BTreeSet;
 use std::sync::Arc;
-use table::RunSize;
+use table::{Findings, RunSize};
 use tree::Tree;
 use version::Version;
 
@@ -103,8 +108,10 @@ impl Engine for FjallEngine {
         // A view that is taken after a merge was seen to have ended must show its result.
         let status = self.merger.status();
         let version = self.tree.version();
-        let damaged_files = version.quarantine.iter().map(|piece| piece.table.name()).collect();
-        EngineStatus { damaged_files, version: version.number, ..status }
+        let set_aside = version.quarantine.iter().map(|piece| piece.table.name());
+        let Findings { damaged, repaired } = self.tree.findings.clone();
+        let damaged_files = BTreeSet::from_iter(set_aside.chain(damaged)).into_iter().collect();
+        EngineStatus { damaged_files, repaired_files: repaired, version: version.number, ..status }
     }
 
     fn disk_bytes(&self) -> Result<u64> {

@@ -1,6 +1,7 @@
 //! One table: a file of sorted records that never changes. The library's documentation hides most of the calls here.
 
 use super::version::Piece;
+use super::{repair, sectors};
 use crate::disk::Options;
 use crate::error::{Error, Result};
 use crate::range::KeyRange;
@@ -11,8 +12,8 @@ use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::{fs, io};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -24,6 +25,13 @@ const FILTER_BYTES_PER_100: u64 = 125;
 const BYTES_PER_INDEX_BYTE: u64 = 80;
 /// A run keeps its filters and indexes in memory if they take at most this share of the cache's size.
 const PINNED_SHARE: u64 = 8;
+
+/// The names of the tables in which the opening has found damage.
+#[derive(Clone, Default)]
+pub(super) struct Findings {
+    pub damaged: Vec<String>,
+    pub repaired: Vec<String>,
+}
 
 /// The folder of the tables, and what they share.
 pub(super) struct Tables {
@@ -55,10 +63,32 @@ impl Tables {
         self.folder.join(id.to_string())
     }
 
-    pub fn open(&self, id: u64) -> Result<Table> {
-        check_contents_list(&self.path_of(id)).map_err(|error| explain(error.into(), &name_of(id)))?;
+    fn open(&self, id: u64, is_pinned: bool) -> Result<Table> {
+        check_contents_list(&self.path_of(id)).map_err(|error| self.explain(error.into(), id))?;
+        self.recover(id, &self.cache, is_pinned)
+    }
+
+    /// Opens a table of an earlier run of the engine, and repairs it if that loses nothing. If it `verifies`, it reads all records.
+    pub fn open_listed(&self, id: u64, verifies: bool, findings: &mut Findings) -> Result<Table> {
+        let read_all = |table: Table| {
+            let failure = self.open_uncached(&table)?.records_in(&table.range()).find_map(|record| record.err());
+            failure.map_or(Ok(()), |error| Err(table.explain(error))).map(|()| table)
+        };
+        let opened = self.open(id, true).and_then(|table| if verifies { read_all(table) } else { Ok(table) });
+        let Err(Error::Damaged(_)) = opened else { return opened };
+        let path = self.path_of(id);
+        if repair::rewrite(&path, id, check_contents_list(&path).is_ok()).is_ok() {
+            findings.repaired.push(name_of(id));
+            self.descriptors.remove_for_table(&(0, id).into());
+            return self.open(id, true);
+        }
+        findings.damaged.push(name_of(id));
         // Reads can do without a filter that is damaged.
-        self.recover(id, &self.cache, true).or_else(|_| self.recover(id, &self.cache, false))
+        self.open(id, true).or_else(|_| self.open(id, false))
+    }
+
+    fn explain(&self, error: lsm_tree::Error, id: u64) -> Error {
+        explain_read(error, &self.path_of(id), id, &AtomicBool::new(false))
     }
 
     /// Opens a table once more, so that every read reaches its file.
@@ -70,9 +100,10 @@ impl Tables {
         let (path, descriptors, unused) =
             (self.path_of(id), Some(Arc::clone(&self.descriptors)), Checksum::from_raw(0));
         match lsm_tree::Table::recover(path, unused, 0, 0, Arc::clone(cache), descriptors, is_pinned, is_pinned) {
-            Ok(table) if table.id() == id => Ok(Table(table)),
-            Ok(_) => Err(Error::Damaged(format!("{} has the contents of another table", name_of(id)))),
-            Err(error) => Err(explain(error, &name_of(id))),
+            Ok(table) if table.id() == id => Ok(Table(table, Arc::default())),
+            // It is no damage that a repair could mend, because the records are not this table's.
+            Ok(_) => Err(Error::Io(format!("{} has the contents of another table", name_of(id)))),
+            Err(error) => Err(self.explain(error, id)),
         }
     }
 }
@@ -113,14 +144,24 @@ fn explain(error: lsm_tree::Error, file: &str) -> Error {
     io::Error::new(kind, format!("{file}: {error}")).into()
 }
 
+/// The same for a read, which may have met a lost sector. `has_lost_sector` spares later failures the search for one.
+fn explain_read(error: lsm_tree::Error, path: &Path, id: u64, has_lost_sector: &AtomicBool) -> Error {
+    let is_eio = matches!(&error, lsm_tree::Error::Io(error) if sectors::is_eio(error));
+    if is_eio && (has_lost_sector.load(Relaxed) || sectors::has_lost_sector(path)) {
+        has_lost_sector.store(true, Relaxed);
+        return Error::Damaged(format!("the disk has lost a sector of {}", name_of(id)));
+    }
+    explain(error, &name_of(id))
+}
+
 /// The hash by which filters know a key.
 pub(super) fn filter_hash(key: &[u8]) -> u64 {
     Filter::get_hash(key)
 }
 
-/// An open table. Its clones share it.
+/// An open table, and whether the disk has lost one of its sectors. Its clones share both.
 #[derive(Clone)]
-pub(super) struct Table(lsm_tree::Table);
+pub(super) struct Table(lsm_tree::Table, Arc<AtomicBool>);
 
 impl Table {
     pub fn id(&self) -> u64 {
@@ -133,7 +174,7 @@ impl Table {
     }
 
     pub fn explain(&self, error: lsm_tree::Error) -> Error {
-        explain(error, &self.name())
+        explain_read(error, &self.0.path, self.id(), &self.1)
     }
 
     pub fn size(&self) -> RunSize {
@@ -261,7 +302,7 @@ impl<'a> RunWriter<'a> {
     pub fn finish(&mut self) -> Result<Option<Piece>> {
         let Some(OpenTable { writer, mut file, id, .. }) = self.open.take() else { return Ok(None) };
         writer.finish().map_err(|error| explain(error, &name_of(id)))?;
-        let table = self.tables.open(id)?;
+        let table = self.tables.open(id, true)?;
         table.set_dead(true);
         file.0 = None;
         Ok(Some(Piece::whole(table)))

@@ -1,11 +1,11 @@
 //! The current version, and the one way by which the next replaces it.
 
 use super::list::{self, ListedPiece, TableList};
-use super::table::{RunSize, RunWriter, Table, Tables};
+use super::table::{Findings, RunSize, RunWriter, Table, Tables};
 use super::version::{Piece, Run, Version};
 use super::{former_list, policy};
 use crate::disk::Options;
-use crate::disk::folder::Folder;
+use crate::disk::folder::{Folder, sync_folder};
 use crate::error::Result;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -25,18 +25,22 @@ pub(super) struct Tree {
     is_former: AtomicBool,
     /// That list is not to be replaced by ours.
     is_former_wanted: AtomicBool,
+    pub findings: Findings,
     pub tables: Tables,
     pub folder: Arc<Folder>,
 }
 
-fn open_version(tables: &Tables, list: TableList) -> Result<(Version, BTreeMap<u64, Table>)> {
+fn open_version(
+    list: TableList,
+    mut open_table: impl FnMut(u64) -> Result<Table>,
+) -> Result<(Version, BTreeMap<u64, Table>)> {
     let mut opened = BTreeMap::new();
     let mut open = |listed: Vec<ListedPiece>| -> Result<Vec<Piece>> {
         let mut pieces = Vec::new();
         for (id, range) in listed {
             let table: &Table = match opened.entry(id) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(place) => place.insert(tables.open(id)?),
+                Entry::Vacant(place) => place.insert(open_table(id)?),
             };
             pieces.push(Piece { range: range.unwrap_or_else(|| table.range()), table: table.clone() });
         }
@@ -58,6 +62,8 @@ impl Tree {
             fs::create_dir(records.join(TABLES))?;
             list::write(&records, &Version::default())?;
         }
+        // A crash may have come between the renaming of a list and its sync. Only a synced list may decide which tables are deleted.
+        sync_folder(&records)?;
         let is_former = former_list::is_in_force(&records)?;
         let (list, below) = if is_former {
             (former_list::read(&folder)?, former_list::TABLES)
@@ -68,12 +74,22 @@ impl Tree {
             (list, TABLES)
         };
         let tables = Tables::new(records.join(below), options)?;
-        let (version, listed) = open_version(&tables, list)?;
+        tables.folder.parent().filter(|_| is_former).map_or(Ok(()), sync_folder)?;
+        let mut findings = Findings::default();
+        let (version, listed) = open_version(list, |id| tables.open_listed(id, options.verifies, &mut findings))?;
         for id in tables.ids()?.into_iter().filter(|id| !listed.contains_key(id)) {
             fs::remove_file(tables.path_of(id))?;
         }
         let (current, listed) = (RwLock::new(Arc::new(version)), Mutex::new(listed));
-        Ok(Self { current, listed, is_former: is_former.into(), is_former_wanted: false.into(), tables, folder })
+        Ok(Self {
+            current,
+            listed,
+            is_former: is_former.into(),
+            is_former_wanted: false.into(),
+            findings,
+            tables,
+            folder,
+        })
     }
 
     pub fn version(&self) -> Arc<Version> {
