@@ -9,7 +9,7 @@ use super::foreign_primary::ForeignPrimary;
 use super::primary_link::{PrimaryLink, check_epoch};
 use crate::role::change::{close_clients, retry_waits};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
-use simurgh_kernel::core;
+use simurgh_kernel::{core, time};
 use simurgh_node::Node;
 use simurgh_protocol::config::DisklessLoad;
 use simurgh_protocol::planted;
@@ -101,7 +101,7 @@ impl PrimaryLink<'_> {
             read += piece.len() as u64;
             store.loading.note_read(read);
             if !piece.is_empty() {
-                loader.feed_rdb(&mut reader, &piece, &name, TRUSTED_BYTES).await?;
+                self.with_signs_of_life(loader.feed_rdb(&mut reader, &piece, &name, TRUSTED_BYTES)).await??;
                 self.set_stage(UpstreamStage::Sync { read, total });
                 core::yield_now().await;
             } else if !frame.is_complete() {
@@ -115,9 +115,20 @@ impl PrimaryLink<'_> {
             }
         }
         if !reader.is_ended() {
-            loader.feed_rdb(&mut reader, &[], &name, TRUSTED_BYTES).await?;
+            self.with_signs_of_life(loader.feed_rdb(&mut reader, &[], &name, TRUSTED_BYTES)).await??;
         }
-        Ok(loader.finish().await?)
+        Ok(self.with_signs_of_life(loader.finish()).await??)
+    }
+
+    /// Sends a newline each second until `work` ends. One piece of a snapshot may take minutes, if it ends a collection beyond memory.
+    async fn with_signs_of_life<T>(&mut self, work: impl Future<Output = T>) -> Result<T, LinkError> {
+        let mut work = std::pin::pin!(work);
+        loop {
+            match time::timeout(Duration::from_secs(1), work.as_mut()).await {
+                Ok(outcome) => return Ok(outcome),
+                Err(_) => self.send(b"\n").await?,
+            }
+        }
     }
 }
 

@@ -30,6 +30,10 @@ pub enum ValueNeed {
     Cursor,
     /// All pages of the keys that the command reads.
     AllPages,
+    /// The same. Of a key beyond memory, only the pages that could have the members of the smallest key.
+    Intersection,
+    /// The same with the members of the first key.
+    Difference,
 }
 
 fn has_option(args: &Args<'_>, options: &[&str]) -> bool {

@@ -5,6 +5,7 @@ use crate::context::Context;
 use crate::stream::{StreamReadCommand, XreadArguments};
 use simurgh_keyspace::cold::Need;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, each_key};
+use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::CollectionKind;
 use simurgh_values::stream::Stream;
@@ -60,6 +61,9 @@ pub(super) fn check_growth(
     if command == DataCommand::Xreadgroup {
         return check_pending(cx, args, limit);
     }
+    if let Some(end) = written_end(command, args) {
+        return if end > limit && end <= cx.settings.bulk_max { Err(TOO_LARGE) } else { Ok(()) };
+    }
     let adds = spec.flags.contains(CommandFlags::DENYOOM);
     let mut is_refused = adds && args.from(2).any(|word| word.len() as u64 > limit);
     if memory > limit && spec.takes_one_key() {
@@ -71,6 +75,29 @@ pub(super) fn check_growth(
         });
     }
     if is_refused { Err(TOO_LARGE) } else { Ok(()) }
+}
+
+/// For a command that writes at offsets of a string: the byte behind the last that it writes. A few words may ask for any size, and a
+/// write near the front adds nothing. The handler reports an offset that is malformed or beyond any string.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other commands name no offset of a string")]
+fn written_end(command: DataCommand, args: &Args<'_>) -> Option<u64> {
+    let number = |word: &[u8]| u64::try_from(parse_i64(word)?).ok();
+    let field_end = |at: usize| {
+        let (bits, offset) = (number(args.get(at + 1)?.get(1..)?)?, args.get(at + 2)?);
+        let first =
+            offset.strip_prefix(b"#").map_or_else(|| number(offset), |index| number(index)?.checked_mul(bits))?;
+        Some(first.checked_add(bits)?.div_ceil(8))
+    };
+    let end = match command {
+        DataCommand::Setbit => number(args.at(2)).map(|bit| bit / 8 + 1),
+        DataCommand::Setrange if args.at(3).is_empty() => None,
+        DataCommand::Setrange => number(args.at(2)).map(|offset| offset + args.at(3).len() as u64),
+        DataCommand::Bitfield => {
+            (2..args.len()).filter(|at| args.is(*at, "SET") || args.is(*at, "INCRBY")).filter_map(field_end).max()
+        }
+        _ => return None,
+    };
+    Some(end.unwrap_or(0))
 }
 
 /// A stream's groups are not in pages. Beyond the limit they would fill the cache, and each change would wait for a checkpoint.

@@ -3,7 +3,7 @@
 
 use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::{Context, HandlerSettings};
-use crate::pages::{PageRequest, PageTerms};
+use crate::pages::{PageRequest, PageTerms, probes};
 use simurgh_engines::Error;
 use simurgh_keyspace::cold::{Backlog, LoadError, Need, Tier};
 use simurgh_keyspace::database::Database;
@@ -12,6 +12,7 @@ use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand,
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_values::access::AccessPolicy;
+use simurgh_values::collection::Collection;
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::primitives::random::Random;
 use std::sync::atomic::Ordering::Relaxed;
@@ -91,6 +92,9 @@ impl Context<'_> {
         if !are_resident {
             self.load_all(command, args)?;
         }
+        if probes::is_probing(command.spec().needs) {
+            probes::load(self, command, args).map_err(|error| self.fail_to_load(error))?;
+        }
         Ok((count == 1).then_some(only))
     }
 
@@ -131,7 +135,11 @@ pub fn load_for(
             database.give_up(key);
             Ok(())
         }
-        Ok(()) if need != Need::Head => database.load_pages(key, is_any_size, &|value| request.touch(value)),
+        Ok(()) if need != Need::Head => {
+            let look = |value: &Collection| request.touch(value);
+            request.searched_element().map_or(Ok(()), |element| database.sift_if_too_large(key, element, &look))?;
+            database.load_pages(key, is_any_size, &look)
+        }
         other => other,
     }
 }

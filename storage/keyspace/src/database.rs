@@ -85,6 +85,7 @@ impl Database {
     /// The same empty database as a cache over a storage engine, if there is one.
     pub(crate) fn over(mut self, tier: Option<&Arc<Tier>>) -> Self {
         self.cold = tier.map(|tier| ColdKeys::new(tier, self.slots()));
+        self.labels.count_in(tier.map(|tier| tier.label_bytes.clone()));
         self
     }
 

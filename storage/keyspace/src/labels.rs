@@ -4,6 +4,8 @@ use simurgh_series::{Filter, LabelIndex, Labels, Series};
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::EntryRef;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The labels of an entry, if it is a series that has some.
 pub(crate) fn labels_of(entry: EntryRef<'_>) -> Option<Labels> {
@@ -14,9 +16,24 @@ pub(crate) fn labels_of(entry: EntryRef<'_>) -> Option<Labels> {
 #[derive(Default)]
 pub struct SeriesLabels {
     index: Option<Box<LabelIndex>>,
+    /// With a storage engine, the bytes of all databases' labels, which cannot become cold.
+    account: Option<Arc<AtomicUsize>>,
+}
+
+impl Drop for SeriesLabels {
+    fn drop(&mut self) {
+        self.count_in(None);
+    }
 }
 
 impl SeriesLabels {
+    /// Moves its bytes to another account.
+    pub(crate) fn count_in(&mut self, account: Option<Arc<AtomicUsize>>) {
+        self.account.iter().for_each(|old| _ = old.fetch_sub(self.bytes(), Relaxed));
+        account.iter().for_each(|new| _ = new.fetch_add(self.bytes(), Relaxed));
+        self.account = account;
+    }
+
     /// The keys whose labels pass a filter, cold and expired ones included.
     #[must_use]
     pub fn keys_matching(&self, filter: &Filter) -> Vec<Arc<[u8]>> {
@@ -53,6 +70,8 @@ impl SeriesLabels {
         let before = index.bytes();
         index.set(key, labels);
         *bytes = *bytes + index.bytes() - before;
+        // The addition wraps to subtract.
+        self.account.iter().for_each(|sum| _ = sum.fetch_add(index.bytes().wrapping_sub(before), Relaxed));
         self.index.take_if(|index| index.bytes() == 0);
     }
 

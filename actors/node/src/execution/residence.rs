@@ -15,18 +15,20 @@ use simurgh_storage::pages::PageRequest;
 use simurgh_storage::residence::{each_needed_key, is_ready, load_for, may_overwrite_unread, need_of};
 use simurgh_storage::{Key, Shards};
 use simurgh_store::persistence::engine::{
-    Loads, StorageEngine, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
+    AlwaysResident, Loads, StorageEngine, WantedValues, fetch_pages, fetch_pinned, fetch_small, page_terms,
 };
 use simurgh_store::scripting::intent::may_write;
 use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::pages::WantedPages;
 use simurgh_store::shard::placement::Placement;
+use std::collections::BTreeSet;
 
 /// A run may end after any request, and the rest of it is then checked again.
 const CHECKED_AHEAD_MAX: usize = 16;
 
 const DISK_SHORT: &str = "OOM command not allowed when the disk has less room than 'engine-disk-reserve'.";
 const INDEXES_FULL: &str = "OOM command not allowed when search indexes fill three quarters of 'maxmemory'.";
+const LABELS_FULL: &str = "OOM command not allowed when the labels of time series fill three quarters of 'maxmemory'.";
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
 
 /// The database that is selected once a command has run in `database`.
@@ -36,6 +38,10 @@ pub(super) fn database_after(command: Command, args: &Args<'_>, database: usize,
     }
     let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
     number.filter(|number| *number < databases).unwrap_or(database)
+}
+
+fn replaces_databases(command: Command) -> bool {
+    matches!(command.spec().name, "flushall" | "flushdb" | "swapdb")
 }
 
 fn counts_keys(command: Command) -> bool {
@@ -105,7 +111,7 @@ impl<'a> Residence<'a> {
         let Some(engine) = session.node.store.engine.as_ref().filter(|_| !session.live.config.engine_drops_keys) else {
             return &[];
         };
-        let hinders_writes = engine.hinders_writes(&session.live.config) || self.has_no_cache();
+        let hinders_writes = engine.hinders_writes(&session.live.config) || self.cache_crowded_by().is_some();
         let mut may_run = |next: &Prepared, data: DataCommand| {
             let (command, args) = (Command::Data(data), incoming.args(next));
             if hinders_writes && data.spec().flags.contains(CommandFlags::WRITE) {
@@ -147,13 +153,12 @@ impl<'a> Residence<'a> {
     /// Whether the data exceeds `engine-max-size` and eviction does not help, or the disk is down to its reserve.
     pub(super) fn is_full(&self) -> bool {
         self.0.node.store.engine.as_ref().is_some_and(|engine| {
-            engine.refuses_growth(&self.0.live.config) || engine.is_disk_short() || self.has_no_cache()
+            engine.refuses_growth(&self.0.live.config) || engine.is_disk_short() || self.cache_crowded_by().is_some()
         })
     }
 
-    /// Whether the search indexes, which never leave memory, fill three quarters of it.
-    fn has_no_cache(&self) -> bool {
-        self.0.node.store.memory.indexes_fill(self.0.live.config.max_memory_bytes as usize)
+    fn cache_crowded_by(&self) -> Option<AlwaysResident> {
+        self.0.node.store.cache_crowded_by(self.0.live.config.max_memory_bytes as usize)
     }
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
@@ -162,8 +167,8 @@ impl<'a> Residence<'a> {
         if let Some(why) = engine.refusal(&self.0.live.config) {
             return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
         }
-        if grows && self.has_no_cache() {
-            Err(CommandError::Text(INDEXES_FULL))
+        if let Some(most) = self.cache_crowded_by().filter(|_| grows) {
+            Err(CommandError::Text(if most == AlwaysResident::Indexes { INDEXES_FULL } else { LABELS_FULL }))
         } else if grows && self.is_full() {
             Err(CommandError::Text(if engine.is_disk_short() { DISK_SHORT } else { FULL }))
         } else {
@@ -243,21 +248,24 @@ impl<'a> Residence<'a> {
         must_wait
     }
 
-    /// Loads the keys that the client's transaction names, so that a failed read stops it before its first change.
+    /// Loads the keys that the client's transaction names, so that a failed read or a lack of memory stops it before its first change.
     ///
-    /// A value that is too large is left to its command, because an earlier command may delete it.
+    /// A value may be too large if an earlier command deletes or replaces it.
     #[inline(never)]
     pub fn load_transaction(&self, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-        let mut outcome = Ok(());
+        let (mut outcome, mut replaced) = (Ok(()), BTreeSet::new());
+        let mut commands = self.0.transaction.iter().flat_map(|transaction| transaction.commands());
+        let may_replace_all = commands.any(|(command, _)| replaces_databases(command));
         self.each_key(Command::EXEC, args, &mut |database, key, need, request| {
             let index = self.0.node.store.layout.shard_of(&key);
-            if outcome.is_ok()
-                && shards.held().has(index)
-                && let Err(error @ LoadError::Engine(_)) =
-                    load_for(shards.shard(index).database_mut(database), &key, need, &request)
-            {
-                outcome = Err(error.into());
+            if outcome.is_ok() && shards.held().has(index) {
+                match load_for(shards.shard(index).database_mut(database), &key, need, &request) {
+                    Err(LoadError::TooLarge { .. }) if may_replace_all || replaced.contains(&(database, key.bytes)) => {
+                    }
+                    loaded => outcome = loaded.map_err(CommandError::from),
+                }
             }
+            replaced.extend(request.ends_key().then_some((database, key.bytes)));
         });
         outcome
     }

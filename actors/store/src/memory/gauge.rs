@@ -206,12 +206,6 @@ impl Gauge {
         self.indexes.load(Ordering::Relaxed)
     }
 
-    /// Whether the search indexes, which never leave memory, fill three quarters of `max`. A storage engine's cache needs the rest.
-    #[must_use]
-    pub fn indexes_fill(&self, max: usize) -> bool {
-        max > 0 && self.index_bytes() > max / 4 * 3
-    }
-
     fn shard_bytes(&self) -> usize {
         self.keyspace.load(Ordering::Relaxed).saturating_sub(self.index_bytes())
     }

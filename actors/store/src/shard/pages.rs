@@ -1,15 +1,17 @@
 //! Finds the pages of cold collections that requests need. A page may lead to more, so that takes rounds.
 
 use super::context::ShardContext;
+use simurgh_engines::{Error, View};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{LoadError, Tier, ValuePin};
-use simurgh_storage::paged::{LoadedPage, WantedPage};
+use simurgh_storage::paged::{LoadedPage, PageSource, Sieve, Sifting, WantedPage};
 use simurgh_storage::pages::PageRequest;
-use simurgh_storage::{Key, Layout, Shard};
+use simurgh_storage::{Database, Key, Layout, Shard};
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
-/// A request that loads more pins its collection. Pins for each small read would keep a busy collection from ever dropping a page.
-const UNPINNED_BYTES_MAX: u64 = 64 << 10;
+/// A request that loads more takes turns with the others that do.
+const UNRESERVED_BYTES_MAX: u64 = 64 << 10;
 /// All requests that are not due yet load this much at most.
 const AHEAD_BYTES_MAX: u64 = 512 << 10;
 
@@ -24,29 +26,58 @@ pub struct WantedPages<'a> {
 
 struct Search<'a> {
     wanted: &'a WantedPages<'a>,
-    arrived: Vec<LoadedPage>,
+    arrived: Option<Arrival>,
+    /// The numbers and the bytes of the pages that it has asked for. A page may have to be read twice, if its branch has left memory.
+    loaded: BTreeSet<u64>,
     loaded_bytes: u64,
-    is_pinned: bool,
+    is_sifted: bool,
+}
+
+/// The work of one search in one round.
+pub enum PageRead {
+    Pages(Vec<WantedPage>),
+    /// With the view that has the list's pages.
+    Sifting(Box<Sifting>, Arc<dyn View>),
+}
+
+/// The result of a [`PageRead`].
+pub enum Arrival {
+    Pages(Vec<LoadedPage>),
+    Sieve(Arc<Sieve>),
+}
+
+impl PageRead {
+    /// This may block. `view` must have been taken after the round was planned.
+    pub fn run(self, tier: &Tier, view: &dyn View) -> Result<Arrival, Error> {
+        match self {
+            Self::Pages(pages) => {
+                pages.iter().map(|page| tier.read_page(view, page)).collect::<Result<_, _>>().map(Arrival::Pages)
+            }
+            Self::Sifting(sifting, view) => {
+                sifting.run(&|page| tier.read_page(&*view, page)).map(|sieve| Arrival::Sieve(Arc::new(sieve)))
+            }
+        }
+    }
 }
 
 /// The searches of some requests, from round to round.
 pub struct PageRound<'a> {
     tier: &'a Tier,
     waiting: VecDeque<Search<'a>>,
-    /// The searches that go on, one for each list in `reads`.
+    /// The searches that go on, one for each of `reads`.
     planned: Vec<Search<'a>>,
-    pub reads: Vec<Vec<WantedPage>>,
+    pub reads: Vec<PageRead>,
     asked: BTreeSet<(u64, u64)>,
     ahead_bytes: u64,
-    /// What this round adds to pinned collections.
-    pub pinned_bytes: u64,
+    /// What the large requests load in this round.
+    pub reserved_bytes: u64,
     pub pins: Vec<ValuePin>,
     pub refusal: Option<LoadError>,
 }
 
 impl<'a> PageRound<'a> {
     pub fn new(tier: &'a Tier, wanted: &'a [WantedPages<'a>]) -> Self {
-        let new = |wanted| Search { wanted, arrived: Vec::new(), loaded_bytes: 0, is_pinned: false };
+        let new = |wanted| Search { wanted, arrived: None, loaded: BTreeSet::new(), loaded_bytes: 0, is_sifted: false };
         Self {
             tier,
             waiting: wanted.iter().map(new).collect(),
@@ -54,7 +85,7 @@ impl<'a> PageRound<'a> {
             reads: Vec::new(),
             asked: BTreeSet::new(),
             ahead_bytes: 0,
-            pinned_bytes: 0,
+            reserved_bytes: 0,
             pins: Vec::new(),
             refusal: None,
         }
@@ -66,45 +97,72 @@ impl<'a> PageRound<'a> {
     }
 
     /// Begins the next round with the results of `reads`. A search ends if one of its reads has failed.
-    pub fn go_on(&mut self, results: Vec<Option<Vec<LoadedPage>>>) {
-        let searches = self.planned.drain(..).zip(results);
-        self.waiting.extend(searches.filter_map(|(search, arrived)| Some(Search { arrived: arrived?, ..search })));
+    pub fn go_on(&mut self, results: Vec<Result<Arrival, Error>>) {
+        for (search, result) in self.planned.drain(..).zip(results) {
+            match result {
+                Ok(arrived) => self.waiting.push_back(Search { arrived: Some(arrived), ..search }),
+                // The command would read the whole list again, with its shard held.
+                Err(error) if search.is_sifted => self.refusal = Some(error.into()),
+                Err(_) => {}
+            }
+        }
         self.asked.clear();
-        self.pinned_bytes = 0;
+        self.reserved_bytes = 0;
     }
 
     pub(super) fn plan_next(&mut self, cx: &ShardContext, shard: &mut Shard) {
         let Some(mut search) = self.waiting.pop_front() else { return };
-        let WantedPages { database, key, request, is_due } = search.wanted;
+        let WantedPages { database, key, .. } = search.wanted;
         if shard.database(*database).with_pages(key, |_, _| ()).is_none() {
             return;
         }
-        let arrived = std::mem::take(&mut search.arrived);
-        let mut pages = shard.database_mut(*database).plan_pages(key, arrived, &|value| request.touch(value));
+        let read = self.plan(&mut search, shard.database_mut(*database));
         cx.memory.publish(shard);
-        let bytes = search.loaded_bytes + pages.iter().map(|page| page.wanted_bytes).sum::<u64>();
-        let fits = if *is_due { self.tier.may_load(bytes) } else { self.ahead_bytes + bytes <= AHEAD_BYTES_MAX };
-        if *is_due && !fits && !pages.is_empty() {
+        self.planned.extend(read.is_some().then_some(search));
+        self.reads.extend(read);
+    }
+
+    /// Returns `None` if the search has ended.
+    fn plan(&mut self, search: &mut Search<'_>, database: &mut Database) -> Option<PageRead> {
+        let WantedPages { key, request, is_due, .. } = search.wanted;
+        let arrived = match search.arrived.take() {
+            Some(Arrival::Pages(pages)) => pages,
+            Some(Arrival::Sieve(sieve)) => {
+                database.add_sieve(key, &sieve);
+                self.pins.push(ValuePin::Sieve(sieve));
+                Vec::new()
+            }
+            None => Vec::new(),
+        };
+        let mut pages = database.plan_pages(key, arrived, &|value| request.touch(value));
+        if pages.is_empty() {
+            return None;
+        }
+        let new = Vec::from_iter(pages.iter().filter(|page| search.loaded.insert(page.page.number)));
+        let bytes = search.loaded_bytes + new.iter().map(|page| page.wanted_bytes).sum::<u64>();
+        let own_bytes: u64 = new.into_iter().map(WantedPage::own_bytes).sum();
+        let sifted = request.searched_element().filter(|_| !search.is_sifted && self.tier.is_too_large_to_keep(bytes));
+        if !is_due {
+            if self.ahead_bytes + bytes > AHEAD_BYTES_MAX {
+                return None;
+            }
+            self.ahead_bytes += own_bytes;
+        } else if let Some(element) = sifted {
+            (search.is_sifted, search.loaded, search.loaded_bytes) = (true, BTreeSet::new(), 0);
+            let sifting = database.with_pages(key, |_, tree| tree.begin_sifting(element))?;
+            self.pins.extend(database.pin(key.bytes));
+            return Some(PageRead::Sifting(Box::new(sifting), self.tier.view()));
+        } else if self.tier.may_load(bytes) {
+            self.pins.extend(database.with_pages(key, |_, tree| ValuePin::Pages(tree.pin(&pages))));
+            let is_large = search.loaded_bytes + own_bytes > Knob::CheckpointBytes.or(UNRESERVED_BYTES_MAX);
+            self.reserved_bytes += if is_large { own_bytes } else { 0 };
+        } else {
             self.refusal = Some(LoadError::too_large(key.bytes, bytes));
+            return None;
         }
-        if pages.is_empty() || !fits {
-            return;
-        }
+        search.loaded_bytes += own_bytes;
         // A page that an earlier request has asked for is there in the next round.
         pages.retain(|page| self.asked.insert((page.home.value, page.page.number)));
-        let own_bytes: u64 = pages.iter().map(WantedPage::own_bytes).sum();
-        search.loaded_bytes += own_bytes;
-        let unpinned_max =
-            if self.tier.limits().has_smallest_pages { 0 } else { Knob::CheckpointBytes.or(UNPINNED_BYTES_MAX) };
-        if !is_due {
-            self.ahead_bytes += own_bytes;
-        } else if search.loaded_bytes > unpinned_max {
-            self.pinned_bytes += own_bytes;
-            if !std::mem::replace(&mut search.is_pinned, true) {
-                self.pins.extend(shard.database(*database).pin(key.bytes));
-            }
-        }
-        self.planned.push(search);
-        self.reads.push(pages);
+        Some(PageRead::Pages(pages))
     }
 }

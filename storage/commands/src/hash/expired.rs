@@ -109,6 +109,9 @@ pub fn expire_fields(
             return true;
         }
         let key = hasher.key(&bytes);
+        if shard.database(database).awaits_checkpoint(&key) {
+            break;
+        }
         let Some(mut hash) = shard.database_mut(database).occupied(&key).and_then(Edit::<Hash>::new) else { break };
         let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(left).collect();
         drop(hash);

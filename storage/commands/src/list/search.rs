@@ -76,20 +76,11 @@ pub fn lpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 
 /// The numbers of the matches, in the order in which they are met.
 fn find(list: &List, wanted: Item<'_>, options: &LposOptions) -> Vec<usize> {
-    let length = list.len();
-    let towards = if options.end == ListEnd::Front { ListEnd::Back } else { ListEnd::Front };
-    let first = if options.end == ListEnd::Front { 0 } else { length - 1 };
-    let (length_max, count_max) = (limit(options.length_max), options.count.map_or(1, limit));
-    let (mut seen, mut matches, mut found) = (0, 0, Vec::new());
-    list.visit(first, towards, |item| {
-        if item.same(&wanted) {
-            matches += 1;
-            if matches >= options.rank {
-                found.push(if options.end == ListEnd::Front { seen } else { length - 1 - seen });
-            }
-        }
-        seen += 1;
-        seen < length_max && found.len() < count_max
+    let (count_max, mut matches, mut found) = (options.count.map_or(1, limit), 0, Vec::new());
+    list.search(wanted, options.end, limit(options.length_max), |number| {
+        matches += 1;
+        found.extend((matches >= options.rank).then_some(number));
+        found.len() < count_max
     });
     found
 }
@@ -123,17 +114,17 @@ impl<'a> ElementSearch<'a> {
         })
     }
 
+    /// Whether it looks at all elements, whatever it finds.
+    pub fn is_exhaustive(&self) -> bool {
+        self.matches == usize::MAX && self.visited_max == usize::MAX
+    }
+
     /// Whether the search ends within its first elements. `budget` is not 0.
-    pub fn ends_within(&self, list: &List, mut budget: usize) -> bool {
+    pub fn ends_within(&self, list: &List, budget: usize) -> bool {
         let mut missing = self.matches;
-        let (first, towards) = match self.from {
-            ListEnd::Front => (0, ListEnd::Back),
-            ListEnd::Back => (list.len() - 1, ListEnd::Front),
-        };
-        list.visit(first, towards, |item| {
-            missing -= usize::from(item.same(&self.wanted));
-            budget -= 1;
-            missing > 0 && budget > 0
+        list.search(self.wanted, self.from, budget, |_| {
+            missing -= 1;
+            missing > 0
         });
         missing == 0
     }

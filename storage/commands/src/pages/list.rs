@@ -25,7 +25,12 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, list: &List
         }
         _ if command.spec().needs == ValueNeed::Search => {
             let search = ElementSearch::parse(command, args)?;
-            search.ends_within(list, search.visited_max);
+            if search.is_exhaustive() {
+                // So a list beyond memory is sifted before any of its pages has pushed other keys out.
+                tree.ranks_to_search(request.searched_element()?).into_iter().for_each(|ranks| tree.touch(ranks));
+            } else {
+                search.ends_within(list, search.visited_max);
+            }
         }
         _ => {
             let (end, taken) = taken_at_end(request, command)?;

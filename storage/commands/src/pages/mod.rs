@@ -7,6 +7,7 @@
 mod draws;
 mod hash;
 mod list;
+pub(crate) mod probes;
 mod request;
 mod sorted_set;
 mod stream;
@@ -32,8 +33,9 @@ impl PageRequest<'_> {
 
     fn touch_by_need(&self, collection: &Collection, tree: &PageTree) -> Option<()> {
         let (needs, args) = (self.command.spec().needs, &self.args);
-        if needs == ValueNeed::AllPages {
-            return (!self.overwrites_key()).then(|| tree.touch_all());
+        if needs == ValueNeed::AllPages || probes::is_probing(needs) {
+            let is_probed = probes::is_probing(needs) && tree.is_too_large_to_keep();
+            return (!self.overwrites_key() && !is_probed).then(|| tree.touch_all());
         }
         let Command::Data(command) = self.command else { return None };
         match (needs, collection) {

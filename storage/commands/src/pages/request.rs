@@ -1,7 +1,7 @@
 //! One key of a request, as the search for its pages sees it.
 
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, KeyFlags, each_key};
+use simurgh_protocol::command::{Command, DataCommand, KeyFlags, ValueNeed, each_key};
 
 /// What the pages of a request depend on beside its words.
 #[derive(Clone, Copy, Debug)]
@@ -27,15 +27,32 @@ pub struct PageRequest<'a> {
     pub terms: PageTerms,
 }
 
-impl PageRequest<'_> {
+impl<'a> PageRequest<'a> {
+    /// The element that LPOS, LREM or LINSERT looks for.
+    #[must_use]
+    pub fn searched_element(&self) -> Option<&'a [u8]> {
+        let at = if self.command == Command::Data(DataCommand::Lpos) { 2 } else { 3 };
+        self.args.get(at).filter(|_| self.command.spec().needs == ValueNeed::Search)
+    }
+
     /// Whether the command replaces the key, so that it reads nothing of it.
-    pub(super) fn overwrites_key(&self) -> bool {
-        let mut overwrites = false;
+    pub(crate) fn overwrites_key(&self) -> bool {
+        self.has_key_flag(KeyFlags::OW)
+    }
+
+    /// Whether the command deletes or replaces the key.
+    #[must_use]
+    pub fn ends_key(&self) -> bool {
+        self.overwrites_key() || self.has_key_flag(KeyFlags::RM)
+    }
+
+    fn has_key_flag(&self, flag: KeyFlags) -> bool {
+        let mut has_flag = false;
         // The handler reports a request whose keys cannot be found.
         let _ = each_key(self.command.spec(), &self.args, |key| {
-            overwrites |= key.index == self.word && key.flags.contains(KeyFlags::OW);
+            has_flag |= key.index == self.word && key.flags.contains(flag);
         });
-        overwrites
+        has_flag
     }
 }
 

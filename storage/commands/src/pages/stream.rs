@@ -3,8 +3,8 @@
 use super::PageRequest;
 use crate::effort::request::{all_if_zero, count_after};
 use crate::stream::{
-    References, StreamReadCommand, TrimBound, TrimCommand, TrimOptions, XautoclaimOptions, XreadArguments,
-    first_kept_rank, unreferenced_surplus,
+    References, StreamReadCommand, Surplus, TrimBound, TrimCommand, TrimOptions, XautoclaimOptions, XreadArguments,
+    first_kept_rank,
 };
 use simurgh_protocol::command::{DataCommand, ValueNeed};
 use simurgh_values::paged::PageTree;
@@ -27,14 +27,14 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, stream: &St
     let (args, planned) = (&request.args, PlannedEntries { entries: &stream.entries, tree });
     match command {
         DataCommand::Xadd => {
-            planned.touch_last();
+            tree.touch_last();
             planned.touch_trim(request, stream, TrimCommand::RepeatedXadd)?;
         }
         DataCommand::Xtrim => planned.touch_trim(request, stream, TrimCommand::Xtrim)?,
-        DataCommand::Xsetid => planned.touch_last(),
+        DataCommand::Xsetid => tree.touch_last(),
         DataCommand::XinfoStream => {
             let full = args.is(3, "FULL").then(|| count_after(args, 4, "COUNT").map_or(SHOWN, all_if_zero));
-            planned.touch_last();
+            tree.touch_last();
             tree.touch(0..full.unwrap_or(1));
         }
         DataCommand::Xrange | DataCommand::Xrevrange => {
@@ -58,10 +58,6 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, stream: &St
 }
 
 impl PlannedEntries<'_> {
-    fn touch_last(self) {
-        self.tree.touch(self.tree.len().saturating_sub(1)..self.tree.len());
-    }
-
     /// An entry whose page is missing counts as being there.
     fn may_have(self, id: StreamId) -> bool {
         self.entries.get(id).is_some() || self.tree.is_blocked()
@@ -94,11 +90,10 @@ impl PlannedEntries<'_> {
         }
         let last_removed = match trim.references {
             References::Keep => self.entries.ranks_of_node_at(first_kept_rank(self.entries, &trim)?)?,
-            References::Delete => {
-                let ranks = self.entries.ranks_of_node_at(first_kept_rank(self.entries, &trim)?)?;
-                0..ranks.end
+            References::Delete | References::Spare => {
+                let end = Surplus::find(stream, &trim).end;
+                end..end
             }
-            References::Spare => self.entries.ranks_of_node(*unreferenced_surplus(stream, &trim).last()?)?,
         };
         self.tree.touch(last_removed.start..last_removed.end + 1);
         Some(())
@@ -115,7 +110,7 @@ impl PlannedEntries<'_> {
         let limit = options.limits.entries_max().saturating_mul(times);
         // The handler finds one entry more than it has room for.
         let after = |id: StreamId| self.touch_range((id.next()?, StreamId::MAX), limit.saturating_add(1), false);
-        self.touch_last();
+        self.tree.touch_last();
         let Some((group, consumer)) = options.group else { return after(StreamId::parse(id, 0).ok()?) };
         let group = stream.groups.get(group)?;
         if let Some(first) = StreamId::parse(id, 0).ok().and_then(StreamId::next) {

@@ -86,6 +86,10 @@ fn unite(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
 
 /// Whether the first set's members are best asked of each other set, as Redis weighs it; else the others' members are gathered.
 pub(super) fn is_asking_cheaper(sets: &[Option<&Set>]) -> bool {
+    // Of such a set, only the pages of the first set's members are in memory.
+    if sets.iter().flatten().any(|set| set.pages().is_some_and(|tree| !tree.is_whole())) {
+        return true;
+    }
     let lengths: Vec<usize> = sets.iter().flatten().map(|set| set.len()).collect();
     let asking = lengths.first().copied().unwrap_or(0).saturating_mul(lengths.len()) / 2;
     asking <= lengths.iter().fold(0, |sum, length| sum.saturating_add(*length))

@@ -35,7 +35,7 @@ pub use read_group::{serve, xreadgroup};
 pub use read_limits::ReadLimits;
 pub use release::xnack;
 pub use trim::{References, Trim, TrimBound, xtrim};
-pub(super) use trim::{TrimCommand, TrimOptions, first_kept_rank, unreferenced_surplus};
+pub(super) use trim::{Surplus, TrimCommand, TrimOptions, first_kept_rank};
 
 use crate::context::Context;
 use simurgh_protocol::{CommandError, Reply};

@@ -10,6 +10,7 @@ use simurgh_values::stream::Stream;
 use simurgh_values::stream::entries::Entries;
 use simurgh_values::stream::id::{NewId, StreamId};
 use simurgh_values::stream::node::{self, NodeEntries};
+use std::ops::{Range, RangeInclusive};
 
 /// How groups' references to removed entries are handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -263,7 +264,7 @@ fn trim_nodes(stream: &mut Stream, trim: &Trim) -> u64 {
     let entries = &mut stream.entries;
     let unread =
         first_kept_rank(entries, trim).and_then(|rank| entries.ranks_of_node_at(rank)).map_or(0, |ranks| ranks.start);
-    entries.remove_first_nodes(unread);
+    entries.remove_nodes(0..unread);
     let mut removed = unread as u64;
     while let Some((valid, last_ever)) = entries.first_node() {
         if trim.exceeds_limit(removed + valid) {
@@ -291,48 +292,78 @@ fn trim_nodes(stream: &mut Stream, trim: &Trim) -> u64 {
 
 /// Removes entries with what groups hold of them, or only those that no group refers to.
 fn trim_entries(stream: &mut Stream, trim: &Trim) -> u64 {
-    let ids = if trim.references == References::Spare {
-        unreferenced_surplus(stream, trim)
-    } else {
-        let (mut surplus, mut ids) = (excess(&stream.entries, trim.bound), Vec::new());
-        for (master, node) in stream.entries.nodes() {
-            let (before, valid) = (ids.len() as u64, node::counts(node).valid);
-            if trim.exceeds_limit(before + valid) {
-                break;
-            }
-            let of_node = NodeEntries::new(master, node).map(|entry| entry.id);
-            ids.extend(of_node.take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
-            if (ids.len() as u64) < before + valid {
-                break;
-            }
-        }
-        stream.groups.forget(&ids);
-        ids
-    };
-    stream.entries.remove_all(&ids);
-    ids.len() as u64
+    let surplus = Surplus::find(stream, trim);
+    if trim.references == References::Delete {
+        stream.groups.forget(&surplus.ids);
+    }
+    surplus.unread.iter().rev().for_each(|ranks| stream.entries.remove_nodes(ranks.clone()));
+    stream.entries.remove_all(&surplus.ids);
+    surplus.count
 }
 
-/// The entries that no group refers to, from the front on until the bound is met.
-pub(crate) fn unreferenced_surplus(stream: &Stream, trim: &Trim) -> Vec<StreamId> {
-    let (mut surplus, mut ids) = (excess(&stream.entries, trim.bound), Vec::new());
-    for (master, node) in stream.entries.nodes_between(StreamId::MIN, stream.groups.delivered_up_to()) {
-        let (is_met, is_last) = match trim.bound {
-            // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
-            TrimBound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
-            TrimBound::Id(least) => (master >= least, false),
-        };
-        if is_met || trim.exceeds_limit(ids.len() as u64 + node::counts(node).valid) {
-            break;
+/// The entries that a trim with `DELREF` or `ACKED` removes.
+#[derive(Default)]
+pub(crate) struct Surplus {
+    ids: Vec<StreamId>,
+    /// For pages: the ascending ranks of further nodes. No group refers to their entries, so they go whole, and unread.
+    unread: Vec<Range<usize>>,
+    count: u64,
+    /// The rank behind the nodes that lose entries.
+    pub end: usize,
+}
+
+impl Surplus {
+    /// Goes from the front on until the bound is met.
+    pub fn find(stream: &Stream, trim: &Trim) -> Self {
+        let (entries, spares) = (&stream.entries, trim.references == References::Spare);
+        let last = if spares { stream.groups.delivered_up_to() } else { StreamId::MAX };
+        let (mut found, mut nodes) = (Self::default(), entries.nodes_between(StreamId::MIN, last));
+        let mut left = excess(entries, trim.bound);
+        while let Some((master, node)) = nodes.next() {
+            let valid = node::counts(node).valid;
+            let (is_met, is_last) = match trim.bound {
+                // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
+                TrimBound::Length(_) => (left == 0, !trim.is_replayed && left < valid),
+                TrimBound::Id(least) => (master >= least, false),
+            };
+            if is_met || trim.exceeds_limit(found.count + valid) {
+                break;
+            }
+            let mut ids: Vec<_> = NodeEntries::new(master, node).map(|entry| entry.id).collect();
+            let behind = ids.last().and_then(|id| id.next()).unwrap_or(StreamId::MAX);
+            if spares {
+                stream.groups.retain_unreferenced(&mut ids);
+            }
+            let before = found.ids.len();
+            found.ids.extend(ids.into_iter().take_while(|id| is_surplus(trim.bound, &mut left, *id)));
+            (found.count, found.end) = (found.count + (found.ids.len() - before) as u64, found.end + valid as usize);
+            if is_last {
+                break;
+            }
+            if let Some(end) = found.end_of_unread(stream, trim, left, behind..=last) {
+                let count = (end - found.end) as u64;
+                found.unread.push(found.end..end);
+                (found.count, found.end, left) = (found.count + count, end, left.saturating_sub(count));
+                nodes.skip_to(end);
+            }
         }
-        let mut free: Vec<_> = NodeEntries::new(master, node).map(|entry| entry.id).collect();
-        stream.groups.retain_unreferenced(&mut free);
-        ids.extend(free.into_iter().take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
-        if is_last {
-            break;
-        }
+        found
     }
-    ids
+
+    /// For pages: the rank behind the next nodes, as far as they go whole. The trim may remove the `ids`, and `left` more by its length.
+    fn end_of_unread(&self, stream: &Stream, trim: &Trim, left: u64, ids: RangeInclusive<StreamId>) -> Option<usize> {
+        let entries = Some(&stream.entries).filter(|entries| entries.pages().is_some())?;
+        let (most, first_kept) = match trim.bound {
+            TrimBound::Length(_) => (left, *ids.end()),
+            TrimBound::Id(least) => (u64::MAX, least.min(*ids.end())),
+        };
+        let most = if trim.limit > 0 { most.min(trim.limit - self.count) } else { most };
+        let by_count = entries.ranks_of_node_at(self.end.saturating_add(usize::try_from(most).ok()?))?.start;
+        let groups = stream.groups.iter().take_while(|_| by_count > self.end);
+        let held = groups.filter_map(|(_, group)| Some(group.pending_in(ids.clone()).next()?.0));
+        let by_id = entries.ranks_of_node(held.fold(first_kept, Ord::min))?.start;
+        Some(by_count.min(by_id)).filter(|end| *end > self.end)
+    }
 }
 
 /// How many entries there are beyond `MAXLEN`.

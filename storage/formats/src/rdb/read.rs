@@ -17,7 +17,7 @@ pub use item::{RawItem, RawKey, RdbItem, build_value};
 use super::missing::MissingKey;
 use super::module::{self, ModuleType};
 use super::skip::{has_items, skip_value};
-use super::slice::{SliceSizes, Slicer};
+use super::slice::Slicer;
 use super::value::{LoadOptions, ValueRefusal, extension, kind, kind_in, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
@@ -79,7 +79,8 @@ struct RdbReaderState {
     access: Access,
     ended: bool,
     /// Set if huge collections come in slices.
-    slice_sizes: Option<SliceSizes>,
+    /// A collection with more bytes comes in slices.
+    whole_bytes_max: Option<usize>,
     /// The key whose slices are being read.
     sliced: Option<(RawKey<'static>, Slicer)>,
 }
@@ -103,8 +104,8 @@ impl RdbReader {
     }
 
     /// Lets [`RdbReader::next_raw`] return a collection in slices if it is huge.
-    pub fn slice_values(&mut self, sizes: SliceSizes) {
-        self.state.slice_sizes = Some(sizes);
+    pub fn slice_values(&mut self, whole_bytes_max: usize) {
+        self.state.whole_bytes_max = Some(whole_bytes_max);
     }
 
     /// Takes the buffer up to the end of the last entry, so that a huge value need not be copied.
@@ -229,9 +230,9 @@ impl RdbReaderState {
         version: u16,
         string_bytes_max: usize,
     ) -> Result<RdbProgress<'a>, ValueRefusal> {
-        if let Some(((key, slicer), sizes)) = self.sliced.as_mut().zip(self.slice_sizes) {
-            let (slice, value) = slicer.next(cursor, sizes, string_bytes_max)?;
-            let raw = RawKey { value, unpacked_bytes: slice.changed_bytes, slice: Some(slice), ..key.clone() };
+        if let Some(((key, slicer), whole_bytes_max)) = self.sliced.as_mut().zip(self.whole_bytes_max) {
+            let (slice, value) = slicer.next(cursor, whole_bytes_max, string_bytes_max)?;
+            let raw = RawKey { value, unpacked_bytes: slice.unpacked_bytes, slice: Some(slice), ..key.clone() };
             self.sliced.take_if(|(_, slicer)| slicer.is_done());
             return Ok(RdbProgress::Item(RawItem::Key(raw)));
         }
@@ -295,7 +296,7 @@ impl RdbReaderState {
         let mut end = cursor.clone();
         let skipped = skip_value(kind, &mut end, bytes_max);
         let known_bytes = (end.consumed() - cursor.consumed()).saturating_add(end.saved_bytes);
-        if self.slice_sizes.is_some_and(|sizes| known_bytes > sizes.whole_bytes_max) && has_items(kind) {
+        if self.whole_bytes_max.is_some_and(|max| known_bytes > max) && has_items(kind) {
             let slicer = Slicer::begin(kind, cursor)?;
             let (database, key, expire_at_ms) = (self.database, Cow::Owned(key.into_owned()), self.expire_at_ms.take());
             let access = std::mem::replace(&mut self.access, Access::Unknown);

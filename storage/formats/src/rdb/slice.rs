@@ -11,27 +11,17 @@ use simurgh_values::codec::string::Sink;
 use simurgh_values::collection::Collection;
 use simurgh_values::stream::Stream;
 
-/// Adding one element to a hash or a set in pages may change so many bytes of pages.
-const BYTES_PER_HASHED_ITEM: usize = 8 << 10;
-/// The slices of lists and streams have this share of the bytes at which slicing begins.
+/// Slices have this share of the bytes at which slicing begins.
 const SLICE_SHARE: usize = 8;
-
-/// Where slicing begins, and what it is for.
-#[derive(Clone, Copy, Debug)]
-pub struct SliceSizes {
-    /// A collection with more bytes comes in slices.
-    pub whole_bytes_max: usize,
-    /// The elements go into pages, of which a slice must not change more than those bytes.
-    pub is_for_pages: bool,
-}
 
 /// How some bytes of a file belong to their value.
 #[derive(Clone, Debug)]
 pub struct ValueSlice {
     /// It begins the value.
     pub is_first: bool,
-    /// The bytes of pages that adding it may change.
-    pub changed_bytes: usize,
+    pub is_last: bool,
+    /// Its bytes without compression.
+    pub unpacked_bytes: usize,
     /// What makes a value of its items. `None` for the tail of a stream.
     head: Option<Vec<u8>>,
 }
@@ -61,18 +51,12 @@ impl Slicer {
     pub fn next<'a>(
         &mut self,
         cursor: &mut Cursor<'a>,
-        SliceSizes { whole_bytes_max, is_for_pages }: SliceSizes,
+        whole_bytes_max: usize,
         string_bytes_max: usize,
     ) -> Result<(ValueSlice, &'a [u8]), RdbFault> {
-        let is_ordered =
-            is_stream(self.kind) || matches!(self.kind, kind::LIST | kind::LIST_QUICKLIST | kind::LIST_QUICKLIST_2);
         let (mut end, mut count) = (cursor.clone(), 0);
         let bytes = |end: &Cursor<'_>| end.consumed() - cursor.consumed() + end.saved_bytes - cursor.saved_bytes;
-        let page_bytes = |count: usize| if is_ordered || !is_for_pages { 0 } else { count * BYTES_PER_HASHED_ITEM };
-        let has_room = |end: &Cursor<'_>, count| {
-            bytes(end) <= whole_bytes_max / SLICE_SHARE && page_bytes(count) <= whole_bytes_max
-        };
-        while (count as u64) < self.items_left && has_room(&end, count) {
+        while (count as u64) < self.items_left && bytes(&end) <= whole_bytes_max / SLICE_SHARE {
             skip_item(self.kind, &mut end, string_bytes_max)?;
             count += 1;
         }
@@ -82,12 +66,18 @@ impl Slicer {
         }
         let mut head = self.front.clone();
         write_length(&mut Sink::new(&mut head, false), count as u64);
-        let changed_bytes = bytes(&end).saturating_add(page_bytes(count));
-        let slice = ValueSlice { is_first: self.is_first, changed_bytes, head: (!is_tail).then_some(head) };
-        (self.items_left, self.is_first) = (self.items_left - count as u64, false);
+        self.items_left -= count as u64;
         self.lacks_tail &= !is_tail;
+        let (is_first, is_last) = (std::mem::take(&mut self.is_first), self.is_done());
+        let slice = ValueSlice { is_first, is_last, unpacked_bytes: bytes(&end), head: (!is_tail).then_some(head) };
         Ok((slice, cursor.take(end.consumed() - cursor.consumed())?))
     }
+}
+
+/// Whether a value of this kind has its elements in the order in which pages have them.
+#[must_use]
+pub fn is_in_order(kind: u8) -> bool {
+    is_stream(kind) || matches!(kind, kind::LIST | kind::LIST_QUICKLIST | kind::LIST_QUICKLIST_2)
 }
 
 impl ValueSlice {

@@ -5,7 +5,7 @@ use crate::database::Database;
 use bytes::Bytes;
 use simurgh_formats::engine::head::Parts;
 use simurgh_values::entry::EntryRef;
-use simurgh_values::paged::PagePin;
+use simurgh_values::paged::{PagePin, Sieve};
 use std::sync::Arc;
 
 /// The most bytes in one part of a journal.
@@ -15,9 +15,11 @@ const JOURNAL_PARTS_MAX: u32 = 4096;
 
 /// Keeps a large value in memory from its load until its command runs.
 #[derive(Debug)]
-pub struct ValuePin {
-    _holders: Option<Arc<()>>,
-    _pages: Option<PagePin>,
+pub enum ValuePin {
+    Whole(Arc<()>),
+    Pages(PagePin),
+    /// It spares the command the other pages.
+    Sieve(Arc<Sieve>),
 }
 
 pub(super) struct LargeValue {
@@ -88,14 +90,14 @@ impl Database {
         self.cold.as_ref().is_some_and(|cold| cold.large.contains_key(key))
     }
 
-    /// Pins the value of a key, if it is large and in memory, or in pages.
+    /// Pins the value of a key, if it is large and in memory, or its root if it is in pages.
     #[must_use]
     pub fn pin(&self, key: &[u8]) -> Option<ValuePin> {
         let cold = self.cold.as_ref()?;
         if let Some(large) = cold.large.get(key) {
-            return Some(ValuePin { _holders: Some(large.holders.clone()), _pages: None });
+            return Some(ValuePin::Whole(large.holders.clone()));
         }
-        let pages = self.get(&cold.tier.hasher.key(key))?.collection()?.pages()?.pin();
-        Some(ValuePin { _holders: None, _pages: Some(pages) })
+        let pages = self.get(&cold.tier.hasher.key(key))?.collection()?.pages()?.pin(&[]);
+        Some(ValuePin::Pages(pages))
     }
 }

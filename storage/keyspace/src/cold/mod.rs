@@ -27,7 +27,7 @@
 //! | `sampling` | due keys, and keys to evict from the disk |
 //! | `recent_uses` | when keys were read that are on the disk |
 //! | `series` | the labels of cold time series, and reading those for a query |
-//! | `slices` | a huge collection that is loaded from a file |
+//! | `slices`, `runs` | a huge collection that is loaded from a file; one whose elements must be sorted first |
 //! | `audit` | checks the records against each other |
 
 mod audit;
@@ -43,6 +43,7 @@ mod paged_export;
 mod paging;
 mod recent_uses;
 mod residence;
+mod runs;
 mod sampling;
 mod series;
 mod slices;
@@ -62,6 +63,7 @@ pub use garbage::collect_garbage;
 pub use large::ValuePin;
 pub use listing::{ListedKey, ScanPlace};
 pub use residence::{Fetch, Fetched, LoadError, Need};
+pub use runs::{SortedKey, StoredRuns};
 pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
 pub use series::ColdSeries;
 pub use simurgh_formats::engine::root::{EngineMarker, Root};

@@ -10,7 +10,7 @@ use simurgh_formats::engine::{damaged, keys};
 use simurgh_protocol::knobs::Knob;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, EntryRef};
-use simurgh_values::paged::{LoadedPage, PageHome, PageRef, PageSizes, PageSource, PageTree, WantedPage};
+use simurgh_values::paged::{LoadedPage, PageHome, PageRef, PageSizes, PageSource, PageTree, Sieve, WantedPage};
 use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::primitives::random::Random;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -82,6 +82,11 @@ impl PageSource for Tier {
         Self::new_id(self)
     }
 
+    /// Tests with small pages have no large data, and must reach the ways that spare pages too.
+    fn is_too_large_to_keep(&self, bytes: u64) -> bool {
+        !self.may_load(bytes) || self.sizes() != PageSizes::USUAL
+    }
+
     fn sizes(&self) -> PageSizes {
         match Knob::ValuePart.or(PART_BYTES) {
             _ if self.limits().has_smallest_pages => PageSizes::SMALLEST,
@@ -123,6 +128,13 @@ impl Database {
         self.cold.as_ref().filter(|cold| !cold.paged.is_empty())?;
         let collection = self.get(key)?.collection()?;
         Some(with(&collection, collection.pages()?))
+    }
+
+    /// Whether the key is in pages, and the server's own changes of it must wait for a checkpoint. Changed pages cannot leave memory.
+    #[must_use]
+    pub fn awaits_checkpoint(&self, key: &Key<'_>) -> bool {
+        let is_due = |tier: &Tier| tier.backlog().written_bytes >= tier.limits().written_bytes_max;
+        self.with_pages(key, |_, _| ()).is_some() && self.cold.as_ref().is_some_and(|cold| is_due(&cold.tier))
     }
 
     /// Loads or drops pages, and counts the memory anew.
@@ -169,10 +181,39 @@ impl Database {
         is_any_size: bool,
         look: &dyn Fn(&Collection),
     ) -> Result<(), LoadError> {
+        self.load_pages_within(key, &|tier, bytes| is_any_size || tier.may_load(bytes), look)
+    }
+
+    /// Reads the pages of a list that the search `look` needs. If those are too many it sifts the list, so the shard waits for that.
+    pub fn sift_if_too_large(
+        &mut self,
+        key: &Key<'_>,
+        element: &[u8],
+        look: &dyn Fn(&Collection),
+    ) -> Result<(), LoadError> {
+        let loaded = self.load_pages_within(key, &|tier, bytes| !tier.is_too_large_to_keep(bytes), look);
+        let (Err(LoadError::TooLarge { .. }), Some(cold)) = (&loaded, &self.cold) else { return loaded };
+        let Some(sifting) = self.with_pages(key, |_, tree| tree.begin_sifting(element)) else { return loaded };
+        let sieve = sifting.run(&|page| cold.tier.read_page_now(page))?;
+        self.add_sieve(key, &Arc::new(sieve));
+        Ok(())
+    }
+
+    /// Does nothing if the key has got another value since the sifting began.
+    pub fn add_sieve(&mut self, key: &Key<'_>, sieve: &Arc<Sieve>) {
+        self.change_pages(key, |tree| tree.add_sieve(sieve));
+    }
+
+    fn load_pages_within(
+        &mut self,
+        key: &Key<'_>,
+        fits: &dyn Fn(&Tier, u64) -> bool,
+        look: &dyn Fn(&Collection),
+    ) -> Result<(), LoadError> {
         let (mut wanted, mut loaded_bytes) = (self.plan_pages(key, Vec::new(), look), 0);
         while let Some(cold) = self.cold.as_ref().filter(|_| !wanted.is_empty()) {
             let bytes = loaded_bytes + wanted.iter().map(|page| page.wanted_bytes).sum::<u64>();
-            if !is_any_size && !cold.tier.may_load(bytes) {
+            if !fits(&cold.tier, bytes) {
                 return Err(LoadError::too_large(key.bytes, bytes));
             }
             loaded_bytes += wanted.iter().map(WantedPage::own_bytes).sum::<u64>();

@@ -8,26 +8,11 @@ use simurgh_values::collection::Collection;
 use simurgh_values::entry::Expiry;
 use simurgh_values::hash::{Hash, HashLimits};
 use simurgh_values::list::{List, ListEnd, ListLimit};
+use simurgh_values::paged::PageTree;
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::set::{Set, SetLimits};
 use simurgh_values::sorted_set::{SortedSet, SortedSetLimits};
 use simurgh_values::stream::Stream;
-
-/// Uses the pages of `value` that the elements of `slice` go to.
-fn touch(value: &Collection, slice: &Collection) {
-    match (value, slice) {
-        (Collection::Hash(hash), Collection::Hash(slice)) => {
-            slice.each_row(|row| row.field.with_text(|field| _ = hash.find(field)));
-        }
-        (Collection::Set(set), Collection::Set(slice)) => slice.iter().for_each(|member| _ = set.contains(&member)),
-        (Collection::SortedSet(set), Collection::SortedSet(slice)) => {
-            for (member, score) in slice.members(0..slice.len()) {
-                member.with_text(|member| set.touch_member(member, |_| Some(score)));
-            }
-        }
-        _ => value.pages().into_iter().for_each(|tree| tree.touch(tree.len().saturating_sub(1)..tree.len())),
-    }
-}
 
 impl Database {
     /// Adds elements to a key of their type. Returns false if it has one of them already, or they are out of order.
@@ -39,7 +24,10 @@ impl Database {
     ) -> Result<bool, LoadError> {
         self.load_without_pages(key, Need::ValueAtAnySize)?;
         self.page_if_large(key);
-        self.load_pages(key, true, &|value| touch(value, slice))?;
+        // The other types come this way only while all data stays in memory. Otherwise they are sorted (`runs`).
+        let is_in_order = matches!(slice, Collection::List(_) | Collection::Stream(_));
+        let touch = if is_in_order { PageTree::touch_last } else { PageTree::touch_all };
+        self.load_pages(key, true, &|value| value.pages().into_iter().for_each(touch))?;
         Ok(self.append_resident(key, slice, loading) == Some(true))
     }
 

@@ -10,7 +10,7 @@ use simurgh_values::paged::Cuts;
 use simurgh_values::primitives::key_hash::KeyHasher;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
 /// The settings that loading a key depends on.
@@ -20,6 +20,8 @@ pub struct TierLimits {
     pub packing: Packing,
     /// `maxmemory`, or 0.
     pub memory_max: u64,
+    /// The written bytes that make a checkpoint due.
+    pub written_bytes_max: u64,
     /// `engine-drop-keys`: every collection that is not packed goes over to the smallest pages.
     pub has_smallest_pages: bool,
     /// `engine-max-size` is set, so that keys on the disk may be ranked for eviction.
@@ -56,6 +58,8 @@ pub struct Tier {
     pub keeps_format_6: AtomicBool,
     /// Keys that were overwritten without a read, and are not settled yet.
     pub unread_keys: AtomicU64,
+    /// The memory of the labels of all time series, cold or not.
+    pub label_bytes: Arc<AtomicUsize>,
     /// Keys that were looked up in the engine.
     pub cold_reads: AtomicU64,
     /// Pages that were read.
@@ -96,6 +100,7 @@ impl Tier {
             written_bytes: AtomicU64::new(0),
             keeps_format_6: AtomicBool::new(false),
             unread_keys: AtomicU64::new(0),
+            label_bytes: Arc::default(),
             cold_reads: AtomicU64::new(0),
             page_reads: AtomicU64::new(0),
             stalling_reads: AtomicU64::new(0),

@@ -265,16 +265,30 @@ impl List {
         }
     }
 
+    /// Calls `with` for the number of each element that is `wanted`, until it returns false. It looks at the first `reach` elements
+    /// from one end, and `reach` is not 0.
+    pub fn search(&self, wanted: Item<'_>, from: ListEnd, reach: usize, mut with: impl FnMut(usize) -> bool) {
+        if let PackedForm::Paged(tree) = self.0.get() {
+            return paged::search(tree, wanted, from, reach, with);
+        }
+        let (first, towards) = match from {
+            ListEnd::Front => (0, ListEnd::Back),
+            ListEnd::Back => (self.len().saturating_sub(1), ListEnd::Front),
+        };
+        let mut seen = 0;
+        self.visit(first, towards, |element| {
+            let goes_on = !element.same(&wanted) || with(first.abs_diff(seen));
+            seen += 1;
+            goes_on && seen < reach
+        });
+    }
+
     /// The number of the first element that is `wanted`.
     #[must_use]
     pub fn find(&self, wanted: Item<'_>) -> Option<usize> {
-        let mut number = 0;
-        self.visit(0, ListEnd::Back, |element| {
-            let is_other = !element.same(&wanted);
-            number += usize::from(is_other);
-            is_other
-        });
-        (number < self.len()).then_some(number)
+        let mut found = None;
+        self.search(wanted, ListEnd::Front, usize::MAX, |number| found.replace(number).is_some());
+        found
     }
 
     /// Puts an element beside the first that is `pivot`, seen from the front; whether there is one. Call [`List::make_room`] before.

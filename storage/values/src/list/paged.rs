@@ -83,14 +83,33 @@ pub(super) fn replace(tree: &mut PageTree, rank: usize, item: Item<'_>) {
     });
 }
 
-pub(super) fn remove_equal(tree: &mut PageTree, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
-    let (records, is_wanted) = (tree.records(0..tree.len()).enumerate(), |(rank, record): (usize, PageRecord<'_>)| {
-        wanted.equals(record.value).then_some(rank)
-    });
-    let mut ranks: Vec<usize> = match end {
-        ListEnd::Front => records.filter_map(is_wanted).take(count).collect(),
-        ListEnd::Back => records.rev().filter_map(is_wanted).take(count).collect(),
+pub(super) fn search(
+    tree: &PageTree,
+    wanted: Item<'_>,
+    from: ListEnd,
+    reach: usize,
+    mut with: impl FnMut(usize) -> bool,
+) {
+    let within = match from {
+        ListEnd::Front => 0..reach,
+        ListEnd::Back => tree.len().saturating_sub(reach)..tree.len(),
     };
+    let candidates = wanted.with_text(|text| tree.ranks_to_search(text)).into_iter();
+    let mut ranges = candidates.map(|ranks| ranks.start.max(within.start)..ranks.end.min(within.end));
+    let mut goes_on = |(rank, record): (usize, PageRecord<'_>)| !wanted.equals(record.value) || with(rank);
+    // Within a plan the records end early, which a reversed `zip` does not allow.
+    match from {
+        ListEnd::Front => ranges.all(|ranks| ranks.clone().zip(tree.records(ranks)).all(&mut goes_on)),
+        ListEnd::Back => ranges.rev().all(|ranks| ranks.clone().rev().zip(tree.records(ranks).rev()).all(&mut goes_on)),
+    };
+}
+
+pub(super) fn remove_equal(tree: &mut PageTree, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
+    let mut ranks = Vec::new();
+    search(tree, wanted, end, usize::MAX, |rank| {
+        ranks.push(rank);
+        ranks.len() < count
+    });
     ranks.sort_unstable();
     for rank in ranks.iter().rev() {
         tree.change_leaf(Place::Rank(*rank), |leaf, index| leaf.records_mut().remove(index..index + 1));

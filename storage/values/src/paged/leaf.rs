@@ -25,14 +25,14 @@ impl<'a> PageRecord<'a> {
     }
 
     #[inline]
-    fn read(cursor: &mut Cursor<'a>) -> Result<Self, RdbFault> {
+    pub(super) fn read(cursor: &mut Cursor<'a>) -> Result<Self, RdbFault> {
         let mut length = || usize::try_from(read_length(cursor)?).map_err(|_| RdbFault::TooLong);
         let (marked, value_length) = (length()?, length()?);
         let expires_at = (marked % 2 == 1).then(|| cursor.array().map(i64::from_le_bytes)).transpose()?;
         Ok(Self { key: cursor.take(marked / 2)?, value: cursor.take(value_length)?, expires_at })
     }
 
-    fn write(&self, out: &mut Vec<u8>) {
+    pub(super) fn write(&self, out: &mut Vec<u8>) {
         write_length(out, self.key.len() as u64 * 2 + u64::from(self.expires_at.is_some()));
         write_length(out, self.value.len() as u64);
         self.expires_at.into_iter().for_each(|at| out.extend_from_slice(&at.to_le_bytes()));

@@ -17,7 +17,9 @@
 //! | `tree` | finds leaves, and notes the pages that are missing |
 //! | `change` | changes leaves, and splits and merges pages |
 //! | `records` | the tree as an ordered map, or as a sequence |
-//! | `release` | drops pages from memory |
+//! | `release`, `pin` | drops pages from memory; keeps those of a request |
+//! | `sieve` | finds the pages of a list that have an element, and keeps none |
+//! | `sorting` | sorts the elements of a huge collection in a file |
 //! | `stored` | a tree as the engine has it |
 //! | `walk` | reads all leaves without keeping them |
 //! | `form` | a collection that goes over to pages, or comes from them |
@@ -30,8 +32,11 @@ mod elements;
 mod form;
 pub(crate) mod hashed;
 mod leaf;
+mod pin;
 mod records;
 mod release;
+mod sieve;
+mod sorting;
 mod stored;
 #[cfg(test)]
 mod tests;
@@ -41,10 +46,13 @@ mod walk;
 pub use child::{LoadedPage, PageRef, WantedPage};
 pub use elements::{ElementType, write_elements};
 pub use leaf::{Leaf, PageRecord};
+pub use pin::PagePin;
 pub use records::PageRecords;
+pub use sieve::{Sieve, Sifting};
+pub use sorting::{MergeError, RunMerge, SortedRecords, UnsortedRecords};
 pub use stored::{Cuts, PageWrites, StoredRoot, StoredSubtree};
+pub use tree::PageTree;
 pub(crate) use tree::{Leaves, Place};
-pub use tree::{PagePin, PageTree};
 pub use walk::{PageWalk, WalkedLeaf};
 
 use crate::primitives::key_hash::KeyHasher;
@@ -92,6 +100,8 @@ pub trait PageSource: Send + Sync {
     fn note_changed(&self, bytes: u64);
     /// A number that nothing else in the engine has.
     fn new_id(&self) -> u64;
+    /// Whether a command that can do with fewer pages should not bring so many bytes into memory.
+    fn is_too_large_to_keep(&self, bytes: u64) -> bool;
     fn sizes(&self) -> PageSizes;
     fn hasher(&self) -> &KeyHasher;
 }

@@ -1,6 +1,7 @@
 //! Drops pages from memory that the engine has. A hand goes round the leaves, and spares those that were used since its last visit.
 
 use super::child::{Child, Page};
+use super::pin::PinCounts;
 use super::stored::Cuts;
 use super::tree::{PageTree, Pager, lock};
 
@@ -10,6 +11,7 @@ const LOOKED_AT_MAX: usize = 4096;
 
 struct Round<'a> {
     pager: &'a Pager,
+    pins: &'a PinCounts,
     /// The engine has the pages with lower numbers.
     durable_below: u64,
     hand: usize,
@@ -49,7 +51,8 @@ impl Round<'_> {
         let Some(page) = child.page.get() else { return };
         self.looked_at += 1;
         let is_bare = !matches!(page, Page::Branch(below) if below.iter().any(|child| child.page.get().is_some()));
-        if !std::mem::take(child.is_used.get_mut()) && is_bare && child.is_below(self.durable_below) {
+        let is_pinned = child.stored.get().is_some_and(|page| self.pins.contains_key(&page.number));
+        if !std::mem::take(child.is_used.get_mut()) && is_bare && !is_pinned && child.is_below(self.durable_below) {
             self.pager.drop_page(child);
             self.dropped += 1;
         }
@@ -78,9 +81,11 @@ impl PageTree {
     /// Drops a few pages that have not been used lately. Returns their number.
     pub fn release_some(&mut self, cuts: Cuts) -> usize {
         let durable_below = lock(&self.pager.ledger).durable_below(cuts);
-        let mut round = Round { pager: &self.pager, durable_below, hand: self.hand, dropped: 0, looked_at: 0 };
+        let pins = lock(&self.pins);
+        let mut round =
+            Round { pager: &self.pager, pins: &pins, durable_below, hand: self.hand, dropped: 0, looked_at: 0 };
         // The rest of this turn, one that clears the marks, and one that drops.
-        for _ in 0..if self.is_pinned() { 0 } else { 3 } {
+        for _ in 0..3 {
             round.visit(&mut self.root, 0);
             if round.is_over() {
                 break;
@@ -92,11 +97,12 @@ impl PageTree {
         }
         let dropped = round.dropped;
         self.hand = round.hand;
+        drop(pins);
         self.settle();
         dropped
     }
 
-    /// Drops every page that the engine has.
+    /// Drops every page that the engine has, unless a request has a pin.
     pub fn release_all(&mut self, cuts: Cuts) {
         let durable_below = lock(&self.pager.ledger).durable_below(cuts);
         if !self.is_pinned() {

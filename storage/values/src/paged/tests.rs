@@ -43,6 +43,10 @@ impl PageSource for Disk {
         self.ids.fetch_add(1, Relaxed)
     }
 
+    fn is_too_large_to_keep(&self, _: u64) -> bool {
+        true
+    }
+
     fn sizes(&self) -> PageSizes {
         PageSizes { leaf_bytes: 40, leaf_records: 3, children: 4, piece_bytes: 30 }
     }
@@ -51,6 +55,9 @@ impl PageSource for Disk {
         &self.hasher
     }
 }
+
+/// The value that is searched for. Two of the fifty lengths make it.
+const SEARCHED: &[u8] = &[];
 
 /// A value, and when it expires.
 type Stored = (u8, Option<i64>);
@@ -66,6 +73,7 @@ enum Step {
     ReleaseSome,
     ReleaseAll,
     Reload,
+    Sift,
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -77,6 +85,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => Just(Step::ReleaseSome),
         2 => Just(Step::ReleaseAll),
         1 => Just(Step::Reload),
+        1 => Just(Step::Sift),
     ];
     prop::collection::vec(step, 1..80)
 }
@@ -129,6 +138,10 @@ impl Subject {
             Step::Checkpoint { is_stored } => self.checkpoint(is_stored),
             Step::ReleaseSome => _ = tree.release_some(self.cuts),
             Step::ReleaseAll => tree.release_all(self.cuts),
+            Step::Sift => {
+                let sieve = tree.begin_sifting(SEARCHED).run(&|page| self.disk.read(page).ok_or(()));
+                tree.add_sieve(&Arc::new(sieve.unwrap()));
+            }
             Step::Reload => {
                 let Some((root, model)) = &self.stored else { return };
                 *tree = StoredRoot::decode(root).unwrap().into_tree(TreeKind::Map, self.cuts.space, &self.source);
@@ -161,6 +174,13 @@ impl Subject {
         assert_eq!(walked, Vec::from_iter(self.model.clone()));
         assert_eq!((tree.summary, tree.len()), (Summary::of(&tree.root), self.model.len()));
         assert_eq!(tree.soonest(), self.model.values().filter_map(|(_, expires_at)| *expires_at).min());
+        // A copy, so that this check leaves the same pages missing.
+        let mut copy = tree.freeze();
+        copy.sieves = tree.sieves.clone();
+        assert!(copy.load(|| drop(copy.ranks_to_search(SEARCHED))));
+        let searched = copy.ranks_to_search(SEARCHED);
+        let mut matches = self.model.values().enumerate().filter(|(_, (value, _))| value == SEARCHED);
+        assert!(matches.all(|(rank, _)| searched.iter().any(|ranks| ranks.contains(&rank))));
         let weight = Child::weight_of_all(&tree.root);
         assert_eq!((*tree.pager.memory.get_mut(), *tree.pager.missing.get_mut()), (weight.bytes, weight.missing));
     }
@@ -196,4 +216,24 @@ fn a_plan_for_one_key_wants_one_page_of_each_level() {
     }
     assert_eq!((rounds, tree.height > 1), (tree.height + 1, true));
     assert!(tree.get(&key_of(60)).is_some());
+}
+
+#[test]
+fn a_pin_keeps_its_own_pages_and_no_others() {
+    let mut subject = Subject::new();
+    subject.take(Step::Change((0..120).map(|key| (key, Some((4, None)))).collect()));
+    [Step::Checkpoint { is_stored: true }, Step::Reload].into_iter().for_each(|step| subject.take(step));
+    let (tree, mut arrived, mut pins) = (&mut subject.tree, Vec::new(), Vec::new());
+    while let wanted @ [page] = &tree.plan(arrived, || _ = tree.get(&key_of(60)))[..] {
+        pins.push(tree.pin(wanted));
+        arrived = Vec::from_iter(subject.disk.read(page));
+    }
+    let is_missing_after_release = |tree: &mut PageTree, key| {
+        while tree.release_some(subject.cuts) > 0 {}
+        !tree.plan(Vec::new(), || _ = tree.get(&key_of(key))).is_empty()
+    };
+    assert!(tree.load(|| tree.touch_all()));
+    assert_eq!([60, 3].map(|key| is_missing_after_release(tree, key)), [false, true]);
+    drop(pins);
+    assert!(is_missing_after_release(tree, 60));
 }

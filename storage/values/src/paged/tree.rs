@@ -5,6 +5,8 @@
 
 use super::child::{Child, LoadedPage, Page, Summary, WantedPage, Weight};
 use super::leaf::Leaf;
+use super::pin::PinCounts;
+use super::sieve::Sieve;
 use super::stored::Ledger;
 use super::{PageHome, PageSizes, PageSource, TreeKind};
 use crate::primitives::key_hash::KeyHasher;
@@ -25,7 +27,8 @@ pub struct PageTree {
     pub(super) counted_bytes: usize,
     /// The rank from which the next look for pages to drop goes on.
     pub(super) hand: usize,
-    pub(super) pins: Arc<()>,
+    pub(super) pins: Arc<Mutex<PinCounts>>,
+    pub(super) sieves: Vec<Arc<Sieve>>,
     /// Seeds the next command that draws elements at random, so that its plan draws the same ones.
     draws: AtomicU64,
 }
@@ -46,12 +49,6 @@ pub(super) struct Pager {
 struct Plan {
     arrived: BTreeMap<u64, Page>,
     wanted: BTreeMap<u64, WantedPage>,
-}
-
-/// Keeps all pages of a tree in memory.
-#[derive(Debug)]
-pub struct PagePin {
-    _holders: Arc<()>,
 }
 
 /// Names a leaf.
@@ -225,7 +222,8 @@ impl PageTree {
             missing: weight.missing.into(),
         };
         let (summary, draws) = (Summary::of(&root), Random::new(source.new_id()).next_u64().into());
-        Self { root, height, summary, pager, counted_bytes: weight.bytes, hand: 0, pins: Arc::default(), draws }
+        let (pins, sieves) = Default::default();
+        Self { root, height, summary, pager, counted_bytes: weight.bytes, hand: 0, pins, sieves, draws }
     }
 
     /// The number of records, or of a stream's entries.
@@ -295,14 +293,10 @@ impl PageTree {
         self.pager.source.hasher()
     }
 
+    /// Whether a command should rather not bring all of its pages into memory.
     #[must_use]
-    pub fn pin(&self) -> PagePin {
-        PagePin { _holders: self.pins.clone() }
-    }
-
-    #[must_use]
-    pub fn is_pinned(&self) -> bool {
-        Arc::strong_count(&self.pins) > 1
+    pub fn is_too_large_to_keep(&self) -> bool {
+        self.pager.source.is_too_large_to_keep(self.stored_bytes())
     }
 
     /// The seed of the next command that draws elements.
@@ -356,6 +350,10 @@ impl PageTree {
     /// Uses the leaves with these ranks.
     pub fn touch(&self, ranks: Range<usize>) {
         self.pager.touch(&self.root, self.height, ranks);
+    }
+
+    pub fn touch_last(&self) {
+        self.touch(self.len().saturating_sub(1)..self.len());
     }
 
     pub fn touch_all(&self) {
@@ -413,6 +411,11 @@ pub(crate) struct Leaves<'a> {
 }
 
 impl<'a> Leaves<'a> {
+    /// Goes on from the leaf that begins with this rank, and reads none before it.
+    pub fn skip_to(&mut self, rank: usize) {
+        self.ranks.start = self.ranks.start.max(rank);
+    }
+
     fn leaf_at(&mut self, rank: usize, ahead: Range<usize>) -> Option<FoundLeaf<'a>> {
         let found = self.tree.leaf(Place::Rank(rank));
         match found {

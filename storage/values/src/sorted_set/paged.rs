@@ -69,7 +69,7 @@ fn prefix_of(score: f64) -> [u8; PREFIX_BYTES] {
     prefix
 }
 
-fn with_record<R>(member: &[u8], score: f64, with: impl FnOnce(PageRecord<'_>) -> R) -> R {
+pub(crate) fn with_record<R>(member: &[u8], score: f64, with: impl FnOnce(PageRecord<'_>) -> R) -> R {
     let value: &[u8] = if score.to_bits() == SIGN { &[1] } else { &[] };
     joined(&prefix_of(score), member, |key| with(PageRecord::new(key, value)))
 }

@@ -74,11 +74,11 @@ impl Entries {
         self.pages()?.ranks_at(Place::Rank(rank))
     }
 
-    /// For pages: removes the nodes that have the first `count` entries, and reads none of them.
-    pub fn remove_first_nodes(&mut self, count: usize) {
-        if let Some(tree) = self.pages.as_mut().filter(|_| count > 0) {
-            tree.remove_ranks(0..count);
-            self.length -= count as u64;
+    /// For pages: removes the nodes that have the entries of these ranks, and reads none of them.
+    pub fn remove_nodes(&mut self, ranks: Range<usize>) {
+        if let Some(tree) = self.pages.as_mut().filter(|_| !ranks.is_empty()) {
+            self.length -= ranks.len() as u64;
+            tree.remove_ranks(ranks);
             self.find_first();
         }
     }
@@ -97,6 +97,13 @@ enum NodeRange<'a> {
 impl<'a> Nodes<'a> {
     pub(super) fn in_memory(range: btree_map::Range<'a, StreamId, Listpack>) -> Self {
         Self(NodeRange::InMemory(range))
+    }
+
+    /// For pages: goes on from the node that begins with the entry of this rank.
+    pub fn skip_to(&mut self, rank: usize) {
+        if let NodeRange::Paged(leaves) = &mut self.0 {
+            leaves.skip_to(rank);
+        }
     }
 
     pub(super) fn of_pages(tree: &'a PageTree, from: StreamId, to: StreamId) -> Self {

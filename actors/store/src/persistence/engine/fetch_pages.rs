@@ -10,7 +10,6 @@ use crate::shard::pages::{PageRound, WantedPages};
 use simurgh_kernel::blocking;
 use simurgh_protocol::config::Config;
 use simurgh_storage::cold::Need;
-use simurgh_storage::paged::WantedPage;
 use simurgh_storage::pages::PageTerms;
 
 /// Writers may move the wanted elements faster than their pages arrive.
@@ -52,11 +51,9 @@ pub async fn fetch_pages(store: &Store, engine: &StorageEngine, wanted: &[Wanted
         if reads.is_empty() {
             break;
         }
-        loads.reserve(round.pinned_bytes).await;
+        loads.reserve(round.reserved_bytes).await;
         let (tier, view) = (engine.tier.clone(), engine.tier.view());
-        let read_all =
-            move |pages: Vec<WantedPage>| pages.iter().map(|page| tier.read_page(&*view, page).ok()).collect();
-        round.go_on(blocking::read(move || reads.into_iter().map(read_all).collect()).await);
+        round.go_on(blocking::read(move || reads.into_iter().map(|read| read.run(&tier, &*view)).collect()).await);
     }
     loads.keep(round.pins);
     loads.refusal = round.refusal.or(loads.refusal.take());

@@ -12,10 +12,12 @@
 //! | `fetch` | reads cold keys with no shard held |
 //! | `fetch_pages` | the same for the pages of collections |
 //! | `loads` | what a request has loaded, and the budget for that |
+//! | `always_resident` | the memory that cannot become cold |
 //! | `recount` | reads the old heads of keys that were overwritten without a read |
 //! | `disk_space` | compactions, and the reserve of the disk |
 //! | `spill` | moves keys to the engine while a file is loaded |
 
+mod always_resident;
 pub mod checkpointer;
 mod closing;
 mod disk_space;
@@ -31,6 +33,7 @@ mod recount;
 mod spill;
 mod writer;
 
+pub use always_resident::AlwaysResident;
 pub(super) use checkpointer::Checkpoint;
 pub use fetch::{fetch_one, fetch_pinned, fetch_small};
 pub use fetch_pages::{WantedValues, fetch_pages, page_terms};
@@ -38,7 +41,7 @@ pub use loads::Loads;
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub use opening::{OpenedEngine, check_without_engine, open_engine};
 pub use recount::ExactCounts;
-pub(crate) use spill::{spill, spill_bytes, whole_bytes_max};
+pub(crate) use spill::{spill, spill_bytes, spill_run, whole_bytes_max};
 
 use crate::memory::reservation::MemoryPool;
 use crate::shard::eviction::evicts_alike;
@@ -132,6 +135,7 @@ fn limits_of(config: &Config) -> TierLimits {
     TierLimits {
         packing: config.packing.clone(),
         memory_max: config.max_memory_bytes,
+        written_bytes_max: pace::written_bytes_max(config),
         has_smallest_pages: config.engine_drops_keys,
         ranks_cold_keys: config.engine_max_bytes > 0,
     }

@@ -7,6 +7,8 @@ use crate::persistence::Store;
 use simurgh_engines::Error;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
+use simurgh_storage::cold::StoredRuns;
+use simurgh_storage::paged::UnsortedRecords;
 use simurgh_storage::{Shard, cold};
 use std::collections::BTreeMap;
 
@@ -45,4 +47,18 @@ pub(crate) async fn spill(store: &Store, engine: &StorageEngine, shards: &mut Ve
         }
     }
     Ok(())
+}
+
+/// Stores the records of a huge collection as the next of its runs.
+pub(crate) async fn spill_run(
+    store: &Store,
+    engine: &StorageEngine,
+    runs: StoredRuns,
+    records: UnsortedRecords,
+) -> Result<StoredRuns, Error> {
+    let mut writer = engine.writer.lock().await;
+    engine.leave_older_format(store);
+    let (stored, runs) = writer.store_run(engine, runs, records).await?;
+    writer.publish(engine, stored);
+    Ok(runs)
 }

@@ -9,8 +9,9 @@ use simurgh_engines::KeyRange;
 use simurgh_engines::{Batch, BatchBuilder, Change, Error, View};
 use simurgh_kernel::blocking;
 use simurgh_storage::cold::{
-    CheckpointBatch, EncodedChange, Root, SpaceSizes, collect_garbage, next_space, range_of_space,
+    CheckpointBatch, EncodedChange, Root, SpaceSizes, StoredRuns, collect_garbage, next_space, range_of_space,
 };
+use simurgh_storage::paged::UnsortedRecords;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -38,14 +39,8 @@ pub(super) struct StoredBatch {
     pub bytes: u64,
 }
 
-fn build(
-    view: &dyn View,
-    in_doubt: &Batch,
-    changes: Vec<Vec<EncodedChange>>,
-    root: Option<&Root>,
-    is_format_6: bool,
-) -> Result<(Batch, SpaceSizes), Error> {
-    let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
+/// Puts back what the old view has under the keys of the batch in doubt.
+fn restore(view: &dyn View, in_doubt: &Batch, batch: &mut BatchBuilder) -> Result<(), Error> {
     for Change { key, .. } in in_doubt.changes() {
         match view.get(key) {
             Ok(Some(value)) => batch.put(key.clone(), value),
@@ -55,9 +50,7 @@ fn build(
             Err(error) => return Err(error),
         }
     }
-    let sizes = CheckpointBatch::build(view, &mut batch, changes.into_iter().flatten())?;
-    root.into_iter().for_each(|root| root.write(&mut batch, is_format_6));
-    Ok((batch.finish()?, sizes))
+    Ok(())
 }
 
 impl EngineWriter {
@@ -68,11 +61,39 @@ impl EngineWriter {
         changes: Vec<Vec<EncodedChange>>,
         root: Option<Arc<Root>>,
     ) -> Result<StoredBatch, Error> {
-        let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
         // The changes are encoded by now, so none has a newer format than this.
         let is_format_6 = engine.tier.keeps_format_6.load(Relaxed);
-        let (batch, sizes) =
-            blocking::run(move || build(&*view, &in_doubt, changes, root.as_deref(), is_format_6)).await?;
+        let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
+        let build = move || {
+            let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
+            restore(&*view, &in_doubt, &mut batch)?;
+            let sizes = CheckpointBatch::build(&*view, &mut batch, changes.into_iter().flatten())?;
+            root.into_iter().for_each(|root| root.write(&mut batch, is_format_6));
+            Ok::<_, Error>((batch.finish()?, sizes))
+        };
+        let (batch, sizes) = blocking::run(build).await?;
+        self.apply(engine, batch, sizes).await
+    }
+
+    /// Sorts the records, and stores them as the next of the runs.
+    pub async fn store_run(
+        &mut self,
+        engine: &StorageEngine,
+        mut runs: StoredRuns,
+        records: UnsortedRecords,
+    ) -> Result<(StoredBatch, StoredRuns), Error> {
+        let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
+        let build = move || {
+            let mut batch = BatchBuilder::default();
+            restore(&*view, &in_doubt, &mut batch)?;
+            runs.add(records, &mut batch);
+            Ok::<_, Error>((batch.finish()?, runs))
+        };
+        let (batch, runs) = blocking::run(build).await?;
+        Ok((self.apply(engine, batch, SpaceSizes::default()).await?, runs))
+    }
+
+    async fn apply(&mut self, engine: &StorageEngine, batch: Batch, sizes: SpaceSizes) -> Result<StoredBatch, Error> {
         let batch = Arc::new(batch);
         self.in_doubt = batch.clone();
         self.spaces.iter_mut().for_each(|spaces| spaces.extend(engine.tier.used_space_ids()));

@@ -59,7 +59,10 @@ pub enum RecoveryError {
         if *is_for_cluster { "with" } else { "without" }
     )]
     EngineMode { is_for_cluster: bool },
-    #[error("{path}: the command at byte {offset} cannot be replayed: {error}")]
+    #[error(
+        "{path}: the command at byte {offset} cannot be replayed: {error}{}",
+        if error.is_damage() { ". To save the rest, run `simurgh convert --skip-damaged`" } else { "" }
+    )]
     ColdKey { path: String, offset: u64, error: simurgh_storage::cold::LoadError },
     #[error("NOFLUSH does not work with a storage engine")]
     NoFlushWithEngine,

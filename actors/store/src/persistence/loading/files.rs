@@ -1,15 +1,15 @@
 //! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
 mod records;
+mod sorting;
 
 use super::attachment::attach_root;
 use super::definitions::PendingDefinitions;
 use super::delay::LoadDelay;
 use super::origin::StreamOrigin;
-use super::pool::slice_sizes;
 use super::scripts::ReplayedScripts;
 use super::skipped::RecordPlace;
-use super::{Appended, LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
+use super::{Appended, KeySet, LoadContext, RecoveryError, WorkerPool, disk_error, length_of};
 use crate::memory::transient::CopyGuard;
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes, whole_bytes_max};
@@ -28,12 +28,13 @@ use simurgh_storage::json::Author;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
 use simurgh_storage::rdb::{CATALOG_FIELD, TYPE_MODULE};
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// Bytes that are read at once.
 pub(crate) const PIECE: usize = 1 << 20;
+/// A larger collection comes in slices, which take longer to build.
+const WHOLE_BYTES_MAX: usize = 32 << 20;
 /// The interval between progress lines.
 const TELL_NS: u64 = 5_000_000_000;
 /// The smallest key in a file. It bounds the announced number of keys by the file's length.
@@ -58,8 +59,8 @@ pub struct LoadedData {
     pub verdict: Verdict,
     /// How many values of missing types are among them.
     pub left_out: u64,
-    /// In a salvage, the databases and keys of the records that damage has kept from running.
-    pub outdated_keys: BTreeSet<(u32, Vec<u8>)>,
+    /// In a salvage, the keys of the records that damage has kept from running.
+    pub outdated_keys: KeySet,
     /// Comes last, so that it outlives the shards.
     _copy: CopyGuard,
 }
@@ -96,6 +97,7 @@ pub struct Loader<'a> {
     pub(crate) appended: Appended,
     /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
     unspilled_bytes: Option<usize>,
+    sorting: Option<sorting::Sorting>,
 }
 
 impl<'a> Loader<'a> {
@@ -126,6 +128,7 @@ impl<'a> Loader<'a> {
             has_foreign_manifest: false,
             appended: Appended::default(),
             unspilled_bytes: store.engine.as_ref().map(|_| 0),
+            sorting: None,
         })
     }
 
@@ -268,10 +271,13 @@ impl<'a> Loader<'a> {
         if self.context.live.config.rdb_any_version {
             reader.take_any_version();
         }
-        reader.slice_values(slice_sizes(
-            whole_bytes_max(&self.context.live.config).filter(|_| self.unspilled_bytes.is_some()),
-        ));
+        reader.slice_values(self.paged_bytes_min().unwrap_or(WHOLE_BYTES_MAX));
         Ok(reader)
+    }
+
+    /// A larger collection goes to the storage engine while it is loaded. `None` if all stay in memory.
+    fn paged_bytes_min(&self) -> Option<usize> {
+        whole_bytes_max(&self.context.live.config).filter(|_| self.unspilled_bytes.is_some())
     }
 
     /// Loads the next piece of a snapshot of about `length` bytes. An empty piece is its end.
@@ -298,11 +304,19 @@ impl<'a> Loader<'a> {
                         continue;
                     }
                     self.origin.has_module_values |= raw.kind == TYPE_MODULE;
-                    let bytes = raw.key.len().saturating_add(raw.unpacked_bytes);
-                    if let Some(huge) = self.pool.insert(raw, path).await? {
-                        self.pool.insert_huge(huge, reader.take_read_bytes(), path).await?;
+                    let (offset, databases) = (raw.offset, self.context.layout.databases);
+                    if raw.database as usize >= databases {
+                        return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
                     }
-                    self.spill_after(bytes).await?;
+                    if let Some(slice) = self.slice_to_sort(&raw) {
+                        Box::pin(self.sort_slice(&raw, slice, path)).await?;
+                    } else {
+                        let bytes = raw.key.len().saturating_add(raw.unpacked_bytes);
+                        if let Some(huge) = self.pool.insert(raw, path).await? {
+                            self.pool.insert_huge(huge, reader.take_read_bytes(), path).await?;
+                        }
+                        self.spill_after(bytes).await?;
+                    }
                     if is_new_key {
                         keys += 1;
                         self.delay.linger(self.store).await;

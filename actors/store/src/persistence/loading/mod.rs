@@ -8,6 +8,7 @@
 //! | file | what |
 //! | --- | --- |
 //! | `files` | reads files, checks sums, reports progress |
+//! | `files/sorting` | sorts a huge collection for a storage engine |
 //! | `appended` | records that another server has appended to our file |
 //! | `attachment` | takes the keys of an engine's checkpoint |
 //! | `pool` | the workers' batches and queues |
@@ -58,6 +59,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
+/// Keys, each with its database.
+type KeySet = BTreeSet<(u32, Vec<u8>)>;
+
 /// What the reader and the workers share.
 #[derive(Debug)]
 pub(crate) struct LoadContext {
@@ -70,8 +74,8 @@ pub(crate) struct LoadContext {
     /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.
     storage: simurgh_storage::HandlerSettings,
     skipped: skipped::SkippedItems,
-    /// Set in a salvage: the databases and keys of the records that were left out because one of their keys is damaged.
-    outdated_keys: Option<Lock<BTreeSet<(u32, Vec<u8>)>>>,
+    /// Set in a salvage: the keys of the records that were left out because one of their keys is damaged.
+    outdated_keys: Option<Lock<KeySet>>,
     /// Keeps what is loaded from evicting the data that it is to replace.
     copy: CopyGuard,
 }

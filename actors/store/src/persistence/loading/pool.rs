@@ -16,7 +16,6 @@ use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, ShardSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::rdb::read::RawKey;
-use simurgh_storage::rdb::slice::SliceSizes;
 use std::sync::Arc;
 
 /// A batch is sent when it reaches this many bytes or items.
@@ -29,13 +28,6 @@ const ALONE: u32 = 1000;
 
 /// A value or record of this size is not copied into a batch.
 const HUGE_BYTES: usize = 4 << 20;
-/// A larger collection comes in slices, which take longer to build.
-const WHOLE_BYTES_MAX: usize = 32 << 20;
-
-/// `for_pages` is where a storage engine wants slicing to begin.
-pub(super) fn slice_sizes(for_pages: Option<usize>) -> SliceSizes {
-    SliceSizes { whole_bytes_max: for_pages.unwrap_or(WHOLE_BYTES_MAX), is_for_pages: for_pages.is_some() }
-}
 
 /// The error that stopped a worker.
 pub(super) type WorkerFailure = Arc<Lock<Option<RecoveryError>>>;
@@ -150,10 +142,6 @@ impl WorkerPool {
 
     /// Queues a key of a snapshot. A huge one is returned for [`WorkerPool::insert_huge`], which does not copy it.
     pub(super) async fn insert(&mut self, raw: RawKey<'_>, path: &Arc<str>) -> Result<Option<HugeKey>, RecoveryError> {
-        if raw.database as usize >= self.context.layout.databases {
-            let databases = self.context.layout.databases;
-            return Err(RecoveryError::Databases { path: path.to_string(), offset: raw.offset, databases });
-        }
         if let Some(slice) = &raw.slice {
             self.all_shards().await?.insert_slice(&raw, slice, path)?;
             return self.resume().await.map(|()| None);

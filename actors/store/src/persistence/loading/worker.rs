@@ -9,7 +9,8 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{Command, DataCommand, Origin};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
-use simurgh_storage::cold::Need;
+use simurgh_storage::cold::{LoadError, Need, SortedKey};
+use simurgh_storage::paged::SortedRecords;
 use simurgh_storage::rdb::TYPE_MODULE;
 use simurgh_storage::rdb::read::{RawKey, ReadError, build_value, refused};
 use simurgh_storage::rdb::slice::ValueSlice;
@@ -18,7 +19,7 @@ use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
 use simurgh_storage::residence::each_needed_key;
 use simurgh_storage::values::codec::cursor::RdbFault;
-use simurgh_storage::{Context, Edit, Effects, Key, Random, Shard, Shards};
+use simurgh_storage::{Context, Database, Edit, Effects, Key, Random, Shard, Shards};
 use std::sync::Arc;
 
 /// The prefetch distance, in keys.
@@ -96,12 +97,12 @@ impl Shards for WorkerShards {
     }
 }
 
-fn access_field(context: &LoadContext, saved: Access, wall_ms: i64) -> u32 {
+pub(super) fn access_field(context: &LoadContext, saved: Access, wall_ms: i64) -> u32 {
     let policy = context.storage.access;
     saved.field(policy, policy.clock_ms(wall_ms, &context.layout.turnover))
 }
 
-fn load_options(context: &LoadContext) -> LoadOptions<'_> {
+pub(super) fn load_options(context: &LoadContext) -> LoadOptions<'_> {
     let (packing, hasher) = (&context.live.storage.packing, &context.layout.hasher);
     LoadOptions { packing, hasher, string_bytes_max: simurgh_storage::LENGTH_MAX }
 }
@@ -238,17 +239,52 @@ impl LoadWorker {
         Ok(())
     }
 
+    /// Calls `with` for a key of the snapshot and its database. The worker has all shards.
+    fn with_key<R>(
+        &mut self,
+        raw: &RawKey<'_>,
+        path: &str,
+        with: impl FnOnce(&mut Database, &Key<'_>) -> Result<R, LoadError>,
+    ) -> Result<R, RecoveryError> {
+        let key = self.context.layout.hasher.key(&raw.key);
+        let database = self.share.shard(self.context.layout.shard_of(&key)).database_mut(raw.database as usize);
+        with(database, &key).map_err(|error| RecoveryError::ColdKey {
+            path: path.to_owned(),
+            offset: raw.offset,
+            error,
+        })
+    }
+
+    /// Fails if the snapshot has had this key before.
+    pub fn check_new(&mut self, raw: &RawKey<'_>, path: &str) -> Result<(), RecoveryError> {
+        let exists = self.with_key(raw, path, |database, key| {
+            database.load(key, Need::Head).map(|()| database.get(key).is_some())
+        })?;
+        if exists { Err(RecoveryError::Repeated { path: path.to_owned(), offset: raw.offset }) } else { Ok(()) }
+    }
+
+    /// Adds the next records of a huge collection that was sorted.
+    pub fn insert_sorted(
+        &mut self,
+        raw: &RawKey<'_>,
+        facts: SortedKey,
+        records: &SortedRecords,
+        path: &str,
+    ) -> Result<(), RecoveryError> {
+        self.with_key(raw, path, |database, key| database.append_sorted(key, facts, records))
+    }
+
     /// Adds a slice of a huge collection to its key. The worker has all shards.
     pub fn insert_slice(&mut self, raw: &RawKey<'_>, slice: &ValueSlice, path: &str) -> Result<(), RecoveryError> {
+        if slice.is_first {
+            self.check_new(raw, path)?;
+        }
         let (context, offset, path) = (&self.context, raw.offset, || path.to_owned());
         let (loading, hasher) = (load_options(context), &context.layout.hasher);
         let malformed = |refusal| RecoveryError::Base { path: path(), error: refused(refusal, offset) };
         let (key, failed) = (hasher.key(&raw.key), |error| RecoveryError::ColdKey { path: path(), offset, error });
         let database = self.share.shard(context.layout.shard_of(&key)).database_mut(raw.database as usize);
         database.load(&key, Need::Head).map_err(failed)?;
-        if slice.is_first && database.get(&key).is_some() {
-            return Err(RecoveryError::Repeated { path: path(), offset });
-        }
         let Some(elements) = slice.elements(raw.kind, raw.value, &loading).map_err(malformed)? else { return Ok(()) };
         if database.get(&key).is_none() {
             let access = access_field(context, raw.access, time::wall_ms());
