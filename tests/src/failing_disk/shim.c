@@ -75,7 +75,27 @@ ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
     if (fails("overcount ", fd)) return count + 1;
     return fails("write ", fd) ? -1 : NEXT(pwrite64)(fd, bytes, count, at);
 }
-ssize_t pread64(int fd, void *bytes, size_t count, off64_t at) { return fails("read ", fd) ? -1 : NEXT(pread64)(fd, bytes, count, at); }
+/* `sector 3 tables/7`: the file's third 4 KiB are lost. A read ends before them, or gets EIO. Returns how much it may take, or -1. */
+static ssize_t readable(int fd, size_t count, off64_t at) {
+    int kept = errno;
+    off64_t end = (off64_t)fails("sector ", fd) * 4096, start = end - 4096;
+    errno = kept;
+    if (at < 0 || at >= end || at + (off64_t)count <= start) return count;
+    if (at < start) return start - at;
+    errno = EIO;
+    return -1;
+}
+ssize_t pread64(int fd, void *bytes, size_t count, off64_t at) {
+    ssize_t length = readable(fd, count, at);
+    return length < 0 || fails("read ", fd) ? -1 : NEXT(pread64)(fd, bytes, length, at);
+}
+ssize_t read(int fd, void *bytes, size_t count) {
+    int kept = errno;
+    off64_t at = lseek64(fd, 0, SEEK_CUR);
+    errno = kept;
+    ssize_t length = at < 0 ? (ssize_t)count : readable(fd, count, at);
+    return length < 0 ? -1 : syscall(SYS_read, fd, bytes, length);
+}
 /* `folder 22`: fsync alone, which the server uses for folders. */
 int fsync(int fd) { return fails("sync ", fd) || fails("folder ", fd) ? -1 : NEXT(fsync)(fd); }
 int fdatasync(int fd) { return fails("sync ", fd) ? -1 : NEXT(fdatasync)(fd); }

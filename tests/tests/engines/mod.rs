@@ -1,7 +1,9 @@
 //! The server with a storage engine. `TEST_ENGINE` chooses another one than fjall, for a binary that has it.
 
 mod backups;
+mod beyond_memory;
 mod cold_keys;
+mod damage;
 mod disk_faults;
 mod folders;
 mod json;

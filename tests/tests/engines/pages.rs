@@ -136,18 +136,6 @@ fn pending_entries_stop_growing_before_they_fill_the_cache() {
 
 #[test]
 #[ignore = "needs the release build"]
-fn a_search_beyond_memory_is_refused_without_a_shard_waiting_for_the_disk() {
-    let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
-    for_each(&mut client, 20_000, |number| format!("RPUSH list {number:x<1000}"));
-    cool(&mut client);
-    let before = info_number(&mut client, "engine_stalling_reads");
-    assert!(ask(&mut client, "LPOS list absent").starts_with("OOM the value needs"));
-    assert_eq!(info_number(&mut client, "engine_stalling_reads"), before);
-    assert_eq!(ask(&mut client, "LPOS list absent MAXLEN 100"), "Nil");
-}
-
-#[test]
-#[ignore = "needs the release build"]
 fn reading_a_large_collection_leaves_most_other_keys_in_memory() {
     const HOT_KEYS: usize = 2000;
     let (_server, mut client) = start_engine(&["--maxmemory", "24mb", "--shards", "64"]);

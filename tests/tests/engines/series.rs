@@ -1,7 +1,7 @@
 //! Time series that an engine holds: their labels, and rules between cold keys.
 
 use super::kit::{checkpoint, cool, for_each, restart, start_engine};
-use simurgh_tests::kit::{ask, ask_ok, info_number};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_reply};
 
 #[test]
 fn labels_find_series_that_are_only_on_the_disk() {
@@ -68,4 +68,29 @@ fn a_compaction_policy_leaves_a_cold_key_alone() {
     client = restart(&mut server);
     assert_eq!(ask(&mut client, "TS.QUERYLABELS VALUES aggregation"), "SUM");
     assert_eq!([ask(&mut client, "TS.READ k_SUM_10 - BLOCK 1 2"), ask(&mut client, "GET k_MAX_10")], ["0 2", "taken"]);
+}
+
+#[test]
+fn writes_are_refused_once_labels_leave_no_room_for_a_cache() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
+    let replies = for_each(&mut client, 300, |number| format!("TS.CREATE s{number} LABELS id {number:x<40000}"));
+    assert_has(&replies[299], "OOM command not allowed when the labels of time series");
+    assert_eq!([ask(&mut client, "DEL s0"), ask(&mut client, "FLUSHALL")], ["1", "OK"]);
+    wait_for_reply(&mut client, "TS.CREATE s0 LABELS id 0", "OK");
+}
+
+#[test]
+#[ignore = "needs the release build"]
+fn a_pipeline_fetches_no_more_series_ahead_than_stay_in_memory() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "8mb", "--rdbcompression", "no"]);
+    ask_ok(&mut client, "TS.CREATE s0 UNCOMPRESSED");
+    for_each(&mut client, 3000, |time| format!("TS.ADD s0 {time} 1"));
+    for_each(&mut client, 299, |number| format!("COPY s0 s{}", number + 1));
+    cool(&mut client);
+    let before = info_number(&mut client, "engine_cold_reads");
+    for_each(&mut client, 30, |row| {
+        (0..10).fold("TS.MADD".to_owned(), |all, at| format!("{all} s{} 5000 1", row * 10 + at))
+    });
+    let reads = info_number(&mut client, "engine_cold_reads") - before;
+    assert!(reads <= 600, "{reads} reads for 300 keys");
 }

@@ -1,0 +1,234 @@
+//! Damage stays local: each block of a folder of fjall is damaged in turn, by a flipped bit or by a lost sector.
+
+use super::kit::{checkpoint, for_each, noise, restart, write_every_type};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::failing_disk::shim;
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, start, wait_for_info, wait_until};
+use simurgh_tests::server::{Program, Server};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const SECTOR_BYTES: usize = 4096;
+/// The most keys in one block.
+const BLOCK_KEYS_MAX: usize = 70;
+const TEXTS: usize = 600;
+
+/// A stopped server whose data lies in one table.
+struct Folder {
+    server: Server,
+    table: PathBuf,
+    files: Vec<(PathBuf, Vec<u8>)>,
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Damage {
+    FlippedByte(usize),
+    LostSector(usize),
+}
+
+impl Damage {
+    /// A sector can lie in three compressed blocks.
+    fn lost_max(self) -> usize {
+        BLOCK_KEYS_MAX * if matches!(self, Self::LostSector(_)) { 3 } else { 1 }
+    }
+}
+
+fn files_below(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let read = |path: PathBuf| {
+        if path.is_dir() { files_below(&path) } else { vec![(path.clone(), std::fs::read(path).unwrap())] }
+    };
+    paths.flat_map(read).collect()
+}
+
+impl Folder {
+    /// `stored` writes what the table has, and `logged` what only the log has.
+    fn new(stored: impl FnOnce(&mut TestClient), logged: impl FnOnce(&mut TestClient)) -> Self {
+        let options = ["--storage-engine", "fjall", "--enable-debug-command", "yes", "--appendfsync", "always"];
+        let mut server = Server::start_on_failing_disk(&Program::Ours, &options, &shim().unwrap()).unwrap();
+        let mut client = connect(&server);
+        stored(&mut client);
+        checkpoint(&mut client);
+        compact(&mut client);
+        let folder = server.aof_folder().join("engine/records/tables");
+        let tables = || Vec::from_iter(std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()));
+        wait_until("the deletion of the merged tables", || tables().len() == 1);
+        logged(&mut client);
+        server.kill();
+        Self { table: tables().remove(0), files: files_below(&server.aof_folder()), server }
+    }
+
+    fn table_bytes(&self) -> usize {
+        self.files.iter().find(|(path, _)| *path == self.table).unwrap().1.len()
+    }
+
+    /// Puts the files back as they were, but for this damage.
+    fn reset(&mut self, damage: Damage) {
+        self.server.kill();
+        std::fs::remove_dir_all(self.server.aof_folder()).unwrap();
+        for (path, bytes) in &self.files {
+            let mut bytes = bytes.clone();
+            if let (Damage::FlippedByte(at), true) = (damage, *path == self.table) {
+                bytes[at] ^= 16;
+            }
+            std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+            std::fs::write(path, bytes).unwrap();
+        }
+        self.server
+            .fail(&match damage {
+                Damage::FlippedByte(_) => String::new(),
+                Damage::LostSector(index) => format!("sector {} {}", index + 1, self.table.display()),
+            })
+            .unwrap();
+    }
+
+    /// Runs a tool on the same disk as the server. Returns whether it has succeeded, and what it has said.
+    fn tool(&self, front: &[&str], back: &[&Path]) -> (bool, String) {
+        let mut command = Command::new(Program::Ours.path().unwrap());
+        command.env("LD_PRELOAD", shim().unwrap()).env("FAILING_DISK", self.server.folder().join("failing"));
+        let output = command.args(front).arg(self.server.aof_folder()).args(back).output().unwrap();
+        (output.status.success(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+    }
+
+    /// Starts `plain` on what a salvage saves. Returns what the tool has said.
+    fn salvage_into(&self, plain: &mut Server) -> (TestClient, String) {
+        let dump = plain.folder().join("dump.rdb");
+        plain.kill();
+        let _ = std::fs::remove_file(&dump);
+        let (is_done, report) = self.tool(&["convert", "--skip-damaged"], &[&dump]);
+        assert!(is_done, "{report}");
+        (restart(plain), report)
+    }
+}
+
+fn compact(client: &mut TestClient) {
+    ask_ok(client, "COMPACT");
+    wait_for_info(client, "engine_compaction_in_progress", "0");
+    wait_for_info(client, "engine_checkpoint_in_progress", "0");
+}
+
+fn start_plain() -> Server {
+    start(&["--appendonly", "no", "--save", "", "--enable-debug-command", "yes"])
+}
+
+/// Makes each kind of record. Returns the keys of database 0.
+fn write_stock(client: &mut TestClient) -> Vec<String> {
+    write_every_type(client);
+    for_each(client, TEXTS, |number| format!("SET text:{number} {} PXAT 9{number:012}", noise(number, 40)));
+    for_each(client, 20, |number| format!("SET apart:{number} {}", noise(number, 1000)));
+    for_each(client, 20, |number| format!("TS.ADD series:{number} 1 1 LABELS id {}", noise(number, 300)));
+    for_each(client, 4 * 200, |step| {
+        let starts = ["RPUSH queue", "SADD members", "ZADD board 1", "XADD log * f"];
+        format!("{} {}", starts[step % 4], noise(step, 100))
+    });
+    ask_ok(client, "JSON.SET document $ [1,2]");
+    ask_ok(client, "BF.ADD filter a");
+    ask(client, "KEYS *").split(' ').map(str::to_owned).collect()
+}
+
+fn digests(client: &mut TestClient, keys: &[String]) -> Vec<String> {
+    for_each(client, keys.len(), |number| format!("DEBUG DIGEST-VALUE {}", keys[number]))
+}
+
+/// `damages` gets the length of the table.
+fn sweep(damages: impl FnOnce(usize) -> Vec<Damage>) {
+    let (mut keys, mut sound) = (Vec::new(), Vec::new());
+    let write = |client: &mut TestClient| {
+        keys = write_stock(client);
+        sound = digests(client, &keys);
+    };
+    let (mut folder, mut plain) = (Folder::new(write, |_| ()), start_plain());
+    let changed = |client: &mut TestClient| -> Vec<(&String, String)> {
+        let found = keys.iter().zip(digests(client, &keys)).zip(&sound);
+        found.filter(|((_, digest), sound)| digest != *sound).map(|(found, _)| found).collect()
+    };
+    let mut lost_in_all = 0;
+    for damage in damages(folder.table_bytes()) {
+        folder.reset(damage);
+        let (is_whole, report) = folder.tool(&["check-engine"], &[]);
+        assert!(!is_whole || report.contains("repaired: "), "{damage:?}: {report}");
+
+        folder.reset(damage);
+        let (mut client, report) = folder.salvage_into(&mut plain);
+        let lost = changed(&mut client);
+        assert!(lost.len() <= if is_whole { 0 } else { damage.lost_max() }, "{damage:?}: {report}");
+        for (key, _) in lost.iter().filter(|(key, _)| !report.contains(&format!("\"{key}\""))) {
+            assert_eq!(ask(&mut client, &["EXISTS", key]), "0", "{damage:?}: {key} is wrong, and not named");
+            assert!(report.contains("damaged: a block"), "{damage:?}: {key} is lost in silence: {report}");
+        }
+
+        folder.reset(damage);
+        let mut client = restart(&mut folder.server);
+        let lost = changed(&mut client);
+        assert!(
+            lost.len() <= damage.lost_max() && lost.iter().all(|(_, it)| it.starts_with("IOERR")),
+            "{damage:?}: {lost:?}"
+        );
+        lost_in_all += lost.len();
+        let replies = for_each(&mut client, 2 * TEXTS, |number| format!("SET text:{number} new"));
+        assert!(replies.iter().all(|reply| reply == "OK"), "{damage:?}: {replies:?}");
+        checkpoint(&mut client);
+        compact(&mut client);
+        assert_eq!(info(&mut client, "engine_last_checkpoint_status"), "ok", "{damage:?}");
+        let replies = for_each(&mut restart(&mut folder.server), 2 * TEXTS, |number| format!("GET text:{number}"));
+        assert!(replies.iter().all(|reply| reply == "new"), "{damage:?}: {replies:?}");
+    }
+    assert!(lost_in_all > TEXTS / 2, "the damage has cost only {lost_in_all} keys");
+}
+
+#[test]
+#[ignore = "needs the release build"]
+fn a_flipped_bit_in_any_block_costs_only_that_block() {
+    // Compressed blocks can be short. The last bytes have the index, the filter and the list of sections.
+    let places = |length: usize| (0..length - 5000).step_by(1500).chain((length - 5000..length - 64).step_by(200));
+    sweep(|length| places(length).map(Damage::FlippedByte).collect());
+}
+
+#[test]
+#[ignore = "needs the release build"]
+fn a_lost_sector_among_the_records_costs_only_its_blocks() {
+    // A sector that has both records and the table's index makes the table unreadable, as the manual says.
+    sweep(|length| (0..length / SECTOR_BYTES - 2).map(Damage::LostSector).collect());
+}
+
+#[test]
+fn a_disk_that_fails_for_a_while_damages_no_key() {
+    let mut folder =
+        Folder::new(|client| _ = for_each(client, TEXTS, |it| format!("SET text:{it} {}", noise(it, 900))), |_| ());
+    let mut client = restart(&mut folder.server);
+    folder.server.fail("read 5 tables\nsync 5 tables").unwrap();
+    // Only a damaged key can be deleted unread.
+    assert_has(&ask(&mut client, "DEL text:7"), "IOERR cannot read a key from the disk: the storage engine failed");
+    folder.server.fail("").unwrap();
+    assert_eq!(ask(&mut client, "GET text:7"), noise(7, 900));
+}
+
+#[test]
+fn a_salvage_names_the_keys_whose_logged_commands_need_damaged_data() {
+    let stored =
+        |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("RPUSH from:{it} {} b", noise(it, 60)));
+    let logged = |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("RPOPLPUSH from:{it} to:{it}"));
+    let (mut folder, mut plain) = (Folder::new(stored, logged), start_plain());
+    folder.reset(Damage::FlippedByte(folder.table_bytes() / 2));
+    assert_has(&folder.server.launch().unwrap_err().to_string(), "convert --skip-damaged");
+    let (mut client, report) = folder.salvage_into(&mut plain);
+    let moved = for_each(&mut client, TEXTS, |number| format!("LINDEX to:{number} 0"));
+    let lost: Vec<usize> = (0..TEXTS).filter(|number| moved[*number] != "b").collect();
+    assert!((1..BLOCK_KEYS_MAX).contains(&lost.len()), "{report}");
+    for key in lost.iter().flat_map(|number| [format!("from:{number}"), format!("to:{number}")]) {
+        assert_has(&report, &format!("damaged: \"{key}\" in database 0"));
+    }
+}
+
+#[test]
+fn keys_expire_around_a_damaged_one_which_is_named() {
+    let stored = |client: &mut TestClient| {
+        ask_ok(client, "DEBUG SET-ACTIVE-EXPIRE 0");
+        for_each(client, 2000, |number| format!("SET session:{number} {} PX 100", noise(number, 100)));
+    };
+    let mut folder = Folder::new(stored, |_| ());
+    folder.reset(Damage::FlippedByte(folder.table_bytes() * 2 / 3));
+    let mut client = restart(&mut folder.server);
+    wait_until("the expiry", || ask(&mut client, "DBSIZE").parse::<usize>().unwrap() < BLOCK_KEYS_MAX);
+    wait_until("the warning", || folder.server.has_logged("The key 'session:"));
+}
