@@ -1,4 +1,4 @@
-//! `simurgh import FILE ADDRESS`: loads a snapshot or a backup into a running node, group or cluster.
+//! `simurgh import FILE ADDRESS`: loads a snapshot, a backup or another server's keys into a running node, group or cluster.
 //!
 //! The file is read at least twice: once to check it and to learn what it needs, and once to send its keys by RESTORE.
 //! `cluster restore` is an import with another [`Purpose`], and `cluster recover` uses the sender alone.
@@ -14,6 +14,7 @@ mod link;
 pub mod payload;
 mod replay;
 mod room;
+mod scan;
 pub mod sender;
 pub mod source;
 pub mod tally;
@@ -30,6 +31,7 @@ use crate::folder::cannot;
 use crate::group::access::GroupAccess;
 use crate::indexes::{Definitions, IndexPlan};
 use crate::moving;
+use crate::url::ServerUrl;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use checks::CheckedPrimary;
 use clap::{Arg, ArgAction, ArgMatches};
@@ -62,7 +64,7 @@ pub fn arguments() -> Vec<Arg> {
     let own = vec![
         path_argument(
             "FILE",
-            "An RDB file, an append-only file, or a folder that `backup` or `cluster backup` has made",
+            "An RDB file, an append-only file, a folder that `backup` or `cluster backup` has made, or a server's redis:// URL",
         ),
         Arg::new("ADDRESS").help("Any node of the target. Leave it out after -h, -p or -u"),
         bytes_option("pattern", "GLOB", "Import only the keys that match. It may be repeated")
@@ -154,9 +156,8 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     if let Some(list) = &existing_list {
         ensure!(!list.exists(), "{} is there already. Name a file that does not exist yet", list.display());
     }
-    // Swapped arguments should not look like a wrong address.
-    file.metadata().with_context(|| cannot("read", &file)).context(REFUSED)?;
-    let tls = connect.tls.client(url.is_tls, out)?;
+    let scanned = server_named_by(&file).context(REFUSED)?;
+    let tls = connect.tls.client(url.is_tls || scanned.as_ref().is_some_and(|url| url.is_tls), out)?;
     let access = GroupAccess::new(url, tls, matches.get_one("timeout").copied().unwrap_or(TIMEOUT_DEFAULT));
     // A wrong address should not show only after a large file was read.
     let target_settings = core::run(async {
@@ -167,10 +168,28 @@ pub fn run(matches: &ArgMatches, out: &mut dyn Write) -> Result<bool> {
     let target_settings = target_settings.context(REFUSED)?;
     let source_settings = moving::source_settings(matches).context(REFUSED)?;
     let modules = source_settings.as_ref().unwrap_or(&target_settings);
-    let mut source = Source::open(&file, modules, out).context(REFUSED)?;
+    let mut source = match scanned {
+        Some(url) => {
+            writeln!(out, "Reading {} into TMPDIR. {}", url.address, scan::CAVEAT)?;
+            let (access, filter) = (access.to(url), KeyFilter::new(&rules.patterns));
+            core::run(scan::snapshot_of_server(&access, &filter))?.map(Source::of_one)
+        }
+        None => Source::open(&file, modules, out),
+    }
+    .context(REFUSED)?;
     DefaultsFamily::ALL.iter().for_each(|family| modules.judge(&target_settings, family.prefix, &mut source.losses));
     let import = Import { rules: &rules, access: &access, source };
     core::run(carry_out(&import, existing_list.as_deref(), &mut Progress::new(out)))?.map(|()| true)
+}
+
+/// The server that stands in the place of FILE. `None` for a file, which must exist: swapped arguments should not look like a wrong address.
+fn server_named_by(file: &Path) -> Result<Option<ServerUrl>> {
+    let Some(text) = file.to_str().filter(|text| text.contains("://")) else {
+        return file.metadata().map(|_| None).with_context(|| cannot("read", file));
+    };
+    let url = ServerUrl::parse(text, false).context("cannot read the source's address")?;
+    ensure!(url.database.is_none(), "leave the database out of the source's address: all databases are read");
+    Ok(Some(url))
 }
 
 async fn carry_out(import: &Import<'_>, existing_list: Option<&Path>, progress: &mut Progress<'_>) -> Result<()> {

@@ -117,7 +117,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     },
     Subcommand {
         name: "import",
-        summary: "Load a snapshot or a backup into a running node, group or cluster",
+        summary: "Load a snapshot, a backup or a server's keys into a running node, group or cluster",
         work: Work::Tool(import::arguments, import::run),
         details: &[
             "It keeps databases, expiries, function libraries and search indexes. What exists is kept and reported, unless you add --replace.",

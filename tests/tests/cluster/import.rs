@@ -3,6 +3,7 @@
 mod failures;
 mod options;
 mod refusals;
+mod scan;
 mod values;
 
 use simurgh_tests::kit::{ask_ok, connect, start};

@@ -49,6 +49,11 @@ impl GroupAccess {
         }
     }
 
+    /// The same certificates and time-out, for other servers with their own login.
+    pub fn to(&self, url: ServerUrl) -> Self {
+        Self { url, tls: self.tls.clone(), timeout: self.timeout }
+    }
+
     pub async fn connect(&self, address: &HostPort) -> Result<RemoteServer> {
         let url = ServerUrl { address: address.clone(), ..self.url.clone() };
         within(self.timeout, address, RemoteServer::connect(url, self.tls.as_deref())).await

@@ -96,7 +96,7 @@ impl ValueCodec {
         Self { packing: ConfigValues::default().config().packing, hasher: KeyHasher::new(random::entropy_u64()) }
     }
 
-    fn loading(&self) -> LoadOptions<'_> {
+    pub fn loading(&self) -> LoadOptions<'_> {
         LoadOptions { packing: &self.packing, hasher: &self.hasher, string_bytes_max: LENGTH_MAX }
     }
 

@@ -28,7 +28,7 @@ use std::sync::Arc;
 const REPLAY_MEMORY: &str = "128mb";
 
 /// A folder that only this user can enter.
-fn create_scratch() -> Result<ScratchFolder> {
+pub fn create_scratch() -> Result<ScratchFolder> {
     let path = std::env::temp_dir().join(format!("simurgh-import-{:016x}", random::entropy_u64()));
     DirBuilder::new().mode(0o700).create(&path).with_context(|| cannot("create", &path))?;
     Ok(ScratchFolder(path))

@@ -43,6 +43,12 @@ impl Snapshot {
         Ok(Self { file, path: path.to_owned(), bytes: metadata.len(), part: None })
     }
 
+    /// A snapshot that this process has written. `path` names it in messages.
+    pub fn of_file(file: File, path: &Path) -> Result<Self> {
+        let bytes = file.metadata().with_context(|| cannot("read", path))?.len();
+        Ok(Self { file, path: path.to_owned(), bytes, part: None })
+    }
+
     pub fn of_backup(folder: &Path, part: &BackupPart) -> Result<Self> {
         Ok(Self { part: Some(part.clone()), ..Self::open(&folder.join(&part.file))? })
     }
@@ -128,8 +134,7 @@ impl Source {
         } else if path.join(MANIFEST_FILE).exists() {
             Self::of_cluster(path, &BackupManifest::read(path)?)
         } else if path.is_dir() || name_of(path).ends_with(".manifest") || is_single_log(path) {
-            let (snapshot, losses) = snapshot_of_log(path, modules, out)?;
-            Ok(Self { snapshots: vec![snapshot], losses })
+            snapshot_of_log(path, modules, out).map(Self::of_one)
         } else {
             if name_of(path).ends_with(".base.rdb") {
                 writeln!(
@@ -139,6 +144,10 @@ impl Source {
             }
             Ok(Self { snapshots: vec![Snapshot::open(path)?], losses: Verdict::default() })
         }
+    }
+
+    pub fn of_one((snapshot, losses): (Snapshot, Verdict)) -> Self {
+        Self { snapshots: vec![snapshot], losses }
     }
 
     pub fn of_cluster(folder: &Path, manifest: &BackupManifest) -> Result<Self> {
