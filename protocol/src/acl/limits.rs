@@ -120,7 +120,13 @@ impl UserLimits {
     }
 
     fn memory(&self) -> u64 {
-        self.prefixes.iter().map(|counter| counter.bytes() as u64).sum()
+        self.prefixes.iter().map(|counter| counter.stored().unwrap_or(0).max(counter.bytes() as u64)).sum()
+    }
+
+    /// Whether the user is beyond `maxmemory`, and would not be by its keys in memory alone.
+    pub fn is_full_by_stored_keys(&self) -> bool {
+        let in_memory: u64 = self.prefixes.iter().map(|counter| counter.bytes() as u64).sum();
+        (in_memory..self.memory()).contains(&self.values[UserLimit::Memory as usize])
     }
 
     /// Sets the prefixes whose keys count towards `maxmemory`.

@@ -17,7 +17,8 @@ pub(super) fn tls(source: &mut InfoSource<'_>, lines: &mut Lines) {
 /// One line for each user that has limits.
 pub(super) fn users(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let live = source.node.configuration.current();
-    lines.field("memory_counting", u8::from(!live.are_prefixes_counted.load(Relaxed)));
+    let lacks_stored = source.node.store.engine.is_some() && live.prefixes.iter().any(|it| it.stored().is_none());
+    lines.field("memory_counting", u8::from(lacks_stored || !live.are_prefixes_counted.load(Relaxed)));
     for (number, user) in live.settings.users.iter().filter(|user| user.limits.is_set()).enumerate() {
         let name = String::from_utf8_lossy(user.name()).replace([',', '='], "_");
         let (limits, usage) = (user.limits.rules().join(","), user.limits.usage().join(","));

@@ -1,6 +1,7 @@
-//! The timer of a node with a storage engine: removes cold keys that are due, and keeps the data within `engine-max-size`.
+//! The timer of a node with a storage engine: removes cold keys that are due, keeps the data within `engine-max-size`, and counts it
+//! for the limits of users.
 //!
-//! It fetches such keys, and then removes them as the other timer does, with their records and events.
+//! It fetches the keys that must go, and then removes them as the other timer does, with their records and events.
 
 use super::cold_eviction::keep_size;
 use super::cold_removal::fetch_for_removal;
@@ -8,7 +9,7 @@ use simurgh_kernel::{blocking, time};
 use simurgh_node::Node;
 use simurgh_storage::cold::{DueKeys, LoadError};
 use simurgh_store::news::Topic;
-use simurgh_store::persistence::engine::StorageEngine;
+use simurgh_store::persistence::engine::{StorageEngine, StoredQuotas};
 use simurgh_store::shard::{ShardMessage, expiry};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -20,11 +21,16 @@ const REST: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(node: Arc<Node>) {
     let Some(engine) = &node.store.engine else { return };
+    let mut quotas = StoredQuotas::new(engine);
     loop {
         time::sleep(TICK).await;
         // DEBUG changes limits too, without CONFIG SET.
         engine.follow(&node.configuration.current().config);
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
+            if let Err(error) = quotas.advance(&node.store, engine).await {
+                tracing::warn!("Cold keys cannot be counted for the limits of users for now: {error}");
+                time::sleep(REST).await;
+            }
             let outcome = expire(&node, engine).await.and(keep_size(&node, engine).await);
             if engine.is_full() {
                 // A checkpoint stops waiting for its commit once writes need it.

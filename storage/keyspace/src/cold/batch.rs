@@ -1,10 +1,10 @@
 //! The records that changed keys make: their heads and parts, the index of due keys, and the counts.
 
-use super::Tier;
 use super::changes::Before;
 use super::checkpoint::{EncodedChange, EncodedKey};
 use super::garbage::Garbage;
 use super::stored_counts::{read_group, read_summary};
+use super::{PrefixSums, Tier};
 use bytes::Bytes;
 use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
@@ -26,6 +26,7 @@ pub struct CheckpointBatch<'a> {
     old_parts: Vec<(u64, Parts)>,
     kept_values: BTreeSet<u64>,
     garbage: Garbage,
+    prefix_growth: PrefixSums,
 }
 
 impl std::fmt::Debug for CheckpointBatch<'_> {
@@ -38,6 +39,8 @@ impl std::fmt::Debug for CheckpointBatch<'_> {
 #[derive(Debug, Default)]
 pub struct SpaceSizes {
     bytes: BTreeMap<u64, u64>,
+    /// What the batch adds under the prefixes that are counted.
+    pub prefix_growth: PrefixSums,
     /// The batch leaves dead pages to [`collect_garbage`](super::collect_garbage).
     pub has_garbage: bool,
 }
@@ -52,14 +55,15 @@ impl SpaceSizes {
 }
 
 impl<'a> CheckpointBatch<'a> {
-    /// Adds the records of `changes` to `batch`. This may block.
+    /// Adds the records of `changes` to `batch`, and their growth to `prefix_growth`. This may block.
     pub fn build(
         view: &'a dyn View,
         batch: &'a mut BatchBuilder,
         changes: impl IntoIterator<Item = EncodedChange>,
+        prefix_growth: PrefixSums,
     ) -> Result<SpaceSizes, Error> {
         let (counts, summaries, old_parts, kept_values, garbage) = Default::default();
-        let mut builder = Self { view, batch, counts, summaries, old_parts, kept_values, garbage };
+        let mut builder = Self { view, batch, counts, summaries, old_parts, kept_values, garbage, prefix_growth };
         changes.into_iter().try_for_each(|change| builder.add(change))?;
         builder.finish()
     }
@@ -90,6 +94,9 @@ impl<'a> CheckpointBatch<'a> {
             is_due.into_iter().for_each(|at| self.batch.put(keys::due(space, at, &key), keys::due_value(key.bytes)));
         }
         self.count(space, key.slot(), old, after.as_ref().map(|new| (new.facts, new.data_bytes)))?;
+        let (old_bytes, new_bytes) =
+            (old.map_or(0, |(_, bytes)| bytes), after.as_ref().map_or(0, |new| new.data_bytes));
+        self.prefix_growth.add_key(space, key.bytes, new_bytes.cast_signed() - old_bytes.cast_signed());
         match after {
             Some(new) => self.put(space, &key, new),
             None if was_there => self.batch.delete(keys::head(space, &key)),
@@ -190,7 +197,7 @@ impl<'a> CheckpointBatch<'a> {
             }
         }
         let bytes = self.summaries.iter().map(|(space, summary)| (*space, summary.data_bytes)).collect();
-        Ok(SpaceSizes { bytes, has_garbage })
+        Ok(SpaceSizes { bytes, prefix_growth: self.prefix_growth, has_garbage })
     }
 }
 

@@ -22,6 +22,7 @@
 //! | `garbage` | deletes the pages that no tree has any more |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
 //! | `stored_counts` | the records that count keys, and what stands in for a damaged one |
+//! | `stored_prefixes` | the bytes under the prefixes of users with a limit |
 //! | `listing` | walks over all keys |
 //! | `export`, `paged_export` | the cold keys of a snapshot; a collection in pages among them |
 //! | `sampling` | due keys, and keys to evict from the disk |
@@ -48,6 +49,7 @@ mod sampling;
 mod series;
 mod slices;
 mod stored_counts;
+mod stored_prefixes;
 pub mod stream_notes;
 mod stub;
 mod tier;
@@ -68,6 +70,7 @@ pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
 pub use series::ColdSeries;
 pub use simurgh_formats::engine::root::{EngineMarker, Root};
 pub use simurgh_values::paged::{LoadedPage, WantedPage};
+pub use stored_prefixes::{PrefixScan, PrefixSums};
 pub(crate) use stub::Stub;
 pub use tier::{Backlog, Space, Tier, TierLimits};
 pub use unread::UnreadKey;

@@ -13,6 +13,7 @@
 //! | `fetch_pages` | the same for the pages of collections |
 //! | `loads` | what a request has loaded, and the budget for that |
 //! | `always_resident` | the memory that cannot become cold |
+//! | `quotas` | counts cold keys for the `maxmemory` of users |
 //! | `recount` | reads the old heads of keys that were overwritten without a read |
 //! | `disk_space` | compactions, and the reserve of the disk |
 //! | `spill` | moves keys to the engine while a file is loaded |
@@ -29,6 +30,7 @@ mod old_snapshot;
 mod older_format;
 mod opening;
 mod pace;
+mod quotas;
 mod recount;
 mod spill;
 mod writer;
@@ -40,6 +42,7 @@ pub use fetch_pages::{WantedValues, fetch_pages, page_terms};
 pub use loads::Loads;
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub use opening::{OpenedEngine, check_without_engine, open_engine};
+pub use quotas::StoredQuotas;
 pub use recount::ExactCounts;
 pub(crate) use spill::{spill, spill_bytes, spill_run, whole_bytes_max};
 
@@ -51,7 +54,7 @@ use simurgh_engines::{Engine, EngineKind};
 use simurgh_kernel::actor::Mailbox;
 use simurgh_kernel::lock::Lock;
 use simurgh_protocol::config::Config;
-use simurgh_storage::cold::{Backlog, Loss, Root, Tier, TierLimits};
+use simurgh_storage::cold::{Backlog, Loss, PrefixSums, Root, Tier, TierLimits};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -67,6 +70,8 @@ pub struct StorageEngine {
     state: Lock<EngineState>,
     load_turns: LoadTurns,
     load_budget: Arc<MemoryPool>,
+    /// The bytes under users' prefixes. Its prefixes change only while no batch is on its way.
+    prefix_sums: Lock<PrefixSums>,
     /// The mean size of the keys in the last fetch.
     fetched_key_bytes: AtomicU64,
     /// How many [`ExactCounts`] live.
@@ -102,6 +107,8 @@ struct EngineState {
     root: Option<Arc<Root>>,
     /// Someone waits for the next checkpoint.
     is_wanted: bool,
+    /// A user's limit needs newer figures. That can wait for whatever else puts checkpoints off.
+    has_outdated_quota: bool,
     /// When the first flush since the last cut was noticed, in monotonic time.
     flushed_ns: Option<u64>,
     /// Why the last checkpoint has failed.
@@ -173,8 +180,13 @@ impl StorageEngine {
 
     /// The size of all keys and values at the last checkpoint. Data that is being loaded beside them does not count.
     pub fn data_bytes(&self) -> u64 {
-        let (mut spaces, Some(root)) = (self.tier.used_spaces(), self.root()) else { return 0 };
-        spaces.retain(|space| root.spaces.values().any(|id| *id == space.id));
-        spaces.iter().map(|space| (space.id, space.data_bytes())).collect::<BTreeMap<_, _>>().values().sum()
+        self.data_spaces().values().sum()
+    }
+
+    /// The spaces that have that data, each with its size.
+    fn data_spaces(&self) -> BTreeMap<u64, u64> {
+        let (mut spaces, Some(root)) = (self.tier.used_spaces(), self.root()) else { return BTreeMap::new() };
+        spaces.retain(|space| space.data_bytes() > 0 && root.spaces.values().any(|id| *id == space.id));
+        spaces.iter().map(|space| (space.id, space.data_bytes())).collect()
     }
 }

@@ -57,6 +57,7 @@ impl OpenedEngine {
             drops_rest_until_ns: 0.into(),
             load_turns: Default::default(),
             load_budget: Arc::default(),
+            prefix_sums: Lock::default(),
             fetched_key_bytes: 0.into(),
             exact_counters: Arc::default(),
             has_older_format: self.has_older_format.into(),

@@ -91,6 +91,7 @@ impl StorageEngine {
 
     /// Gives the backlog to the checkpoint that makes its cut.
     pub(super) fn take_backlog(&self) -> Backlog {
+        self.state.lock().has_outdated_quota = false;
         let mut taken = self.taken_backlog.lock();
         *taken = self.tier.take_backlog();
         *taken
@@ -193,6 +194,7 @@ impl StorageEngine {
     pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
         let (live, now_ms, backlog) = (store.configuration.current(), time::wall_ms(), self.tier.backlog());
         let is_wanted = self.state.lock().is_wanted;
+        let has_outdated_quota = self.state.lock().has_outdated_quota;
         let lacks_root = self.root().is_none();
         let grace = self.flush_grace(store);
         let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
@@ -203,7 +205,9 @@ impl StorageEngine {
         let pause_ms =
             state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));
         let is_time = match grace {
-            FlushGrace::NoFlush => state.is_save_point_met(&live.config, store.stats.changes.get(), now_ms),
+            FlushGrace::NoFlush => {
+                has_outdated_quota || state.is_save_point_met(&live.config, store.stats.changes.get(), now_ms)
+            }
             FlushGrace::Lasts => false,
             FlushGrace::Over => true,
         };

@@ -9,7 +9,8 @@ use simurgh_engines::KeyRange;
 use simurgh_engines::{Batch, BatchBuilder, Change, Error, View};
 use simurgh_kernel::blocking;
 use simurgh_storage::cold::{
-    CheckpointBatch, EncodedChange, Root, SpaceSizes, StoredRuns, collect_garbage, next_space, range_of_space,
+    CheckpointBatch, EncodedChange, PrefixSums, Root, SpaceSizes, StoredRuns, collect_garbage, next_space,
+    range_of_space,
 };
 use simurgh_storage::paged::UnsortedRecords;
 use std::collections::BTreeSet;
@@ -64,10 +65,11 @@ impl EngineWriter {
         // The changes are encoded by now, so none has a newer format than this.
         let is_format_6 = engine.tier.keeps_format_6.load(Relaxed);
         let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
+        let growth = PrefixSums::new(engine.prefix_sums.lock().prefixes());
         let build = move || {
             let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
             restore(&*view, &in_doubt, &mut batch)?;
-            let sizes = CheckpointBatch::build(&*view, &mut batch, changes.into_iter().flatten())?;
+            let sizes = CheckpointBatch::build(&*view, &mut batch, changes.into_iter().flatten(), growth)?;
             root.into_iter().for_each(|root| root.write(&mut batch, is_format_6));
             Ok::<_, Error>((batch.finish()?, sizes))
         };
@@ -105,11 +107,17 @@ impl EngineWriter {
         Ok(StoredBatch { view, sizes, bytes })
     }
 
+    /// Whether a batch has been built and not published.
+    pub fn has_batch_in_doubt(&self) -> bool {
+        !self.in_doubt.is_empty()
+    }
+
     /// Lets the shards read the batch that was stored last.
     pub fn publish(&mut self, engine: &StorageEngine, stored: StoredBatch) {
         self.in_doubt = Arc::default();
         engine.tier.publish(stored.view);
         stored.sizes.publish(&engine.tier);
+        engine.prefix_sums.lock().add(&stored.sizes.prefix_growth);
         self.is_free_of_garbage &= !stored.sizes.has_garbage;
     }
 
@@ -154,7 +162,7 @@ impl EngineWriter {
     /// Deletes a part of a space that neither the root nor a database has, or else dead pages. Returns whether there may be more.
     pub async fn sweep(&mut self, engine: &StorageEngine) -> Result<bool, Error> {
         // The root that is in doubt may name other spaces.
-        if !self.in_doubt.is_empty() {
+        if self.has_batch_in_doubt() {
             return Ok(false);
         }
         let spaces = match &mut self.spaces {
