@@ -62,7 +62,8 @@ pub(super) fn check_growth(
         return check_pending(cx, args, limit);
     }
     if let Some(end) = written_end(command, args) {
-        return if end > limit && end <= cx.settings.bulk_max { Err(TOO_LARGE) } else { Ok(()) };
+        // BITFIELD checks only where a field of up to eight bytes begins.
+        return if end > limit && end <= cx.settings.bulk_max.saturating_add(8) { Err(TOO_LARGE) } else { Ok(()) };
     }
     let adds = spec.flags.contains(CommandFlags::DENYOOM);
     let mut is_refused = adds && args.from(2).any(|word| word.len() as u64 > limit);

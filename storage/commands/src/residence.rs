@@ -137,7 +137,7 @@ pub fn load_for(
         }
         Ok(()) if need != Need::Head => {
             let look = |value: &Collection| request.touch(value);
-            request.searched_element().map_or(Ok(()), |element| database.sift_if_too_large(key, element, &look))?;
+            request.search_goal().map_or(Ok(()), |goal| database.sift_if_too_large(key, goal, &look))?;
             database.load_pages(key, is_any_size, &look)
         }
         other => other,

@@ -108,9 +108,65 @@ fn a_transaction_that_needs_too_many_pages_is_refused_before_its_first_write() {
 }
 
 #[test]
+fn a_transaction_reads_all_of_a_list_that_it_has_trimmed() {
+    let mut pair = Pair::new(|number| format!("RPUSH list {}", element(number)));
+    cool(&mut pair.clients[0]);
+    let commands = ["MULTI", "LTRIM list 0 0", "LRANGE list 0 -1", "EXEC"];
+    assert_eq!(for_each(&mut pair.clients[0], 4, |at| commands[at].to_owned())[3], format!("OK {}", element(0)));
+}
+
+#[test]
+fn a_trim_reads_only_the_nodes_with_pending_entries_and_holds_no_shard_meanwhile() {
+    let mut pair = Pair::new(|number| format!("XADD events {}-0 n {}", number + 1, element(number)));
+    pair.ask("XGROUP CREATE events workers $");
+    let pending: String = (1..ELEMENTS).step_by(40).map(|number| format!(" {number}")).collect();
+    pair.ask(&format!("XCLAIM events workers first 0{pending} FORCE JUSTID"));
+    let figures = |pair: &mut Pair| {
+        ["engine_page_reads", "engine_stalling_reads"].map(|it| info_number(&mut pair.clients[0], it))
+    };
+    let [pages, stalls] = figures(&mut pair);
+    pair.ask("XTRIM events MINID 3990 ACKED");
+    let [more_pages, more_stalls] = figures(&mut pair);
+    assert!(
+        more_pages - pages < 300 && more_stalls == stalls,
+        "{} pages, {} stalls",
+        more_pages - pages,
+        more_stalls - stalls
+    );
+    // The first id empties its node, so that the second leads to another.
+    assert_eq!(pair.ask("XDEL events 2001 2001"), "1");
+    pair.assert_equal_after_restart();
+}
+
+#[test]
+#[ignore = "needs the release build"]
+fn many_searches_of_one_list_stay_within_maxmemory_and_end_at_their_matches() {
+    let (mut server, mut client) = start_engine(&["--maxmemory", "16mb"]);
+    for_each(&mut client, 120_000, |number| format!("RPUSH list {}", element(number)));
+    checkpoint(&mut client);
+    client = restart(&mut server);
+    assert_eq!(ask(&mut client, &format!("LPOS list {}", element(20_000))), "20000");
+    let pages = info_number(&mut client, "engine_page_reads");
+    assert!(pages < 4000, "{pages} of 15,000 pages were read");
+    std::thread::scope(|scope| {
+        for (number, mut client) in (0..48).map(|number| (number, connect(&server))) {
+            scope
+                .spawn(move || assert_eq!(ask(&mut client, &format!("LREM list 1 {}", element(40_000 + number))), "1"));
+        }
+    });
+    let peak = peak_megabytes(&mut client);
+    assert!(peak < 82, "{peak} MiB were resident");
+}
+
+#[test]
 fn a_bitmap_stays_usable_whatever_offset_was_asked_for() {
     let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
-    for command in ["SETBIT seen 200000000 1", "SETRANGE seen 5000000 x", "BITFIELD seen GET u8 0 SET u8 #5000000 1"] {
+    for command in [
+        "SETBIT seen 200000000 1",
+        "SETRANGE seen 5000000 x",
+        "BITFIELD seen GET u8 0 SET u8 #5000000 1",
+        "BITFIELD seen SET u8 4294967295 1",
+    ] {
         assert_has(&ask(&mut client, command), "OOM the value takes half");
     }
     assert_has(&ask(&mut client, "SETBIT seen 99999999999 1"), "ERR bit offset");
@@ -124,7 +180,7 @@ fn a_replica_writes_each_element_of_a_huge_collection_a_few_times() {
     let primary = start(&["--repl-diskless-sync-delay", "0", "--enable-debug-command", "yes"]);
     let ((mut replica, mut client), mut source) = (start_engine(&["--maxmemory", "8mb"]), connect(&primary));
     for_each(&mut source, 300_000, |step| match (step % 3, noise(step, 60)) {
-        (0, member) => format!("ZADD board {} {member}", step % 1000),
+        (0, member) => format!("ZADD board -{} {member}", step % 1000),
         (1, member) => format!("SADD set {member}"),
         (_, value) if step % 100 == 0 => format!("HSETEX hash PXAT 9{step:012} FIELDS 1 {step} {value}"),
         (_, value) => format!("HSET hash {step} {value}"),

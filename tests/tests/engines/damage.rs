@@ -1,9 +1,9 @@
 //! Damage stays local: each block of a folder of fjall is damaged in turn, by a flipped bit or by a lost sector.
 
-use super::kit::{checkpoint, for_each, noise, restart, write_every_type};
+use super::kit::{checkpoint, for_each, noise, restart, start_engine, write_every_type};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::failing_disk::shim;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, start, wait_for_info, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, start, wait_for_info, wait_for_reply, wait_until};
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -207,7 +207,11 @@ fn a_disk_that_fails_for_a_while_damages_no_key() {
 fn a_salvage_names_the_keys_whose_logged_commands_need_damaged_data() {
     let stored =
         |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("RPUSH from:{it} {} b", noise(it, 60)));
-    let logged = |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("RPOPLPUSH from:{it} to:{it}"));
+    let logged = |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("RPOPLPUSH from:{it} via:{it}"));
+    let logged = |client: &mut TestClient| {
+        logged(client);
+        for_each(client, TEXTS, |number| format!("RENAME via:{number} to:{number}"));
+    };
     let (mut folder, mut plain) = (Folder::new(stored, logged), start_plain());
     folder.reset(Damage::FlippedByte(folder.table_bytes() / 2));
     assert_has(&folder.server.launch().unwrap_err().to_string(), "convert --skip-damaged");
@@ -231,4 +235,38 @@ fn keys_expire_around_a_damaged_one_which_is_named() {
     let mut client = restart(&mut folder.server);
     wait_until("the expiry", || ask(&mut client, "DBSIZE").parse::<usize>().unwrap() < BLOCK_KEYS_MAX);
     wait_until("the warning", || folder.server.has_logged("The key 'session:"));
+}
+
+/// A small checkpoint has the counts and the heads of its keys in one block, and their longer values in others.
+#[test]
+fn keys_whose_counts_and_heads_are_lost_are_neither_absent_nor_invented_and_stop_no_checkpoint() {
+    for cluster in ["no", "yes"] {
+        let (mut server, mut client) = start_engine(&["--cluster-enabled", cluster]);
+        if cluster == "yes" {
+            ask_ok(&mut client, "CLUSTER ADDSLOTSRANGE 0 16383");
+        }
+        wait_for_reply(&mut client, "SET older 1", "OK");
+        checkpoint(&mut client);
+        for_each(&mut client, 20, |number| {
+            format!("SET {{u}}{number} {}", noise(number, if number < 3 { 10 } else { 3000 }))
+        });
+        checkpoint(&mut client);
+        server.kill();
+        let (table, mut bytes) =
+            files_below(&server.aof_folder().join("engine")).into_iter().max_by_key(|it| it.1.len()).unwrap();
+        bytes[100] ^= 1;
+        std::fs::write(table, bytes).unwrap();
+        for round in 0..2 {
+            client = restart(&mut server);
+            wait_for_reply(&mut client, "GET {u}0", "IOERR");
+            let replies = for_each(&mut client, 20, |number| format!("GET {{u}}{number}"));
+            let is_right =
+                |number: usize| replies[number].starts_with("IOERR") || replies[number] == noise(number, 3000);
+            assert!((0..20 - round).all(is_right) && replies[10..].contains(&noise(15, 3000)), "{cluster} {round}");
+            assert!(ask(&mut client, "DBSIZE").parse::<usize>().unwrap() <= 21);
+            assert_eq!(ask(&mut client, &format!("DEL {{u}}{}", 19 - round)), "1");
+            checkpoint(&mut client);
+            assert_eq!(info(&mut client, "engine_last_checkpoint_status"), "ok");
+        }
+    }
 }

@@ -250,7 +250,7 @@ impl<'a> Residence<'a> {
 
     /// Loads the keys that the client's transaction names, so that a failed read or a lack of memory stops it before its first change.
     ///
-    /// A value may be too large if an earlier command deletes or replaces it.
+    /// A value may be too large if an earlier command deletes, replaces or trims it.
     #[inline(never)]
     pub fn load_transaction(&self, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
         let (mut outcome, mut replaced) = (Ok(()), BTreeSet::new());
@@ -265,7 +265,7 @@ impl<'a> Residence<'a> {
                     loaded => outcome = loaded.map_err(CommandError::from),
                 }
             }
-            replaced.extend(request.ends_key().then_some((database, key.bytes)));
+            replaced.extend(request.may_end_value().then_some((database, key.bytes)));
         });
         outcome
     }

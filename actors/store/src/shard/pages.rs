@@ -4,7 +4,7 @@ use super::context::ShardContext;
 use simurgh_engines::{Error, View};
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{LoadError, Tier, ValuePin};
-use simurgh_storage::paged::{LoadedPage, PageSource, Sieve, Sifting, WantedPage};
+use simurgh_storage::paged::{LoadedPage, Sieve, Sifting, WantedPage};
 use simurgh_storage::pages::PageRequest;
 use simurgh_storage::{Database, Key, Layout, Shard};
 use std::collections::{BTreeSet, VecDeque};
@@ -30,7 +30,15 @@ struct Search<'a> {
     /// The numbers and the bytes of the pages that it has asked for. A page may have to be read twice, if its branch has left memory.
     loaded: BTreeSet<u64>,
     loaded_bytes: u64,
-    is_sifted: bool,
+    pins: Vec<ValuePin>,
+    stage: SearchStage,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum SearchStage {
+    Loading,
+    Sifted,
+    SiftedAgain,
 }
 
 /// The work of one search in one round.
@@ -71,13 +79,21 @@ pub struct PageRound<'a> {
     ahead_bytes: u64,
     /// What the large requests load in this round.
     pub reserved_bytes: u64,
-    pub pins: Vec<ValuePin>,
+    /// Those of the searches that have ended.
+    pins: Vec<ValuePin>,
     pub refusal: Option<LoadError>,
 }
 
 impl<'a> PageRound<'a> {
     pub fn new(tier: &'a Tier, wanted: &'a [WantedPages<'a>]) -> Self {
-        let new = |wanted| Search { wanted, arrived: None, loaded: BTreeSet::new(), loaded_bytes: 0, is_sifted: false };
+        let new = |wanted| Search {
+            wanted,
+            arrived: None,
+            loaded: BTreeSet::new(),
+            loaded_bytes: 0,
+            pins: Vec::new(),
+            stage: SearchStage::Loading,
+        };
         Self {
             tier,
             waiting: wanted.iter().map(new).collect(),
@@ -96,13 +112,18 @@ impl<'a> PageRound<'a> {
         self.waiting.iter().map(|search| layout.shard_of(&search.wanted.key)).collect()
     }
 
+    /// The pins of all searches.
+    pub fn into_pins(self) -> impl Iterator<Item = ValuePin> {
+        self.pins.into_iter().chain(self.waiting.into_iter().flat_map(|search| search.pins))
+    }
+
     /// Begins the next round with the results of `reads`. A search ends if one of its reads has failed.
     pub fn go_on(&mut self, results: Vec<Result<Arrival, Error>>) {
         for (search, result) in self.planned.drain(..).zip(results) {
             match result {
                 Ok(arrived) => self.waiting.push_back(Search { arrived: Some(arrived), ..search }),
                 // The command would read the whole list again, with its shard held.
-                Err(error) if search.is_sifted => self.refusal = Some(error.into()),
+                Err(error) if search.stage != SearchStage::Loading => self.refusal = Some(error.into()),
                 Err(_) => {}
             }
         }
@@ -118,8 +139,13 @@ impl<'a> PageRound<'a> {
         }
         let read = self.plan(&mut search, shard.database_mut(*database));
         cx.memory.publish(shard);
-        self.planned.extend(read.is_some().then_some(search));
-        self.reads.extend(read);
+        match read {
+            Some(read) => {
+                self.planned.push(search);
+                self.reads.push(read);
+            }
+            None => self.pins.append(&mut search.pins),
+        }
     }
 
     /// Returns `None` if the search has ended.
@@ -129,7 +155,7 @@ impl<'a> PageRound<'a> {
             Some(Arrival::Pages(pages)) => pages,
             Some(Arrival::Sieve(sieve)) => {
                 database.add_sieve(key, &sieve);
-                self.pins.push(ValuePin::Sieve(sieve));
+                search.pins.push(ValuePin::Sieve(sieve));
                 Vec::new()
             }
             None => Vec::new(),
@@ -141,19 +167,28 @@ impl<'a> PageRound<'a> {
         let new = Vec::from_iter(pages.iter().filter(|page| search.loaded.insert(page.page.number)));
         let bytes = search.loaded_bytes + new.iter().map(|page| page.wanted_bytes).sum::<u64>();
         let own_bytes: u64 = new.into_iter().map(WantedPage::own_bytes).sum();
-        let sifted = request.searched_element().filter(|_| !search.is_sifted && self.tier.is_too_large_to_keep(bytes));
+        let list_bytes = database.with_pages(key, |_, tree| tree.stored_bytes())?;
+        let should_sift = match search.stage {
+            SearchStage::Loading => self.tier.should_sift(list_bytes, bytes),
+            // Another client may have removed the match at which the sifting had ended.
+            SearchStage::Sifted => !self.tier.may_load(bytes),
+            SearchStage::SiftedAgain => false,
+        };
         if !is_due {
             if self.ahead_bytes + bytes > AHEAD_BYTES_MAX {
                 return None;
             }
             self.ahead_bytes += own_bytes;
-        } else if let Some(element) = sifted {
-            (search.is_sifted, search.loaded, search.loaded_bytes) = (true, BTreeSet::new(), 0);
-            let sifting = database.with_pages(key, |_, tree| tree.begin_sifting(element))?;
-            self.pins.extend(database.pin(key.bytes));
+        } else if let Some(goal) = request.search_goal().filter(|_| should_sift) {
+            search.stage =
+                if search.stage == SearchStage::Loading { SearchStage::Sifted } else { SearchStage::SiftedAgain };
+            // The pages so far may leave memory, because the sifting takes long.
+            (search.pins, search.loaded, search.loaded_bytes) =
+                (Vec::from_iter(database.pin(key.bytes)), BTreeSet::new(), 0);
+            let sifting = database.with_pages(key, |_, tree| tree.begin_sifting(goal))?;
             return Some(PageRead::Sifting(Box::new(sifting), self.tier.view()));
         } else if self.tier.may_load(bytes) {
-            self.pins.extend(database.with_pages(key, |_, tree| ValuePin::Pages(tree.pin(&pages))));
+            search.pins.extend(database.with_pages(key, |_, tree| ValuePin::Pages(tree.pin(&pages))));
             let is_large = search.loaded_bytes + own_bytes > Knob::CheckpointBytes.or(UNRESERVED_BYTES_MAX);
             self.reserved_bytes += if is_large { own_bytes } else { 0 };
         } else {

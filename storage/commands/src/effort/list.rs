@@ -3,7 +3,7 @@
 use super::request::{EstimatedRequest, integer_at};
 use super::size::{DROPPING_SPEEDUP, ValueSize, long_steps};
 use crate::list::read;
-use crate::list::search::ElementSearch;
+use crate::list::search::{ends_within, search_goal};
 use simurgh_protocol::Args;
 use simurgh_values::list::List;
 
@@ -27,9 +27,9 @@ pub(super) fn trim(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
 pub(super) fn search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let EstimatedRequest { command, args, .. } = *request;
     request.in_large(1, |list: &List, _| {
-        let search = ElementSearch::parse(command, &args)?;
-        let visited = list.len().min(search.visited_max);
+        let goal = search_goal(command, &args)?;
+        let visited = list.len().min(goal.reach);
         // The search is tried out for about as long as a thread takes to start. A queue's element is usually near its end.
-        (visited >= long_steps() && !search.ends_within(list, long_steps().div_ceil(4))).then_some(visited)
+        (visited >= long_steps() && !ends_within(goal, list, long_steps().div_ceil(4))).then_some(visited)
     })
 }

@@ -7,6 +7,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::list::{List, ListEnd};
 use simurgh_values::packed::listpack::Item;
+use simurgh_values::paged::SearchGoal;
 
 const RANK_ZERO: &str = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to \
      start from the end of the list";
@@ -85,47 +86,24 @@ fn find(list: &List, wanted: Item<'_>, options: &LposOptions) -> Vec<usize> {
     found
 }
 
-/// What LREM, LPOS or LINSERT looks for.
-pub(crate) struct ElementSearch<'a> {
-    wanted: Item<'a>,
-    from: ListEnd,
-    matches: usize,
-    pub visited_max: usize,
+/// What LREM, LPOS or LINSERT looks for. `None` for a request that its handler will refuse.
+pub(crate) fn search_goal<'a>(command: DataCommand, args: &Args<'a>) -> Option<SearchGoal<'a>> {
+    if command == DataCommand::Lpos {
+        let options = LposOptions::parse(args).ok()?;
+        let matches = options.count.map_or(1, limit).saturating_add(options.rank as usize - 1);
+        return Some(SearchGoal { value: args.at(2), from: options.end, matches, reach: limit(options.length_max) });
+    }
+    let count = if command == DataCommand::Lrem { parse_i64(args.at(2))? } else { 1 };
+    let from = if count < 0 { ListEnd::Back } else { ListEnd::Front };
+    Some(SearchGoal { value: args.get(3)?, from, matches: limit(count.unsigned_abs()), reach: usize::MAX })
 }
 
-impl<'a> ElementSearch<'a> {
-    pub fn parse(command: DataCommand, args: &Args<'a>) -> Option<Self> {
-        if command == DataCommand::Lpos {
-            let options = LposOptions::parse(args).ok()?;
-            let answered = options.count.map_or(1, limit);
-            return Some(Self {
-                wanted: args.at(2).into(),
-                from: options.end,
-                matches: answered.saturating_add(options.rank as usize - 1),
-                visited_max: limit(options.length_max),
-            });
-        }
-        let count = if command == DataCommand::Lrem { parse_i64(args.at(2))? } else { 1 };
-        Some(Self {
-            wanted: args.get(3)?.into(),
-            from: if count < 0 { ListEnd::Back } else { ListEnd::Front },
-            matches: limit(count.unsigned_abs()),
-            visited_max: usize::MAX,
-        })
-    }
-
-    /// Whether it looks at all elements, whatever it finds.
-    pub fn is_exhaustive(&self) -> bool {
-        self.matches == usize::MAX && self.visited_max == usize::MAX
-    }
-
-    /// Whether the search ends within its first elements. `budget` is not 0.
-    pub fn ends_within(&self, list: &List, budget: usize) -> bool {
-        let mut missing = self.matches;
-        list.search(self.wanted, self.from, budget, |_| {
-            missing -= 1;
-            missing > 0
-        });
-        missing == 0
-    }
+/// Whether the search has all its matches within its first `reach` elements, which are not 0.
+pub(crate) fn ends_within(goal: SearchGoal<'_>, list: &List, reach: usize) -> bool {
+    let mut missing = goal.matches;
+    list.search(goal.value.into(), goal.from, reach, |_| {
+        missing -= 1;
+        missing > 0
+    });
+    missing == 0
 }

@@ -3,7 +3,7 @@
 use super::request::{PageRequest, behind_keys};
 use crate::effort::request::{count_after, count_at, integer_at};
 use crate::list::read::range;
-use crate::list::search::ElementSearch;
+use crate::list::search::ends_within;
 use simurgh_protocol::command::{DataCommand, ValueNeed};
 use simurgh_values::list::{List, ListEnd};
 use simurgh_values::paged::PageTree;
@@ -24,12 +24,15 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, list: &List
             tree.touch_edges(0..kept.start);
         }
         _ if command.spec().needs == ValueNeed::Search => {
-            let search = ElementSearch::parse(command, args)?;
-            if search.is_exhaustive() {
-                // So a list beyond memory is sifted before any of its pages has pushed other keys out.
-                tree.ranks_to_search(request.searched_element()?).into_iter().for_each(|ranks| tree.touch(ranks));
+            let goal = request.search_goal()?;
+            if goal.matches == usize::MAX {
+                // It sees all within its reach. So a list beyond memory is sifted before its pages have pushed other keys out.
+                tree.each_run_to_search(goal, &mut |ranks| {
+                    tree.touch(ranks);
+                    true
+                });
             } else {
-                search.ends_within(list, search.visited_max);
+                ends_within(goal, list, goal.reach);
             }
         }
         _ => {

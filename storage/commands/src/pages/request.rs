@@ -1,7 +1,9 @@
 //! One key of a request, as the search for its pages sees it.
 
+use crate::list::search::search_goal;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, DataCommand, KeyFlags, ValueNeed, each_key};
+use simurgh_protocol::command::{Command, CommandFlags, KeyFlags, ValueNeed, each_key};
+use simurgh_values::paged::SearchGoal;
 
 /// What the pages of a request depend on beside its words.
 #[derive(Clone, Copy, Debug)]
@@ -28,11 +30,11 @@ pub struct PageRequest<'a> {
 }
 
 impl<'a> PageRequest<'a> {
-    /// The element that LPOS, LREM or LINSERT looks for.
+    /// What LPOS, LREM or LINSERT looks for.
     #[must_use]
-    pub fn searched_element(&self) -> Option<&'a [u8]> {
-        let at = if self.command == Command::Data(DataCommand::Lpos) { 2 } else { 3 };
-        self.args.get(at).filter(|_| self.command.spec().needs == ValueNeed::Search)
+    pub fn search_goal(&self) -> Option<SearchGoal<'a>> {
+        let Command::Data(command) = self.command else { return None };
+        (command.spec().needs == ValueNeed::Search).then(|| search_goal(command, &self.args))?
     }
 
     /// Whether the command replaces the key, so that it reads nothing of it.
@@ -40,10 +42,13 @@ impl<'a> PageRequest<'a> {
         self.has_key_flag(KeyFlags::OW)
     }
 
-    /// Whether the command deletes or replaces the key.
+    /// Whether the command may take most of the key's value away, as DEL, SET, RENAME, EXPIRE and LTRIM do.
     #[must_use]
-    pub fn ends_key(&self) -> bool {
-        self.overwrites_key() || self.has_key_flag(KeyFlags::RM)
+    pub fn may_end_value(&self) -> bool {
+        let spec = self.command.spec();
+        let is_trim = spec.needs == ValueNeed::Range && self.has_key_flag(KeyFlags::DELETE);
+        let changes_head = spec.needs == ValueNeed::Head && spec.flags.contains(CommandFlags::WRITE);
+        is_trim || changes_head || self.has_key_flag(KeyFlags::OW) || self.has_key_flag(KeyFlags::RM)
     }
 
     fn has_key_flag(&self, flag: KeyFlags) -> bool {

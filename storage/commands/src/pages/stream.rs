@@ -49,8 +49,9 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, stream: &St
         _ if command.spec().needs == ValueNeed::NamedElements => {
             let deletes = matches!(command, DataCommand::Xdel | DataCommand::Xdelex | DataCommand::Xackdel);
             let nodes = args.from(2).filter_map(|word| stream.entries.ranks_of_node(StreamId::parse(word, 0).ok()?));
-            // The node behind one that is deleted may become the first.
-            nodes.for_each(|ranks| tree.touch(ranks.start..ranks.end + usize::from(deletes)));
+            // Once a node is deleted, the one behind it may be the first, and its further ids lead to the one before it.
+            let margin = usize::from(deletes);
+            nodes.for_each(|ranks| tree.touch(ranks.start.saturating_sub(margin)..ranks.end + margin));
         }
         _ => {}
     }
@@ -92,11 +93,23 @@ impl PlannedEntries<'_> {
             References::Keep => self.entries.ranks_of_node_at(first_kept_rank(self.entries, &trim)?)?,
             References::Delete | References::Spare => {
                 let end = Surplus::find(stream, &trim).end;
+                if self.tree.is_blocked() {
+                    self.touch_pending(stream, first_kept_rank(self.entries, &trim)?);
+                }
                 end..end
             }
         };
         self.tree.touch(last_removed.start..last_removed.end + 1);
         Some(())
+    }
+
+    /// Asks at once for the nodes below a rank that have pending entries. A trim would find them one in each round.
+    fn touch_pending(self, stream: &Stream, end: usize) {
+        for (_, group) in stream.groups.iter() {
+            let nodes =
+                group.pending_in(StreamId::MIN..=StreamId::MAX).filter_map(|(id, _)| self.entries.ranks_of_node(id));
+            nodes.take_while(|ranks| ranks.start < end).for_each(|ranks| self.tree.touch(ranks));
+        }
     }
 
     fn touch_read(self, request: &PageRequest<'_>, stream: &Stream, command: StreamReadCommand) -> Option<()> {

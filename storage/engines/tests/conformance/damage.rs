@@ -207,3 +207,22 @@ fn fjall_merges_around_a_damaged_block_and_its_keys_stay_an_error_until_they_are
     let view = compacted(batch.finish().unwrap());
     assert_eq!((view.get(&deleted), view.get(&written)), (Ok(None), Ok(Some("new".into()))));
 }
+
+#[test]
+fn a_damaged_block_of_a_small_batch_hides_few_older_records_of_fjall() {
+    const OLDER: usize = 30_000;
+    let folder = scratch();
+    let (engine, mut batch) = (open(EngineKind::Fjall, folder.path()).unwrap(), BatchBuilder::default());
+    engine.apply(&puts(&numbered_records(OLDER, 0, 10))).unwrap();
+    (0..OLDER).step_by(1000).for_each(|number| batch.put(numbered_key(number), noise(number, 60)));
+    engine.apply(&batch.finish().unwrap()).unwrap();
+    drop(engine);
+    let table = folder.path().join("records/tables/1");
+    let mut bytes = fs::read(&table).unwrap();
+    flip_value(&mut bytes, &noise(0, 60));
+    fs::write(table, bytes).unwrap();
+    let view = open(EngineKind::Fjall, folder.path()).unwrap().view().unwrap();
+    let lost = (0..OLDER).filter(|number| view.get(&numbered_key(*number)).is_err()).count();
+    // A filter of ten bits would let 300 more pass.
+    assert!((30..45).contains(&lost), "{lost} records are lost");
+}

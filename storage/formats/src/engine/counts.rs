@@ -60,6 +60,9 @@ pub fn wrong_counts() -> Error {
 pub struct GroupCounts(pub [KeyCounts; GROUP_SLOTS]);
 
 impl GroupCounts {
+    /// The record of a group whose counts are lost. No slot has this index, so earlier releases take it for damage.
+    pub const UNCOUNTED: &'static [u8] = &[u8::MAX];
+
     /// Only slots with keys are written, each behind its index.
     pub fn encode(&self) -> Vec<u8> {
         let mut out = Vec::new();

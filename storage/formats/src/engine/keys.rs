@@ -77,16 +77,20 @@ pub fn value(space: u64, key: &Key<'_>) -> Vec<u8> {
     with_key(prefix(space, VALUE, &[key.hash]), key.bytes)
 }
 
-pub fn values(space: u64) -> KeyRange {
-    KeyRange::prefix(&prefix(space, VALUE, &[]))
+fn within(space: u64, letter: u8, hashes: &RangeInclusive<u64>) -> KeyRange {
+    let end = match hashes.end().checked_add(1) {
+        Some(end) => prefix(space, letter, &[end]),
+        None => prefix(space, letter + 1, &[]),
+    };
+    KeyRange::new(prefix(space, letter, &[*hashes.start()]), end)
 }
 
 pub fn heads(space: u64, hashes: &RangeInclusive<u64>) -> KeyRange {
-    let end = match hashes.end().checked_add(1) {
-        Some(end) => prefix(space, HEAD, &[end]),
-        None => prefix(space, HEAD + 1, &[]),
-    };
-    KeyRange::new(prefix(space, HEAD, &[*hashes.start()]), end)
+    within(space, HEAD, hashes)
+}
+
+pub fn values(space: u64, hashes: &RangeInclusive<u64>) -> KeyRange {
+    within(space, VALUE, hashes)
 }
 
 /// The hash in a head's record key, and the key unless it is long.

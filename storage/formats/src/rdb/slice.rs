@@ -5,6 +5,7 @@
 use super::skip::{is_stream, skip_item, skip_stream_tail, take_front};
 use super::value::stream::{read_nodes, read_tail};
 use super::value::{LoadOptions, LoadedValue, ValueRefusal, kind, read_value};
+use simurgh_protocol::config::Packing;
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::{read_length, write_length};
 use simurgh_values::codec::string::Sink;
@@ -102,7 +103,9 @@ impl ValueSlice {
             (stream.entries.last_id, stream.entries.added) = (stream.entries.greatest_id(), stream.entries.len());
             return Ok(Some(Collection::Stream(Box::new(stream))));
         }
-        match read_value(kind, cursor, loading) {
+        // The whole is not packed, and a packed slice would lose the sign of a score of zero.
+        let packing = Packing { sorted_set_entries: 0, ..loading.packing.clone() };
+        match read_value(kind, cursor, &LoadOptions { packing: &packing, ..*loading }) {
             Ok(LoadedValue::Collection(collection)) => Ok(Some(collection)),
             Ok(LoadedValue::String(_)) | Err(ValueRefusal::Fault(RdbFault::Empty)) => Ok(None),
             Err(refusal) => Err(refusal),

@@ -20,7 +20,8 @@ use std::sync::atomic::Ordering::Relaxed;
 pub struct CheckpointBatch<'a> {
     view: &'a dyn View,
     batch: &'a mut BatchBuilder,
-    counts: BTreeMap<(u64, usize), GroupCounts>,
+    /// `None` for a group that is uncounted.
+    counts: BTreeMap<(u64, usize), Option<GroupCounts>>,
     summaries: BTreeMap<u64, Summary>,
     /// The parts that the old heads named, with their spaces, and the values that the new ones name.
     old_parts: Vec<(u64, Parts)>,
@@ -155,13 +156,11 @@ impl<'a> CheckpointBatch<'a> {
         if old_counts != new_counts {
             let group = match self.counts.entry((space, slot / GROUP_SLOTS)) {
                 Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(place) => {
-                    let stored = read_group(self.view, space, slot / GROUP_SLOTS)?;
-                    place.insert(stored.unwrap_or(GroupCounts([KeyCounts::default(); GROUP_SLOTS])))
-                }
+                Entry::Vacant(place) => place.insert(read_group(self.view, space, slot / GROUP_SLOTS)?),
             };
-            let counts = &mut group.0[slot % GROUP_SLOTS];
-            *counts = counts.minus(old_counts)?.plus(new_counts)?;
+            if let Some(counts) = group.as_mut().map(|group| &mut group.0[slot % GROUP_SLOTS]) {
+                *counts = counts.minus(old_counts)?.plus(new_counts)?;
+            }
         }
         let summary = match self.summaries.entry(space) {
             Entry::Occupied(known) => known.into_mut(),
@@ -170,11 +169,10 @@ impl<'a> CheckpointBatch<'a> {
         for (facts, bytes, sign) in
             [(old, -1), (new, 1)].into_iter().filter_map(|(it, sign)| Some((it?.0, it?.1, sign)))
         {
-            let adjust = |sum: &mut u64, amount: u64| {
-                sum.checked_add_signed(amount.cast_signed() * sign).map(|new| *sum = new).ok_or_else(wrong_counts)
-            };
-            adjust(&mut summary.data_bytes, bytes)?;
-            facts.bin.into_iter().try_for_each(|bin| adjust(summary.bins.entry(bin).or_default(), 1))?;
+            // A summary that was made anew lacks the keys that were damaged then. It only has figures, and must not stop checkpoints.
+            let adjust = |sum: &mut u64, amount: u64| *sum = sum.saturating_add_signed(amount.cast_signed() * sign);
+            adjust(&mut summary.data_bytes, bytes);
+            facts.bin.into_iter().for_each(|bin| adjust(summary.bins.entry(bin).or_default(), 1));
         }
         Ok(())
     }
@@ -185,7 +183,10 @@ impl<'a> CheckpointBatch<'a> {
             (0..parts.count).for_each(|number| self.batch.delete(keys::part(*space, parts.id, number.into())));
         }
         for ((space, group), counts) in &self.counts {
-            match (keys::counts(*space, *group), counts.encode()) {
+            match (
+                keys::counts(*space, *group),
+                counts.as_ref().map_or(GroupCounts::UNCOUNTED.into(), GroupCounts::encode),
+            ) {
                 (key, record) if record.is_empty() => self.batch.delete(key),
                 (key, record) => self.batch.put(key, record),
             }

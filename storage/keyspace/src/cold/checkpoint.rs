@@ -8,7 +8,7 @@
 
 use super::changes::{Before, ChangePlace, ChangeSet};
 use super::series::attach_labels;
-use super::stored_counts::{read_group, read_summary};
+use super::stored_counts::{count_group, read_group, read_summary};
 use super::values::with_head;
 use super::{ColdKeys, LargeValue, Root, Space, Tier};
 use crate::database::Database;
@@ -247,9 +247,12 @@ pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root
             outcome => outcome?,
         }
         for group in 0..SLOTS / GROUP_SLOTS {
-            let Some(GroupCounts(slots)) = read_group(&*view, id, group)? else { continue };
-            for (slot, counts) in (group * GROUP_SLOTS..).zip(slots) {
+            let stored = read_group(&*view, id, group)?.map(|counts| Ok((counts, true)));
+            let (GroupCounts(slots), is_whole) = stored.unwrap_or_else(|| count_group(&*view, id, group))?;
+            for (slot, counts) in (group * GROUP_SLOTS..).zip(slots).filter(|(_, counts)| counts.keys > 0 || !is_whole)
+            {
                 if let Some(cold) = &mut shards.shard(layout.shard_of_slot(slot)).database_mut(number).cold {
+                    cold.has_uncounted_keys |= !is_whole;
                     cold.count_cold(slot, counts)?;
                 }
             }

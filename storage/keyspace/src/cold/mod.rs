@@ -119,6 +119,8 @@ pub struct ColdKeys {
     journaling: Option<u64>,
     /// There is or was a stub among the entries.
     has_stubs: bool,
+    /// The engine may have damaged keys that `counts` lacks, so only a read can tell that a key is absent.
+    has_uncounted_keys: bool,
 }
 
 impl ColdKeys {
@@ -141,6 +143,7 @@ impl ColdKeys {
             large: BTreeMap::new(),
             journaling: None,
             has_stubs: false,
+            has_uncounted_keys: false,
         })
     }
 

@@ -10,7 +10,9 @@ use simurgh_formats::engine::{damaged, keys};
 use simurgh_protocol::knobs::Knob;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, EntryRef};
-use simurgh_values::paged::{LoadedPage, PageHome, PageRef, PageSizes, PageSource, PageTree, Sieve, WantedPage};
+use simurgh_values::paged::{
+    LoadedPage, PageHome, PageRef, PageSizes, PageSource, PageTree, SearchGoal, Sieve, WantedPage,
+};
 use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::primitives::random::Random;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -21,6 +23,8 @@ use std::sync::atomic::Ordering::Relaxed;
 const PAGED_BYTES_MIN: usize = 16 << 10;
 /// A command may always load so many bytes of pages, however small `maxmemory` is.
 const REFUSED_BYTES_MIN: u64 = 1 << 20;
+/// A search keeps pages up to this share of `maxmemory`, if its whole list does not fit.
+const SEARCHED_SHARE: u64 = 8;
 /// A step asks at most so many collections for pages to drop.
 const ASKED_MAX: usize = 8;
 
@@ -57,6 +61,12 @@ impl Tier {
     pub fn may_load(&self, bytes: u64) -> bool {
         let max = self.limits().memory_max;
         max == 0 || bytes <= max.max(REFUSED_BYTES_MIN)
+    }
+
+    /// Whether a search that needs so many bytes of a list should go on without keeping its pages.
+    #[must_use]
+    pub fn should_sift(&self, list_bytes: u64, needed_bytes: u64) -> bool {
+        self.is_too_large_to_keep(list_bytes) && self.is_too_large_to_keep(needed_bytes.saturating_mul(SEARCHED_SHARE))
     }
 
     fn paged_bytes_min(&self) -> usize {
@@ -188,12 +198,13 @@ impl Database {
     pub fn sift_if_too_large(
         &mut self,
         key: &Key<'_>,
-        element: &[u8],
+        goal: SearchGoal<'_>,
         look: &dyn Fn(&Collection),
     ) -> Result<(), LoadError> {
-        let loaded = self.load_pages_within(key, &|tier, bytes| !tier.is_too_large_to_keep(bytes), look);
+        let Some(list_bytes) = self.with_pages(key, |_, tree| tree.stored_bytes()) else { return Ok(()) };
+        let loaded = self.load_pages_within(key, &|tier, bytes| !tier.should_sift(list_bytes, bytes), look);
         let (Err(LoadError::TooLarge { .. }), Some(cold)) = (&loaded, &self.cold) else { return loaded };
-        let Some(sifting) = self.with_pages(key, |_, tree| tree.begin_sifting(element)) else { return loaded };
+        let Some(sifting) = self.with_pages(key, |_, tree| tree.begin_sifting(goal)) else { return loaded };
         let sieve = sifting.run(&|page| cold.tier.read_page_now(page))?;
         self.add_sieve(key, &Arc::new(sieve));
         Ok(())

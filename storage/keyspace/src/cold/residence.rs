@@ -219,7 +219,7 @@ impl Fetched {
 impl ColdKeys {
     /// For a key that is not in memory: true if it is known not to exist, so the engine need not be read.
     pub(crate) fn is_known_absent(&self, key: &Key<'_>) -> bool {
-        let is_not_stored = self.len_of_slot_at_most(key.slot()) == 0
+        let is_not_stored = (self.len_of_slot_at_most(key.slot()) == 0 && !self.has_uncounted_keys)
             || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes);
         planted!(DeletionForgotten, return is_not_stored);
         is_not_stored || self.is_dirty(key)
@@ -264,7 +264,7 @@ impl Database {
     #[inline]
     pub fn is_resident(&self, key: &Key<'_>, need: Need) -> bool {
         let Some(cold) = &self.cold else { return true };
-        if cold.counts.keys == 0 && !cold.has_stubs {
+        if cold.counts.keys == 0 && !cold.has_stubs && !cold.has_uncounted_keys {
             return true;
         }
         match self.get(key) {

@@ -3,7 +3,8 @@
 use super::{InsertSide, List, ListEnd, ListLimit};
 use crate::packed::listpack::Item;
 use crate::packed::packed_or::PackedOr;
-use crate::paged::{PageRecord, PageSource, PageTree, Place, TreeKind};
+use crate::paged::{PageRecord, PageSource, PageTree, Place, SearchGoal, TreeKind};
+use std::ops::Range;
 use std::sync::Arc;
 
 /// The bytes of a listpack beside its elements.
@@ -90,18 +91,15 @@ pub(super) fn search(
     reach: usize,
     mut with: impl FnMut(usize) -> bool,
 ) {
-    let within = match from {
-        ListEnd::Front => 0..reach,
-        ListEnd::Back => tree.len().saturating_sub(reach)..tree.len(),
-    };
-    let candidates = wanted.with_text(|text| tree.ranks_to_search(text)).into_iter();
-    let mut ranges = candidates.map(|ranks| ranks.start.max(within.start)..ranks.end.min(within.end));
     let mut goes_on = |(rank, record): (usize, PageRecord<'_>)| !wanted.equals(record.value) || with(rank);
     // Within a plan the records end early, which a reversed `zip` does not allow.
-    match from {
-        ListEnd::Front => ranges.all(|ranks| ranks.clone().zip(tree.records(ranks)).all(&mut goes_on)),
-        ListEnd::Back => ranges.rev().all(|ranks| ranks.clone().rev().zip(tree.records(ranks).rev()).all(&mut goes_on)),
+    let mut search_run = |ranks: Range<usize>| match from {
+        ListEnd::Front => ranks.clone().zip(tree.records(ranks)).all(&mut goes_on),
+        ListEnd::Back => ranks.clone().rev().zip(tree.records(ranks).rev()).all(&mut goes_on),
     };
+    wanted.with_text(|value| {
+        tree.each_run_to_search(SearchGoal { value, from, matches: usize::MAX, reach }, &mut search_run)
+    });
 }
 
 pub(super) fn remove_equal(tree: &mut PageTree, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {

@@ -48,7 +48,7 @@ pub use elements::{ElementType, write_elements};
 pub use leaf::{Leaf, PageRecord};
 pub use pin::PagePin;
 pub use records::PageRecords;
-pub use sieve::{Sieve, Sifting};
+pub use sieve::{SearchGoal, Sieve, Sifting};
 pub use sorting::{MergeError, RunMerge, SortedRecords, UnsortedRecords};
 pub use stored::{Cuts, PageWrites, StoredRoot, StoredSubtree};
 pub use tree::PageTree;

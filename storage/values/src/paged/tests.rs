@@ -2,6 +2,7 @@
 
 use super::child::{Child, Summary};
 use super::*;
+use crate::list::ListEnd;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicU64;
@@ -57,7 +58,8 @@ impl PageSource for Disk {
 }
 
 /// The value that is searched for. Two of the fifty lengths make it.
-const SEARCHED: &[u8] = &[];
+const SEARCHED: SearchGoal<'_> =
+    SearchGoal { value: &[], from: ListEnd::Front, matches: usize::MAX, reach: usize::MAX };
 
 /// A value, and when it expires.
 type Stored = (u8, Option<i64>);
@@ -73,7 +75,10 @@ enum Step {
     ReleaseSome,
     ReleaseAll,
     Reload,
-    Sift,
+    Sift {
+        from_back: bool,
+        matches: usize,
+    },
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
@@ -85,7 +90,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
         3 => Just(Step::ReleaseSome),
         2 => Just(Step::ReleaseAll),
         1 => Just(Step::Reload),
-        1 => Just(Step::Sift),
+        1 => (any::<bool>(), 1..4_usize).prop_map(|(from_back, matches)| Step::Sift { from_back, matches }),
     ];
     prop::collection::vec(step, 1..80)
 }
@@ -138,8 +143,11 @@ impl Subject {
             Step::Checkpoint { is_stored } => self.checkpoint(is_stored),
             Step::ReleaseSome => _ = tree.release_some(self.cuts),
             Step::ReleaseAll => tree.release_all(self.cuts),
-            Step::Sift => {
-                let sieve = tree.begin_sifting(SEARCHED).run(&|page| self.disk.read(page).ok_or(()));
+            Step::Sift { from_back, matches } => {
+                let from = if from_back { ListEnd::Back } else { ListEnd::Front };
+                let sieve = tree
+                    .begin_sifting(SearchGoal { from, matches, ..SEARCHED })
+                    .run(&|page| self.disk.read(page).ok_or(()));
                 tree.add_sieve(&Arc::new(sieve.unwrap()));
             }
             Step::Reload => {
@@ -177,9 +185,13 @@ impl Subject {
         // A copy, so that this check leaves the same pages missing.
         let mut copy = tree.freeze();
         copy.sieves = tree.sieves.clone();
-        assert!(copy.load(|| drop(copy.ranks_to_search(SEARCHED))));
-        let searched = copy.ranks_to_search(SEARCHED);
-        let mut matches = self.model.values().enumerate().filter(|(_, (value, _))| value == SEARCHED);
+        let mut searched = Vec::new();
+        assert!(copy.load(|| copy.each_run_to_search(SEARCHED, &mut |_| true)));
+        copy.each_run_to_search(SEARCHED, &mut |ranks| {
+            searched.push(ranks);
+            true
+        });
+        let mut matches = self.model.values().enumerate().filter(|(_, (value, _))| value == SEARCHED.value);
         assert!(matches.all(|(rank, _)| searched.iter().any(|ranks| ranks.contains(&rank))));
         let weight = Child::weight_of_all(&tree.root);
         assert_eq!((*tree.pager.memory.get_mut(), *tree.pager.missing.get_mut()), (weight.bytes, weight.missing));

@@ -413,7 +413,7 @@ pub(crate) struct Leaves<'a> {
 impl<'a> Leaves<'a> {
     /// Goes on from the leaf that begins with this rank, and reads none before it.
     pub fn skip_to(&mut self, rank: usize) {
-        self.ranks.start = self.ranks.start.max(rank);
+        (self.ranks.start, self.passed) = (self.ranks.start.max(rank), 0);
     }
 
     fn leaf_at(&mut self, rank: usize, ahead: Range<usize>) -> Option<FoundLeaf<'a>> {

@@ -6,7 +6,7 @@ use super::{Loads, StorageEngine};
 use crate::persistence::Store;
 use crate::shard::ShardMessage;
 use crate::shard::cold::{KeyHome, WantedKey};
-use crate::shard::pages::{PageRound, WantedPages};
+use crate::shard::pages::{PageRead, PageRound, WantedPages};
 use simurgh_kernel::blocking;
 use simurgh_protocol::config::Config;
 use simurgh_storage::cold::Need;
@@ -51,10 +51,13 @@ pub async fn fetch_pages(store: &Store, engine: &StorageEngine, wanted: &[Wanted
         if reads.is_empty() {
             break;
         }
+        if reads.iter().any(|read| matches!(read, PageRead::Sifting(..))) {
+            loads.give_up_turn(engine);
+        }
         loads.reserve(round.reserved_bytes).await;
         let (tier, view) = (engine.tier.clone(), engine.tier.view());
         round.go_on(blocking::read(move || reads.into_iter().map(|read| read.run(&tier, &*view)).collect()).await);
     }
-    loads.keep(round.pins);
-    loads.refusal = round.refusal.or(loads.refusal.take());
+    loads.refusal = round.refusal.take().or(loads.refusal.take());
+    loads.keep(round.into_pins());
 }

@@ -51,6 +51,11 @@ impl Loads {
         self.pins.extend(pins);
     }
 
+    /// Lets other requests load, while this one works long without keeping what it reads.
+    pub(super) fn give_up_turn(&mut self, engine: &StorageEngine) {
+        self.reservation = engine.load_budget.reservation();
+    }
+
     pub(super) async fn reserve(&mut self, bytes: u64) {
         if time::timeout(PATIENCE, self.reservation.grow_in_turn(bytes, self.bytes_max)).await.is_err() {
             self.reservation.grow(bytes);

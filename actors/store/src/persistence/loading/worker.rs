@@ -303,15 +303,10 @@ impl LoadWorker {
     /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read, unless a salvage
     /// finds it damaged.
     pub fn run_record(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) -> Result<(), RecoveryError> {
-        let mut reply = std::mem::take(&mut self.reply);
+        let (mut reply, mut is_left_out) = (std::mem::take(&mut self.reply), false);
         if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
             match (self.effects.failed_load.take(), &self.context.outdated_keys) {
-                (Some(error), Some(outdated)) if error.is_damage() => {
-                    let place = (record.database as usize, self.context.layout.databases);
-                    each_needed_key(Command::Data(record.command), args, place, |database, word, _| {
-                        outdated.lock().insert((database as u32, args.at(word).to_vec()));
-                    });
-                }
+                (Some(error), Some(_)) if error.is_damage() => is_left_out = true,
                 (Some(error), _) => {
                     return Err(RecoveryError::ColdKey { path: path.to_owned(), offset: record.offset, error: *error });
                 }
@@ -321,10 +316,24 @@ impl LoadWorker {
                 }
             }
         }
+        self.note_outdated_keys(record, args, is_left_out);
         reply.truncate(0);
         self.reply = reply;
         self.context.layout.tier.iter().for_each(|tier| self.cache.trim(tier, &mut self.share.shards));
         Ok(())
+    }
+
+    /// In a salvage, notes the keys of a record that `is_left_out`, or that names a key which is outdated already.
+    fn note_outdated_keys(&self, record: &BatchedRecord, args: &Args<'_>, is_left_out: bool) {
+        let Some(outdated) = &self.context.outdated_keys else { return };
+        let (mut keys, place) = (Vec::new(), (record.database as usize, self.context.layout.databases));
+        each_needed_key(Command::Data(record.command), args, place, |database, word, _| {
+            keys.push((database as u32, args.at(word).to_vec()));
+        });
+        let mut outdated = outdated.lock();
+        if is_left_out || keys.iter().any(|key| outdated.contains(key)) {
+            outdated.extend(keys);
+        }
     }
 
     /// Runs a command whose arity and database were checked. Returns whether it succeeded.

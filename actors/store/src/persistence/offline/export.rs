@@ -20,7 +20,7 @@ use simurgh_storage::snapshot::RdbDialect;
 use std::io;
 use std::sync::Arc;
 
-const OUTDATED: &str = "a command in the log names it and needs damaged data, so it is missing or outdated";
+const OUTDATED: &str = "a command in the log names it and needs damaged data, so it may be missing or outdated";
 
 /// What an export does about damage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -43,6 +43,16 @@ pub(super) fn due_among_newest(sizes: &[u64]) -> Option<Range<usize>> {
     full_class.or_else(|| cheapest().map(|first| first..first + RUNS_PER_MERGE))
 }
 
+/// The bits of a filter for each record of a run. Ten let one absent key in a hundred pass.
+///
+/// A damaged block makes an error of each older key that passes its filter. A block of a small run spans many older keys, so its
+/// filter lets fewer pass, in proportion.
+pub(super) fn filter_bits(records: u64, all_records: u64) -> f32 {
+    const BITS_PER_DOUBLING: f32 = 1.5;
+    let doublings = (all_records / records.max(1)).max(1).ilog2().min(20);
+    10.0 + BITS_PER_DOUBLING * doublings as f32
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

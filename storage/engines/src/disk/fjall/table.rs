@@ -1,11 +1,12 @@
 //! One table: a file of sorted records that never changes. The library's documentation hides most of the calls here.
 
 use super::version::Piece;
-use super::{repair, sectors};
+use super::{policy, repair, sectors};
 use crate::disk::Options;
 use crate::error::{Error, Result};
 use crate::range::KeyRange;
 use bytes::Buf;
+use lsm_tree::table::filter::BloomConstructionPolicy;
 use lsm_tree::table::filter::standard_bloom::Builder as Filter;
 use lsm_tree::{Cache, Checksum, CompressionType, DescriptorTable, InternalValue, SeqNo, Slice};
 use std::fs::File;
@@ -247,6 +248,7 @@ pub(super) struct RunWriter<'a> {
     tables: &'a Tables,
     table_bytes: u64,
     is_pinned: bool,
+    filter_bits: f32,
     compression: CompressionType,
     open: Option<OpenTable>,
 }
@@ -268,11 +270,14 @@ impl Drop for UnfinishedFile {
 }
 
 impl<'a> RunWriter<'a> {
-    pub fn new(tables: &'a Tables, size: RunSize, table_bytes: u64, compresses: bool) -> Self {
+    /// `whole` is the size of all other runs.
+    pub fn new(tables: &'a Tables, size: RunSize, whole: RunSize, compresses: bool) -> Self {
+        let (table_bytes, filter_bits) =
+            (policy::table_bytes(whole.bytes), policy::filter_bits(size.records, whole.records));
         let pinned_bytes = size.records / 100 * FILTER_BYTES_PER_100 + size.bytes / BYTES_PER_INDEX_BYTE;
         let is_pinned = pinned_bytes <= tables.cache.capacity() / PINNED_SHARE;
         let compression = if compresses { CompressionType::Lz4 } else { CompressionType::None };
-        Self { tables, table_bytes, is_pinned, compression, open: None }
+        Self { tables, table_bytes, is_pinned, filter_bits, compression, open: None }
     }
 
     /// Takes the records in the order of their keys. Returns a table once it is full and synced.
@@ -290,7 +295,9 @@ impl<'a> RunWriter<'a> {
         let id = self.tables.next_id.fetch_add(1, Relaxed);
         let path = self.tables.path_of(id);
         let writer = lsm_tree::table::Writer::new(path.clone(), id, 0).map_err(|error| explain(error, &name_of(id)))?;
-        let mut writer = writer.use_data_block_compression(self.compression);
+        let mut writer = writer
+            .use_data_block_compression(self.compression)
+            .use_bloom_policy(BloomConstructionPolicy::BitsPerKey(self.filter_bits));
         if !self.is_pinned {
             // A whole filter has up to a megabyte, and each lookup would read one once they outgrow the cache.
             writer = writer.use_partitioned_filter().use_partitioned_index();

@@ -1,9 +1,9 @@
 //! The current version, and the one way by which the next replaces it.
 
+use super::former_list;
 use super::list::{self, ListedPiece, TableList};
 use super::table::{Findings, RunSize, RunWriter, Table, Tables};
 use super::version::{Piece, Run, Version};
-use super::{former_list, policy};
 use crate::disk::Options;
 use crate::disk::folder::{Folder, sync_folder};
 use crate::error::Result;
@@ -131,7 +131,7 @@ impl Tree {
 
     /// A writer for a run of about this size.
     pub fn writer(&self, size: RunSize) -> RunWriter<'_> {
-        RunWriter::new(&self.tables, size, policy::table_bytes(self.version().size().bytes), !self.keeps_former())
+        RunWriter::new(&self.tables, size, self.version().size(), !self.keeps_former())
     }
 
     /// Stores the version that `edit` makes of the current one. Tables that it lacks are deleted with the last view that has them.
