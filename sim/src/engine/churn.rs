@@ -28,11 +28,9 @@ use crate::world::{Finding, SimWorld};
 pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
     let mut random = SeededRandom::of(world.options.seed, "churn");
     let is_swarm = world.options.course == Course::Swarm;
-    let read_rates: &[u64] = match world.options.scenario {
-        // This mistake shows only if several reads of one key fail in a row.
-        Scenario::Engine(Some(EngineMistake::ExecWithoutKeys)) => &[2, 3],
-        _ => &[0, 0, 10, 100],
-    };
+    // This mistake shows only if several reads of one key fail in a row. Between such bursts, checkpoints make keys cold.
+    let has_bursts = world.options.scenario == Scenario::Engine(Some(EngineMistake::ExecWithoutKeys));
+    let read_rates: &[u64] = if has_bursts { &[2, 3] } else { &[0, 0, 10, 100] };
     // A replica stops at a failed read, and exact workloads take no error for an answer.
     let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(read_rates) } else { 0 };
     let added_one_in = if world.options.adds(Feature::FailingEngine) { 5 } else { 0 };
@@ -45,6 +43,7 @@ pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
         {
             let is_calm =
                 if is_swarm { world.is_healed() } else { world.are_steps_over() || world.are_engines_spared() };
+            let is_calm = is_calm || (has_bursts && random.chance(2));
             Feature::FailingEngine.note_if(!is_calm && batches_one_in > 0);
             let mut faults = faults.lock().unwrap_or_else(PoisonError::into_inner);
             (faults.reads_one_in, faults.batches_one_in) =

@@ -9,12 +9,15 @@ use crate::client::{text, try_ask};
 use crate::swarm::fleet::Fleet;
 use crate::world::{Finding, SimWorld};
 
-/// Sends transactions to the lone node of a swarm. Their keys are new, so the engine is asked for each.
+/// Sends transactions to the lone node of a swarm. It writes their keys only now and then, so that those become cold.
 pub async fn judge(world: SimWorld) {
     let mut client = Fleet::client(0);
-    while !world.are_steps_over() {
-        let round = time::monotonic_ns();
-        let commands: Vec<String> = (0..10).map(|key| format!("GETDEL unread:{round}:{key}")).collect();
+    let commands: Vec<String> = (0..10).map(|key| format!("GET unread:{key}")).collect();
+    let pairs: String = (0..10).map(|key| format!(" unread:{key} 1")).collect();
+    for round in (0..).take_while(|_| !world.are_steps_over()) {
+        if round % 20 == 0 {
+            try_ask(&mut client, &format!("MSET{pairs}"), 100).await;
+        }
         let reply = try_ask(&mut client, &format!("MULTI;{};EXEC", commands.join(";")), 100).await;
         if let Some(Value::Array(replies)) = reply
             && replies.iter().any(|reply| text(reply).starts_with("IOERR"))
