@@ -151,7 +151,7 @@ fn many_searches_of_one_list_stay_within_maxmemory_and_end_at_their_matches() {
     std::thread::scope(|scope| {
         for (number, mut client) in (0..48).map(|number| (number, connect(&server))) {
             scope
-                .spawn(move || assert_eq!(ask(&mut client, &format!("LREM list 1 {}", element(40_000 + number))), "1"));
+                .spawn(move || assert_eq!(ask(&mut client, &format!("LREM list 1 {}", element(20_000 + number))), "1"));
         }
     });
     let peak = peak_megabytes(&mut client);

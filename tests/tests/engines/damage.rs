@@ -197,8 +197,12 @@ fn a_disk_that_fails_for_a_while_damages_no_key() {
         Folder::new(|client| _ = for_each(client, TEXTS, |it| format!("SET text:{it} {}", noise(it, 900))), |_| ());
     let mut client = restart(&mut folder.server);
     folder.server.fail("read 5 tables\nsync 5 tables").unwrap();
-    // Only a damaged key can be deleted unread.
-    assert_has(&ask(&mut client, "DEL text:7"), "IOERR cannot read a key from the disk: the storage engine failed");
+    // Only a damaged key can be deleted unread. The start has left a few keys in the cache of blocks.
+    let keys: String = (0..50).map(|number| format!(" text:{number}")).collect();
+    assert_has(
+        &ask(&mut client, &format!("DEL{keys}")),
+        "IOERR cannot read a key from the disk: the storage engine failed",
+    );
     folder.server.fail("").unwrap();
     assert_eq!(ask(&mut client, "GET text:7"), noise(7, 900));
 }

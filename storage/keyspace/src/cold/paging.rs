@@ -25,6 +25,8 @@ const PAGED_BYTES_MIN: usize = 16 << 10;
 const REFUSED_BYTES_MIN: u64 = 1 << 20;
 /// A search keeps pages up to this share of `maxmemory`, if its whole list does not fit.
 const SEARCHED_SHARE: u64 = 8;
+/// With small pages, a collection of this size is searched in memory. Its pages must merge there, if it is to become packed again.
+const KEPT_IN_TESTS_BYTES: u64 = 32;
 /// A step asks at most so many collections for pages to drop.
 const ASKED_MAX: usize = 8;
 
@@ -94,7 +96,7 @@ impl PageSource for Tier {
 
     /// Tests with small pages have no large data, and must reach the ways that spare pages too.
     fn is_too_large_to_keep(&self, bytes: u64) -> bool {
-        !self.may_load(bytes) || self.sizes() != PageSizes::USUAL
+        !self.may_load(bytes) || (bytes > KEPT_IN_TESTS_BYTES && self.sizes() != PageSizes::USUAL)
     }
 
     fn sizes(&self) -> PageSizes {
