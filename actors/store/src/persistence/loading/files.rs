@@ -28,6 +28,7 @@ use simurgh_storage::json::Author;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
 use simurgh_storage::rdb::{CATALOG_FIELD, TYPE_MODULE};
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -281,7 +282,20 @@ impl<'a> Loader<'a> {
     }
 
     /// Loads the next piece of a snapshot of about `length` bytes. An empty piece is its end.
-    pub async fn feed_rdb(
+    ///
+    /// The future is boxed, because each crate that awaited it would compile its own copy.
+    #[inline(never)]
+    pub fn feed_rdb<'f>(
+        &'f mut self,
+        reader: &'f mut RdbReader,
+        piece: &'f [u8],
+        path: &'f Arc<str>,
+        length: u64,
+    ) -> Pin<Box<dyn Future<Output = Result<(), RecoveryError>> + Send + 'f>> {
+        Box::pin(self.feed_piece(reader, piece, path, length))
+    }
+
+    async fn feed_piece(
         &mut self,
         reader: &mut RdbReader,
         piece: &[u8],
