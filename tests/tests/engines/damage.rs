@@ -266,7 +266,10 @@ fn keys_whose_counts_and_heads_are_lost_are_neither_absent_nor_invented_and_stop
             let replies = for_each(&mut client, 20, |number| format!("GET {{u}}{number}"));
             let is_right =
                 |number: usize| replies[number].starts_with("IOERR") || replies[number] == noise(number, 3000);
-            assert!((0..20 - round).all(is_right) && replies[10..].contains(&noise(15, 3000)), "{cluster} {round}");
+            assert_eq!((0..20 - round).find(|number| !is_right(*number)), None, "{cluster} {round}");
+            // The damaged block ends with two long values at most. The seed of the hash decides which those are.
+            let served = (3..19).filter(|number| replies[*number] == noise(*number, 3000)).count();
+            assert!(served >= 14, "{cluster} {round}: {served} long values are served");
             assert!(ask(&mut client, "DBSIZE").parse::<usize>().unwrap() <= 21);
             assert_eq!(ask(&mut client, &format!("DEL {{u}}{}", 19 - round)), "1");
             checkpoint(&mut client);
