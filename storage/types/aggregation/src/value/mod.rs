@@ -30,7 +30,7 @@ pub enum Value {
     Array(Arc<[Value]>),
     /// Names with values: a document's fields for `LOAD *`, or a JSON object for `FORMAT EXPAND`.
     Map(Arc<[(Text, Value)]>),
-    /// What a JSON path has matched, from dialect 3 on, or a number with its [spelling](Value::spelling).
+    /// What a JSON path has matched, from dialect 3 on, or a number with its spelling.
     Matches(Arc<Matches>),
 }
 
