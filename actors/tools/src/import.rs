@@ -16,6 +16,7 @@ mod replay;
 mod room;
 mod scan;
 pub mod sender;
+mod slices;
 pub mod source;
 pub mod tally;
 mod ties;
@@ -260,7 +261,7 @@ impl Import<'_> {
 
     fn check_room(&self, plan: &Plan, demand: &room::Demand) -> Result<()> {
         let mut checked = plan.primaries.iter().filter(|_| !self.rules.skips_room_check);
-        checked.try_for_each(|primary| room::check(primary, demand, plan.contents.largest_bytes))
+        checked.try_for_each(|primary| room::check(primary, demand, &plan.contents))
     }
 
     /// Asks for each key whether it may be written and whether it exists, and checks the room for the others.
@@ -293,6 +294,7 @@ impl Import<'_> {
         progress: &mut Progress<'_>,
     ) -> Result<()> {
         let mut sender = KeySender::new(self.access, plan.layout.clone(), mode, tally);
+        sender.whole_bytes_max = room::whole_bytes_max(&plan.primaries);
         let filter = KeyFilter::new(&self.rules.patterns);
         let codec = ValueCodec::new();
         // Only a built value shows its size, and whether it is empty.

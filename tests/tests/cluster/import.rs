@@ -4,6 +4,7 @@ mod failures;
 mod options;
 mod refusals;
 mod scan;
+mod slices;
 mod values;
 
 use simurgh_tests::kit::{ask_ok, connect, start};

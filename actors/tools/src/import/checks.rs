@@ -16,6 +16,7 @@ use simurgh_kernel::random;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
+use simurgh_storage::paged::ElementType;
 use simurgh_storage::rdb::dump::dump_loaded;
 use simurgh_storage::rdb::kind::type_name;
 use simurgh_storage::rdb::value::LoadedValue;
@@ -100,6 +101,10 @@ impl CheckedPrimary {
             bail!("{address} takes no writes: {reason}");
         }
         for (&(kind, name), sample) in &contents.samples {
+            // A server with an engine reads all of these types, and may take a large value only in slices.
+            if self.info.has_engine() && ElementType::named(name).is_some() {
+                continue;
+            }
             if let Some(reason) = self.probe(key, &sample.payload).await? {
                 let (key, form) = (shown(&sample.key), type_name(kind).unwrap_or(name));
                 bail!(

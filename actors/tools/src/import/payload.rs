@@ -1,6 +1,7 @@
 //! Turns the keys of a snapshot into RESTORE commands, and compares payloads.
 
-use super::room::Footprint;
+use super::room::{ALWAYS_TAKEN_BYTES, Footprint};
+use super::slices::longest_word;
 use anyhow::{Context as _, Result};
 use sha2::{Digest, Sha256};
 use simurgh_kernel::{random, time};
@@ -84,6 +85,8 @@ pub struct PreparedValue {
     pub type_name: &'static str,
     /// Empty unless the value was built.
     pub ties: Ties,
+    /// The longest word for a storage engine, which takes most types in slices. Zero unless the value was built.
+    pub longest_word: usize,
 }
 
 pub struct ValueCodec {
@@ -111,6 +114,7 @@ impl ValueCodec {
                 footprint: Footprint::default(),
                 type_name: "",
                 ties: Ties::default(),
+                longest_word: 0,
             }));
         }
         let value = match build_value(key.kind, key.value, key.offset, &self.loading()) {
@@ -127,8 +131,11 @@ impl ValueCodec {
         });
         let mut ties = Ties::default();
         ties.note(key.database, entry.view());
+        let payload = rewritten.unwrap_or_else(|| payload_of(key));
+        let is_large = key.unpacked_bytes.max(payload.len()) > ALWAYS_TAKEN_BYTES as usize;
+        let longest_word = is_large.then(|| longest_word(entry.view())).flatten().unwrap_or(payload.len());
         entry.free();
-        Ok(Some(PreparedValue { payload: rewritten.unwrap_or_else(|| payload_of(key)), footprint, type_name, ties }))
+        Ok(Some(PreparedValue { payload, footprint, type_name, ties, longest_word }))
     }
 
     /// Whether two payloads hold the same value. Their bytes may differ in compression, encoding and order.

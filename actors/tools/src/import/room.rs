@@ -1,6 +1,7 @@
 //! Estimates what keys will take in a primary, and compares that with its limit.
 
 use super::checks::CheckedPrimary;
+use super::contents::Contents;
 use crate::cluster::figures::size_text;
 use crate::remote::DataLimit;
 use anyhow::{Result, ensure};
@@ -19,7 +20,7 @@ const MARGIN_DIVISOR: u64 = 16;
 /// The target's buffers for the requests of the import.
 const BUFFER_BYTES: u64 = 1 << 20;
 /// A storage engine takes a value of this size however small its cache is.
-const ALWAYS_TAKEN_BYTES: u64 = 64 << 10;
+pub const ALWAYS_TAKEN_BYTES: u64 = 64 << 10;
 
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Footprint {
@@ -76,17 +77,17 @@ impl Demand {
     }
 }
 
-/// Fails if the keys of the primary's slots would take it beyond its limit. `largest_bytes` is the longest request.
-pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) -> Result<()> {
+/// Fails if the keys of the primary's slots would take it beyond its limit.
+pub fn check(primary: &CheckedPrimary, demand: &Demand, contents: &Contents) -> Result<()> {
     let (info, keys) = (&primary.info, demand.within(&primary.slots));
     let DataLimit { setting, bytes: limit, used } = info.data_limit();
     let needed = if info.has_engine() {
-        check_value_fits_cache(primary, largest_bytes as u64)?;
+        check_value_fits_cache(primary, contents.longest_word as u64)?;
         keys.stored_bytes
     } else {
         let foreign_bytes = if info.is_simurgh() { 0 } else { keys.memory_bytes / 2 + keys.keys * FOREIGN_KEY_BYTES };
         let margin_bytes = keys.memory_bytes / MARGIN_DIVISOR;
-        let buffer_bytes = BUFFER_BYTES.max(largest_bytes as u64).min(keys.stored_bytes);
+        let buffer_bytes = BUFFER_BYTES.max(contents.largest_bytes as u64).min(keys.stored_bytes);
         keys.memory_bytes + margin_bytes + foreign_bytes + buffer_bytes
     };
     let free = limit.saturating_sub(used);
@@ -103,12 +104,18 @@ pub fn check(primary: &CheckedPrimary, demand: &Demand, largest_bytes: usize) ->
     Ok(())
 }
 
+/// A larger value goes in slices, so that each primary with a storage engine has room for its payload and for the value itself.
+pub fn whole_bytes_max(primaries: &[CheckedPrimary]) -> usize {
+    let limits = primaries.iter().filter(|primary| primary.info.has_engine()).map(|it| it.info.number("maxmemory"));
+    limits.filter(|limit| *limit > 0).min().map_or(usize::MAX, |limit| (limit / 4).max(ALWAYS_TAKEN_BYTES) as usize)
+}
+
 /// With a storage engine, a server refuses an argument that takes over half of its `maxmemory`.
 fn check_value_fits_cache(primary: &CheckedPrimary, largest_bytes: u64) -> Result<()> {
     let limit = primary.info.number("maxmemory");
     ensure!(
         limit == 0 || largest_bytes <= (limit / 2).max(ALWAYS_TAKEN_BYTES),
-        "{} has no room for the largest value, of {}: one RESTORE may take half of maxmemory, which is {}. \
+        "{} has no room for the largest element or value, of {}: one argument may take half of maxmemory, which is {}. \
          Raise maxmemory to {} for the import",
         primary.server.url.address,
         size_text(largest_bytes),

@@ -8,13 +8,14 @@ use super::job::{JobOutcome, KeyJob, SendMode};
 use super::layout::TargetLayout;
 use super::link::connect_durably;
 use super::payload::{PreparedValue, ValueCodec};
+use super::slices::SlicedKey;
 use super::tally::Tally;
 use super::watch::LossWatch;
 use crate::group::access::GroupAccess;
 use crate::pipeline::Pipeline;
 use crate::remote::Refusal;
 use crate::waiting::time_since;
-use anyhow::{Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::resp::decode::Value;
@@ -68,6 +69,8 @@ pub struct KeySender<'a> {
     access: &'a GroupAccess,
     layout: TargetLayout,
     mode: SendMode,
+    /// A larger value goes in slices.
+    pub whole_bytes_max: usize,
     codec: ValueCodec,
     links: Vec<PrimaryLink>,
     watch: LossWatch,
@@ -89,6 +92,7 @@ impl<'a> KeySender<'a> {
             access,
             layout,
             mode,
+            whole_bytes_max: usize::MAX,
             codec: ValueCodec::new(),
             links: Vec::new(),
             watch: LossWatch::default(),
@@ -103,6 +107,11 @@ impl<'a> KeySender<'a> {
     pub async fn add(&mut self, key: &RawKey<'_>, mut value: PreparedValue) -> Result<()> {
         if self.mode == SendMode::Rehearse {
             value.payload = self.stand_in.clone();
+        } else if key.unpacked_bytes.max(value.payload.len()) > self.whole_bytes_max
+            && let Some(sliced) = SlicedKey::new(key, &self.codec, self.mode)?
+        {
+            drop(value);
+            return self.send_slices(key.database, sliced).await;
         }
         let job = KeyJob::new(key, value, self.mode);
         if job.bytes() > BATCH_BYTES {
@@ -117,6 +126,38 @@ impl<'a> KeySender<'a> {
             self.begin_batch(database, jobs).await?;
         }
         Ok(())
+    }
+
+    async fn send_slices(&mut self, database: u32, mut sliced: SlicedKey) -> Result<()> {
+        self.begin_batch(database, Vec::new()).await?;
+        let (mut trouble_since_ns, timeout) = (None, self.access.timeout);
+        loop {
+            let trouble = match self.try_slices(&mut sliced).await {
+                Ok(JobOutcome::Existed) => return self.tally.note_existing(database, &sliced.key),
+                Ok(_) => break,
+                Err(error) if error.is::<Refusal>() => return Err(error),
+                Err(trouble) => trouble,
+            };
+            let since_ns = *trouble_since_ns.get_or_insert_with(time::monotonic_ns);
+            ensure!(
+                time_since(since_ns) < timeout,
+                "the target has not taken the keys within {timeout:?}: {trouble:#}"
+            );
+            time::sleep(ROUND_PAUSE).await;
+            let _ = self.layout.refresh(self.access).await;
+        }
+        self.tally.imported += 1;
+        Ok(())
+    }
+
+    async fn try_slices(&mut self, sliced: &mut SlicedKey) -> Result<JobOutcome> {
+        let address = self.layout.chart.primary_of(sliced.slot).cloned();
+        let address = address.with_context(|| format!("no group owns slot {}", sliced.slot))?;
+        // A refusal of SELECT or of the login may end with a failover.
+        let mut pipeline = self.take_pipeline(&address).await.map_err(|error| anyhow!("{error:#}"))?;
+        let outcome = self.layout.unless_replaced(self.access, &address, sliced.send(&mut pipeline)).await?;
+        self.links.push(PrimaryLink { pipeline, awaited: Vec::new() });
+        Ok(outcome)
     }
 
     /// Waits until every key is in the target. The returned watch tells whether one was lost there.

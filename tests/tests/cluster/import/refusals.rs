@@ -95,7 +95,8 @@ fn a_target_without_room_is_refused_whatever_its_policy() {
     ask_ok(&mut connect(&engine), "CONFIG SET engine-max-size 0");
     assert_has(&tool(&["import", &file, &engine.address.to_string()]), "Imported 400 keys");
     ask_ok(&mut connect(&engine), "FLUSHALL");
-    let large = server_with(&[], &["DEBUG POPULATE 100", "DEBUG POPULATE 1 large 4000000"]);
+    let element = "EVAL \"return redis.call('RPUSH', 'large', string.rep('x', 4000000))\" 0";
+    let large = server_with(&[], &["DEBUG POPULATE 100", element]);
     assert_refused(&engine, &[&save(&large)], "Raise maxmemory to 80000");
 
     let cluster = LocalCluster::start_with(2, 2, "");

@@ -1,0 +1,202 @@
+//! Sends a value that is too large for one RESTORE to a server with a storage engine.
+//!
+//! Its elements go to a temporary key in the same slot, which is renamed at the end, so no client sees a part of the value. That key
+//! expires if the import is interrupted. After any trouble the value is sent from its start, because RPUSH must not be repeated.
+
+use super::job::{JobOutcome, SendMode};
+use super::link::{is_passing, printable};
+use super::payload::ValueCodec;
+use super::tally::shown;
+use crate::pipeline::Pipeline;
+use crate::redirect::SlotRedirect;
+use crate::remote::Refusal;
+use anyhow::{Context as _, Result, bail, ensure};
+use simurgh_kernel::{random, time};
+use simurgh_protocol::HashSlot;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_protocol::resp::encode_command;
+use simurgh_storage::rdb::paged::write_first_commands;
+use simurgh_storage::rdb::read::{RawKey, build_value};
+use simurgh_storage::{Collection, EntryRef};
+
+/// A command ends at about this size. A server takes it however small its cache is.
+const COMMAND_BYTES: usize = 64 << 10;
+const BATCH_BYTES: usize = 512 << 10;
+/// The temporary key expires so many seconds after its last slice.
+const TEMPORARY_SECONDS: &[u8] = b"3600";
+
+/// The longest word that the slices of a value have, about. `None` for a type that only RESTORE can make.
+pub fn longest_word(entry: EntryRef<'_>) -> Option<usize> {
+    let Some(collection) = entry.collection() else { return Some(0) };
+    let mut longest = 0;
+    let mut note = |parts: &[&[u8]]| longest = parts.iter().map(|part| part.len()).fold(longest, usize::max);
+    (!matches!(*collection, Collection::Extension(_))).then(|| collection.for_each(&mut note))?;
+    Some(longest)
+}
+
+pub struct SlicedKey {
+    pub key: Vec<u8>,
+    pub slot: HashSlot,
+    temporary: Vec<u8>,
+    expire_at_ms: Option<i64>,
+    mode: SendMode,
+    commands: Vec<Vec<u8>>,
+    /// RENAME was sent, and its reply is lost.
+    may_be_renamed: bool,
+}
+
+impl SlicedKey {
+    /// `None` for a type that only RESTORE can make.
+    pub fn new(key: &RawKey<'_>, codec: &ValueCodec, mode: SendMode) -> Result<Option<Self>> {
+        let (slot, unique) = (HashSlot::of_key(&key.key), random::entropy_u64());
+        let mut names = (0_u64..).map(|number| [&key.key, format!(":import:{unique}:{number}").as_bytes()].concat());
+        let temporary = names.find(|name| HashSlot::of_key(name) == slot).expect("some name has each slot");
+        let value = build_value(key.kind, key.value, key.offset, &codec.loading());
+        let entry =
+            value.with_context(|| format!("cannot read the key {}", shown(&key.key)))?.into_entry(&temporary, None, 0);
+        let commands = commands_for(entry.view());
+        entry.free();
+        let (key, expire_at_ms) = (key.key.to_vec(), key.expire_at_ms);
+        Ok(commands.map(|commands| Self { key, slot, temporary, expire_at_ms, mode, commands, may_be_renamed: false }))
+    }
+
+    /// An error that is no [`Refusal`] may pass, so that this is tried again.
+    pub async fn send(&mut self, pipeline: &mut Pipeline) -> Result<JobOutcome> {
+        pipeline.push(&[b"EXISTS", &self.key]);
+        pipeline.push(&[b"DEL", &self.temporary]);
+        match self.exchange(pipeline).await?[..] {
+            [Value::Integer(1), Value::Integer(0)] if self.may_be_renamed => return Ok(JobOutcome::Imported),
+            [Value::Integer(1), _] if self.mode == SendMode::Keep => return Ok(JobOutcome::Existed),
+            _ => self.may_be_renamed = false,
+        }
+        let (mut commands, mut exists) = (self.commands.iter().peekable(), Value::Integer(0));
+        while commands.peek().is_some() {
+            pipeline.push(&[b"EXISTS", &self.temporary]);
+            while let Some(command) = commands.next_if(|_| pipeline.queued_bytes() < BATCH_BYTES + self.temporary.len())
+            {
+                pipeline.push_with(|out| out.extend_from_slice(command));
+            }
+            pipeline.push(&[b"EXPIRE", &self.temporary, TEMPORARY_SECONDS]);
+            let mut replies = self.exchange(pipeline).await?;
+            ensure!(replies.first() == Some(&exists), "the first slices of {} have vanished", shown(&self.key));
+            exists = replies.pop().unwrap_or(exists);
+        }
+        // All fields of a hash may have expired meanwhile.
+        if exists == Value::Integer(0) { Ok(JobOutcome::Imported) } else { self.rename(pipeline).await }
+    }
+
+    async fn rename(&mut self, pipeline: &mut Pipeline) -> Result<JobOutcome> {
+        match self.expire_at_ms {
+            Some(at_ms) => pipeline.push(&[b"PEXPIREAT", &self.temporary, at_ms.to_string().as_bytes()]),
+            None => pipeline.push(&[b"PERSIST", &self.temporary]),
+        }
+        let rename: &[u8] = if self.mode == SendMode::Replace { b"RENAME" } else { b"RENAMENX" };
+        pipeline.push(&[rename, &self.temporary, &self.key]);
+        self.may_be_renamed = true;
+        let replies = replies_to(pipeline).await?;
+        self.may_be_renamed = false;
+        let has_expired = self.expire_at_ms.is_some_and(|at_ms| at_ms <= time::wall_ms() + super::payload::EXPIRING_MS);
+        match &replies[..] {
+            [Value::Integer(1), Value::Error(text)] if has_expired && text.starts_with(b"ERR no such key") => {
+                Ok(JobOutcome::Imported)
+            }
+            [Value::Integer(0), _] => bail!("the slices of {} have vanished", shown(&self.key)),
+            [Value::Integer(1), Value::Integer(0)] => {
+                pipeline.push(&[b"DEL", &self.temporary]);
+                self.exchange(pipeline).await.map(|_| JobOutcome::Existed)
+            }
+            _ => self.check(pipeline, &replies).map(|()| JobOutcome::Imported),
+        }
+    }
+
+    async fn exchange(&self, pipeline: &mut Pipeline) -> Result<Vec<Value>> {
+        let replies = replies_to(pipeline).await?;
+        self.check(pipeline, &replies).map(|()| replies)
+    }
+
+    fn check(&self, pipeline: &Pipeline, replies: &[Value]) -> Result<()> {
+        let Some(Value::Error(text)) = replies.iter().find(|reply| matches!(reply, Value::Error(_))) else {
+            return Ok(());
+        };
+        let (address, reply) = (pipeline.server.url.address.to_string(), printable(text));
+        ensure!(!is_passing(text) && SlotRedirect::of(text, "").is_none(), "{address} answers {reply}");
+        bail!(Refusal { address, command: format!("a slice of the key {}", shown(&self.key)), reply })
+    }
+}
+
+async fn replies_to(pipeline: &mut Pipeline) -> Result<Vec<Value>> {
+    pipeline.send().await?;
+    let mut replies = Vec::new();
+    while let Some(reply) = pipeline.next_reply().await? {
+        replies.push(reply);
+    }
+    Ok(replies)
+}
+
+/// The commands that make a value under the entry's key.
+fn commands_for(entry: EntryRef<'_>) -> Option<Vec<Vec<u8>>> {
+    let mut slices = Slices { key: entry.key(), commands: Vec::new(), words: Vec::new(), bytes: 0 };
+    let Some(collection) = entry.collection() else {
+        entry.string().ok()?.with_text(|text| text.chunks(COMMAND_BYTES).for_each(|it| slices.write(b"APPEND", &[it])));
+        return Some(slices.commands);
+    };
+    match &*collection {
+        Collection::List(list) => slices.write_all(b"RPUSH", |add| list.for_each(add)),
+        Collection::Set(set) => slices.write_all(b"SADD", |add| set.for_each(add)),
+        Collection::SortedSet(set) => slices.write_all(b"ZADD", |add| set.for_each(&mut |it| add(&[it[1], it[0]]))),
+        Collection::Hash(hash) => {
+            slices.write_all(b"HSET", |add| hash.for_each(&mut |row| add(&row[..2])));
+            hash.for_each(&mut |row| {
+                row.get(2).iter().for_each(|at| slices.write(b"HPEXPIREAT", &[at, b"FIELDS", b"1", row[0]]));
+            });
+        }
+        Collection::Stream(stream) => {
+            let mut groups = Vec::new();
+            let counters = write_first_commands(&mut groups, entry);
+            slices.commands.push(groups);
+            stream.for_each(&mut |words| slices.write(b"XADD", words));
+            slices.commands.push(counters);
+        }
+        Collection::Extension(_) => return None,
+    }
+    Some(slices.commands)
+}
+
+/// Takes the words of one element.
+type AddElement<'a> = &'a mut dyn FnMut(&[&[u8]]);
+
+struct Slices<'a> {
+    key: &'a [u8],
+    commands: Vec<Vec<u8>>,
+    /// The elements that wait for their command, and their bytes.
+    words: Vec<Vec<u8>>,
+    bytes: usize,
+}
+
+impl Slices<'_> {
+    fn write(&mut self, name: &[u8], words: &[&[u8]]) {
+        let mut command = Vec::new();
+        encode_command(&mut command, [&[name, self.key], words].concat().into_iter());
+        self.commands.push(command);
+    }
+
+    /// Writes commands with as many elements each as fit.
+    fn write_all(&mut self, name: &[u8], each_element: impl FnOnce(AddElement<'_>)) {
+        each_element(&mut |words| {
+            self.bytes += words.iter().map(|word| word.len() + size_of::<usize>()).sum::<usize>();
+            self.words.extend(words.iter().map(|word| word.to_vec()));
+            if self.bytes >= COMMAND_BYTES {
+                self.flush(name);
+            }
+        });
+        self.flush(name);
+    }
+
+    fn flush(&mut self, name: &[u8]) {
+        let words = std::mem::take(&mut self.words);
+        self.bytes = 0;
+        if !words.is_empty() {
+            self.write(name, &Vec::from_iter(words.iter().map(Vec::as_slice)));
+        }
+    }
+}
