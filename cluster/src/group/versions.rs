@@ -19,6 +19,12 @@ impl ProtocolVersion {
         self >= Self::V4
     }
 
+    /// Whether no node can go back to 0.4.0, which cannot read format 12 of a storage engine.
+    #[must_use]
+    pub fn has_paged_strings(self) -> bool {
+        self >= Self::V6
+    }
+
     /// Whether the map notes that the target of a migration has found the slots empty.
     #[must_use]
     pub fn notes_acceptance(self) -> bool {

@@ -77,7 +77,9 @@ impl Contents {
         if let Ok(value) = entry.string() {
             value.with_text(|text| digest = chain(digest, &[text]));
         }
-        let Some(collection) = entry.collection() else { return put(b"", digest, None) };
+        let Some(collection) = entry.collection().filter(|_| entry.string().is_err()) else {
+            return put(b"", digest, None);
+        };
         match &*collection {
             Collection::Hash(hash) => {
                 return hash.for_each(&mut |parts| {

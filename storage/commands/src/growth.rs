@@ -61,7 +61,11 @@ pub(super) fn check_growth(
     if command == DataCommand::Xreadgroup {
         return check_pending(cx, args, limit);
     }
-    if let Some(end) = written_end(command, args) {
+    if let Some(mut end) = written_end(command, args) {
+        if cx.layout.tier.as_ref().is_some_and(|tier| tier.allows_format_12()) {
+            // The string goes over to pages, where zeros take no room.
+            end = args.from(2).map(|word| word.len() as u64).max().unwrap_or(0);
+        }
         // BITFIELD checks only where a field of up to eight bytes begins.
         return if end > limit && end <= cx.settings.bulk_max.saturating_add(8) { Err(TOO_LARGE) } else { Ok(()) };
     }

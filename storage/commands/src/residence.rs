@@ -118,7 +118,15 @@ impl Context<'_> {
 #[must_use]
 #[inline]
 pub fn is_ready(database: &Database, key: &Key<'_>, need: Need, request: &PageRequest<'_>) -> bool {
-    database.is_resident(key, need) && (need == Need::Head || !database.lacks_pages(key, |value| request.touch(value)))
+    let has_pages =
+        || check_copy(database, key, request).is_ok() && !database.lacks_pages(key, |value| request.touch(value));
+    database.is_resident(key, need) && (need == Need::Head || has_pages())
+}
+
+/// Refuses a request that would copy more of a string in pages than fits into memory.
+#[inline]
+pub fn check_copy(database: &Database, key: &Key<'_>, request: &PageRequest<'_>) -> Result<(), LoadError> {
+    database.check_copy(key, |string| if request.terms.is_repeating { 0 } else { request.copied_bytes(string) })
 }
 
 /// Loads a key with the pages that a request needs of it, so the shard waits for the disk.
@@ -136,6 +144,7 @@ pub fn load_for(
             Ok(())
         }
         Ok(()) if need != Need::Head => {
+            check_copy(database, key, request)?;
             let look = |value: &Collection| request.touch(value);
             request.search_goal().map_or(Ok(()), |goal| database.sift_if_too_large(key, goal, &look))?;
             database.load_pages(key, is_any_size, &look)
@@ -233,7 +242,8 @@ fn run_loaded(
         let written_bytes = grown.max(args.from(0).map(|word| word.len() as u64 + 8).sum());
         tier.add_backlog(Backlog { written_bytes, ..Backlog::default() });
     }
-    if memory.is_some() {
+    let has_huge_word = |tier: &Tier| args.from(2).any(|word| word.len() >= tier.huge_string_bytes());
+    if memory.is_some() || cx.layout.tier.as_deref().is_some_and(has_huge_word) {
         page_large_values(command, cx, args);
     }
     result

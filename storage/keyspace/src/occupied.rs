@@ -18,7 +18,7 @@ use simurgh_values::tables::slot_table::BucketPosition;
 
 /// An entry that is there, to be read, changed or removed.
 pub struct Occupied<'a> {
-    database: &'a mut Database,
+    pub(crate) database: &'a mut Database,
     slot: usize,
     place: BucketPosition,
     hash: u64,

@@ -8,13 +8,14 @@
 //! and a word that belong together.
 #![allow(unsafe_code)]
 
-use crate::collection::Collection;
+use crate::collection::{Collection, CollectionKind};
 use crate::extension::ExtensionValue;
 use crate::hash::Hash;
 use crate::list::List;
 use crate::set::Set;
 use crate::sorted_set::SortedSet;
 use crate::stream::Stream;
+use simurgh_extension::Extension;
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::ops::Deref;
@@ -114,7 +115,13 @@ pub struct CollectionRef<'a> {
     entry: PhantomData<&'a Collection>,
 }
 
-impl CollectionRef<'_> {
+impl<'a> CollectionRef<'a> {
+    /// The value of an extension's type, for as long as its entry is borrowed.
+    pub(crate) fn into_extension<T: Extension>(self) -> Option<&'a T> {
+        // SAFETY: the value lies in a box of the entry, not in `self`, and the entry neither changes nor frees it during `'a`.
+        T::of(&self).map(|value| unsafe { &*std::ptr::from_ref(value) })
+    }
+
     /// # Safety
     /// Type and word come from one `into_word`, and the word's owner neither changes nor frees the collection while this lives.
     pub(crate) unsafe fn from_word(of_type: Type, word: NonNull<u8>) -> Self {

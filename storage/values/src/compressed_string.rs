@@ -20,7 +20,7 @@ const HEADER_BYTES: usize = 5;
 const DEFLATE_LEVEL: i32 = 2;
 const WINDOW_BITS: u8 = 15;
 /// HyperLogLogs are changed in place by their readers too.
-const HYPERLOGLOG_MAGIC: &[u8] = b"HYLL";
+pub const HYPERLOGLOG_MAGIC: &[u8] = b"HYLL";
 
 thread_local! {
     // Setting these up takes longer than a short string does. No state passes from one string to the next.

@@ -164,14 +164,14 @@ impl Entry {
             // Copied now, so that `maxmemory` sees the growth at this command and not at a later write.
             return Self::of_outside(key, padded_copy(bytes, bytes.len()), source.expires_at(), access);
         }
-        match (source.collection(), source.string().map(StoredString::plain)) {
-            (Some(collection), _) => Self::of_collection(key, (*collection).clone(), source.expires_at(), access),
-            (None, Ok(Ok(value))) => Self::new(key, value, source.encoding(), source.expires_at(), access),
-            (None, Ok(Err(compressed))) => {
-                Self::of_outside(key, OutsideString::Compressed(compressed.0.into()), source.expires_at(), access)
-            }
-            (None, Err(_)) => unreachable!("what holds no collection is a string"),
+        if let Some(collection) = source.collection() {
+            return Self::of_collection(key, (*collection).clone(), source.expires_at(), access);
         }
+        if let Ok(StoredString::Compressed(compressed)) = source.string() {
+            return Self::of_outside(key, OutsideString::Compressed(compressed.0.into()), source.expires_at(), access);
+        }
+        let value = source.string().ok().and_then(StoredString::plain).expect("any other value is a plain string");
+        Self::new(key, value, source.encoding(), source.expires_at(), access)
     }
 
     /// Moves the entry and a string outside it, as far as the allocator wants that.
@@ -200,7 +200,7 @@ impl Entry {
             (Some(collection), _) => Self::of_collection(key, collection, expires_at, access),
             (None, Some(string)) => Self::of_outside(key, string, expires_at, access),
             (None, None) => {
-                let value = view.string().ok().and_then(|value| value.plain().ok()).expect("it lies in the entry");
+                let value = view.string().ok().and_then(StoredString::plain).expect("it lies in the entry");
                 Self::new(key, value, view.encoding(), expires_at, access)
             }
         };
@@ -436,7 +436,7 @@ impl Entry {
         }
         let view = self.view();
         if !view.is_indirect()
-            && let Ok(Ok(value)) = view.string().map(StoredString::plain)
+            && let Ok(Some(value)) = view.string().map(StoredString::plain)
         {
             let encoding = encoding_beside(view.key_length(), value, view.encoding(), expires_at.is_some());
             self.set_string_encoding(encoding);

@@ -17,6 +17,7 @@ pub mod hash;
 pub mod list;
 pub mod packed;
 pub mod paged;
+pub mod paged_string;
 pub mod plugin;
 pub mod primitives;
 pub mod relocation;

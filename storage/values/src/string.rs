@@ -2,6 +2,9 @@
 
 use crate::compressed_string::CompressedRef;
 use crate::entry::{EXPIRY, Encoding};
+use crate::paged_string::PagedString;
+use simurgh_protocol::CommandError;
+use std::ops::Range;
 
 /// A value that is to be stored, or an element of a collection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -92,16 +95,18 @@ pub enum StoredString<'a> {
     Bytes(&'a [u8]),
     /// A string kept compressed. It is too long to be an integer.
     Compressed(CompressedRef<'a>),
+    /// A string in the pages of a storage engine. It is too long to be an integer.
+    Paged(&'a PagedString),
 }
 
 impl<'a> StoredString<'a> {
-    /// The value, unless it is compressed.
+    /// The value, unless it is compressed or in pages.
     #[inline]
-    pub fn plain(self) -> Result<StringValue<'a>, CompressedRef<'a>> {
+    pub fn plain(self) -> Option<StringValue<'a>> {
         match self {
-            Self::Int(number) => Ok(StringValue::Int(number)),
-            Self::Bytes(bytes) => Ok(StringValue::Bytes(bytes)),
-            Self::Compressed(compressed) => Err(compressed),
+            Self::Int(number) => Some(StringValue::Int(number)),
+            Self::Bytes(bytes) => Some(StringValue::Bytes(bytes)),
+            Self::Compressed(_) | Self::Paged(_) => None,
         }
     }
 
@@ -110,21 +115,95 @@ impl<'a> StoredString<'a> {
         match self {
             Self::Int(number) => with(itoa::Buffer::new().format(*number).as_bytes()),
             Self::Bytes(bytes) => with(bytes),
-            Self::Compressed(compressed) => with(&compressed.text()),
+            Self::Compressed(_) | Self::Paged(_) => with(&self.to_vec()),
         }
+    }
+
+    /// Calls `with` with these bytes of the text, as far as it has them.
+    #[inline]
+    pub fn with_part<R>(&self, range: Range<usize>, with: impl FnOnce(&[u8]) -> R) -> R {
+        let within = |length: usize| range.start.min(length)..range.end.min(length);
+        match self {
+            Self::Paged(string) => with(&string.part(within(string.text_length()))),
+            Self::Int(_) | Self::Bytes(_) | Self::Compressed(_) => {
+                self.with_text(|text| with(&text[within(text.len())]))
+            }
+        }
+    }
+
+    /// Calls `with` for the pieces of a range within the text, each with its offset, until it returns false.
+    pub fn each_piece(
+        &self,
+        range: Range<usize>,
+        mut with: impl FnMut(usize, &[u8]) -> bool,
+    ) -> Result<(), CommandError> {
+        if let Self::Paged(string) = self {
+            return string.each_piece(range, &mut with);
+        }
+        self.with_text(|text| with(range.start, &text[range]));
+        Ok(())
     }
 
     /// The value's text, copied.
     #[must_use]
     pub fn to_vec(&self) -> Vec<u8> {
-        self.plain().map_or_else(CompressedRef::text, |value| value.to_vec())
+        match self {
+            Self::Int(number) => StringValue::Int(*number).to_vec(),
+            Self::Bytes(bytes) => bytes.to_vec(),
+            Self::Compressed(compressed) => compressed.text(),
+            Self::Paged(string) => string.part(0..string.text_length()),
+        }
     }
 
     /// The length of the value's text, in bytes.
     #[must_use]
     #[inline]
     pub fn text_length(&self) -> usize {
-        self.plain().map_or_else(CompressedRef::text_length, |value| value.text_length())
+        match self {
+            Self::Int(number) => StringValue::Int(*number).text_length(),
+            Self::Bytes(bytes) => bytes.len(),
+            Self::Compressed(compressed) => compressed.text_length(),
+            Self::Paged(string) => string.text_length(),
+        }
+    }
+}
+
+/// The string of a key, as it is changed in place.
+#[derive(Debug)]
+pub enum StringEdit<'a> {
+    Bytes(&'a mut [u8]),
+    Paged(&'a mut PagedString),
+}
+
+impl StringEdit<'_> {
+    /// Lets `with` change these bytes, as far as the string has them.
+    #[inline]
+    pub fn change<R>(&mut self, range: Range<usize>, with: impl FnOnce(&mut [u8]) -> R) -> R {
+        let within = |length: usize| range.start.min(length)..range.end.min(length);
+        match self {
+            Self::Bytes(bytes) => {
+                let range = within(bytes.len());
+                with(&mut bytes[range])
+            }
+            Self::Paged(string) => {
+                let old = string.part(within(string.text_length()));
+                let mut new = old.clone();
+                let result = with(&mut new);
+                if new != old {
+                    string.write(range.start, &new);
+                }
+                result
+            }
+        }
+    }
+
+    /// Replaces bytes within the string.
+    #[inline]
+    pub fn write(&mut self, offset: usize, new: &[u8]) {
+        match self {
+            Self::Bytes(bytes) => bytes[offset..offset + new.len()].copy_from_slice(new),
+            Self::Paged(string) => string.write(offset, new),
+        }
     }
 }
 

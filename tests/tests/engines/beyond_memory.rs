@@ -159,19 +159,74 @@ fn many_searches_of_one_list_stay_within_maxmemory_and_end_at_their_matches() {
 }
 
 #[test]
-fn a_bitmap_stays_usable_whatever_offset_was_asked_for() {
-    let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
-    for command in [
-        "SETBIT seen 200000000 1",
-        "SETRANGE seen 5000000 x",
-        "BITFIELD seen GET u8 0 SET u8 #5000000 1",
-        "BITFIELD seen SET u8 4294967295 1",
-    ] {
-        assert_has(&ask(&mut client, command), "OOM the value takes half");
+fn a_sorted_set_is_trimmed_at_once_and_swept_later() {
+    let mut pair = Pair::new(|number| format!("ZADD board {number} {}", element(number)));
+    checkpoint(&mut pair.clients[0]);
+    let bytes = info_number(&mut pair.clients[0], "engine_data_bytes");
+    // So few leftovers are not swept, and must survive a checkpoint.
+    assert_eq!(pair.ask("ZREMRANGEBYSCORE board -inf (300"), "300");
+    assert_eq!(pair.ask(&format!("ZMSCORE board {} {}", element(299), element(300))), "Nil 300");
+    assert_eq!(pair.ask(&format!("ZADD board 7 {} 9000 {}", element(7), element(8))), "2");
+    assert_eq!(pair.ask(&format!("ZREM board {}", element(9))), "0");
+    assert_eq!(pair.ask(&format!("ZRANK board {}", element(7))), "0");
+    let (mut cursor, mut scanned) = ("0".to_owned(), 0);
+    while cursor != "0" || scanned == 0 {
+        let reply = ask_ok(&mut pair.clients[0], &format!("ZSCAN board {cursor} COUNT 100"));
+        (cursor, scanned) =
+            (reply.split(' ').next().unwrap().to_owned(), scanned + reply.trim().matches(' ').count() / 2);
     }
-    assert_has(&ask(&mut client, "SETBIT seen 99999999999 1"), "ERR bit offset");
-    assert_eq!(ask(&mut client, &format!("SETBIT seen {} 1", (32 << 20) - 1)), "0");
-    assert_eq!([ask(&mut client, "SETBIT seen 8 1"), ask(&mut client, "BITCOUNT seen")], ["0", "2"]);
+    assert_eq!((pair.ask("ZCARD board"), scanned), ("3702".to_owned(), 3702));
+    assert_eq!(pair.ask("ZREMRANGEBYRANK board 100 -101"), "3502");
+    wait_until("the sweep", || {
+        checkpoint(&mut pair.clients[0]);
+        info_number(&mut pair.clients[0], "engine_data_bytes") < bytes / 15
+    });
+    assert_eq!(pair.ask(&format!("ZMSCORE board {} {} {}", element(7), element(2000), element(8))), "7 Nil 9000");
+    pair.assert_equal_after_restart();
+}
+
+#[test]
+fn a_string_is_read_and_written_in_parts() {
+    let mut pair = Pair::new(|number| format!("APPEND text {}", element(number)));
+    let stalls = info_number(&mut pair.clients[0], "engine_stalling_reads");
+    for command in [
+        "GETBIT text 20000001",
+        "SETBIT text 20000001 0",
+        "GETRANGE text 1999990 2012000",
+        "SETRANGE text 3999998 across",
+        "BITFIELD text INCRBY i64 31997 -5 GET u8 #4000003 GET u16 #9000000",
+        "APPEND text end",
+        "BITCOUNT text 31990 96003 BIT",
+        "INCRBYFLOAT text 1",
+        "STRLEN text",
+    ] {
+        let pages = info_number(&mut pair.clients[0], "engine_page_reads");
+        pair.ask(command);
+        assert!(info_number(&mut pair.clients[0], "engine_page_reads") - pages <= 8, "{command}");
+    }
+    assert_eq!(info_number(&mut pair.clients[0], "engine_stalling_reads"), stalls);
+    for command in ["BITCOUNT text", "BITPOS text 0 -3000000", "DIGEST text", "DELEX text IFEQ other"] {
+        pair.ask(command);
+    }
+    assert_has(&ask(&mut pair.clients[0], "GET text"), "OOM the value needs 4000007 bytes");
+    pair.assert_equal_after_restart();
+}
+
+#[test]
+fn the_zeros_of_a_bitmap_take_no_room_and_reach_a_replica() {
+    let mut pair = Pair::new(|number| format!("SETBIT seen {} 1", number % 5 * 20_000_003));
+    assert_eq!([pair.ask("BITCOUNT seen"), pair.ask("BITPOS seen 1 1")], ["5", "20000003"]);
+    assert_eq!([pair.ask("SETBIT seen 80000012 0"), pair.ask("SETBIT none 999999 0")], ["1", "0"]);
+    assert_has(&ask(&mut pair.clients[0], "GETRANGE seen 0 -1"), "OOM the value needs");
+    assert!(info_number(&mut pair.clients[0], "engine_data_bytes") < 20_000);
+    ask_ok(&mut pair.clients[0], "CONFIG SET repl-diskless-sync-delay 0");
+    // The snapshot takes one key from the engine, and the other from memory.
+    pair.clients.iter_mut().for_each(|client| _ = ask_ok(client, "SETBIT seen 9 1"));
+    let (_replica, mut replica) = start_engine(&["--maxmemory", "2mb"]);
+    follow(&mut replica, &pair.servers[0]);
+    assert_eq!(ask(&mut replica, "DEBUG DIGEST"), ask(&mut pair.clients[1], "DEBUG DIGEST"));
+    assert_eq!(ask(&mut replica, "GETBIT seen 60000009"), "1");
+    pair.assert_equal_after_restart();
 }
 
 #[test]

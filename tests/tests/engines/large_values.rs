@@ -1,6 +1,6 @@
 //! Values that an engine holds in parts.
 
-use super::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
+use super::kit::{checkpoint, cool, for_each, noise, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, read, send_pipeline};
 
@@ -66,10 +66,10 @@ fn commands_about_a_key_leave_its_value_on_the_disk() {
 #[test]
 fn a_value_cannot_grow_beyond_what_can_be_loaded() {
     let (_server, mut client) = start_engine(&["--maxmemory", "24mb"]);
-    let replies = for_each(&mut client, 200, |number| format!("APPEND text {number}{}", "x".repeat(100_000)));
+    let replies = for_each(&mut client, 200, |number| format!("ARSET texts {number} {}", noise(number, 100_000)));
     assert_has(replies.last().unwrap(), "OOM the value takes half of 'maxmemory'");
     cool(&mut client);
-    assert_eq!(ask(&mut client, "GETRANGE text 0 1"), "0x");
+    assert_eq!(ask(&mut client, "ARGET texts 0"), noise(0, 100_000));
 }
 
 #[test]
@@ -82,7 +82,8 @@ fn one_word_makes_no_value_that_cannot_be_loaded() {
 #[ignore = "needs the release build"]
 fn short_commands_that_make_large_values_wait_for_checkpoints() {
     let (_server, mut client) = start_engine(&["--maxmemory", "32mb"]);
-    for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 8000000 1"));
+    ask_ok(&mut client, "SETBIT bits 8000000 1");
+    for_each(&mut client, 200, |number| format!("BITOP NOT bits:{number} bits"));
     let peak = info_number(&mut client, "used_memory_peak");
     assert!(peak < 100 << 20, "{peak} bytes");
 }
@@ -91,7 +92,9 @@ fn short_commands_that_make_large_values_wait_for_checkpoints() {
 #[ignore = "needs the release build"]
 fn a_replay_drops_the_keys_that_it_has_read() {
     let (mut server, mut client) = start_engine(&["--maxmemory", "32mb"]);
-    for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 4000000 1"));
+    ask_ok(&mut client, "SETBIT union 4000000 1");
+    // The result of BITOP has no pages, so its zeros take memory.
+    for_each(&mut client, 200, |number| format!("BITOP OR bits:{number} union"));
     ask_ok(&mut client, "SETBIT union 4000000 0");
     checkpoint(&mut client);
     // Without a limit no checkpoint begins, so all of these commands are replayed.
@@ -107,7 +110,7 @@ fn a_replay_drops_the_keys_that_it_has_read() {
 #[test]
 fn clients_that_want_the_same_value_share_one_load() {
     let (server, mut client) = start_engine(&[]);
-    ask_ok(&mut client, "SETRANGE text 20000000 x");
+    ask_ok(&mut client, &["SET", "text", &"x".repeat(4_000_000)]);
     cool(&mut client);
     let before = info_number(&mut client, "engine_cold_reads");
     let mut readers: Vec<_> = (0..16).map(|_| connect(&server)).collect();

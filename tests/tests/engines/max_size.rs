@@ -59,7 +59,7 @@ fn removing_elements_of_a_large_value_lowers_the_size() {
 fn no_key_is_evicted_for_a_value_that_is_deleted() {
     let (_server, mut client) = start_engine(&["--maxmemory-policy", "allkeys-lru"]);
     fill(&mut client, 100, 1000);
-    ask_ok(&mut client, "SETRANGE large 5000000 x");
+    ask_ok(&mut client, &["SET", "large", &"x".repeat(5_000_000)]);
     cool(&mut client);
     ask_ok(&mut client, "DEL large");
     ask_ok(&mut client, "CONFIG SET engine-max-size 3mb");

@@ -32,17 +32,17 @@ fn a_replica_takes_its_time_with_short_commands_that_make_or_load_large_values()
     let (primary, mut source) = start_engine(&[&LIMIT[..], &["--repl-diskless-sync-delay", "0"]].concat());
     let (mut replica, mut client) = start_engine(&LIMIT);
     follow(&mut client, &primary);
-    for (bit, count) in [(8_000_000, "1"), (7, "2")] {
+    for count in ["1", "2"] {
         // The pause lets the commands arrive as one batch.
         ask_ok(&mut client, "CLIENT PAUSE 600000 WRITE");
-        for_each(&mut source, VALUES, |number| format!("SETBIT bits:{number} {bit} 1"));
+        for_each(&mut source, VALUES, |number| format!("BF.INSERT filter:{number} CAPACITY 800000 ITEMS {count}"));
         ask_ok(&mut client, "CLIENT UNPAUSE");
-        wait_for_reply(&mut client, &format!("BITCOUNT bits:{}", VALUES - 1), count);
+        wait_for_reply(&mut client, &format!("BF.CARD filter:{}", VALUES - 1), count);
         assert_stayed_small(&mut client);
     }
     client = restart(&mut replica);
     assert_stayed_small(&mut client);
-    assert_eq!(ask(&mut client, "BITCOUNT bits:0"), "2");
+    assert_eq!(ask(&mut client, "BF.CARD filter:0"), "2");
 }
 
 #[test]
@@ -51,13 +51,13 @@ fn a_replica_reads_the_cold_values_of_a_transaction_with_no_shard_held() {
     let (_replica, mut client) = start_engine(&LIMIT);
     follow(&mut client, &primary);
     // The last value is larger than the replica's limit.
-    let last_bytes = [1 << 20, 1 << 20, 1 << 20, 20 << 20];
-    for_each(&mut source, last_bytes.len(), |number| format!("SETRANGE value:{number} {} x", last_bytes[number]));
+    let capacities = [800_000, 800_000, 800_000, 16_000_000];
+    for_each(&mut source, capacities.len(), |number| format!("BF.RESERVE filter:{number} 0.01 {}", capacities[number]));
     wait_for_reply(&mut client, "DBSIZE", "4");
     cool(&mut client);
     let stalls = info_number(&mut client, "engine_stalling_reads");
     ask_ok(&mut source, "MULTI");
-    for_each(&mut source, last_bytes.len(), |number| format!("SETBIT value:{number} 0 1"));
+    for_each(&mut source, capacities.len(), |number| format!("BF.ADD filter:{number} x"));
     ask_ok(&mut source, "EXEC");
     assert_eq!(ask(&mut source, "WAIT 1 0"), "1");
     assert_eq!(info_number(&mut client, "engine_stalling_reads"), stalls);
@@ -68,9 +68,9 @@ fn a_replica_acknowledges_while_it_works_through_slow_commands() {
     let (primary, mut source) = start_engine(&["--repl-diskless-sync-delay", "0"]);
     let (_replica, mut client) = start_engine(&LIMIT);
     follow(&mut client, &primary);
-    for_each(&mut source, 30, |number| format!("SETBIT bits:{number} 16000000 1"));
+    for_each(&mut source, 30, |number| format!("BF.RESERVE filter:{number} 0.01 1500000"));
     assert_eq!(ask(&mut source, "WAIT 1 0"), "1");
-    // The pause lets all later commands arrive in one read. Each SETBIT then loads its value anew.
+    // The pause lets all later commands arrive in one read. Each BF.ADD then loads its value anew.
     ask_ok(&mut client, "CLIENT PAUSE 600000 WRITE");
     let mut waiting = connect(&primary);
     ask_ok(&mut waiting, "INCR early");
@@ -78,7 +78,7 @@ fn a_replica_acknowledges_while_it_works_through_slow_commands() {
     ask_ok(&mut waiting, "INCR early");
     send(&mut waiting, "WAIT 1 0");
     wait_for_info(&mut source, "blocked_clients", "1");
-    for_each(&mut source, 2000, |number| format!("SETBIT bits:{} {number} 1", number % 30));
+    for_each(&mut source, 2000, |number| format!("BF.ADD filter:{} {number}", number % 30));
     ask_ok(&mut source, "SET late 1");
     ask_ok(&mut client, "CLIENT UNPAUSE");
     assert_eq!([read(&mut waiting), ask(&mut client, "EXISTS late")], ["1", "0"]);

@@ -53,7 +53,7 @@ fn of_value(entry: EntryRef<'_>, mut bytes: Vec<u8>, now_ms: i64) -> Digest {
     }
     bytes.push(u8::from(entry.expires_at().is_some()));
     let mut digest = Digest::of(&bytes);
-    if let Some(collection) = entry.collection() {
+    if let Some(collection) = entry.collection().filter(|_| entry.string().is_err()) {
         digest.toggle(of_elements(&collection, now_ms));
     }
     digest

@@ -16,7 +16,7 @@ use crate::indexes::VersionOffer;
 use crate::stream::peers::LocalKey;
 use simurgh_cluster::SlotSet;
 use simurgh_search::Catalog;
-use simurgh_storage::cold::{EncodedChange, LoadError, Space, UnreadKey, ValuePin};
+use simurgh_storage::cold::{EncodedChange, LeftoverSweep, LoadError, Space, UnreadKey, ValuePin};
 use simurgh_storage::feed::Keeper;
 use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan, StepBudget, Tour};
 use simurgh_storage::{Discarded, Shard, Shards, Touched};
@@ -65,6 +65,9 @@ pub enum ShardMessage<'m, 'a> {
     Pin(&'m WantedKey<'m>, &'m mut Option<ValuePin>),
     /// Take the pages that have arrived for a request, and name the next ones.
     PlanPages(&'m mut PageRound<'a>),
+    /// Name the sorted sets whose leftovers should be swept.
+    ListLeftovers(&'m mut Vec<LeftoverSweep>),
+    SweepLeftovers(&'m mut LeftoverSweep),
     /// Drop some clean entries. Done means that there were none.
     DropClean,
     DropAllClean,
@@ -162,6 +165,11 @@ impl ShardMessage<'_, '_> {
             Self::Weigh(wanted, bytes) => **bytes = wanted.bytes_to_load(shard).unwrap_or(0),
             Self::Pin(wanted, pin) => **pin = wanted.pin(shard),
             Self::PlanPages(round) => round.plan_next(cx, shard),
+            Self::ListLeftovers(sweeps) => shard.list_leftovers(index, sweeps),
+            Self::SweepLeftovers(sweep) => {
+                shard.sweep_leftovers(sweep);
+                cx.memory.publish(shard);
+            }
             Self::DropClean => has_more = eviction::drop_clean(cx, shard),
             Self::DropAllClean => {
                 shard.drop_all(&mut Vec::new());

@@ -6,9 +6,11 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{LoadError, Tier, ValuePin};
 use simurgh_storage::paged::{LoadedPage, Sieve, Sifting, WantedPage};
 use simurgh_storage::pages::PageRequest;
+use simurgh_storage::residence::check_copy;
 use simurgh_storage::{Database, Key, Layout, Shard};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// A request that loads more takes turns with the others that do.
 const UNRESERVED_BYTES_MAX: u64 = 64 << 10;
@@ -94,9 +96,13 @@ impl<'a> PageRound<'a> {
             pins: Vec::new(),
             stage: SearchStage::Loading,
         };
+        // That spares the common GET of a cold key a further visit of its shard.
+        let may_have_pages = |wanted: &&WantedPages<'_>| {
+            wanted.request.command.spec().docs.group != "string" || tier.uses_format_12.load(Relaxed)
+        };
         Self {
             tier,
-            waiting: wanted.iter().map(new).collect(),
+            waiting: wanted.iter().filter(may_have_pages).map(new).collect(),
             planned: Vec::new(),
             reads: Vec::new(),
             asked: BTreeSet::new(),
@@ -160,6 +166,7 @@ impl<'a> PageRound<'a> {
             }
             None => Vec::new(),
         };
+        check_copy(database, key, request).ok()?;
         let mut pages = database.plan_pages(key, arrived, &|value| request.touch(value));
         if pages.is_empty() {
             return None;

@@ -1,5 +1,5 @@
-//! The timer of a node with a storage engine: removes cold keys that are due, keeps the data within `engine-max-size`, and counts it
-//! for the limits of users.
+//! The timer of a node with a storage engine: removes cold keys that are due, keeps the data within `engine-max-size`, counts it
+//! for the limits of users, and sweeps the leftovers of sorted sets.
 //!
 //! It fetches the keys that must go, and then removes them as the other timer does, with their records and events.
 
@@ -9,7 +9,7 @@ use simurgh_kernel::{blocking, time};
 use simurgh_node::Node;
 use simurgh_storage::cold::{DueKeys, LoadError};
 use simurgh_store::news::Topic;
-use simurgh_store::persistence::engine::{StorageEngine, StoredQuotas};
+use simurgh_store::persistence::engine::{LeftoverSweeper, StorageEngine, StoredQuotas};
 use simurgh_store::shard::{ShardMessage, expiry};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -21,7 +21,7 @@ const REST: Duration = Duration::from_secs(1);
 
 pub(super) async fn run(node: Arc<Node>) {
     let Some(engine) = &node.store.engine else { return };
-    let mut quotas = StoredQuotas::new(engine);
+    let (mut quotas, mut sweeper) = (StoredQuotas::new(engine), LeftoverSweeper::default());
     loop {
         time::sleep(TICK).await;
         // DEBUG changes limits too, without CONFIG SET.
@@ -31,6 +31,7 @@ pub(super) async fn run(node: Arc<Node>) {
                 tracing::warn!("Cold keys cannot be counted for the limits of users for now: {error}");
                 time::sleep(REST).await;
             }
+            sweeper.advance(&node.store, engine).await;
             let outcome = expire(&node, engine).await.and(keep_size(&node, engine).await);
             if engine.is_full() {
                 // A checkpoint stops waiting for its commit once writes need it.

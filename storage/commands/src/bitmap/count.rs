@@ -3,6 +3,7 @@
 use super::range::{self, OffsetUnit};
 use crate::context::Context;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_values::string::StoredString;
 
 /// `BITCOUNT key [start end [BYTE | BIT]]`: the number of set bits, 0 when the key is not there.
 pub fn bitcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
@@ -17,21 +18,27 @@ pub fn bitcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
     reply.count(match entry {
-        Some(entry) => entry.string()?.with_text(|text| count(text, range)),
+        Some(entry) => count(entry.string()?, range)?,
         None => 0,
     });
     Ok(())
 }
 
-fn count(bytes: &[u8], range: Option<(i64, i64, OffsetUnit)>) -> usize {
-    let Some((start, end, unit)) = range else { return ones(bytes) };
+fn count(string: StoredString<'_>, range: Option<(i64, i64, OffsetUnit)>) -> Result<usize, CommandError> {
+    let (start, end, unit) = range.unwrap_or((0, -1, OffsetUnit::Byte));
     // Unlike elsewhere, two negative offsets in the wrong order mean nothing even if both lie before the string.
-    if start < 0 && end < 0 && start > end {
-        return 0;
-    }
-    let Some((first, last)) = range::bits(bytes.len(), start, end, unit) else { return 0 };
-    let (head, tail) = (bytes[first / 8] & !range::from(first), bytes[last / 8] & !range::up_to(last));
-    ones(&bytes[first / 8..=last / 8]) - (head.count_ones() + tail.count_ones()) as usize
+    let is_reversed = start < 0 && end < 0 && start > end;
+    let Some((first, last)) = range::bits(string.text_length(), start, end, unit).filter(|_| !is_reversed) else {
+        return Ok(0);
+    };
+    let mut sum = 0;
+    string.each_piece(first / 8..last / 8 + 1, |offset, piece| {
+        let byte_of = |bit: usize| piece.get((bit / 8).wrapping_sub(offset)).copied().unwrap_or(0);
+        let (head, tail) = (byte_of(first) & !range::from(first), byte_of(last) & !range::up_to(last));
+        sum += ones(piece) - (head.count_ones() + tail.count_ones()) as usize;
+        true
+    })?;
+    Ok(sum)
 }
 
 /// Counts with the best instructions that the processor has. Baseline x86-64 has none for it. On arm64 the plain

@@ -8,6 +8,8 @@ use crate::context::Context;
 use crate::string::edit_bytes;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_values::string::StoredString;
+use std::ops::Range;
 
 #[derive(Clone, Copy)]
 enum BitfieldAction {
@@ -25,13 +27,25 @@ struct BitfieldOperation {
     overflow: Overflow,
 }
 
+impl BitfieldOperation {
+    /// The bytes that the field lies in.
+    fn bytes(&self) -> Range<usize> {
+        usize::try_from(self.offset / 8).unwrap_or(usize::MAX)..self.field.end(self.offset)
+    }
+}
+
+/// The bytes of each field of a request. None for a malformed request.
+pub(crate) fn used_bytes(args: &Args<'_>) -> Vec<Range<usize>> {
+    parse(u64::MAX, args).iter().flatten().map(BitfieldOperation::bytes).collect()
+}
+
 /// The offset of a field: of a bit, or with `#` how many such fields lie before it.
-fn offset(cx: &Context<'_>, word: &[u8], field: FieldType) -> Result<u64, CommandError> {
+fn offset(bulk_max: u64, word: &[u8], field: FieldType) -> Result<u64, CommandError> {
     let offset = match word.strip_prefix(b"#") {
         Some(number) => parse_i64(number).and_then(|number| number.checked_mul(i64::from(field.bits))),
         None => parse_i64(word),
     };
-    checked_offset(cx, offset.ok_or(BAD_OFFSET)?)
+    checked_offset(bulk_max, offset.ok_or(BAD_OFFSET)?)
 }
 
 fn overflow(args: &Args<'_>, index: usize) -> Result<Overflow, CommandError> {
@@ -40,7 +54,7 @@ fn overflow(args: &Args<'_>, index: usize) -> Result<Overflow, CommandError> {
     found.map(|(_, overflow)| *overflow).ok_or(CommandError::Text("ERR Invalid OVERFLOW type specified"))
 }
 
-fn parse(cx: &Context<'_>, args: &Args<'_>) -> Result<Vec<BitfieldOperation>, CommandError> {
+fn parse(bulk_max: u64, args: &Args<'_>) -> Result<Vec<BitfieldOperation>, CommandError> {
     let mut operations = Vec::new();
     let (mut index, mut mode) = (2, Overflow::Wrap);
     while index < args.len() {
@@ -58,7 +72,7 @@ fn parse(cx: &Context<'_>, args: &Args<'_>) -> Result<Vec<BitfieldOperation>, Co
         let field = FieldType::parse(args.at(index + 1)).ok_or(CommandError::Text(
             "ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.",
         ))?;
-        let offset = offset(cx, args.at(index + 2), field)?;
+        let offset = offset(bulk_max, args.at(index + 2), field)?;
         let action = if writes {
             let number = parse_i64(args.at(index + 3)).ok_or(CommandError::NotAnInteger)?;
             if args.is(index, "SET") { BitfieldAction::Set(number) } else { BitfieldAction::Increment(number) }
@@ -71,9 +85,10 @@ fn parse(cx: &Context<'_>, args: &Args<'_>) -> Result<Vec<BitfieldOperation>, Co
     Ok(operations)
 }
 
-/// Runs one operation; the number to answer, or `None` where it does not fit, and whether the string was changed.
+/// Runs one operation on its own bytes; the number to answer, or `None` where it does not fit, and whether the string was changed.
 fn run(operation: &BitfieldOperation, bytes: &mut [u8]) -> (Option<i64>, bool) {
     let BitfieldOperation { action, field, offset, overflow } = *operation;
+    let offset = offset % 8;
     let old = field.read(bytes, offset);
     let fitting = match action {
         BitfieldAction::Get => return (Some(old), false),
@@ -89,13 +104,13 @@ fn run(operation: &BitfieldOperation, bytes: &mut [u8]) -> (Option<i64>, bool) {
 fn read(cx: &mut Context<'_>, args: &Args<'_>, operations: &[BitfieldOperation]) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
-    let mut answer = |bytes: &[u8]| {
-        reply.array(operations.len());
-        operations.iter().for_each(|operation| reply.integer(operation.field.read(bytes, operation.offset)));
-    };
-    match entry {
-        Some(entry) => entry.string()?.with_text(answer),
-        None => answer(b""),
+    let string = entry.map_or(Ok(StoredString::Bytes(b"")), |entry| entry.string())?;
+    // A compressed string would be decompressed for each field.
+    let text = matches!(string, StoredString::Compressed(_)).then(|| string.to_vec());
+    let string = text.as_deref().map_or(string, StoredString::Bytes);
+    reply.array(operations.len());
+    for operation in operations {
+        reply.integer(string.with_part(operation.bytes(), |part| operation.field.read(part, operation.offset % 8)));
     }
     Ok(())
 }
@@ -103,17 +118,17 @@ fn read(cx: &mut Context<'_>, args: &Args<'_>, operations: &[BitfieldOperation])
 /// `BITFIELD key [GET type offset | [OVERFLOW WRAP|SAT|FAIL] SET type offset value | INCRBY type offset increment ...]`: for
 /// each but OVERFLOW the number it read, replaced or made; null where it did not fit.
 pub fn bitfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let operations = parse(cx, args)?;
+    let operations = parse(cx.settings.bulk_max, args)?;
     let writes = operations.iter().filter(|operation| !matches!(operation.action, BitfieldAction::Get));
     let Some(length) = writes.map(|operation| operation.field.end(operation.offset)).max() else {
         return read(cx, args, &operations);
     };
     let key = cx.first_key(args);
     // A string that grows has changed, even if no number was written into it.
-    let answers = edit_bytes(cx, &key, length, "setbit", |bytes| {
+    let answers = edit_bytes(cx, &key, length, "setbit", |mut string| {
         let mut changed = false;
         let answers = operations.iter().map(|operation| {
-            let (answer, has_changed) = run(operation, bytes);
+            let (answer, has_changed) = string.change(operation.bytes(), |part| run(operation, part));
             changed |= has_changed;
             answer
         });
@@ -131,7 +146,7 @@ pub fn bitfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
 
 /// `BITFIELD_RO key [GET type offset ...]`.
 pub fn bitfield_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let operations = parse(cx, args)?;
+    let operations = parse(cx.settings.bulk_max, args)?;
     if operations.iter().any(|operation| !matches!(operation.action, BitfieldAction::Get)) {
         return Err(CommandError::Text("ERR BITFIELD_RO only supports the GET subcommand"));
     }

@@ -26,16 +26,16 @@ mod tests;
 pub use bit::{getbit, setbit};
 pub use combine::bitop;
 pub use count::bitcount;
+pub(crate) use field::used_bytes;
 pub use field::{bitfield, bitfield_ro};
 pub use position::bitpos;
 
-use crate::context::Context;
 use simurgh_protocol::CommandError;
 
 const BAD_OFFSET: CommandError = CommandError::Text("ERR bit offset is not an integer or out of range");
 
 /// A bit's offset that lies in a string as long as strings may be.
-fn checked_offset(cx: &Context<'_>, offset: i64) -> Result<u64, CommandError> {
+fn checked_offset(bulk_max: u64, offset: i64) -> Result<u64, CommandError> {
     let offset = u64::try_from(offset).map_err(|_| BAD_OFFSET)?;
-    if offset / 8 >= cx.settings.bulk_max { Err(BAD_OFFSET) } else { Ok(offset) }
+    if offset / 8 >= bulk_max { Err(BAD_OFFSET) } else { Ok(offset) }
 }

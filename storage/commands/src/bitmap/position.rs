@@ -4,6 +4,7 @@ use super::range::{self, OffsetUnit};
 use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_values::string::StoredString;
 
 /// The bit to find and the range to search.
 struct BitposRequest {
@@ -30,10 +31,19 @@ impl BitposRequest {
     }
 
     /// Without an end the string goes on with zeros, so a clear bit is always found, the first one behind it at the latest.
-    fn find(&self, bytes: &[u8]) -> Option<usize> {
-        let (first, last) = range::bits(bytes.len(), self.start, self.end.unwrap_or(-1), self.unit)?;
-        let behind = if self.bit || self.end.is_some() { None } else { Some(last + 1) };
-        find(bytes, self.bit, first, last).or(behind)
+    fn find(&self, string: StoredString<'_>) -> Result<Option<usize>, CommandError> {
+        let Some((first, last)) = range::bits(string.text_length(), self.start, self.end.unwrap_or(-1), self.unit)
+        else {
+            return Ok(None);
+        };
+        let mut found = None;
+        string.each_piece(first / 8..last / 8 + 1, |offset, piece| {
+            let (own_first, own_last) =
+                (first.saturating_sub(offset * 8), (last - offset * 8).min(piece.len() * 8 - 1));
+            found = find(piece, self.bit, own_first, own_last).map(|position| offset * 8 + position);
+            found.is_none()
+        })?;
+        Ok(found.or((!self.bit && self.end.is_none()).then_some(last + 1)))
     }
 }
 
@@ -43,7 +53,7 @@ pub fn bitpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
     let found = match entry {
-        Some(entry) => entry.string()?.with_text(|text| request.find(text)),
+        Some(entry) => request.find(entry.string()?)?,
         // A missing key reads as zeros.
         None => (!request.bit).then_some(0),
     };

@@ -4,6 +4,7 @@
 
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use std::ops::Range;
 
 /// The unit of a request's offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +48,14 @@ pub fn bits(length: usize, start: i64, end: i64, unit: OffsetUnit) -> Option<(us
         OffsetUnit::Byte => (start * 8, end * 8 + 7),
         OffsetUnit::Bit => (start, end),
     })
+}
+
+/// The bytes that `[start [end [BYTE | BIT]]]` picks, from argument `at` on.
+pub fn picked_bytes(args: &Args<'_>, at: usize, length: usize) -> Option<Range<usize>> {
+    let number = |at| args.get(at).and_then(parse_i64);
+    let unit = OffsetUnit::parse(args, at + 2).ok()?;
+    let (first, last) = bits(length, number(at).unwrap_or(0), number(at + 1).unwrap_or(-1), unit)?;
+    Some(first / 8..last / 8 + 1)
 }
 
 /// Of the byte that holds the bit, that bit and those after it.

@@ -32,9 +32,9 @@ impl EstimatedRequest<'_, '_> {
 
     pub fn size(&mut self, at: usize) -> Option<ValueSize> {
         let entry = self.entry(at)?;
-        Some(match entry.collection() {
-            Some(collection) => ValueSize::of(&collection),
-            None => ValueSize::of_string(entry.string().ok()?),
+        Some(match entry.string() {
+            Ok(string) => ValueSize::of_string(string),
+            Err(_) => ValueSize::of(&*entry.collection()?),
         })
     }
 

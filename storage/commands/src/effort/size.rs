@@ -37,10 +37,10 @@ impl ValueSize {
     }
 
     pub fn of_string(string: StoredString<'_>) -> Self {
-        match string.plain() {
-            Ok(plain) => Self::new(1, plain.text_length()),
-            Err(compressed) => Self { elements: 1, steps: compressed.text_length() / COMPRESSED_BYTES_PER_STEP },
+        if let StoredString::Compressed(compressed) = string {
+            return Self { elements: 1, steps: compressed.text_length() / COMPRESSED_BYTES_PER_STEP };
         }
+        Self::new(1, string.text_length())
     }
 
     pub fn of(collection: &Collection) -> Self {

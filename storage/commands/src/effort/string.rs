@@ -1,28 +1,18 @@
 //! Estimates for strings and bitmaps.
 
-use super::request::{EstimatedRequest, count_at, integer_at};
+use super::request::{EstimatedRequest, count_at};
 use super::size::{BYTES_PER_STEP, COMPRESSED_BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
-use crate::bitmap::range::{OffsetUnit, bits};
-use simurgh_protocol::Args;
+use crate::bitmap::range::picked_bytes;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::shared_bytes::SharedBytes;
 use simurgh_values::string::StoredString;
-use std::ops::Range;
 
 /// How far BITPOS is tried out. A search that gets further costs about as much as a thread.
 const PROBED_BYTES: usize = 256 * 1024;
 
 fn length(request: &mut EstimatedRequest<'_, '_>, at: usize) -> Option<usize> {
     Some(request.entry(at)?.string().ok()?.text_length())
-}
-
-/// The bytes that `[start [end [BYTE | BIT]]]` picks, from argument `at` on.
-fn picked_bytes(args: &Args<'_>, at: usize, length: usize) -> Option<Range<usize>> {
-    let start = integer_at(args, at).unwrap_or(0);
-    let end = integer_at(args, at + 1).unwrap_or(-1);
-    let (first, last) = bits(length, start, end, OffsetUnit::parse(args, at + 2).ok()?)?;
-    Some(first / 8..last / 8 + 1)
 }
 
 pub(super) fn range(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
@@ -43,13 +33,16 @@ pub(super) fn decompression(request: &mut EstimatedRequest<'_, '_>) -> Option<us
     request.cx.settings.packing.string_codec?;
     let lengths = (1..request.args.len()).filter_map(|at| match request.entry(at)?.string() {
         Ok(StoredString::Compressed(compressed)) => Some(compressed.text_length()),
-        Ok(StoredString::Int(_) | StoredString::Bytes(_)) | Err(_) => None,
+        Ok(StoredString::Int(_) | StoredString::Bytes(_) | StoredString::Paged(_)) | Err(_) => None,
     });
     Some(lengths.sum::<usize>() / COMPRESSED_BYTES_PER_STEP)
 }
 
 pub(super) fn bit_search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let args = request.args;
+    if let Some(string) = request.entry(1)?.paged_string() {
+        return Some(picked_bytes(&args, 3, string.text_length())?.len() / BYTES_PER_STEP);
+    }
     let string = request.entry(1)?.shared()?;
     let searched = string.get(picked_bytes(&args, 3, string.len())?)?;
     let steps = searched.len() / BYTES_PER_STEP;
@@ -64,6 +57,9 @@ pub(super) fn bit_search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize
 /// A string that outgrows its buffer may be copied as a whole.
 pub(super) fn growth(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let end = end_of_write(request).filter(|end| end / BYTES_PER_STEP >= long_steps())?;
+    if request.entry(1).is_some_and(|entry| entry.paged_string().is_some()) {
+        return None;
+    }
     let string = request.entry(1).and_then(|entry| entry.shared());
     let added = end.saturating_sub(string.map_or(0, |string| string.len()));
     let touched = if added <= string.map_or(0, SharedBytes::spare) { added } else { end };

@@ -11,20 +11,27 @@ pub(crate) mod probes;
 mod request;
 mod sorted_set;
 mod stream;
+mod string;
 
 pub use request::{PageRequest, PageTerms};
 
 use crate::effort::request::count_after;
+use crate::scan::found::STEPS_PER_ELEMENT;
 use crate::scan::options::COUNT;
 use crate::scan::parse_cursor;
 use simurgh_protocol::command::{Command, DataCommand, ValueNeed};
-use simurgh_values::collection::Collection;
+use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::paged::PageTree;
+use simurgh_values::paged_string::PagedString;
 use simurgh_values::set::Set;
+use simurgh_values::sorted_set::SortedSet;
 
 impl PageRequest<'_> {
     /// Uses the pages that the request needs of its key's value.
     pub fn touch(&self, collection: &Collection) {
+        if let Some((string, tree)) = PagedString::of(collection).zip(collection.pages()) {
+            return self.touch_string(string, tree);
+        }
         // A command of another type answers WRONGTYPE.
         if let Some(tree) = collection.pages().filter(|_| is_for(self.command.spec().docs.group, collection)) {
             self.touch_by_need(collection, tree);
@@ -40,7 +47,12 @@ impl PageRequest<'_> {
         let Command::Data(command) = self.command else { return None };
         match (needs, collection) {
             (ValueNeed::Cursor, _) => {
-                tree.touch_scan(parse_cursor(args.at(2))?, count_after(args, 3, "COUNT").unwrap_or(COUNT as usize))
+                let (cursor, count) =
+                    (parse_cursor(args.at(2))?, count_after(args, 3, "COUNT").unwrap_or(COUNT as usize));
+                match SortedSet::of(collection) {
+                    Some(set) => set.touch_scan(cursor, count, count.saturating_mul(STEPS_PER_ELEMENT as usize)),
+                    None => tree.touch_scan(cursor, count),
+                }
             }
             (ValueNeed::Draws, _) => draws::touch(self, command, collection, tree)?,
             (ValueNeed::NamedElements, Collection::Set(set)) => self.touch_members(command, set),

@@ -5,7 +5,7 @@ use simurgh_protocol::Reply;
 use simurgh_values::packed::listpack::Item;
 
 /// Steps through a table that a call takes at most for each element it is asked for: many may find none.
-const STEPS_PER_ELEMENT: u64 = 10;
+pub(crate) const STEPS_PER_ELEMENT: u64 = 10;
 
 /// The results so far. They are buffered because the next cursor precedes them in the reply.
 pub(crate) struct ScanResults {

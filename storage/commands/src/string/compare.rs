@@ -7,7 +7,7 @@ use simurgh_keyspace::notify::Class;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::string::StoredString;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 /// A condition on the stored value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -49,34 +49,51 @@ impl<'a> ValueCondition<'a> {
             | (Self::Absent | Self::Differs(_) | Self::DigestDiffers(_), None)
             | (Self::Present, Some(_)) => true,
             (Self::Absent, Some(_)) | (Self::Present | Self::Equals(_) | Self::DigestEquals(_), None) => false,
-            (Self::Equals(operand), Some(value)) => equals(value, operand),
-            (Self::Differs(operand), Some(value)) => !equals(value, operand),
+            (Self::Equals(operand), Some(value)) => equals(value, operand)?,
+            (Self::Differs(operand), Some(value)) => !equals(value, operand)?,
             (Self::DigestEquals(operand), Some(value)) => digest_equals(value, operand)?,
             (Self::DigestDiffers(operand), Some(value)) => !digest_equals(value, operand)?,
         })
     }
 }
 
-fn equals(value: StoredString<'_>, operand: &[u8]) -> bool {
-    value.with_text(|text| text == operand)
+fn equals(value: StoredString<'_>, operand: &[u8]) -> Result<bool, CommandError> {
+    let mut is_equal = value.text_length() == operand.len();
+    if is_equal {
+        value.each_piece(0..operand.len(), |offset, piece| {
+            is_equal = operand[offset..].starts_with(piece);
+            is_equal
+        })?;
+    }
+    Ok(is_equal)
 }
 
 fn digest_equals(value: StoredString<'_>, operand: &[u8]) -> Result<bool, CommandError> {
     if operand.len() != 16 {
         return Err(CommandError::Text("ERR must be exactly 16 hexadecimal characters"));
     }
-    Ok(digest_of(value).as_bytes().eq_ignore_ascii_case(operand))
+    Ok(digest_of(value)?.as_bytes().eq_ignore_ascii_case(operand))
 }
 
-fn digest_of(value: StoredString<'_>) -> String {
-    format!("{:016x}", value.with_text(xxh3_64))
+fn digest_of(value: StoredString<'_>) -> Result<String, CommandError> {
+    let digest = if let StoredString::Paged(_) = value {
+        let mut hash = Xxh3::new();
+        value.each_piece(0..value.text_length(), |_, piece| {
+            hash.update(piece);
+            true
+        })?;
+        hash.digest()
+    } else {
+        value.with_text(xxh3_64)
+    };
+    Ok(format!("{digest:016x}"))
 }
 
 /// `DIGEST key`: the value's digest, or null.
 pub fn digest(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     match cx.lookup(&key) {
-        (Some(entry), reply) => reply.bulk(digest_of(entry.string()?).as_bytes()),
+        (Some(entry), reply) => reply.bulk(digest_of(entry.string()?)?.as_bytes()),
         (None, reply) => reply.null(),
     }
     Ok(())
@@ -110,7 +127,7 @@ pub fn delex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 pub fn delifeq(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let holds = match cx.write(&key) {
-        Some(entry) => equals(entry.view().string()?, args.at(2)),
+        Some(entry) => equals(entry.view().string()?, args.at(2))?,
         None => false,
     };
     delete_if(cx, &key, holds);

@@ -9,7 +9,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_values::entry::Encoding;
 use simurgh_values::entry::Expiry;
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::string::{StoredString, StringValue};
+use simurgh_values::string::{StoredString, StringEdit, StringValue};
 
 /// Turns an integer into its text, so that its bytes can be changed.
 fn make_editable(entry: &mut Occupied<'_>) {
@@ -26,7 +26,7 @@ pub(crate) fn edit_bytes<R>(
     key: &Key<'_>,
     length: usize,
     event: &'static str,
-    with: impl FnOnce(&mut [u8]) -> (R, bool),
+    with: impl FnOnce(StringEdit<'_>) -> (R, bool),
 ) -> Result<R, CommandError> {
     if length > simurgh_values::entry::LENGTH_MAX {
         return Err(CommandError::StringTooLong);
@@ -34,13 +34,13 @@ pub(crate) fn edit_bytes<R>(
     let Some(mut entry) = cx.write(key) else {
         cx.store_as(key, StringValue::Bytes(b""), Encoding::Raw, Expiry::Clear);
         let mut entry = cx.database_of(key).occupied(key).expect("it was stored just now");
-        let (result, _) = entry.edit_value(length, with);
+        let (result, _) = entry.edit_string(length, with);
         cx.notify(Class::STRING, event, key);
         return Ok(result);
     };
     make_editable(&mut entry);
     let grows = length > entry.view().string()?.text_length();
-    let (result, changed) = entry.edit_value(length, with);
+    let (result, changed) = entry.edit_string(length, with);
     if grows || changed {
         cx.changed(key);
         cx.notify(Class::STRING, event, key);
@@ -51,10 +51,8 @@ pub(crate) fn edit_bytes<R>(
 /// Writes `bytes` at `offset`, with zeros between the end and there.
 fn overwrite(entry: &mut Occupied<'_>, offset: usize, bytes: &[u8]) -> usize {
     make_editable(entry);
-    entry.edit_value(offset + bytes.len(), |value| {
-        value[offset..offset + bytes.len()].copy_from_slice(bytes);
-        value.len()
-    })
+    entry.edit_string(offset + bytes.len(), |mut string| string.write(offset, bytes));
+    entry.view().string().map_or(0, |string| string.text_length())
 }
 
 /// `APPEND key value`: the new length.

@@ -36,8 +36,16 @@ pub(super) fn as_integer(value: StoredString<'_>) -> Result<i64, CommandError> {
     match value {
         StoredString::Int(number) => Ok(number),
         StoredString::Bytes(bytes) => parse_i64(bytes).ok_or(CommandError::NotAnInteger),
-        StoredString::Compressed(_) => Err(CommandError::NotAnInteger),
+        StoredString::Compressed(_) | StoredString::Paged(_) => Err(CommandError::NotAnInteger),
     }
+}
+
+/// No float has so many bytes, so no more of a string is read.
+pub(crate) const FLOAT_BYTES: usize = 5 << 10;
+
+/// A stored value as a float.
+pub(super) fn as_float(value: StoredString<'_>) -> Result<LongDouble, CommandError> {
+    value.with_part(0..FLOAT_BYTES, LongDouble::parse).ok_or(CommandError::NotAFloat)
 }
 
 fn add(cx: &mut Context<'_>, args: &Args<'_>, increment: i64) -> Result<(), CommandError> {
@@ -64,7 +72,7 @@ fn add(cx: &mut Context<'_>, args: &Args<'_>, increment: i64) -> Result<(), Comm
 pub fn incrbyfloat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let before = match cx.write(&key) {
-        Some(entry) => entry.view().string()?.with_text(LongDouble::parse).ok_or(CommandError::NotAFloat)?,
+        Some(entry) => as_float(entry.view().string()?)?,
         None => LongDouble::ZERO,
     };
     let increment = LongDouble::parse(args.at(2)).ok_or(CommandError::NotAFloat)?;

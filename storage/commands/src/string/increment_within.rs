@@ -3,7 +3,7 @@
 //! Its record is the outcome: a SET or a DEL. Commands: <https://redis.io/docs/latest/commands/increx/>.
 
 use super::expiration::Expiration;
-use super::increment::as_integer;
+use super::increment::{as_float, as_integer};
 use super::set::log_set;
 use crate::context::Context;
 use simurgh_keyspace::notify::Class;
@@ -56,7 +56,7 @@ impl Number {
         match self {
             Self::Integer(_) => as_integer(value).map(Self::Integer),
             Self::Float(_) => {
-                let number = value.with_text(LongDouble::parse).ok_or(CommandError::NotAFloat)?;
+                let number = as_float(value)?;
                 if !number.is_finite() {
                     return Err(CommandError::Text("ERR value cannot be Infinity"));
                 }

@@ -34,9 +34,11 @@ mod tests;
 pub use compare::{delex, delifeq, digest};
 pub(crate) use edit::edit_bytes;
 pub use edit::{append, setrange};
+pub(crate) use increment::FLOAT_BYTES;
 pub use increment::{decr, decrby, incr, incrby, incrbyfloat};
 pub use increment_within::increx;
 pub use lcs::lcs;
+pub(crate) use read::range;
 pub use read::{get, getrange, mget, strlen, substr};
 pub use set::{psetex, set, setex, setnx};
 pub use several::{mset, msetex, msetnx};
@@ -52,7 +54,7 @@ pub(crate) fn reply_value(reply: &mut Reply, value: StoredString<'_>) {
     match value {
         StoredString::Int(number) => reply.bulk_integer(number),
         StoredString::Bytes(bytes) => reply.bulk(bytes),
-        StoredString::Compressed(compressed) => reply.bulk(&compressed.text()),
+        StoredString::Compressed(_) | StoredString::Paged(_) => reply.bulk(&value.to_vec()),
     }
 }
 

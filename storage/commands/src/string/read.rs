@@ -14,14 +14,16 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     match cx.lookup_inline(&key) {
         (Some(entry), reply) if entry.is_indirect() => {
             std::hint::cold_path();
-            match entry.shared().cloned() {
+            match entry.to_shared() {
                 Some(bytes) => cx.reply_shared(bytes),
                 None => reply_value(reply, entry.string()?),
             }
         }
         (Some(entry), reply) => match entry.string()? {
             StoredString::Bytes(bytes) => reply.bulk_inline(bytes),
-            other @ (StoredString::Int(_) | StoredString::Compressed(_)) => reply_value(reply, other),
+            other @ (StoredString::Int(_) | StoredString::Compressed(_) | StoredString::Paged(_)) => {
+                reply_value(reply, other)
+            }
         },
         (None, reply) => reply.null(),
     }
@@ -34,7 +36,7 @@ pub fn mget(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     for bytes in args.from(1) {
         let key = cx.key(bytes);
         let (entry, reply) = cx.lookup(&key);
-        match entry.and_then(|entry| entry.shared()).cloned() {
+        match entry.and_then(|entry| entry.to_shared()) {
             Some(bytes) => cx.reply_shared(bytes),
             None => reply_value_or_null(reply, entry.and_then(|entry| entry.string().ok())),
         }
@@ -66,7 +68,10 @@ pub fn getrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
         return Ok(());
     }
     match entry {
-        Some(entry) => entry.string()?.with_text(|text| reply.bulk(&text[range(text.len(), start, end)])),
+        Some(entry) => {
+            let string = entry.string()?;
+            string.with_part(range(string.text_length(), start, end), |part| reply.bulk(part));
+        }
         None => reply.bulk(b""),
     }
     Ok(())
@@ -81,7 +86,7 @@ pub fn substr(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 ///
 /// Two negative offsets in the wrong order pick nothing; otherwise offsets before the string mean its first byte, so that
 /// `-100 -50` picks that byte, as in Redis.
-fn range(length: usize, start: i64, end: i64) -> std::ops::Range<usize> {
+pub(crate) fn range(length: usize, start: i64, end: i64) -> std::ops::Range<usize> {
     if length == 0 || (start < 0 && end < 0 && start > end) {
         return 0..0;
     }

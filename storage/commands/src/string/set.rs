@@ -101,7 +101,7 @@ fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &SetOptions<'_>) -> Resu
         let (entry, reply) = cx.lookup(key);
         let value = entry.map(|entry| entry.string()).transpose()?;
         let holds = options.condition.holds(value)?;
-        match entry.and_then(|entry| entry.shared()).cloned() {
+        match entry.and_then(|entry| entry.to_shared()) {
             Some(bytes) => cx.reply_shared(bytes),
             None => reply_value_or_null(reply, value),
         }

@@ -13,7 +13,7 @@ use simurgh_values::string::StringValue;
 /// Answers the value or null; whether the key is there.
 fn answer(cx: &mut Context<'_>, key: &Key<'_>) -> Result<bool, CommandError> {
     let (entry, reply) = cx.lookup(key);
-    if let Some(bytes) = entry.and_then(|entry| entry.shared()).cloned() {
+    if let Some(bytes) = entry.and_then(|entry| entry.to_shared()) {
         cx.reply_shared(bytes);
         return Ok(true);
     }

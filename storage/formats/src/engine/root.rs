@@ -8,10 +8,24 @@ use simurgh_values::codec::length::{read_length, write_length};
 use simurgh_values::primitives::key_hash::KeyHasher;
 use std::collections::BTreeMap;
 
-/// Version 1 has neither pages nor values that lie apart.
-const VERSION: u8 = 2;
 /// How the base of an append-only file begins if the data is in an engine. No server takes it for RDB or for a command.
 const MARKER: &str = "SIMURGH-ENGINE";
+
+/// What the records may use, by the numbers of `docs/contributors/file-format.md`. The root begins with this byte.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum EngineFormat {
+    /// Neither pages nor values that lie apart.
+    Six = 1,
+    Eight = 2,
+    /// Strings in pages, and sorted sets with leftovers.
+    Twelve = 3,
+}
+
+impl EngineFormat {
+    fn of_byte(byte: u8) -> Option<Self> {
+        [Self::Six, Self::Eight, Self::Twelve].into_iter().find(|format| *format as u8 == byte)
+    }
+}
 
 /// The state of an engine after a checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,7 +64,7 @@ impl Root {
     pub fn read(view: &dyn View) -> Result<Option<Self>, Error> {
         let Some(bytes) = read_record(view)? else { return Ok(None) };
         let mut cursor = Cursor::new(&bytes);
-        if cursor.byte().is_ok_and(|version| !(1..=VERSION).contains(&version)) {
+        if cursor.byte().is_ok_and(|version| EngineFormat::of_byte(version).is_none()) {
             return Err(Error::Damaged("a later version of Simurgh has written it".to_owned()));
         }
         let (root, found) = Self::decode(&mut cursor).map_err(|_| damaged("the root"))?;
@@ -62,9 +76,9 @@ impl Root {
         Ok(Some(root))
     }
 
-    /// Whether an earlier release has written the root, and could not read the next one.
-    pub fn has_older_format(view: &dyn View) -> Result<bool, Error> {
-        Ok(read_record(view)?.is_some_and(|bytes| bytes.first().is_some_and(|version| *version < VERSION)))
+    /// `None` before the first checkpoint.
+    pub fn format(view: &dyn View) -> Result<Option<EngineFormat>, Error> {
+        Ok(read_record(view)?.and_then(|bytes| EngineFormat::of_byte(*bytes.first()?)))
     }
 
     fn decode(cursor: &mut Cursor<'_>) -> Result<(Self, u64), RdbFault> {
@@ -78,9 +92,9 @@ impl Root {
         Ok((Self { hash_seed, is_for_cluster, token, spaces, manifest, header }, fingerprint))
     }
 
-    /// Adds the root to a batch. If the engine `is_format_6`, it has neither pages nor values that lie apart.
-    pub fn write(&self, batch: &mut BatchBuilder, is_format_6: bool) {
-        let mut out = vec![if is_format_6 { 1 } else { VERSION }];
+    /// Adds the root to a batch.
+    pub fn write(&self, batch: &mut BatchBuilder, format: EngineFormat) {
+        let mut out = vec![format as u8];
         [self.hash_seed, fingerprint(self.hash_seed), self.token].into_iter().for_each(|it| write_length(&mut out, it));
         out.push(self.is_for_cluster.into());
         write_length(&mut out, self.spaces.len() as u64);
@@ -90,7 +104,7 @@ impl Root {
         }
         write_bytes(&mut out, &self.manifest.format());
         write_bytes(&mut out, &self.header);
-        if !is_format_6 {
+        if format > EngineFormat::Six {
             batch.put(keys::ROOT_COPY, out.clone());
         }
         batch.put(keys::ROOT, out);

@@ -22,10 +22,10 @@ pub struct PagedSize {
     pub leaves: u64,
 }
 
-/// What a stream has beside its nodes: its RDB type, and all that follows the nodes in that form. Other types have no annex.
+/// What a value has beside its tree. A stream has its RDB type, and all that follows the nodes in that form.
 #[must_use]
 pub fn annex_of(collection: &Collection) -> Vec<u8> {
-    let Collection::Stream(stream) = collection else { return Vec::new() };
+    let Collection::Stream(stream) = collection else { return collection.annex() };
     let form = StreamForm::of(stream);
     let mut bytes = vec![kind_of_form(form)];
     let out = &mut Sink::new(&mut bytes, false);
@@ -71,7 +71,7 @@ pub fn write_front(
             write_groups(out, stream, form);
             (kind_of_form(form), size.leaves)
         }
-        Some(_) | None => (kind_of(entry), size.elements),
+        Some(_) | None => (kind_of(entry), entry.string().map_or(size.elements, |text| text.text_length() as u64)),
     };
     let mut out = write_head(out, entry, kind, access, false);
     soonest.filter(|_| kind == kind::HASH_METADATA).into_iter().for_each(|at| out.extend_from_slice(&at.to_le_bytes()));

@@ -8,6 +8,7 @@ use simurgh_formats::engine::journal;
 use simurgh_protocol::planted;
 use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::Key;
+use simurgh_values::string::StoredString;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -99,7 +100,8 @@ impl ChangedKeys {
 
 /// What a changed entry takes until the next checkpoint has stored it. A checkpoint holds a compressed string as plain text.
 fn pinned_memory(entry: EntryRef<'_>) -> usize {
-    unpaged_memory(entry).max(entry.string().map_or(0, |value| value.text_length()))
+    let text = entry.string().ok().filter(|text| !matches!(text, StoredString::Paged(_)));
+    unpaged_memory(entry).max(text.map_or(0, |text| text.text_length()))
 }
 
 impl ColdKeys {
@@ -156,10 +158,12 @@ impl ColdKeys {
         }
         let before =
             old.map_or(if is_unread { Before::Unread } else { Before::Absent }, |entry| match entry.string() {
-                Ok(text) if !self.large.contains_key(key.bytes) => Before::Text {
-                    facts: facts_of(entry),
-                    data_bytes: data_bytes(key.bytes, text.text_length() as u64),
-                },
+                Ok(text) if !matches!(text, StoredString::Paged(_)) && !self.large.contains_key(key.bytes) => {
+                    Before::Text {
+                        facts: facts_of(entry),
+                        data_bytes: data_bytes(key.bytes, text.text_length() as u64),
+                    }
+                }
                 Ok(_) | Err(_) => Before::Stored,
             });
         let bytes: Arc<[u8]> = key.bytes.into();

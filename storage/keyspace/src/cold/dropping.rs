@@ -1,6 +1,7 @@
 //! Drops clean keys from memory. That is no change: it makes no record or event, and fails no WATCH.
 
 use super::ColdKeys;
+use super::leftovers::needs_sweep;
 use super::paging::unpaged_memory;
 use super::values::facts_of;
 use crate::database::Database;
@@ -41,7 +42,7 @@ impl ColdKeys {
                 let is_dirty = is_listed && self.is_dirty(&self.tier.hasher.key(entry.key()));
                 // A collection with many pages in memory gives those up one by one.
                 let has_pages = entry.memory() - unpaged_memory(entry) > FREED_IN_PLACE_BYTES_MAX;
-                if !is_dirty && !has_pages && !self.is_pinned(entry) {
+                if !is_dirty && !has_pages && !self.is_pinned(entry) && !needs_sweep(entry) {
                     sample.push((rank(entry), entry.key().to_vec()));
                 }
             });

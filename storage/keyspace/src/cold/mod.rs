@@ -19,12 +19,14 @@
 //! | `residence`, `dropping` | keys that come into memory; keys that leave it |
 //! | `unread` | keys that were overwritten without a read |
 //! | `paging` | collections that go over to pages; loading and dropping those |
+//! | `strings` | strings that go over to pages |
+//! | `leftovers` | deletes the names that the removal of a range has left in a sorted set |
 //! | `garbage` | deletes the pages that no tree has any more |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
 //! | `stored_counts` | the records that count keys, and what stands in for a damaged one |
 //! | `stored_prefixes` | the bytes under the prefixes of users with a limit |
 //! | `listing` | walks over all keys |
-//! | `export`, `paged_export` | the cold keys of a snapshot; a collection in pages among them |
+//! | `export`, `paged_export`, `string_export` | the cold keys of a snapshot; a collection or a string in pages among them |
 //! | `sampling` | due keys, and keys to evict from the disk |
 //! | `recent_uses` | when keys were read that are on the disk |
 //! | `series` | the labels of cold time series, and reading those for a query |
@@ -39,6 +41,7 @@ mod dropping;
 mod export;
 mod garbage;
 mod large;
+mod leftovers;
 mod listing;
 mod paged_export;
 mod paging;
@@ -51,6 +54,8 @@ mod slices;
 mod stored_counts;
 mod stored_prefixes;
 pub mod stream_notes;
+mod string_export;
+mod strings;
 mod stub;
 mod tier;
 mod unread;
@@ -63,12 +68,13 @@ pub use checkpoint::{EncodedChange, attach, cut};
 pub use export::{ColdExport, Loss};
 pub use garbage::collect_garbage;
 pub use large::ValuePin;
+pub use leftovers::LeftoverSweep;
 pub use listing::{ListedKey, ScanPlace};
 pub use residence::{Fetch, Fetched, LoadError, Need};
 pub use runs::{SortedKey, StoredRuns};
 pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
 pub use series::ColdSeries;
-pub use simurgh_formats::engine::root::{EngineMarker, Root};
+pub use simurgh_formats::engine::root::{EngineFormat, EngineMarker, Root};
 pub use simurgh_values::paged::{LoadedPage, WantedPage};
 pub use stored_prefixes::{PrefixScan, PrefixSums};
 pub(crate) use stub::Stub;

@@ -1,6 +1,7 @@
 //! Writes a collection in pages to a snapshot, leaf by leaf.
 
 use super::Tier;
+use super::string_export::StringExport;
 use crate::snapshot::{SnapshotFormat, SnapshotPlan, access_of};
 use simurgh_engines::{Error, View};
 use simurgh_formats::rdb::paged::{PagedSize, write_first_commands, write_front};
@@ -36,6 +37,11 @@ impl PageReader<'_> {
             return Ok(Some((PagedSize { elements, leaves: tree.leaf_count() }, elements)));
         }
         let (mut sound, mut walk) = (PagedSize::default(), tree.walk());
+        if of == ElementType::String {
+            // Zeros in the place of a lost page would be a wrong value.
+            while walk.next_leaf(|wanted| self.tier.read_page(self.view, wanted))?.is_some() {}
+            return Ok(Some((PagedSize { elements, leaves: tree.leaf_count() }, elements)));
+        }
         while let Some((_, leaf)) = self.next_leaf(&mut walk)? {
             sound = PagedSize { elements: sound.elements + of.count_in(&leaf) as u64, leaves: sound.leaves + 1 };
         }
@@ -48,6 +54,7 @@ pub(super) struct PagedExport {
     of: ElementType,
     form: ElementFormat,
     tail: Vec<u8>,
+    string: Option<StringExport>,
 }
 
 impl PagedExport {
@@ -60,7 +67,8 @@ impl PagedExport {
             SnapshotFormat::Commands => (Some(entry.key().into()), write_first_commands(out, entry)),
         };
         let (soonest, is_for_valkey) = (collection.next_field_expiry(), plan.dialect == RdbDialect::Valkey);
-        Some(Self { walk, of, form: ElementFormat { key, soonest, is_for_valkey, passed: None }, tail })
+        let string = entry.paged_string().map(|string| StringExport::begin(string, key.clone(), out));
+        Some(Self { walk, of, form: ElementFormat { key, soonest, is_for_valkey, passed: None }, tail, string })
     }
 
     /// Writes leaves until `out` has about `bytes_max`. Returns whether there are more. This may block.
@@ -71,6 +79,16 @@ impl PagedExport {
         bytes_max: usize,
         out: &mut Vec<u8>,
     ) -> Result<bool, Error> {
+        while let Some(string) = &mut self.string {
+            if !string.write(bytes_max, out) || out.len() >= bytes_max {
+                return Ok(true);
+            }
+            if string.is_done() {
+                break;
+            }
+            let leaf = self.walk.next_leaf(|wanted| reader.tier.read_page(reader.view, wanted))?;
+            string.add(leaf.as_ref().map(|(_, leaf)| &**leaf));
+        }
         while let Some((key, leaf)) = reader.next_leaf(&mut self.walk)? {
             if !write_elements(&mut Sink::new(out, plan.compresses), self.of, (&key, &leaf), &self.form) {
                 break;

@@ -99,6 +99,15 @@ impl PageSource for Tier {
         !self.may_load(bytes) || (bytes > KEPT_IN_TESTS_BYTES && self.sizes() != PageSizes::USUAL)
     }
 
+    fn allows_leftovers(&self) -> bool {
+        self.allows_format_12()
+    }
+
+    fn note_leftovers(&self, is_due: bool) {
+        self.uses_format_12.store(true, Relaxed);
+        self.has_leftovers_due.fetch_or(is_due, Relaxed);
+    }
+
     fn sizes(&self) -> PageSizes {
         match Knob::ValuePart.or(PART_BYTES) {
             _ if self.limits().has_smallest_pages => PageSizes::SMALLEST,
@@ -236,8 +245,9 @@ impl Database {
         Ok(())
     }
 
-    /// Lets a collection that has grown go over to pages. Returns its old form.
+    /// Lets a value that has grown go over to pages. Returns the old form of a collection.
     pub fn page_if_large(&mut self, key: &Key<'_>) -> Option<Discarded> {
+        self.page_if_huge_string(key);
         let (cold, collection) = (self.cold.as_ref()?, self.get(key)?.collection()?);
         if !collection.may_be_paged() || collection.bytes() < cold.tier.paged_bytes_min() {
             return None;

@@ -17,9 +17,10 @@ use simurgh_formats::engine::counts::{KeyCounts, wrong_counts};
 use simurgh_formats::engine::head::{Head, KeyFacts, Parts, ValuePlace};
 use simurgh_formats::engine::{damaged, keys};
 use simurgh_protocol::{CommandError, planted};
-use simurgh_values::collection::Collection;
+use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::paged::PageTree;
+use simurgh_values::paged_string::PagedString;
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -279,7 +280,7 @@ impl Database {
     pub fn is_plainly_readable(&self, key: &Key<'_>) -> bool {
         self.is_resident(key, Need::Value)
             && !self.is_large(key.bytes)
-            && self.with_pages(key, |_, tree| tree.is_whole()) != Some(false)
+            && self.with_pages(key, |value, tree| tree.is_whole() && PagedString::of(value).is_none()) != Some(false)
     }
 
     /// Keeps the list of absent keys short. A command that runs must not lose those that it has looked up.
@@ -324,6 +325,9 @@ impl Database {
     pub fn load(&mut self, key: &Key<'_>, need: Need) -> Result<(), LoadError> {
         self.load_without_pages(key, need)?;
         let all = |collection: &Collection| collection.pages().into_iter().for_each(PageTree::touch_all);
+        if need == Need::Value {
+            self.check_copy(key, PagedString::text_length)?;
+        }
         if need == Need::Head { Ok(()) } else { self.load_pages(key, need == Need::ValueAtAnySize, &all) }
     }
 

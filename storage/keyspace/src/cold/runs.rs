@@ -83,7 +83,7 @@ impl Database {
         let source: Arc<dyn PageSource> = self.cold.as_ref().expect("only an engine has runs").tier.clone();
         let mut tree = PageTree::new(facts.of.tree_kind(), &source);
         tree.push_sorted(records);
-        let collection = Collection::of_pages(facts.of, tree).expect("a stream is not sorted");
+        let collection = Collection::of_pages(facts.of, tree, &[]).expect("a stream is not sorted");
         self.insert_loaded(key, LoadedValue::Collection(collection), facts.expires_at, facts.access);
         Ok(())
     }

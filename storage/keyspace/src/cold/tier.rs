@@ -56,6 +56,12 @@ pub struct Tier {
     written_bytes: AtomicU64,
     /// No collection goes over to pages, and no value lies apart, so that 0.3.0 can read the records.
     pub keeps_format_6: AtomicBool,
+    /// No string goes over to pages, and no sorted set gets leftovers, so that 0.4.0 can read the records.
+    pub keeps_format_8: AtomicBool,
+    /// Some value has, or has had, one of those two forms.
+    pub uses_format_12: AtomicBool,
+    /// Some sorted set may need a sweep.
+    pub has_leftovers_due: AtomicBool,
     /// Keys that were overwritten without a read, and are not settled yet.
     pub unread_keys: AtomicU64,
     /// The memory of the labels of all time series, cold or not.
@@ -99,6 +105,9 @@ impl Tier {
             largest_bytes: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
             keeps_format_6: AtomicBool::new(false),
+            keeps_format_8: AtomicBool::new(false),
+            uses_format_12: AtomicBool::new(false),
+            has_leftovers_due: AtomicBool::new(false),
             unread_keys: AtomicU64::new(0),
             label_bytes: Arc::default(),
             cold_reads: AtomicU64::new(0),
@@ -132,6 +141,12 @@ impl Tier {
             self.recent_uses.enable(limits.memory_max);
         }
         *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(limits);
+    }
+
+    /// Whether no upgrade is open that may go back to 0.4.0 or earlier.
+    #[must_use]
+    pub fn allows_format_12(&self) -> bool {
+        !self.keeps_format_8.load(Relaxed) && !self.keeps_format_6.load(Relaxed)
     }
 
     /// A number that nothing else in the engine has.

@@ -69,7 +69,7 @@ pub(crate) fn stored_bytes_of(entry: EntryRef<'_>) -> u64 {
     let of_stub = Stub::of(entry).map(|stub| stub.parts.live_bytes);
     let of_pages = || entry.collection()?.pages().map(PageTree::stored_bytes);
     let of_text = || entry.string().ok().map(|text| text.text_length() as u64);
-    data_bytes(entry.key(), of_stub.or_else(of_text).or_else(of_pages).unwrap_or(entry.memory() as u64))
+    data_bytes(entry.key(), of_stub.or_else(of_pages).or_else(of_text).unwrap_or(entry.memory() as u64))
 }
 
 fn form_named(encoding: &str) -> Form {
@@ -176,7 +176,7 @@ impl Tier {
 
     pub(super) fn collection_of(&self, of: ElementType, tree: PageTree, annex: &[u8]) -> Option<Collection> {
         if of != ElementType::Stream {
-            return Collection::of_pages(of, tree).filter(|collection| !collection.is_empty());
+            return Collection::of_pages(of, tree, annex).filter(|collection| !collection.is_empty());
         }
         Some(Collection::Stream(Box::new(stream_of(tree, annex, &self.load_options(&self.limits().packing))?)))
     }

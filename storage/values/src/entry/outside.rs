@@ -7,6 +7,7 @@
 use super::header::entry_size;
 use super::{Encoding, Entry, EntryRef};
 use crate::compressed_string::{CompressedRef, compress};
+use crate::paged_string::PagedString;
 use crate::string::{StoredString, StringValue};
 use simurgh_extension::size_class;
 use simurgh_protocol::config::StringCodec;
@@ -193,6 +194,12 @@ impl<'a> EntryRef<'a> {
         self.shared_pointer().map(|pointer| unsafe { pointer.as_ref() })
     }
 
+    /// The value for a reply that takes it without a further copy, if it is a shared string or one in pages.
+    #[inline]
+    pub fn to_shared(&self) -> Option<SharedBytes> {
+        self.shared().cloned().or_else(|| self.paged_string().map(|string| string.part(0..string.text_length()).into()))
+    }
+
     fn separate(&self) -> Option<&'a [u8]> {
         self.boxed().filter(|_| self.encoding() == Encoding::Separate)
     }
@@ -205,9 +212,17 @@ impl<'a> EntryRef<'a> {
 
     /// The value, if it is a string outside the entry.
     pub(super) fn outside_string(&self) -> Option<StoredString<'a>> {
-        let bytes = self.shared().map(|bytes| &**bytes).or_else(|| self.boxed())?;
+        let Some(bytes) = self.shared().map(|bytes| &**bytes).or_else(|| self.boxed()) else {
+            return self.paged_string().map(StoredString::Paged);
+        };
         let is_compressed = self.encoding() == Encoding::Compressed;
         Some(if is_compressed { StoredString::Compressed(CompressedRef(bytes)) } else { StoredString::Bytes(bytes) })
+    }
+
+    /// The value, if it is a string in pages.
+    #[must_use]
+    pub fn paged_string(&self) -> Option<&'a PagedString> {
+        self.collection()?.into_extension()
     }
 
     /// The memory of a string outside the entry.

@@ -70,11 +70,11 @@ fn a_large_string_stays_in_its_request_buffer_until_a_change_meets_a_reader() {
     entry.value_bytes_mut()[0] = 1;
     assert!(matches!(entry.view().string(), Ok(StoredString::Bytes([1, 7, .., 7, 0, 0]))));
     assert_eq!((entry.view().expires_at(), entry.view().access(), entry.view().encoding_name()), (Some(9), 5, "raw"));
-    assert!(copy.view().string().unwrap().plain() == Ok(value));
+    assert!(copy.view().string().unwrap().plain() == Some(value));
     copy.free();
     for (value, holders) in [(value, 2), (StringValue::Bytes(b"12345678"), 1), (value, 2)] {
         entry.replace(value, Encoding::Shared, None, &request);
-        assert!(entry.view().string().unwrap().plain() == Ok(value));
+        assert!(entry.view().string().unwrap().plain() == Some(value));
         assert_eq!(std::sync::Arc::strong_count(&buffer), holders);
     }
     entry.free();

@@ -106,7 +106,7 @@ impl<'a> EntryRef<'a> {
         self.header().meta() & ENCODING >= Encoding::Shared as u32
     }
 
-    /// The value, if it is no string.
+    /// The value, if it is no string, or a string in pages.
     #[must_use]
     pub fn collection(&self) -> Option<CollectionRef<'a>> {
         let (of_type, word) = self.collection_word()?;

@@ -11,9 +11,12 @@ use crate::stream::id_of;
 use crate::stream::node::NodeEntries;
 use simurgh_protocol::number::format_f64;
 
+const HAS_NO_ELEMENTS: &str = "a string is written by its offsets";
+
 /// The types that can be in pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElementType {
+    String,
     List,
     Hash,
     Set,
@@ -26,6 +29,7 @@ impl ElementType {
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name {
+            "string" => Some(Self::String),
             "list" => Some(Self::List),
             "hash" => Some(Self::Hash),
             "set" => Some(Self::Set),
@@ -45,7 +49,7 @@ impl ElementType {
     pub fn tree_kind(self) -> TreeKind {
         match self {
             Self::List => TreeKind::Sequence,
-            Self::Hash | Self::Set | Self::SortedSet => TreeKind::Map,
+            Self::String | Self::Hash | Self::Set | Self::SortedSet => TreeKind::Map,
             Self::Stream => TreeKind::Nodes,
         }
     }
@@ -63,6 +67,7 @@ pub fn write_elements(out: &mut Sink<'_>, of: ElementType, (key, leaf): (&[u8], 
 fn write_as_in_file(out: &mut Sink<'_>, of: ElementType, (key, leaf): (&[u8], &Leaf), form: &ElementFormat) {
     let records = || leaf.records().iter();
     match of {
+        ElementType::String => unreachable!("{HAS_NO_ELEMENTS}"),
         ElementType::List => records().for_each(|record| out.string(record.value)),
         ElementType::Hash if form.is_for_valkey && form.soonest.is_some() => {
             records().for_each(|record| write_valkey_row(out, row_of(record)));
@@ -82,6 +87,7 @@ fn write_commands(out: &mut Vec<u8>, of: ElementType, name: &[u8], (key, leaf): 
     };
     let records = || leaf.records().iter();
     match of {
+        ElementType::String => unreachable!("{HAS_NO_ELEMENTS}"),
         ElementType::List => write(b"RPUSH", records().map(|record| record.value.to_vec()).collect()),
         ElementType::Set => write(b"SADD", records().map(|record| hashed::name_in(&record).to_vec()).collect()),
         ElementType::SortedSet => {

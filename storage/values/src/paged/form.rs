@@ -1,9 +1,10 @@
 //! A collection that goes over to pages, or comes from them.
 
 use super::{ElementType, PageSource, PageTree};
-use crate::collection::Collection;
+use crate::collection::{Collection, CollectionKind};
 use crate::hash::Hash;
 use crate::list::List;
+use crate::paged_string::PagedString;
 use crate::set::Set;
 use crate::sorted_set::SortedSet;
 use crate::stream::Stream;
@@ -20,7 +21,7 @@ impl Collection {
             Self::Set(set) => set.pages(),
             Self::SortedSet(set) => set.pages(),
             Self::Stream(stream) => stream.entries.pages(),
-            Self::Extension(_) => None,
+            Self::Extension(_) => PagedString::of(self).map(|string| &string.tree),
         }
     }
 
@@ -32,7 +33,7 @@ impl Collection {
             Self::Set(set) => set.pages_mut(),
             Self::SortedSet(set) => set.0.pages_mut(),
             Self::Stream(stream) => stream.entries.pages_mut(),
-            Self::Extension(_) => None,
+            Self::Extension(_) => PagedString::of_mut(self).map(|string| &mut string.tree),
         }
     }
 
@@ -58,14 +59,22 @@ impl Collection {
         })
     }
 
-    /// The collection that a tree holds. `None` for a stream, which has more than its tree.
+    /// What a string or a sorted set in pages has beside its tree. A stream's annex has the form of a file, so it is not made here.
     #[must_use]
-    pub fn of_pages(element_type: ElementType, tree: PageTree) -> Option<Self> {
+    pub fn annex(&self) -> Vec<u8> {
+        let of_set = || SortedSet::of(self).map(SortedSet::annex);
+        PagedString::of(self).map(PagedString::annex).or_else(of_set).unwrap_or_default()
+    }
+
+    /// The collection that a tree holds. `None` for a malformed annex, and for a stream.
+    #[must_use]
+    pub fn of_pages(element_type: ElementType, tree: PageTree, annex: &[u8]) -> Option<Self> {
         match element_type {
+            ElementType::String => PagedString::of_stored(tree, annex).map(Self::from),
             ElementType::List => Some(Self::List(List::of_pages(tree))),
             ElementType::Hash => Some(Self::Hash(Hash::of_pages(tree))),
             ElementType::Set => Some(Self::Set(Set::of_pages(tree))),
-            ElementType::SortedSet => Some(Self::SortedSet(SortedSet::of_pages(tree))),
+            ElementType::SortedSet => SortedSet::of_stored(tree, annex).map(Self::SortedSet),
             ElementType::Stream => None,
         }
     }

@@ -41,6 +41,8 @@ mod stored;
 #[cfg(test)]
 mod tests;
 mod tree;
+#[cfg(test)]
+mod value_tests;
 mod walk;
 
 pub use child::{LoadedPage, PageRef, WantedPage};
@@ -102,6 +104,10 @@ pub trait PageSource: Send + Sync {
     fn new_id(&self) -> u64;
     /// Whether a command that can do with fewer pages should not bring so many bytes into memory.
     fn is_too_large_to_keep(&self, bytes: u64) -> bool;
+    /// Whether a sorted set may have leftovers, which 0.4.0 cannot read.
+    fn allows_leftovers(&self) -> bool;
+    /// A sorted set has leftovers. If it `is_due`, they should be swept.
+    fn note_leftovers(&self, is_due: bool);
     fn sizes(&self) -> PageSizes;
     fn hasher(&self) -> &KeyHasher;
 }

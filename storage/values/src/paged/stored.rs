@@ -5,7 +5,8 @@
 //! annex: 0, its length and its bytes; or 1, its length and its page
 //! ```
 //!
-//! The *annex* is whatever a value has beside its elements: the counters and groups of a stream.
+//! The *annex* is whatever a value has beside its elements: the counters and groups of a stream, the length of a string, or
+//! the leftovers of a sorted set.
 
 use super::child::{Child, Page, PageRef};
 use super::leaf::Leaf;
@@ -164,7 +165,9 @@ impl Clone for PageTree {
     fn clone(&self) -> Self {
         let (source, root) = (&self.pager.source, self.pager.copy(&self.root, self.height));
         source.note_changed(self.stored_bytes());
-        Self::of_root(self.pager.kind, source, source.new_id(), Ledger::default(), (root, self.height))
+        let mut copy = Self::of_root(self.pager.kind, source, source.new_id(), Ledger::default(), (root, self.height));
+        copy.leftovers.clone_from(&self.leftovers);
+        copy
     }
 }
 

@@ -9,13 +9,17 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
-struct Disk {
-    pieces: Mutex<BTreeMap<u64, Vec<u8>>>,
+pub(super) struct Disk {
+    pub pieces: Mutex<BTreeMap<u64, Vec<u8>>>,
     ids: AtomicU64,
     hasher: KeyHasher,
 }
 
 impl Disk {
+    pub fn new() -> Arc<Self> {
+        Arc::new(Self { pieces: Mutex::default(), ids: 0.into(), hasher: KeyHasher::new(1) })
+    }
+
     fn bytes_of(&self, page: PageRef) -> Vec<u8> {
         page.numbers().flat_map(|number| self.pieces.lock().unwrap()[&number].clone()).collect()
     }
@@ -47,6 +51,12 @@ impl PageSource for Disk {
     fn is_too_large_to_keep(&self, _: u64) -> bool {
         true
     }
+
+    fn allows_leftovers(&self) -> bool {
+        true
+    }
+
+    fn note_leftovers(&self, _: bool) {}
 
     fn sizes(&self) -> PageSizes {
         PageSizes { leaf_bytes: 40, leaf_records: 3, children: 4, piece_bytes: 30 }
@@ -112,7 +122,7 @@ fn key_of(number: u8) -> Vec<u8> {
 
 impl Subject {
     fn new() -> Self {
-        let disk = Arc::new(Disk { pieces: Mutex::default(), ids: 0.into(), hasher: KeyHasher::new(1) });
+        let disk = Disk::new();
         let source: Arc<dyn PageSource> = disk.clone();
         let tree = PageTree::new(TreeKind::Map, &source);
         Self { disk, source, tree, model: Model::new(), cuts: Cuts::default(), stored: None }

@@ -11,11 +11,15 @@ use super::stored::Ledger;
 use super::{PageHome, PageSizes, PageSource, TreeKind};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
+use crate::sorted_set::leftovers::Leftovers;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Of a tree beyond `maxmemory`, a command keeps pages up to this share of that, if it has another way.
+const KEPT_SHARE: u64 = 8;
 
 pub struct PageTree {
     pub(super) root: Vec<Child>,
@@ -29,6 +33,8 @@ pub struct PageTree {
     pub(super) hand: usize,
     pub(super) pins: Arc<Mutex<PinCounts>>,
     pub(super) sieves: Vec<Arc<Sieve>>,
+    /// Only a sorted set has some.
+    pub(crate) leftovers: Option<Box<Leftovers>>,
     /// Seeds the next command that draws elements at random, so that its plan draws the same ones.
     draws: AtomicU64,
 }
@@ -223,7 +229,18 @@ impl PageTree {
         };
         let (summary, draws) = (Summary::of(&root), Random::new(source.new_id()).next_u64().into());
         let (pins, sieves) = Default::default();
-        Self { root, height, summary, pager, counted_bytes: weight.bytes, hand: 0, pins, sieves, draws }
+        Self {
+            root,
+            height,
+            summary,
+            pager,
+            counted_bytes: weight.bytes,
+            hand: 0,
+            pins,
+            sieves,
+            leftovers: None,
+            draws,
+        }
     }
 
     /// The number of records, or of a stream's entries.
@@ -289,6 +306,10 @@ impl PageTree {
         self.pager.home()
     }
 
+    pub(crate) fn source(&self) -> &dyn PageSource {
+        &*self.pager.source
+    }
+
     pub(crate) fn hasher(&self) -> &KeyHasher {
         self.pager.source.hasher()
     }
@@ -297,6 +318,12 @@ impl PageTree {
     #[must_use]
     pub fn is_too_large_to_keep(&self) -> bool {
         self.pager.source.is_too_large_to_keep(self.stored_bytes())
+    }
+
+    /// Whether a command that can do with fewer pages should not bring so many bytes of them into memory.
+    #[must_use]
+    pub fn should_not_keep(&self, bytes: u64) -> bool {
+        self.is_too_large_to_keep() && self.pager.source.is_too_large_to_keep(bytes.saturating_mul(KEPT_SHARE))
     }
 
     /// The seed of the next command that draws elements.

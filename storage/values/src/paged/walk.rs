@@ -1,9 +1,10 @@
 //! Reads the leaves of a tree as they were at one moment, and keeps none of them.
 
 use super::child::{Child, LoadedPage, Page, WantedPage};
-use super::leaf::Leaf;
-use super::tree::{PageTree, lock};
+use super::leaf::{Leaf, PageRecord};
+use super::tree::{PageTree, Pager, Place, lock};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 #[derive(Debug)]
 pub struct PageWalk {
@@ -34,6 +35,38 @@ fn freeze(children: &[Child], durable_below: u64) -> Vec<Child> {
     frozen.filter(|child| child.summary.count > 0).collect()
 }
 
+impl Pager {
+    /// Returns whether `with` wants more.
+    fn read_through(
+        &self,
+        (children, height): (&[Child], u8),
+        (first, last): (&[u8], &[u8]),
+        with: &mut dyn FnMut(PageRecord<'_>) -> bool,
+    ) -> Option<bool> {
+        if children.is_empty() {
+            return Some(true);
+        }
+        for child in &children[Place::Key(first).among(children).0..=Place::Key(last).among(children).0] {
+            child.is_used.store(true, Relaxed);
+            let loaded;
+            let page = if let Some(page) = child.page.get() {
+                page
+            } else {
+                loaded = self.source.read(&self.wanted(child, height))?;
+                &loaded.page
+            };
+            let goes_on = match page {
+                Page::Leaf(leaf) => leaf.records().iter().all(&mut *with),
+                Page::Branch(below) => self.read_through((below, height - 1), (first, last), with)?,
+            };
+            if !goes_on {
+                return Some(false);
+            }
+        }
+        Some(true)
+    }
+}
+
 impl PageTree {
     /// The tree as it is now, to be read. Its missing pages are those of the engine's newest view, so it must not outlive that view.
     #[must_use]
@@ -49,6 +82,17 @@ impl PageTree {
         let mut tree = self.freeze();
         let ahead = std::mem::take(&mut tree.root).into_iter().rev().map(|child| Ahead { child, height: self.height });
         PageWalk { ahead: ahead.collect(), tree: Box::new(tree) }
+    }
+
+    /// Calls `with` for the records of the leaves in which the keys from `first` to `last` would be, until it returns false. A page that
+    /// is not in memory is read at once, and is not kept. Returns `None` if that fails.
+    pub(crate) fn read_through(
+        &self,
+        first: &[u8],
+        last: &[u8],
+        with: &mut dyn FnMut(PageRecord<'_>) -> bool,
+    ) -> Option<()> {
+        self.pager.read_through((&self.root, self.height), (first, last), with).map(drop)
     }
 
     /// Calls `with` for each leaf. The caller has made sure that all can be read.

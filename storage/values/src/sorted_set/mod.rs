@@ -9,6 +9,7 @@
 //! listpack:  [ member | score | member | score ... ]     ordered; a score is an integer if it is whole, else its shortest text
 //! ```
 
+pub mod leftovers;
 pub mod packed;
 pub(crate) mod paged;
 pub mod probe;

@@ -5,9 +5,10 @@
 //! by name:   1, the member's hash (4 bytes), the member               ->  the score
 //! ```
 //!
-//! The records by score come first, so their ranks are those of the members.
+//! The records by score come first, so their ranks are those of the members. Some records by name may be [leftovers].
 
 use super::SortedSet;
+use super::leftovers::{self, is_leftover};
 use crate::packed::listpack::Item;
 use crate::packed::packed_or::{PackedForm, PackedOr};
 use crate::paged::hashed::{self, joined};
@@ -55,9 +56,25 @@ impl SortedSet {
     /// Uses the pages that removing these ranks would read.
     pub fn touch_removal(&self, ranks: Range<usize>) {
         let Some(tree) = self.pages().filter(|_| ranks.len() < self.len()) else { return };
-        tree.touch(ranks.clone());
         tree.touch_edges(ranks.clone());
+        if leftovers::are_left_by(tree, &ranks) {
+            return [ranks.start, ranks.end - 1].into_iter().for_each(|rank| tree.touch(rank..rank + 1));
+        }
+        tree.touch(ranks.clone());
         tree.records(ranks).for_each(|record| _ = tree.get_named(member_of(record).0));
+    }
+
+    /// Uses the pages of a scan that ends after `count` members, or after `steps_max`.
+    pub fn touch_scan(&self, mut cursor: u64, count: usize, steps_max: usize) {
+        let Some(tree) = self.pages() else { return };
+        tree.touch_scan(cursor, count);
+        let mut seen = 0;
+        for _ in 0..if tree.leftovers.is_none() || tree.is_blocked() { 0 } else { steps_max } {
+            cursor = scan(tree, cursor, |_, _| seen += 1);
+            if cursor == 0 || seen >= count {
+                break;
+            }
+        }
     }
 }
 
@@ -83,7 +100,7 @@ fn member_of(record: PageRecord<'_>) -> (&[u8], f64) {
 }
 
 /// The score in a record by name.
-fn score_in(record: PageRecord<'_>) -> f64 {
+pub(super) fn score_in(record: PageRecord<'_>) -> f64 {
     record.value.first_chunk().map_or(0.0, |bytes| f64::from_le_bytes(*bytes))
 }
 
@@ -93,7 +110,7 @@ pub(crate) fn members_in(leaf: &Leaf) -> impl Iterator<Item = (&[u8], f64)> {
 }
 
 pub(super) fn len(tree: &PageTree) -> usize {
-    tree.len() / 2
+    tree.len().saturating_sub(tree.leftovers.as_ref().map_or(0, |leftovers| leftovers.count)) / 2
 }
 
 pub(super) fn members(
@@ -105,7 +122,7 @@ pub(super) fn members(
 }
 
 pub(super) fn score_of(tree: &PageTree, member: &[u8]) -> Option<f64> {
-    tree.get_named(member).map(score_in)
+    tree.get_named(member).filter(|record| !is_leftover(tree, *record)).map(score_in)
 }
 
 pub(super) fn rank_of(tree: &PageTree, member: &[u8]) -> Option<(usize, f64)> {
@@ -138,7 +155,11 @@ pub(super) fn partition_point(tree: &PageTree, is_before: &dyn Fn(&[u8]) -> bool
 }
 
 pub(super) fn scan(tree: &PageTree, cursor: u64, mut with: impl FnMut(&[u8], f64)) -> u64 {
-    tree.scan(cursor, |record| with(hashed::name_in(&record), score_in(record)))
+    tree.scan(cursor, |record| {
+        if !is_leftover(tree, record) {
+            with(hashed::name_in(&record), score_in(record));
+        }
+    })
 }
 
 pub(super) fn insert(tree: &mut PageTree, member: &[u8], score: f64) -> Option<f64> {
@@ -146,7 +167,8 @@ pub(super) fn insert(tree: &mut PageTree, member: &[u8], score: f64) -> Option<f
     if old != Some(score) {
         old.into_iter().for_each(|old| _ = with_record(member, old, |record| tree.remove(record.key)));
         with_record(member, score, |record| tree.insert(record));
-        tree.insert_named(member, &score.to_le_bytes(), None);
+        let is_new_name = tree.insert_named(member, &score.to_le_bytes(), None);
+        leftovers::forget(tree, usize::from(old.is_none() && !is_new_name));
     }
     old
 }
@@ -155,14 +177,20 @@ pub(super) fn remove(tree: &mut PageTree, member: &[u8]) -> Option<f64> {
     let score = score_of(tree, member)?;
     tree.remove_named(member);
     with_record(member, score, |record| tree.remove(record.key));
+    leftovers::report(tree);
     Some(score)
 }
 
 pub(super) fn remove_ranks(tree: &mut PageTree, ranks: Range<usize>) {
     if ranks.len() == len(tree) {
+        tree.leftovers = None;
         return tree.remove_ranks(0..tree.len());
+    }
+    if leftovers::are_left_by(tree, &ranks) {
+        return leftovers::leave(tree, ranks);
     }
     let members: Vec<Vec<u8>> = tree.records(ranks.clone()).map(|record| member_of(record).0.to_vec()).collect();
     members.iter().for_each(|member| _ = tree.remove_named(member));
     tree.remove_ranks(ranks);
+    leftovers::report(tree);
 }

@@ -27,7 +27,7 @@ pub struct WantedValues<'a> {
 impl<'a> WantedValues<'a> {
     pub fn add(&mut self, wanted: WantedPages<'a>, need: Need) {
         self.keys.push(WantedKey { home: KeyHome::Number(wanted.database), key: wanted.key, need });
-        if need != Need::Head && wanted.request.command.spec().docs.group != "string" {
+        if need != Need::Head {
             self.pages.push(wanted);
         }
     }

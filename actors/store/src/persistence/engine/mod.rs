@@ -14,6 +14,7 @@
 //! | `loads` | what a request has loaded, and the budget for that |
 //! | `always_resident` | the memory that cannot become cold |
 //! | `quotas` | counts cold keys for the `maxmemory` of users |
+//! | `leftovers` | sweeps the names that the removal of a range has left in a sorted set |
 //! | `recount` | reads the old heads of keys that were overwritten without a read |
 //! | `disk_space` | compactions, and the reserve of the disk |
 //! | `spill` | moves keys to the engine while a file is loaded |
@@ -25,6 +26,7 @@ mod disk_space;
 mod fetch;
 mod fetch_pages;
 mod grace;
+mod leftovers;
 mod loads;
 mod old_snapshot;
 mod older_format;
@@ -39,6 +41,7 @@ pub use always_resident::AlwaysResident;
 pub(super) use checkpointer::Checkpoint;
 pub use fetch::{fetch_one, fetch_pinned, fetch_small};
 pub use fetch_pages::{WantedValues, fetch_pages, page_terms};
+pub use leftovers::LeftoverSweeper;
 pub use loads::Loads;
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub use opening::{OpenedEngine, check_without_engine, open_engine};
@@ -77,6 +80,8 @@ pub struct StorageEngine {
     /// How many [`ExactCounts`] live.
     exact_counters: Arc<AtomicU64>,
     has_older_format: AtomicBool,
+    /// The next root says that 0.4.0 cannot read the records.
+    writes_format_12: AtomicBool,
     /// COMPACT has been sent, and the compaction has not begun.
     wants_compaction: AtomicBool,
     /// The disk has less room than the reserve.

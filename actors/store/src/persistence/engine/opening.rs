@@ -13,7 +13,7 @@ use simurgh_kernel::lock::Lock;
 use simurgh_kernel::{blocking, random};
 use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
-use simurgh_storage::cold::{EngineMarker, Root, Tier};
+use simurgh_storage::cold::{EngineFormat, EngineMarker, Root, Tier};
 use simurgh_storage::{KeyHasher, replay_journal};
 use std::io;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ pub struct OpenedEngine {
     engine: Arc<dyn Engine>,
     view: Arc<dyn View>,
     root: Option<Root>,
-    has_older_format: bool,
+    format: Option<EngineFormat>,
 }
 
 impl OpenedEngine {
@@ -46,6 +46,8 @@ impl OpenedEngine {
     /// `hasher` has the root's seed, if there is a root.
     pub fn into_engine(self, hasher: &KeyHasher, config: &Config) -> StorageEngine {
         let tier = Tier::new(self.view, hasher.clone(), limits_of(config), replay_journal, random::entropy_u64());
+        let is_format_12 = self.format == Some(EngineFormat::Twelve);
+        tier.uses_format_12.store(is_format_12, std::sync::atomic::Ordering::Relaxed);
         StorageEngine {
             kind: self.kind,
             tier: Arc::new(tier),
@@ -60,7 +62,8 @@ impl OpenedEngine {
             prefix_sums: Lock::default(),
             fetched_key_bytes: 0.into(),
             exact_counters: Arc::default(),
-            has_older_format: self.has_older_format.into(),
+            has_older_format: (self.format == Some(EngineFormat::Six)).into(),
+            writes_format_12: is_format_12.into(),
             wants_compaction: false.into(),
             is_disk_short: false.into(),
             losses: Default::default(),
@@ -130,13 +133,7 @@ pub async fn open_engine(
     let opened = blocking::run(move || {
         let engine = opener(kind, &path, &options)?;
         let view = engine.view()?;
-        Ok(OpenedEngine {
-            kind,
-            engine,
-            root: Root::read(&*view)?,
-            has_older_format: Root::has_older_format(&*view)?,
-            view,
-        })
+        Ok(OpenedEngine { kind, engine, root: Root::read(&*view)?, format: Root::format(&*view)?, view })
     });
     let opened = opened.await.map_err(|error| RecoveryError::Engine { folder: folder.clone(), error })?;
     for file in opened.status().repaired_files {

@@ -63,14 +63,14 @@ impl EngineWriter {
         root: Option<Arc<Root>>,
     ) -> Result<StoredBatch, Error> {
         // The changes are encoded by now, so none has a newer format than this.
-        let is_format_6 = engine.tier.keeps_format_6.load(Relaxed);
+        let format = engine.format();
         let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
         let growth = PrefixSums::new(engine.prefix_sums.lock().prefixes());
         let build = move || {
             let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
             restore(&*view, &in_doubt, &mut batch)?;
             let sizes = CheckpointBatch::build(&*view, &mut batch, changes.into_iter().flatten(), growth)?;
-            root.into_iter().for_each(|root| root.write(&mut batch, is_format_6));
+            root.into_iter().for_each(|root| root.write(&mut batch, format));
             Ok::<_, Error>((batch.finish()?, sizes))
         };
         let (batch, sizes) = blocking::run(build).await?;

@@ -214,7 +214,7 @@ pub fn read_value<'a>(
 /// The type byte of a value as it is written here.
 #[must_use]
 pub fn kind_of(entry: EntryRef<'_>) -> u8 {
-    let Some(collection) = entry.collection() else { return TYPE_STRING };
+    let Some(collection) = entry.collection().filter(|_| entry.string().is_err()) else { return TYPE_STRING };
     match &*collection {
         Collection::List(_) => kind::LIST_QUICKLIST_2,
         Collection::Set(set) => set::kind_of(set),
@@ -247,7 +247,7 @@ pub fn write_value(out: &mut Vec<u8>, entry: EntryRef<'_>) {
 /// Writes a value without its type byte.
 pub fn write_value_to(out: &mut Sink<'_>, entry: EntryRef<'_>) {
     if let Ok(value) = entry.string() {
-        value.with_text(|text| out.string(text));
+        return value.with_text(|text| out.string(text));
     }
     let Some(collection) = entry.collection() else { return };
     match &*collection {

@@ -8,7 +8,7 @@ use simurgh_values::entry::EntryRef;
 
 /// The type byte; none for a value that this version cannot hold, such as a hash with expiring fields.
 pub fn kind_of(entry: EntryRef<'_>) -> Option<u8> {
-    let Some(collection) = entry.collection() else { return Some(TYPE_STRING) };
+    let Some(collection) = entry.collection().filter(|_| entry.string().is_err()) else { return Some(TYPE_STRING) };
     match &*collection {
         Collection::List(_) => Some(kind::LIST),
         Collection::Set(set) => Some(set::kind_of(set)),
@@ -21,7 +21,9 @@ pub fn kind_of(entry: EntryRef<'_>) -> Option<u8> {
 
 /// Writes what follows the key.
 pub fn write(out: &mut Sink<'_>, entry: EntryRef<'_>) {
-    let Some(collection) = entry.collection() else { return write_value_to(out, entry) };
+    let Some(collection) = entry.collection().filter(|_| entry.string().is_err()) else {
+        return write_value_to(out, entry);
+    };
     match &*collection {
         Collection::List(list) => {
             write_length(out, list.len() as u64);
