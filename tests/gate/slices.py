@@ -228,6 +228,7 @@ def engines(plan: Plan) -> Iterator[Stage]:
     files = plan.amount("--short --suite redis-8.2", "")
     for number, part in parts(2):
         yield cold(f"cold-tcl-{number}", f"{COLD} tests/tcl/run --cold 500 {files} {part}")
+    yield serving("engine-sweep", "tests/engines/sweep", needs=("build", "oracles"), width=2, about="/pages/ /paged")
     contract = f"tests/engines/run {plan.seed} {plan.amount('', '500 5000 513')}"
     yield computing("engine-contract", contract, needs=("build-engines",), about="storage/engines/")
     for engine in "rocksdb", "lmdb":
