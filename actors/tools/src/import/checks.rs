@@ -4,6 +4,8 @@ use super::Purpose;
 use super::contents::Contents;
 use super::layout::TargetLayout;
 use super::link::{connect_durably, printable};
+use super::room::whole_bytes_max;
+use super::slices::trial_commands;
 use super::tally::shown;
 use crate::cluster::figures::{ranges_text, size_text};
 use crate::group::access::GroupAccess;
@@ -61,9 +63,16 @@ impl CheckedPrimary {
                 primary.check_database(database).await?;
             }
             primary.check_asking().await?;
-            check_request_size(&mut primary.server, contents.largest_bytes).await?;
+            let whole_bytes_max = whole_bytes_max(std::slice::from_ref(&primary));
+            let string_bytes = contents.largest_by_type.get("string").copied().unwrap_or(0);
+            let bytes = contents.largest_bytes.min(whole_bytes_max.max(contents.longest_word).max(string_bytes));
+            check_request_size(&mut primary.server, bytes).await?;
             primary.may_restrict_keys = !primary.may_write_all_keys().await?;
-            primary.check_values(&probe_key(first_key, slots), contents).await?;
+            let key = probe_key(first_key, slots);
+            primary.check_values(&key, contents).await?;
+            for (name, _) in contents.largest_by_type.iter().filter(|(_, bytes)| **bytes > whole_bytes_max) {
+                primary.check_slices(&key, name).await?;
+            }
         }
         Ok(primary)
     }
@@ -114,6 +123,24 @@ impl CheckedPrimary {
             }
         }
         Ok(())
+    }
+
+    /// A transaction checks the right to each command that it queues. A user without the right to `MULTI` is not checked.
+    async fn check_slices(&mut self, key: &[u8], type_name: &str) -> Result<()> {
+        if let Value::Error(_) = self.server.exchange(&["MULTI"]).await? {
+            return Ok(());
+        }
+        for command in trial_commands(type_name) {
+            let words =
+                Vec::from_iter(command.split(' ').map(|word| if word == "KEY" { key } else { word.as_bytes() }));
+            if let Value::Error(text) = self.server.exchange(&words).await?
+                && text.starts_with(b"NOPERM")
+                && text.ends_with(b"command")
+            {
+                bail!("{} cannot take a large {type_name} in slices: {}", self.server.url.address, printable(&text));
+            }
+        }
+        self.server.ask(&["DISCARD"]).await.map(drop)
     }
 
     /// The reason for which the primary refuses a payload. A refusal of the made-up key is left to the trial of each key.

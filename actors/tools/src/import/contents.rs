@@ -78,6 +78,8 @@ pub struct Contents {
     pub largest_bytes: usize,
     /// The same for a storage engine, which takes most types in slices.
     pub longest_word: usize,
+    /// The bytes of the largest value of each type.
+    pub largest_by_type: BTreeMap<&'static str, usize>,
     /// By the payload's type byte and the name of its type.
     pub samples: BTreeMap<(u8, &'static str), Sample>,
     pub first_key: Option<Vec<u8>>,
@@ -125,6 +127,8 @@ impl Contents {
         let string_bytes = if key.kind == TYPE_STRING { key.unpacked_bytes } else { 0 };
         self.largest_bytes = self.largest_bytes.max(value.payload.len()).max(string_bytes).max(key.key.len());
         self.longest_word = self.longest_word.max(value.longest_word);
+        let largest = self.largest_by_type.entry(value.type_name).or_default();
+        *largest = key.unpacked_bytes.max(value.payload.len()).max(*largest);
         let form = (value.payload[0], value.type_name);
         let is_smallest = || self.samples.get(&form).is_none_or(|known| value.payload.len() < known.payload.len());
         if !is_classic(form.0) && is_smallest() {

@@ -28,10 +28,35 @@ const TEMPORARY_SECONDS: &[u8] = b"3600";
 /// The longest word that the slices of a value have, about. `None` for a type that only RESTORE can make.
 pub fn longest_word(entry: EntryRef<'_>) -> Option<usize> {
     let Some(collection) = entry.collection() else { return Some(0) };
-    let mut longest = 0;
+    let mut groups = Vec::new();
+    write_first_commands(&mut groups, entry);
+    let mut longest = groups.len();
     let mut note = |parts: &[&[u8]]| longest = parts.iter().map(|part| part.len()).fold(longest, usize::max);
     (!matches!(*collection, Collection::Extension(_))).then(|| collection.for_each(&mut note))?;
     Some(longest)
+}
+
+/// One of each command that the slices of a type need. `KEY` stands for a key.
+pub fn trial_commands(type_name: &str) -> impl Iterator<Item = &'static str> {
+    let own: &[&str] = match type_name {
+        "string" => &["APPEND KEY 1"],
+        "list" => &["RPUSH KEY 1"],
+        "set" => &["SADD KEY 1"],
+        "zset" => &["ZADD KEY 1 1"],
+        "hash" => &["HSET KEY 1 1", "HPEXPIREAT KEY 1 FIELDS 1 1"],
+        "stream" => &["XADD KEY 1 1 1", "XSETID KEY 1"],
+        _ => &[],
+    };
+    let common = [
+        "EXISTS KEY",
+        "DEL KEY",
+        "EXPIRE KEY 1",
+        "PEXPIREAT KEY 1",
+        "PERSIST KEY",
+        "RENAME KEY KEY",
+        "RENAMENX KEY KEY",
+    ];
+    own.iter().copied().chain(common.into_iter().filter(|_| !own.is_empty()))
 }
 
 pub struct SlicedKey {
@@ -92,16 +117,18 @@ impl SlicedKey {
         }
         let rename: &[u8] = if self.mode == SendMode::Replace { b"RENAME" } else { b"RENAMENX" };
         pipeline.push(&[rename, &self.temporary, &self.key]);
+        // A key that was not renamed must not stay for ever.
+        pipeline.push(&[b"EXPIRE", &self.temporary, TEMPORARY_SECONDS]);
         self.may_be_renamed = true;
         let replies = replies_to(pipeline).await?;
         self.may_be_renamed = false;
         let has_expired = self.expire_at_ms.is_some_and(|at_ms| at_ms <= time::wall_ms() + super::payload::EXPIRING_MS);
         match &replies[..] {
-            [Value::Integer(1), Value::Error(text)] if has_expired && text.starts_with(b"ERR no such key") => {
+            [Value::Integer(1), Value::Error(text), _] if has_expired && text.starts_with(b"ERR no such key") => {
                 Ok(JobOutcome::Imported)
             }
-            [Value::Integer(0), _] => bail!("the slices of {} have vanished", shown(&self.key)),
-            [Value::Integer(1), Value::Integer(0)] => {
+            [Value::Integer(0), ..] => bail!("the slices of {} have vanished", shown(&self.key)),
+            [Value::Integer(1), Value::Integer(0), _] => {
                 pipeline.push(&[b"DEL", &self.temporary]);
                 self.exchange(pipeline).await.map(|_| JobOutcome::Existed)
             }

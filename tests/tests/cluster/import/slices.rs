@@ -1,7 +1,7 @@
 //! Values that are too large for one RESTORE reach a storage engine in slices.
 
 use super::{save, server_with};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, tool};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, tool};
 
 /// Each key but `small` has about a megabyte.
 const FILL: &str = "for n = 1, 1000 do
@@ -30,6 +30,9 @@ fn values_of_every_paged_type_arrive_whole_or_leave_an_existing_key_alone() {
         ask_ok(&mut original, command);
     }
     let (file, address) = (save(&source), target.address.to_string());
+    ask_ok(&mut copy, "ACL SETUSER default -renamenx");
+    assert_has(&failing_tool(&["import", &file, &address, "--dry-run"]), "cannot take a large hash in slices: NOPERM");
+    ask_ok(&mut copy, "ACL SETUSER default +renamenx");
     assert_has(&tool(&["import", &file, &address]), "Imported 6 keys");
     assert_eq!([ask(&mut copy, "GET set"), ask(&mut copy, "DBSIZE")], ["mine", "7"]);
     assert_has(&tool(&["import", &file, &address, "--replace"]), "Imported 7 keys");
