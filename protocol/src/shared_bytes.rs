@@ -87,7 +87,13 @@ impl SharedBytes {
 
 impl From<Vec<u8>> for SharedBytes {
     fn from(bytes: Vec<u8>) -> Self {
-        Self { range: 0..bytes.len(), buffer: Arc::new(bytes) }
+        Arc::new(bytes).into()
+    }
+}
+
+impl From<Arc<Vec<u8>>> for SharedBytes {
+    fn from(buffer: Arc<Vec<u8>>) -> Self {
+        Self { range: 0..buffer.len(), buffer }
     }
 }
 

@@ -15,8 +15,9 @@ use crate::paged::{PageRecord, PageSizes, PageSource, PageTree, TreeKind};
 use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::data_types::STRING;
+use simurgh_protocol::shared_bytes::SharedBytes;
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 /// A chunk fills a leaf.
 const CHUNK_BYTES: usize = 4000;
@@ -34,11 +35,13 @@ static TYPE: ExtensionType = ExtensionType {
     load: |_, _| unreachable!("{IS_A_STRING}"),
 };
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub struct PagedString {
     pub(crate) tree: PageTree,
     length: usize,
     chunk_bytes: usize,
+    /// The present text in one piece, for as long as some reply has it. So many readers make one copy.
+    whole: Mutex<Weak<Vec<u8>>>,
 }
 
 /// Two are the same value only if they are one.
@@ -67,7 +70,8 @@ impl PagedString {
     pub fn new(text: &[u8], length: usize, source: &Arc<dyn PageSource>) -> Self {
         let small = || (length / CHUNKS_IN_TESTS).clamp(CHUNKS_IN_TESTS, CHUNK_BYTES);
         let chunk_bytes = if source.sizes() == PageSizes::USUAL { CHUNK_BYTES } else { small() };
-        let mut string = Self { tree: PageTree::new(TreeKind::Map, source), length, chunk_bytes };
+        let mut string =
+            Self { tree: PageTree::new(TreeKind::Map, source), length, chunk_bytes, whole: Mutex::default() };
         text.chunks(chunk_bytes).enumerate().for_each(|(number, chunk)| string.set_chunk(number, chunk));
         string
     }
@@ -76,7 +80,7 @@ impl PagedString {
     pub(crate) fn of_stored(tree: PageTree, annex: &[u8]) -> Option<Self> {
         let cursor = &mut Cursor::new(annex);
         let mut up_to = |max| usize::try_from(read_length(cursor).ok()?).ok().filter(|it| (1..=max).contains(it));
-        Some(Self { tree, length: up_to(LENGTH_MAX)?, chunk_bytes: up_to(CHUNK_BYTES)? })
+        Some(Self { tree, length: up_to(LENGTH_MAX)?, chunk_bytes: up_to(CHUNK_BYTES)?, whole: Mutex::default() })
     }
 
     pub(crate) fn annex(&self) -> Vec<u8> {
@@ -146,13 +150,24 @@ impl PagedString {
         part
     }
 
+    /// The whole text for a reply. The caller has made sure that its pages can be read.
+    #[must_use]
+    pub fn to_shared(&self) -> SharedBytes {
+        let mut whole = self.whole.lock().unwrap_or_else(PoisonError::into_inner);
+        let text = whole.upgrade().unwrap_or_else(|| Arc::new(self.part(0..self.length)));
+        *whole = Arc::downgrade(&text);
+        text.into()
+    }
+
     /// Adds zeros up to `length`.
     pub fn grow(&mut self, length: usize) {
+        self.whole = Mutex::default();
         self.length = self.length.max(length);
     }
 
     /// Replaces bytes within the string.
     pub fn write(&mut self, offset: usize, bytes: &[u8]) {
+        self.whole = Mutex::default();
         let (range, mut chunk) = (offset..offset + bytes.len(), Vec::with_capacity(self.chunk_bytes));
         for number in self.chunks_of(&range) {
             let start = number * self.chunk_bytes;
@@ -187,7 +202,7 @@ impl Extension for PagedString {
     }
 
     fn duplicate(&self) -> Box<dyn Extension> {
-        Box::new(self.clone())
+        Box::new(Self { tree: self.tree.clone(), whole: Mutex::default(), ..*self })
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {

@@ -177,11 +177,15 @@ fn a_sorted_set_is_trimmed_at_once_and_swept_later() {
     }
     assert_eq!((pair.ask("ZCARD board"), scanned), ("3702".to_owned(), 3702));
     assert_eq!(pair.ask("ZREMRANGEBYRANK board 100 -101"), "3502");
+    for command in ["RENAME board other", "RENAME other board"] {
+        pair.clients.iter_mut().for_each(|client| _ = ask_ok(client, command));
+    }
     wait_until("the sweep", || {
         checkpoint(&mut pair.clients[0]);
         info_number(&mut pair.clients[0], "engine_data_bytes") < bytes / 15
     });
-    assert_eq!(pair.ask(&format!("ZMSCORE board {} {} {}", element(7), element(2000), element(8))), "7 Nil 9000");
+    let scores = format!("ZMSCORE board {} {} {}", element(7), element(2000), element(8));
+    assert_eq!(ask(&mut pair.clients[0], &scores), "7 Nil 9000");
     pair.assert_equal_after_restart();
 }
 
@@ -222,10 +226,11 @@ fn the_zeros_of_a_bitmap_take_no_room_and_reach_a_replica() {
     ask_ok(&mut pair.clients[0], "CONFIG SET repl-diskless-sync-delay 0");
     // The snapshot takes one key from the engine, and the other from memory.
     pair.clients.iter_mut().for_each(|client| _ = ask_ok(client, "SETBIT seen 9 1"));
+    pair.clients.iter_mut().for_each(|client| _ = ask_ok(client, "SETBIT shorter 24000000 1"));
     let (_replica, mut replica) = start_engine(&["--maxmemory", "2mb"]);
     follow(&mut replica, &pair.servers[0]);
     assert_eq!(ask(&mut replica, "DEBUG DIGEST"), ask(&mut pair.clients[1], "DEBUG DIGEST"));
-    assert_eq!(ask(&mut replica, "GETBIT seen 60000009"), "1");
+    assert_eq!([ask(&mut replica, "GETBIT seen 60000009"), ask(&mut replica, "GETBIT shorter 24000000")], ["1", "1"]);
     pair.assert_equal_after_restart();
 }
 

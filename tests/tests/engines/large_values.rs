@@ -2,7 +2,7 @@
 
 use super::kit::{checkpoint, cool, for_each, noise, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, read, send_pipeline};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, read, send_pipeline, wait_for_info};
 
 fn write_wide(client: &mut TestClient, fields: usize) -> Vec<String> {
     let pairs =
@@ -60,7 +60,7 @@ fn commands_about_a_key_leave_its_value_on_the_disk() {
     ask_ok(&mut client, "CONFIG SET maxmemory 2mb");
     assert_eq!(ask(&mut client, "DEL other"), "1");
     checkpoint(&mut client);
-    simurgh_tests::kit::wait_for_info(&mut client, "engine_data_bytes", "0");
+    wait_for_info(&mut client, "engine_data_bytes", "0");
 }
 
 #[test]
@@ -139,4 +139,18 @@ fn a_large_stream_keeps_what_no_record_tells() {
         cool(&mut client);
         assert_eq!(ask(&mut client, "XINFO STREAM events FULL COUNT 1"), before, "{command}");
     }
+}
+
+#[test]
+fn the_replies_of_a_string_in_pages_share_one_copy_until_it_changes() {
+    let (server, mut client) = start_engine(&[]);
+    let text = "x".repeat(8_000_000);
+    ask_ok(&mut client, &["SET", "text", &text]);
+    let (before, mut readers) = (info_number(&mut client, "used_memory"), [(); 10].map(|()| connect(&server)));
+    readers.iter_mut().for_each(|reader| send_pipeline(reader, &[&["GET", "text"]]));
+    wait_for_info(&mut client, "keyspace_hits", "10");
+    let growth = info_number(&mut client, "used_memory").saturating_sub(before);
+    assert!(growth < 30_000_000, "{growth} bytes");
+    ask_ok(&mut client, "SETRANGE text 0 y");
+    assert!(ask(&mut client, "GET text").starts_with("yx") && read(&mut readers[0]) == text);
 }

@@ -226,6 +226,7 @@ fn a_member_with_an_engine_goes_back_after_checkpoints_and_a_compaction() {
     let mut group = Deployment::of_previous_release(1, "--storage-engine fjall --maxmemory 64mb");
     let write = |group: &Deployment, round: u8| {
         let script = "for n = 1, 3000 do redis.call('HSET', KEYS[1], n, ARGV[1] .. n) redis.call('SET', n, ARGV[1]) end \
+                      redis.call('APPEND', 'text', string.rep(ARGV[1], 70000)) \
                       redis.call('SELECT', 1) return redis.call('SET', KEYS[1], string.rep(ARGV[1], 5000))";
         let hash = format!("hash{round}");
         let request: &[&[u8]] = &[b"EVAL", script.as_bytes(), b"1", hash.as_bytes(), &[b'a' + round]];
@@ -245,6 +246,7 @@ fn a_member_with_an_engine_goes_back_after_checkpoints_and_a_compaction() {
     for node in 0..3 {
         assert_eq!(group.ask_as_primary(node, &[&[b"MGET", b"1", b"3000"]]), "c c");
         assert_eq!(group.ask_as_primary(node, &[&[b"HMGET", b"hash1", b"1", b"3000"]]), "b1 b3000");
+        assert_eq!(group.ask_as_primary(node, &[&[b"GETRANGE", b"text", b"139999", b"140000"]]), "bc");
         assert_eq!(group.ask_as_primary(node, &[&[b"SELECT", b"1"], &[b"KEYS", b"*"]]), "hash2");
     }
     write(&group, 3);

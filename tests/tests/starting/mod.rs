@@ -2,6 +2,7 @@
 
 mod appended;
 mod copies;
+mod engine_released;
 mod folders;
 mod foreign;
 mod formats;

@@ -4,7 +4,7 @@ use crate::edit::Edit;
 use crate::shard::Shard;
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::EntryRef;
-use simurgh_values::paged::{LoadedPage, WantedPage};
+use simurgh_values::paged::{LoadedPage, PagePin, WantedPage};
 use simurgh_values::sorted_set::SortedSet;
 
 /// One pass over the names of a sorted set. After a restart, it begins anew at the key's next use.
@@ -17,6 +17,8 @@ pub struct LeftoverSweep {
     /// The pages that the next step needs, and those of them that have been read.
     pub wanted: Vec<WantedPage>,
     pub arrived: Vec<LoadedPage>,
+    /// While memory is full, those pages would leave again before the last has arrived.
+    pins: Vec<PagePin>,
     /// The last step has done nothing, because a checkpoint must come first.
     pub is_waiting: bool,
     pub is_done: bool,
@@ -33,9 +35,9 @@ impl Shard {
         for (_, database) in self.used_databases() {
             let Some((cold, space)) = database.cold.as_ref().zip(database.space()) else { continue };
             for key in cold.paged.iter().filter(|key| database.get(&self.hasher.key(key)).is_some_and(needs_sweep)) {
-                let (wanted, arrived, is_waiting, is_done) = Default::default();
+                let (wanted, arrived, pins, is_waiting, is_done) = Default::default();
                 let (space, key) = (space.id, key.clone());
-                sweeps.push(LeftoverSweep { shard, space, key, cursor: 0, wanted, arrived, is_waiting, is_done });
+                sweeps.push(LeftoverSweep { shard, space, key, cursor: 0, wanted, arrived, pins, is_waiting, is_done });
             }
         }
     }
@@ -47,12 +49,16 @@ impl Shard {
         let Some(number) = self.database_with(sweep.space) else { return };
         let database = self.database_mut(number);
         let find = |value: &Collection| SortedSet::of(value).map(|set| set.find_leftovers(cursor));
-        sweep.wanted = database.plan_pages(&key, std::mem::take(&mut sweep.arrived), &|value| drop(find(value)));
         sweep.is_waiting = database.awaits_checkpoint(&key);
+        if !sweep.is_waiting {
+            sweep.wanted = database.plan_pages(&key, std::mem::take(&mut sweep.arrived), &|value| drop(find(value)));
+            sweep.pins.extend(database.with_pages(&key, |_, tree| tree.pin(&sweep.wanted)));
+        }
         if sweep.is_waiting || !sweep.wanted.is_empty() {
             sweep.is_done = false;
             return;
         }
+        sweep.pins.clear();
         let Some(found) = database.with_pages(&key, |value, _| find(value)).flatten() else { return };
         if let Some(mut set) =
             database.resident(&key).filter(|_| !found.names.is_empty()).and_then(Edit::<SortedSet>::new)

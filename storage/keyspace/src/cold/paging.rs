@@ -1,6 +1,7 @@
 //! Collections that go over to pages, and pages that come into memory or leave it. None of that is a change of the data.
 
 use super::checkpoint::PART_BYTES;
+use super::leftovers::needs_sweep;
 use super::{Backlog, ColdKeys, LoadError, Tier};
 use crate::database::Database;
 use crate::discarded::Discarded;
@@ -131,6 +132,7 @@ impl ColdKeys {
     pub(super) fn note_pages(&mut self, entry: EntryRef<'_>) {
         if entry.collection().is_some_and(|collection| collection.pages().is_some()) {
             self.paged.insert(entry.key().into());
+            self.tier.has_leftovers_due.fetch_or(needs_sweep(entry), Relaxed);
         }
     }
 
@@ -247,7 +249,7 @@ impl Database {
 
     /// Lets a value that has grown go over to pages. Returns the old form of a collection.
     pub fn page_if_large(&mut self, key: &Key<'_>) -> Option<Discarded> {
-        self.page_if_huge_string(key);
+        self.page_whole_string(key, false);
         let (cold, collection) = (self.cold.as_ref()?, self.get(key)?.collection()?);
         if !collection.may_be_paged() || collection.bytes() < cold.tier.paged_bytes_min() {
             return None;
@@ -309,7 +311,10 @@ impl Shard {
     pub fn page_changed_keys(&mut self) {
         for number in self.used_databases().map(|(number, _)| number).collect::<Vec<_>>() {
             let Some(changed) = self.database(number).cold.as_ref().map(|cold| cold.changed_keys()) else { continue };
-            changed.iter().for_each(|key| drop(self.database_mut(number).page_if_large(&key)));
+            for key in changed.iter() {
+                self.database_mut(number).page_whole_string(&key, true);
+                drop(self.database_mut(number).page_if_large(&key));
+            }
         }
     }
 }

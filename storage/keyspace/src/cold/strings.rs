@@ -78,9 +78,15 @@ impl Occupied<'_> {
 }
 
 impl Database {
-    pub(super) fn page_if_huge_string(&mut self, key: &Key<'_>) -> Option<()> {
-        let bytes_min = self.cold.as_ref()?.tier.huge_string_bytes();
-        self.get(key)?.string().ok().filter(|text| text.plain().is_some() && text.text_length() >= bytes_min)?;
+    /// A string that `is_loaded` from a file may have had pages before. It gets them again if it would take far more room without.
+    pub(super) fn page_whole_string(&mut self, key: &Key<'_>, is_loaded: bool) -> Option<()> {
+        let tier = &self.cold.as_ref()?.tier;
+        let Ok(StoredString::Bytes(text)) = self.get(key)?.string() else { return None };
+        let is_sparse = || text.iter().filter(|byte| **byte == 0).count() > text.len() / 2;
+        let needs_pages = || text.len() >= PART_BYTES && (!tier.may_load(2 * text.len() as u64) || is_sparse());
+        if text.len() < tier.huge_string_bytes() && !(is_loaded && needs_pages()) {
+            return None;
+        }
         let mut entry = self.resident(key)?;
         let paged = entry.take_paged_string(0)?;
         entry.put_collection(paged);

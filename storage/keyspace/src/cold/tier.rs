@@ -58,6 +58,8 @@ pub struct Tier {
     pub keeps_format_6: AtomicBool,
     /// No string goes over to pages, and no sorted set gets leftovers, so that 0.4.0 can read the records.
     pub keeps_format_8: AtomicBool,
+    /// The same until the old process of an upgrade has gone.
+    pub is_on_probation: AtomicBool,
     /// Some value has, or has had, one of those two forms.
     pub uses_format_12: AtomicBool,
     /// Some sorted set may need a sweep.
@@ -106,6 +108,7 @@ impl Tier {
             written_bytes: AtomicU64::new(0),
             keeps_format_6: AtomicBool::new(false),
             keeps_format_8: AtomicBool::new(false),
+            is_on_probation: AtomicBool::new(false),
             uses_format_12: AtomicBool::new(false),
             has_leftovers_due: AtomicBool::new(false),
             unread_keys: AtomicU64::new(0),
@@ -143,10 +146,11 @@ impl Tier {
         *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(limits);
     }
 
-    /// Whether no upgrade is open that may go back to 0.4.0 or earlier.
+    /// Whether no upgrade is open that may go back to 0.4.0 or earlier. A folder that has the format already cannot go back anyway.
     #[must_use]
     pub fn allows_format_12(&self) -> bool {
-        !self.keeps_format_8.load(Relaxed) && !self.keeps_format_6.load(Relaxed)
+        let reasons = [&self.keeps_format_6, &self.keeps_format_8, &self.is_on_probation];
+        self.uses_format_12.load(Relaxed) || !reasons.iter().any(|reason| reason.load(Relaxed))
     }
 
     /// A number that nothing else in the engine has.

@@ -197,7 +197,7 @@ impl<'a> EntryRef<'a> {
     /// The value for a reply that takes it without a further copy, if it is a shared string or one in pages.
     #[inline]
     pub fn to_shared(&self) -> Option<SharedBytes> {
-        self.shared().cloned().or_else(|| self.paged_string().map(|string| string.part(0..string.text_length()).into()))
+        self.shared().cloned().or_else(|| self.paged_string().map(PagedString::to_shared))
     }
 
     fn separate(&self) -> Option<&'a [u8]> {

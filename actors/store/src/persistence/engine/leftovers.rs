@@ -3,12 +3,13 @@
 use super::StorageEngine;
 use crate::persistence::Store;
 use crate::shard::ShardMessage;
-use simurgh_kernel::blocking;
+use simurgh_kernel::{blocking, time};
 use simurgh_storage::cold::LeftoverSweep;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The steps in one round of the timer, which also expires keys.
+/// The most steps and time in one round of the timer, which also expires keys.
 const STEPS: usize = 256;
+const ROUND_NS: u64 = 50_000_000;
 
 /// The timer's state.
 #[derive(Default)]
@@ -22,7 +23,8 @@ impl LeftoverSweeper {
         if self.sweeps.is_empty() && engine.tier.has_leftovers_due.swap(false, Relaxed) {
             store.shards.ask_all(ShardMessage::ListLeftovers(&mut self.sweeps)).await;
         }
-        for _ in 0..STEPS {
+        let end_ns = time::monotonic_ns() + ROUND_NS;
+        for _ in (0..STEPS).take_while(|_| time::monotonic_ns() < end_ns) {
             // An upgrade pauses the clients before it closes the engine.
             let may_go_on = !store.shutdown.is_asked() && !store.shards.context.pause.is_active();
             let Some(sweep) = self.sweeps.last_mut().filter(|_| may_go_on) else { return };

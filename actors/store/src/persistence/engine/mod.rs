@@ -80,8 +80,6 @@ pub struct StorageEngine {
     /// How many [`ExactCounts`] live.
     exact_counters: Arc<AtomicU64>,
     has_older_format: AtomicBool,
-    /// The next root says that 0.4.0 cannot read the records.
-    writes_format_12: AtomicBool,
     /// COMPACT has been sent, and the compaction has not begun.
     wants_compaction: AtomicBool,
     /// The disk has less room than the reserve.

@@ -1,7 +1,7 @@
 //! A folder of an earlier release stays as it is until its first batch. So the old process of an upgrade can take it back until then.
 //!
 //! In a group whose upgrade from 0.3.0 is open, that may take days. Such a folder is written in format 6 meanwhile. Format 12
-//! begins only with the first value that needs it, and not while an upgrade of the group is open.
+//! begins only with the first value that needs it, and not while an upgrade may go back.
 
 use super::StorageEngine;
 use crate::persistence::Store;
@@ -15,16 +15,12 @@ impl StorageEngine {
 
     /// Whether a batch would end the probation of an upgrade.
     pub(super) fn keeps_older_format(&self, store: &Store) -> bool {
-        (self.has_older_format() || self.needs_format_12()) && store.configuration.mirror().is_some()
-    }
-
-    fn needs_format_12(&self) -> bool {
-        self.tier.uses_format_12.load(Relaxed) && !self.writes_format_12.load(Relaxed)
+        self.has_older_format() && store.configuration.mirror().is_some()
     }
 
     /// That of the next batch, once its changes are encoded.
     pub(super) fn format(&self) -> EngineFormat {
-        if self.writes_format_12.load(Relaxed) {
+        if self.tier.uses_format_12.load(Relaxed) {
             EngineFormat::Twelve
         } else if self.tier.keeps_format_6.load(Relaxed) {
             EngineFormat::Six
@@ -33,9 +29,13 @@ impl StorageEngine {
         }
     }
 
-    /// Follows the group's version. A folder that has format 12 already cannot go back anyway.
+    /// Follows the group's version.
     pub fn keep_format_8(&self, may_go_back: bool) {
-        self.tier.keeps_format_8.store(may_go_back && !self.tier.uses_format_12.load(Relaxed), Relaxed);
+        self.tier.keeps_format_8.store(may_go_back, Relaxed);
+    }
+
+    pub fn set_probation(&self, is_on_probation: bool) {
+        self.tier.is_on_probation.store(is_on_probation, Relaxed);
     }
 
     /// Goes on in format 6 if the folder has that. No key may have been loaded yet.
@@ -56,9 +56,7 @@ impl StorageEngine {
 
     /// Comes before each batch.
     pub(super) fn leave_older_format(&self, store: &Store) {
-        let is_first_of_12 = self.needs_format_12();
-        self.writes_format_12.fetch_or(is_first_of_12, Relaxed);
-        if self.has_older_format.swap(false, Relaxed) || is_first_of_12 {
+        if self.has_older_format.swap(false, Relaxed) {
             tracing::info!("The storage engine moves to a newer format, which earlier releases cannot open");
             store.configuration.mirror().into_iter().for_each(|mirror| mirror.format_changes());
         }

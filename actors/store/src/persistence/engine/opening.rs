@@ -17,6 +17,7 @@ use simurgh_storage::cold::{EngineFormat, EngineMarker, Root, Tier};
 use simurgh_storage::{KeyHasher, replay_journal};
 use std::io;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The engine's folder, within that of the append-only file. So whoever moves or copies the one has the other too.
 pub const ENGINE_FOLDER: &str = "engine";
@@ -46,8 +47,7 @@ impl OpenedEngine {
     /// `hasher` has the root's seed, if there is a root.
     pub fn into_engine(self, hasher: &KeyHasher, config: &Config) -> StorageEngine {
         let tier = Tier::new(self.view, hasher.clone(), limits_of(config), replay_journal, random::entropy_u64());
-        let is_format_12 = self.format == Some(EngineFormat::Twelve);
-        tier.uses_format_12.store(is_format_12, std::sync::atomic::Ordering::Relaxed);
+        tier.uses_format_12.store(self.format == Some(EngineFormat::Twelve), Relaxed);
         StorageEngine {
             kind: self.kind,
             tier: Arc::new(tier),
@@ -63,7 +63,6 @@ impl OpenedEngine {
             fetched_key_bytes: 0.into(),
             exact_counters: Arc::default(),
             has_older_format: (self.format == Some(EngineFormat::Six)).into(),
-            writes_format_12: is_format_12.into(),
             wants_compaction: false.into(),
             is_disk_short: false.into(),
             losses: Default::default(),
