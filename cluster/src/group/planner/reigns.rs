@@ -80,8 +80,11 @@ impl ReignPlanner<'_> {
         let is_awaited = |wait_ms: u64| is_one_missing && self.epoch_age_ms < wait_ms;
         let may_have_more =
             |node: &NodeId| is_near(node) && !promises.contains_key(node) && self.is_worth_waiting_for(*node);
+        // A switchover has answered OK by now, so a slow sync of its target must not give the role to another node.
+        let is_late = |node: NodeId| is_near(&node) && !promises.contains_key(&node) && !self.must_yield(node);
+        let share = if election.preferred.is_some_and(is_late) { 1 } else { 5 };
         if !has_all_commits(*promises.values().max()?)
-            || is_awaited(self.planner.rules.timeout_ms / 5)
+            || is_awaited(self.planner.rules.timeout_ms / share)
             || candidates.iter().any(may_have_more)
         {
             return None;
