@@ -223,8 +223,12 @@ fn a_salvage_names_the_keys_whose_logged_commands_need_damaged_data() {
     let moved = for_each(&mut client, TEXTS, |number| format!("LINDEX to:{number} 0"));
     let lost: Vec<usize> = (0..TEXTS).filter(|number| moved[*number] != "b").collect();
     assert!((1..BLOCK_KEYS_MAX).contains(&lost.len()), "{report}");
-    for key in lost.iter().flat_map(|number| [format!("from:{number}"), format!("to:{number}")]) {
-        assert_has(&report, &format!("damaged: \"{key}\" in database 0"));
+    for number in lost {
+        // The filter may send the look for the new name into the damaged block. Only RENAME is left out then.
+        let is_halfway = ask(&mut client, &format!("LINDEX via:{number} 0")) == "b";
+        for name in [if is_halfway { "via" } else { "from" }, "to"] {
+            assert_has(&report, &format!("damaged: \"{name}:{number}\" in database 0"));
+        }
     }
 }
 
