@@ -85,7 +85,7 @@ pub(super) fn check_growth(
 /// For a command that writes at offsets of a string: the byte behind the last that it writes. A few words may ask for any size, and a
 /// write near the front adds nothing. The handler reports an offset that is malformed or beyond any string.
 #[expect(clippy::wildcard_enum_match_arm, reason = "other commands name no offset of a string")]
-fn written_end(command: DataCommand, args: &Args<'_>) -> Option<u64> {
+pub(crate) fn written_end(command: DataCommand, args: &Args<'_>) -> Option<u64> {
     let number = |word: &[u8]| u64::try_from(parse_i64(word)?).ok();
     let field_end = |at: usize| {
         let (bits, offset) = (number(args.get(at + 1)?.get(1..)?)?, args.get(at + 2)?);

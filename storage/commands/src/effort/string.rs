@@ -1,10 +1,10 @@
 //! Estimates for strings and bitmaps.
 
-use super::request::{EstimatedRequest, count_at};
+use super::request::EstimatedRequest;
 use super::size::{BYTES_PER_STEP, COMPRESSED_BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
 use crate::bitmap::range::picked_bytes;
+use crate::growth::written_end;
 use simurgh_protocol::command::DataCommand;
-use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::shared_bytes::SharedBytes;
 use simurgh_values::string::StoredString;
 
@@ -67,26 +67,9 @@ pub(super) fn growth(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
 }
 
 /// About the length that the string needs for this write.
-#[expect(clippy::wildcard_enum_match_arm, reason = "only these commands have this effort")]
 fn end_of_write(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
-    let args = request.args;
-    match request.command {
-        DataCommand::Append => length(request, 1)?.checked_add(args.at(2).len()),
-        DataCommand::Setrange => count_at(&args, 2)?.checked_add(args.at(3).len()),
-        DataCommand::Setbit => Some(count_at(&args, 2)? / 8 + 1),
-        DataCommand::Bitfield => {
-            let writes = (2..args.len()).filter(|at| args.is(*at, "SET") || args.is(*at, "INCRBY"));
-            writes.filter_map(|at| end_of_field(args.get(at + 1)?, args.get(at + 2)?)).max()
-        }
-        _ => None,
+    if request.command == DataCommand::Append {
+        return length(request, 1)?.checked_add(request.args.at(2).len());
     }
-}
-
-fn end_of_field(encoding: &[u8], offset: &[u8]) -> Option<usize> {
-    let width = parse_i64(encoding.get(1..)?)?;
-    let start = match offset.strip_prefix(b"#") {
-        Some(number) => parse_i64(number)?.checked_mul(width)?,
-        None => parse_i64(offset)?,
-    };
-    Some(usize::try_from(start.checked_add(width)?).ok()?.div_ceil(8))
+    written_end(request.command, &request.args)?.try_into().ok()
 }
