@@ -28,9 +28,13 @@ pub enum ValueNeed {
     Draws,
     /// The pages of one step of a scan.
     Cursor,
+    /// The front of a string, as far as a number can reach.
+    Number,
     /// All pages of the keys that the command reads.
     AllPages,
-    /// The same. Of a key beyond memory, only the pages that could have the members of the smallest key.
+    /// The same, but no page of a key beyond memory. The handler reads those by itself, and keeps only its result.
+    OnePass,
+    /// As `OnePass`. If the smallest key has few members, the pages that could have them are loaded.
     Intersection,
     /// The same with the members of the first key.
     Difference,
@@ -47,6 +51,13 @@ impl ValueNeed {
     pub fn is_head_enough(self, args: &Args<'_>) -> bool {
         matches!(self, Self::Nothing | Self::Head)
             || (self == Self::ValueByOption && !has_option(args, &["GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"]))
+    }
+
+    /// Whether the handler of this request can do without the pages of a key beyond memory.
+    #[must_use]
+    pub fn is_one_pass(self, args: &Args<'_>) -> bool {
+        matches!(self, Self::OnePass | Self::Intersection | Self::Difference)
+            || (self == Self::ValueByOption && !has_option(args, &["GET"]))
     }
 
     /// Whether this request does the same to its keys whatever they hold.

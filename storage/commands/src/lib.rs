@@ -23,6 +23,7 @@ mod keyspace_tests;
 pub mod list;
 pub mod object;
 pub mod pages;
+mod pass;
 mod pick;
 pub mod plugin;
 pub mod residence;

@@ -12,13 +12,13 @@ fn element(number: usize) -> String {
 }
 
 /// A server with an engine, whose collections of 4 MB are cold and twice its `maxmemory`, and one that has the same in memory.
-struct Pair {
-    clients: [TestClient; 2],
+pub(super) struct Pair {
+    pub(super) clients: [TestClient; 2],
     servers: [Server; 2],
 }
 
 impl Pair {
-    fn new(command: impl Fn(usize) -> String) -> Self {
+    pub(super) fn new(command: impl Fn(usize) -> String) -> Self {
         let ((cold, client), plain) = (start_engine(&[]), start(&["--enable-debug-command", "yes"]));
         let mut pair = Self { clients: [client, connect(&plain)], servers: [cold, plain] };
         pair.clients.iter_mut().for_each(|client| _ = for_each(client, ELEMENTS, &command));
@@ -28,7 +28,7 @@ impl Pair {
 
     /// Runs a command on cold keys. Returns the reply, which both servers must give.
     #[track_caller]
-    fn ask(&mut self, command: &str) -> String {
+    pub(super) fn ask(&mut self, command: &str) -> String {
         cool(&mut self.clients[0]);
         let [cold, plain] = self.clients.each_mut().map(|client| ask(client, command));
         assert_eq!(cold, plain, "{command:.60}");
@@ -36,7 +36,7 @@ impl Pair {
     }
 
     #[track_caller]
-    fn assert_equal_after_restart(mut self) {
+    pub(super) fn assert_equal_after_restart(mut self) {
         assert_eq!(ask(&mut restart(&mut self.servers[0]), "DEBUG DIGEST"), ask(&mut self.clients[1], "DEBUG DIGEST"));
     }
 }

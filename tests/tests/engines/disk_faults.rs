@@ -50,7 +50,7 @@ fn a_stop_is_refused_while_the_log_cannot_be_written() {
 }
 
 /// Flips a bit wherever a file below `folder` has the mark. Returns how many files do.
-fn damage(folder: &Path, mark: &[u8]) -> usize {
+pub(super) fn damage(folder: &Path, mark: &[u8]) -> usize {
     let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let flip = |path: PathBuf| {
         let mut bytes = std::fs::read(&path).unwrap();

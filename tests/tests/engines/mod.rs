@@ -13,6 +13,7 @@ mod max_size;
 mod memory;
 mod overwrites;
 mod pages;
+mod passes;
 mod quotas;
 mod replication;
 mod search;

@@ -24,7 +24,7 @@ mod tests;
 pub use add::geoadd;
 pub use read::{geodist, geohash, geopos};
 pub use search::{georadius, georadius_ro, georadiusbymember, georadiusbymember_ro, geosearch, geosearchstore};
-pub(super) use search::{members_searched, touch_searched};
+pub(super) use search::{members_in_boxes, members_searched, touch_searched};
 
 use hash::Coordinates;
 use simurgh_protocol::number::parse_f64;

@@ -3,8 +3,11 @@
 use super::expired::forget_read;
 use super::field_clock;
 use crate::context::Context;
+use crate::pass::Pass;
+use simurgh_keyspace::cold::LoadError;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::hash::{Hash, HashRow};
+use simurgh_values::paged::{ElementType, PageTree};
 
 /// Answers a field's value, or null without the field.
 pub(super) fn reply_value(reply: &mut Reply, row: Option<HashRow<'_>>) {
@@ -64,13 +67,39 @@ pub fn hvals(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 
 fn list(cx: &mut Context<'_>, args: &Args<'_>, write: impl Fn(HashRow<'_>, &mut Reply)) -> Result<(), CommandError> {
     let (key, now_ms) = (cx.first_key(args), field_clock(cx));
+    let pass = Pass::over(cx, std::iter::once(key.bytes));
     let (hash, reply) = cx.look::<Hash>(&key)?;
     let Some(hash) = hash else {
         reply.array(0);
         return Ok(());
     };
+    if let Some((pass, tree)) = pass.zip(hash.pages()) {
+        return list_in_pass(&pass, tree, now_ms, reply, &write).map_err(|error| cx.fail_to_load(error));
+    }
     reply.array(hash.live_len(now_ms));
     hash.each_live(now_ms, |row| write(row, reply));
+    Ok(())
+}
+
+fn list_in_pass(
+    pass: &Pass<'_>,
+    tree: &PageTree,
+    now_ms: i64,
+    reply: &mut Reply,
+    write: &dyn Fn(HashRow<'_>, &mut Reply),
+) -> Result<(), LoadError> {
+    // The client's own buffer would keep its room after a refusal.
+    let mut part = reply.for_part();
+    let mut count = 0;
+    pass.reader(ElementType::Hash, tree).each_row(&mut |row| {
+        if row.is_live(now_ms) {
+            write(row, &mut part);
+            count += 1;
+        }
+        pass.check_kept(part.len()).map(|()| !part.is_stopped())
+    })?;
+    reply.array(count);
+    reply.append(&part);
     Ok(())
 }
 

@@ -12,6 +12,7 @@ mod request;
 mod sorted_set;
 mod stream;
 mod string;
+mod whole;
 
 pub use request::{PageRequest, PageTerms};
 
@@ -40,9 +41,8 @@ impl PageRequest<'_> {
 
     fn touch_by_need(&self, collection: &Collection, tree: &PageTree) -> Option<()> {
         let (needs, args) = (self.command.spec().needs, &self.args);
-        if needs == ValueNeed::AllPages || probes::is_probing(needs) {
-            let is_probed = probes::is_probing(needs) && tree.is_too_large_to_keep();
-            return (!self.overwrites_key() && !is_probed).then(|| tree.touch_all());
+        if needs == ValueNeed::AllPages || needs.is_one_pass(args) {
+            return (!self.overwrites_key()).then(|| self.touch_whole(collection, tree));
         }
         let Command::Data(command) = self.command else { return None };
         match (needs, collection) {

@@ -1,13 +1,15 @@
 //! The pages of an intersection or a difference. Its handler walks one key, and looks each member up in the others.
 //!
 //! Which pages those are depends on a second key, so they are read with the shards held. Only a key beyond memory is left for that.
+//! A few pages are loaded here, so that the next such request finds them in memory. The handler's pass reads all others.
 
 use super::PageRequest;
 use crate::context::Context;
-use simurgh_keyspace::cold::{LoadError, Need};
+use simurgh_keyspace::cold::LoadError;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, ValueNeed, each_key};
 use simurgh_values::collection::Collection;
+use simurgh_values::paged::{PageSizes, PageTree};
 use simurgh_values::primitives::key_hash::Key;
 
 pub(crate) fn is_probing(needs: ValueNeed) -> bool {
@@ -29,10 +31,21 @@ pub(crate) fn load(cx: &mut Context<'_>, command: Command, args: &Args<'_>) -> R
     let candidates = if command.spec().needs == ValueNeed::Difference { &sources[..1] } else { &sources[..] };
     let length = |key: &&Key<'_>| cx.database_of(key).get(key).and_then(|entry| Some(entry.collection()?.len()));
     let Some(walked) = candidates.iter().min_by_key(length) else { return Ok(()) };
-    cx.database_of(walked).load(walked, if terms.is_repeating { Need::ValueAtAnySize } else { Need::Value })?;
+    let count = cx.database_of(walked).get(walked).and_then(|entry| Some(entry.collection()?.len())).unwrap_or(0);
+    let bytes = (count as u64).saturating_mul(PageSizes::USUAL.leaf_bytes as u64);
+    for key in &sources {
+        let is_costly =
+            |tree: &PageTree| tree.should_not_keep(bytes) || (key.bytes == walked.bytes && !tree.is_whole());
+        if cx.database_of(key).with_pages(key, |_, tree| is_costly(tree)) == Some(true) {
+            return Ok(());
+        }
+    }
     let members = cx.database_of(walked).get(walked).and_then(|entry| members_of(&*entry.collection()?));
     let look = |value: &Collection| members.iter().flatten().for_each(|member| look_up(value, member));
-    sources.iter().try_for_each(|key| cx.database_of(key).load_pages(key, terms.is_repeating, &look))
+    sources.iter().try_for_each(|key| match cx.database_of(key).load_pages(key, false, &look) {
+        Err(LoadError::TooLarge { .. }) => Ok(()),
+        loaded => loaded,
+    })
 }
 
 /// `None` for a type that the handler refuses.

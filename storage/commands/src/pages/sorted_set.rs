@@ -25,8 +25,10 @@ pub(super) fn touch(request: &PageRequest<'_>, command: DataCommand, set: &Sorte
         }
         ValueNeed::Range if request.overwrites_key() => None,
         ValueNeed::Range if command.spec().docs.group == "geo" => {
-            geo::members_searched(command, args, set)?;
-            (!tree.is_blocked()).then(|| geo::touch_searched(command, args, set))?
+            let members = geo::members_in_boxes(command, args, set)? as u64;
+            let bytes = members.saturating_mul(tree.stored_bytes() / tree.len().max(1) as u64);
+            // The handler's pass reads the members of a wide area.
+            (!tree.is_blocked() && !tree.should_not_keep(bytes)).then(|| geo::touch_searched(command, args, set))?
         }
         ValueNeed::Range => touch_range(command, args, set, tree),
         _ => None,

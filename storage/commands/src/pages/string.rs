@@ -13,10 +13,13 @@ use std::ops::Range;
 #[expect(clippy::wildcard_enum_match_arm, reason = "the rows tell the other commands apart")]
 impl PageRequest<'_> {
     pub(super) fn touch_string(&self, string: &PagedString, tree: &PageTree) {
+        if !self.takes_string() {
+            return;
+        }
         let scanned = match self.command {
             Command::Data(DataCommand::Bitcount) => picked_bytes(&self.args, 2, string.text_length()),
             Command::Data(DataCommand::Bitpos) => picked_bytes(&self.args, 3, string.text_length()),
-            _ => self.only_compares().then(|| 0..string.text_length()),
+            _ => self.command.spec().needs.is_one_pass(&self.args).then(|| 0..string.text_length()),
         };
         // These read the other pages of a long range by themselves, and keep none.
         let kept = scanned.filter(|range| !tree.should_not_keep(range.len() as u64));
@@ -32,11 +35,9 @@ impl PageRequest<'_> {
         self.copied_ranges(length).iter().map(|range| range.end.min(length).saturating_sub(range.start)).sum()
     }
 
-    /// Whether the handler needs the old value only for a comparison or a digest.
-    fn only_compares(&self) -> bool {
-        let answers_old = || (3..self.args.len()).any(|at| self.args.is(at, "GET"));
-        matches!(self.command, Command::Data(DataCommand::Delex | DataCommand::Delifeq | DataCommand::Digest))
-            || (self.command == Command::Data(DataCommand::Set) && !answers_old())
+    /// The other commands answer WRONGTYPE.
+    fn takes_string(&self) -> bool {
+        matches!(self.command.spec().docs.group, "string" | "bitmap" | "generic")
     }
 
     fn copied_ranges(&self, length: usize) -> Vec<Range<usize>> {
@@ -44,9 +45,8 @@ impl PageRequest<'_> {
         let reads_all = matches!(spec.needs, ValueNeed::AllPages | ValueNeed::ValueByOption) && !self.overwrites_key();
         let from = |first: Option<usize>, bytes: usize| first.map(|first| first..first.saturating_add(bytes));
         let only = match self.command {
-            _ if !matches!(spec.docs.group, "string" | "bitmap" | "generic") => None,
-            _ if self.only_compares() => None,
-            Command::Data(DataCommand::Incrbyfloat | DataCommand::Increx) => Some(0..length.min(FLOAT_BYTES)),
+            _ if !self.takes_string() || spec.needs.is_one_pass(args) => None,
+            _ if spec.needs == ValueNeed::Number => Some(0..length.min(FLOAT_BYTES)),
             _ if reads_all => Some(0..length),
             Command::Data(DataCommand::Bitfield | DataCommand::BitfieldRo) => return used_bytes(args),
             Command::Data(DataCommand::Getbit | DataCommand::Setbit) => from(count_at(args, 2).map(|bit| bit / 8), 1),

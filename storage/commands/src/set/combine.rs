@@ -4,6 +4,10 @@
 
 use super::sources::with_sets;
 use crate::context::Context;
+use crate::effort::request::all_if_zero;
+use crate::pass::Pass;
+use crate::sorted_set::{Aggregate, CombineOperation, CombineSource};
+use simurgh_keyspace::cold::LoadError;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::packed::listpack::Item;
@@ -20,8 +24,29 @@ const ASKED_MAX: usize = 8;
 /// Takes a member; whether it wants another.
 type With<'w> = dyn FnMut(Item<'_>) -> bool + 'w;
 
-/// One of the three, for all members that it finds.
-type Combine = fn(&[Option<&Set>], &KeyHasher, &mut With<'_>);
+fn sources_of<'s>(sets: &[Option<&'s Set>]) -> Vec<CombineSource<'s>> {
+    sets.iter().map(|set| set.map_or(CombineSource::Absent, CombineSource::Plain)).collect()
+}
+
+/// Calls `with` for the members of the result. With a pass, it is first called when all reads have succeeded.
+pub(super) fn combine(
+    operation: CombineOperation,
+    sets: &[Option<&Set>],
+    pass: Option<&Pass<'_>>,
+    hasher: &KeyHasher,
+    with: &mut With<'_>,
+) -> Result<(), LoadError> {
+    match (operation, pass) {
+        (CombineOperation::Union, _) => unite(sets, hasher, with),
+        (_, Some(pass)) => {
+            let members = operation.members_in_pass(pass, &sources_of(sets), &[], Aggregate::Sum)?;
+            members.iter().all(|(member, _)| with(Item::Bytes(member)));
+        }
+        (CombineOperation::Intersection, None) => intersect(sets, with),
+        (CombineOperation::Difference, None) => subtract(sets, hasher, with),
+    }
+    Ok(())
+}
 
 /// The sets that are there, each once, in order.
 fn distinct<'s>(sets: &[Option<&'s Set>]) -> Vec<&'s Set> {
@@ -43,7 +68,7 @@ pub(super) fn by_size<'s>(sets: &[Option<&'s Set>]) -> Option<Vec<&'s Set>> {
 }
 
 /// The members of all sets, in the order of the smallest.
-pub(super) fn intersect(sets: &[Option<&Set>], _: &KeyHasher, with: &mut With<'_>) {
+fn intersect(sets: &[Option<&Set>], with: &mut With<'_>) {
     let Some(sets) = by_size(sets) else { return };
     let [smallest, others @ ..] = &sets[..] else { return };
     for item in smallest.iter() {
@@ -86,17 +111,13 @@ fn unite(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
 
 /// Whether the first set's members are best asked of each other set, as Redis weighs it; else the others' members are gathered.
 pub(super) fn is_asking_cheaper(sets: &[Option<&Set>]) -> bool {
-    // Of such a set, only the pages of the first set's members are in memory.
-    if sets.iter().flatten().any(|set| set.pages().is_some_and(|tree| !tree.is_whole())) {
-        return true;
-    }
     let lengths: Vec<usize> = sets.iter().flatten().map(|set| set.len()).collect();
     let asking = lengths.first().copied().unwrap_or(0).saturating_mul(lengths.len()) / 2;
     asking <= lengths.iter().fold(0, |sum, length| sum.saturating_add(*length))
 }
 
 /// The members of the first set that no other has, in its order.
-pub(super) fn subtract(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
+fn subtract(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
     let [Some(first), others @ ..] = sets else { return };
     if others.iter().flatten().any(|other| std::ptr::eq(*other, *first)) {
         return;
@@ -123,32 +144,33 @@ pub(super) fn subtract(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut Wit
     }
 }
 
-/// Replies with all members that `combine` finds.
-fn reply_members(cx: &mut Context<'_>, args: &Args<'_>, combine: Combine) -> Result<(), CommandError> {
-    with_sets(cx, args.from(1), |cx, sets| {
+/// Replies with all members of the result.
+fn reply_members(cx: &mut Context<'_>, args: &Args<'_>, operation: CombineOperation) -> Result<(), CommandError> {
+    with_sets(cx, args.from(1), |cx, sets, pass| {
         let (mark, mut count) = (cx.reply.open_array(), 0);
-        combine(sets, &cx.layout.hasher, &mut |item| {
+        combine(operation, sets, pass, &cx.layout.hasher, &mut |item| {
             item.write_to(cx.reply);
             count += 1;
             true
-        });
+        })?;
         cx.reply.close_set(mark, count);
+        Ok(())
     })
 }
 
 /// `SINTER key [key ...]`: the members that all have.
 pub fn sinter(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    reply_members(cx, args, intersect)
+    reply_members(cx, args, CombineOperation::Intersection)
 }
 
 /// `SUNION key [key ...]`: the members that any has.
 pub fn sunion(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    reply_members(cx, args, unite)
+    reply_members(cx, args, CombineOperation::Union)
 }
 
 /// `SDIFF key [key ...]`: the members that only the first has.
 pub fn sdiff(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    reply_members(cx, args, subtract)
+    reply_members(cx, args, CombineOperation::Difference)
 }
 
 /// Where the options of a counting command begin, behind a number of keys and the keys.
@@ -159,8 +181,8 @@ fn options_at(args: &Args<'_>) -> Result<usize, CommandError> {
     end.ok_or(CommandError::Text("ERR Number of keys can't be greater than number of args"))
 }
 
-/// Replies with the number of members that `combine` finds, up to the limit.
-fn reply_count(cx: &mut Context<'_>, args: &Args<'_>, has_approx: bool, combine: Combine) -> Result<(), CommandError> {
+/// Replies with the number of members in the result, up to the limit.
+fn reply_count(cx: &mut Context<'_>, args: &Args<'_>, operation: CombineOperation) -> Result<(), CommandError> {
     let end = options_at(args)?;
     let (mut limit, mut index) = (0, end);
     while index < args.len() {
@@ -168,19 +190,22 @@ fn reply_count(cx: &mut Context<'_>, args: &Args<'_>, has_approx: bool, combine:
             let number = parse_i64(args.at(index + 1)).and_then(|number| usize::try_from(number).ok());
             limit = number.ok_or(CommandError::Text("ERR LIMIT can't be negative"))?;
             index += 2;
-        } else if has_approx && args.is(index, "APPROX") {
+        } else if operation == CombineOperation::Union && args.is(index, "APPROX") {
             index += 1;
         } else {
             return Err(CommandError::Syntax);
         }
     }
-    let count = with_sets(cx, args.from(2).take(end - 2), |cx, sets| {
+    let count = with_sets(cx, args.from(2).take(end - 2), |cx, sets, pass| {
+        if let Some(pass) = pass {
+            return operation.count_in_pass(pass, &sources_of(sets), all_if_zero(limit));
+        }
         let mut count = 0;
-        combine(sets, &cx.layout.hasher, &mut |_| {
+        combine(operation, sets, None, &cx.layout.hasher, &mut |_| {
             count += 1;
             count != limit
-        });
-        count
+        })?;
+        Ok(count)
     })?;
     cx.reply.count(count);
     Ok(())
@@ -188,15 +213,15 @@ fn reply_count(cx: &mut Context<'_>, args: &Args<'_>, has_approx: bool, combine:
 
 /// `SINTERCARD numkeys key [key ...] [LIMIT limit]`: how many members all have.
 pub fn sintercard(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    reply_count(cx, args, false, intersect)
+    reply_count(cx, args, CombineOperation::Intersection)
 }
 
 /// `SUNIONCARD numkeys key [key ...] [APPROX] [LIMIT limit]`: how many members any has. What may be approximate is exact here.
 pub fn sunioncard(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    reply_count(cx, args, true, unite)
+    reply_count(cx, args, CombineOperation::Union)
 }
 
 /// `SDIFFCARD numkeys key [key ...] [LIMIT limit]`: how many members only the first has.
 pub fn sdiffcard(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    reply_count(cx, args, false, subtract)
+    reply_count(cx, args, CombineOperation::Difference)
 }

@@ -4,10 +4,13 @@
 //! An intersection whose smallest source is a listpack starts as a listpack, and becomes an intset at the end if it
 //! can.
 
-use super::combine::{by_size, intersect, is_asking_cheaper, subtract};
+use super::combine::{by_size, combine, is_asking_cheaper};
 use super::limits_of;
 use super::sources::with_sets;
 use crate::context::Context;
+use crate::pass::Pass;
+use crate::sorted_set::CombineOperation;
+use simurgh_keyspace::cold::LoadError;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::Collection;
@@ -15,12 +18,12 @@ use simurgh_values::packed::listpack::{Item, Listpack};
 use simurgh_values::set::probe::Probe;
 use simurgh_values::set::{Set, SetLimits, SetShape};
 
-type Build = fn(&[Option<&Set>], &SetLimits<'_>) -> Set;
+type Build = fn(&[Option<&Set>], Option<&Pass<'_>>, &SetLimits<'_>) -> Result<Set, LoadError>;
 
 /// Stores the result of `build` and emits `event`.
 fn store(cx: &mut Context<'_>, args: &Args<'_>, build: Build, event: &'static str) -> Result<(), CommandError> {
     let (to, limits) = (cx.first_key(args), limits_of(cx));
-    let set = with_sets(cx, args.from(2), |_, sets| build(sets, &limits))?;
+    let set = with_sets(cx, args.from(2), |_, sets, pass| build(sets, pass, &limits))?;
     let count = set.len();
     if cx.replace(&to, Collection::Set(set)) {
         cx.changed(&to);
@@ -51,51 +54,55 @@ fn filter_large(source: &Set, limits: &SetLimits<'_>, keep: impl Fn(Probe<'_>) -
     Some(result)
 }
 
-fn intersection(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
+fn intersection(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimits<'_>) -> Result<Set, LoadError> {
     let ordered = by_size(sets).unwrap_or_default();
-    let [smallest, others @ ..] = &ordered[..] else { return Set::default() };
-    if let Some(result) = filter_large(smallest, limits, |mut probe| others.iter().all(|set| probe.is_in(set))) {
-        return result;
+    let [smallest, others @ ..] = &ordered[..] else { return Ok(Set::default()) };
+    if pass.is_none()
+        && let Some(result) = filter_large(smallest, limits, |mut probe| others.iter().all(|set| probe.is_in(set)))
+    {
+        return Ok(result);
     }
     let mut result = match smallest.shape() {
         SetShape::Packed(_) => Set::of_listpack(Listpack::new()),
         SetShape::Ints(_) | SetShape::Table(_) | SetShape::Paged(_) => Set::default(),
     };
-    intersect(sets, limits.hasher, &mut |item| {
+    combine(CombineOperation::Intersection, sets, pass, limits.hasher, &mut |item| {
         result.insert(item, limits);
         true
-    });
+    })?;
     result.make_ints(limits);
-    result
+    Ok(result)
 }
 
-fn union(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
-    let Some(largest) = sets.iter().flatten().max_by_key(|set| set.len()) else { return Set::default() };
+fn union(sets: &[Option<&Set>], _: Option<&Pass<'_>>, limits: &SetLimits<'_>) -> Result<Set, LoadError> {
+    let Some(largest) = sets.iter().flatten().max_by_key(|set| set.len()) else { return Ok(Set::default()) };
     let mut result = filter_large(largest, limits, |_| true).unwrap_or_default();
     let has_largest = !result.is_empty();
     let others = sets.iter().flatten().filter(|set| !(has_largest && std::ptr::eq(**set, *largest)));
     for item in others.flat_map(|set| set.iter()) {
         result.insert(item, limits);
     }
-    result
+    Ok(result)
 }
 
-fn difference(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
+fn difference(sets: &[Option<&Set>], pass: Option<&Pass<'_>>, limits: &SetLimits<'_>) -> Result<Set, LoadError> {
     let mut result = Set::default();
-    let [Some(first), others @ ..] = sets else { return result };
-    if is_asking_cheaper(sets) {
+    let [Some(first), others @ ..] = sets else { return Ok(result) };
+    if pass.is_some() || is_asking_cheaper(sets) {
         let others: Vec<&Set> = others.iter().flatten().copied().collect();
         if others.iter().any(|other| std::ptr::eq(*other, *first)) {
-            return result;
+            return Ok(result);
         }
-        if let Some(result) = filter_large(first, limits, |mut probe| !others.iter().any(|set| probe.is_in(set))) {
-            return result;
+        if pass.is_none()
+            && let Some(result) = filter_large(first, limits, |mut probe| !others.iter().any(|set| probe.is_in(set)))
+        {
+            return Ok(result);
         }
-        subtract(sets, limits.hasher, &mut |item| {
+        combine(CombineOperation::Difference, sets, pass, limits.hasher, &mut |item| {
             result.insert(item, limits);
             true
-        });
-        return result;
+        })?;
+        return Ok(result);
     }
     for item in first.iter() {
         result.insert(item, limits);
@@ -106,7 +113,7 @@ fn difference(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
             break;
         }
     }
-    result
+    Ok(result)
 }
 
 /// `SINTERSTORE destination key [key ...]`: how many members all have.

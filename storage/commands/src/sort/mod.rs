@@ -5,6 +5,7 @@
 //! list. If hash fields were used, the outcome is recorded instead, because fields can expire. So it is after BY with
 //! ALPHA, whose ties Redis and Valkey leave in another order.
 
+mod batches;
 mod lookup;
 mod options;
 mod order;
@@ -13,8 +14,10 @@ mod pattern;
 mod tests;
 
 use crate::context::Context;
+use crate::pass::Pass;
 use lookup::PatternValues;
 use options::SortOptions;
+use order::Weighed;
 use pattern::SortPattern;
 use simurgh_keyspace::notify::Class;
 use simurgh_protocol::command::Origin;
@@ -23,6 +26,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_values::collection::Collection;
 use simurgh_values::list::{List, ListEnd, ListLimit};
 use simurgh_values::packed::listpack::Item;
+use simurgh_values::paged::ElementType;
 use simurgh_values::primitives::key_hash::Key;
 use std::ops::Range;
 
@@ -43,10 +47,15 @@ pub fn sort_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     run(cx, args, &options)
 }
 
+/// Whether a request keeps all `length` elements, and can have no error that Redis would answer.
+pub(crate) fn keeps_all(args: &Args<'_>, length: usize) -> bool {
+    SortOptions::parse(args, true).is_ok_and(|options| !options.is_numeric() && options.range(length).len() == length)
+}
+
 fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let picked = &pick(cx, &key, options)?;
-    options.get.iter().try_for_each(|pattern| pattern.load(cx, picked))?;
+    options.get.iter().try_for_each(|pattern| pattern.load(cx, picked).map(drop))?;
     match options.store {
         Some(destination) => store(cx, &cx.key(destination), picked, options)?,
         None => answer(cx, picked, options),
@@ -57,40 +66,53 @@ fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Resu
 /// The elements that LIMIT picks, in the order asked for.
 fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Result<Vec<Vec<u8>>, CommandError> {
     let must_repeat = options.store.is_some() || cx.origin == Origin::Script;
+    let pass = Pass::over(cx, std::iter::once(key.bytes));
     let Some(entry) = cx.read(key) else { return Ok(Vec::new()) };
     let collection = entry.collection().ok_or(CommandError::WrongType)?;
+    let of = match *collection {
+        Collection::List(_) => ElementType::List,
+        Collection::Set(_) => ElementType::Set,
+        Collection::SortedSet(_) => ElementType::SortedSet,
+        Collection::Hash(_) | Collection::Stream(_) | Collection::Extension(_) => return Err(CommandError::WrongType),
+    };
     let (length, picked) = (collection.len(), options.range(collection.len()));
     // A set's own order would differ between two runs of a script, or in a replay.
-    let needs_order = must_repeat && matches!(*collection, Collection::Set(_));
-    if options.is_unsorted() && !needs_order {
-        return elements(&collection, picked, options.is_descending);
+    if options.is_unsorted() && !(must_repeat && of == ElementType::Set) {
+        // A set has no order to be reversed.
+        let is_reversed = options.is_descending && of != ElementType::Set;
+        let ranks = if is_reversed { length - picked.end..length - picked.start } else { picked };
+        let copied = match pass.zip(collection.pages()) {
+            Some((pass, tree)) => batches::copy(&pass, &mut pass.reader(of, tree), ranks),
+            None => Ok(elements(&collection, ranks)),
+        };
+        let mut copies = copied.map_err(|error| cx.fail_to_load(error))?;
+        if is_reversed {
+            copies.reverse();
+        }
+        return Ok(copies);
     }
-    let all = elements(&collection, 0..length, false)?;
-    options.by.iter().try_for_each(|pattern| pattern.load(cx, &all))?;
-    let mut sorted =
-        if options.is_unsorted() { order::by_text(all, options.is_descending) } else { order::sort(cx, all, options)? };
-    sorted.truncate(picked.end);
-    sorted.drain(..picked.start);
-    Ok(sorted)
+    // A frozen tree does not borrow the context, which the weights need.
+    if let Some((pass, tree)) = pass.and_then(|pass| Some((pass, collection.pages()?.freeze()))) {
+        return batches::sort(cx, &pass, &mut pass.reader(of, &tree), length, options);
+    }
+    let all = elements(&collection, 0..length);
+    options.by.iter().try_for_each(|pattern| pattern.load(cx, &all).map(drop))?;
+    let mut weighed = Weighed::new(cx, all, options)?;
+    weighed.keep(picked, options);
+    Ok(weighed.elements)
 }
 
-/// Copies the elements of these ranks in the collection's own order, or in the reverse one.
-fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> Result<Vec<Vec<u8>>, CommandError> {
+/// Copies the elements of these ranks in the collection's own order.
+fn elements(collection: &Collection, ranks: Range<usize>) -> Vec<Vec<u8>> {
     let mut copies = Vec::with_capacity(ranks.len());
     let mut copy = |item: Item<'_>| copies.push(item.to_vec());
-    // A set has no order to be reversed.
-    let is_reversed = is_reversed && !matches!(collection, Collection::Set(_));
-    let ranks = if is_reversed { collection.len() - ranks.end..collection.len() - ranks.start } else { ranks };
     match collection {
         Collection::List(list) => list.for_each_from(ranks.start, ListEnd::Back, ranks.len(), copy),
         Collection::SortedSet(set) => set.members(ranks).for_each(|(member, _)| copy(member)),
         Collection::Set(set) => set.iter().skip(ranks.start).take(ranks.len()).for_each(copy),
-        Collection::Hash(_) | Collection::Stream(_) | Collection::Extension(_) => return Err(CommandError::WrongType),
+        Collection::Hash(_) | Collection::Stream(_) | Collection::Extension(_) => {}
     }
-    if is_reversed {
-        copies.reverse();
-    }
-    Ok(copies)
+    copies
 }
 
 /// Answers with the elements, or with what GET finds for each.

@@ -68,6 +68,11 @@ impl<'a> SortOptions<'a> {
         self.by.as_ref().is_some_and(|pattern| !pattern.has_place())
     }
 
+    /// Whether the weights are numbers, so that a text among them is an error.
+    pub fn is_numeric(&self) -> bool {
+        !self.is_alphabetic && !self.is_unsorted()
+    }
+
     /// The patterns of BY and GET.
     pub fn patterns(&self) -> impl Iterator<Item = &SortPattern<'a>> {
         self.by.iter().chain(&self.get)

@@ -4,6 +4,8 @@
 use crate::context::Context;
 use simurgh_keyspace::cold::Need;
 use simurgh_protocol::CommandError;
+use simurgh_values::collection::{Collection, CollectionKind};
+use simurgh_values::hash::Hash;
 
 /// A pattern, taken apart.
 pub(super) enum SortPattern<'a> {
@@ -41,10 +43,27 @@ impl<'a> SortPattern<'a> {
         matches!(self, Self::Key { field: Some(_), .. })
     }
 
-    /// With a storage engine, loads the keys that the pattern names for these elements.
-    pub fn load(&self, cx: &mut Context<'_>, elements: &[Vec<u8>]) -> Result<(), CommandError> {
-        let (Self::Key { before, after, .. }, Some(_)) = (self, &cx.layout.tier) else { return Ok(()) };
-        elements.iter().try_for_each(|element| cx.load(&cx.key(&[before, &element[..], after].concat()), Need::Value))
+    /// With a storage engine, loads the keys that the pattern names for these elements. Returns those that had no entry before.
+    pub fn load(&self, cx: &mut Context<'_>, elements: &[Vec<u8>]) -> Result<Vec<Vec<u8>>, CommandError> {
+        let (Self::Key { before, after, field }, Some(_)) = (self, &cx.layout.tier) else { return Ok(Vec::new()) };
+        let mut new_keys = Vec::new();
+        for element in elements {
+            let name = [before, &element[..], after].concat();
+            let key = cx.key(&name);
+            let is_new = cx.database_of(&key).get(&key).is_none();
+            if let Some(field) = field {
+                let need = if cx.is_repeating() { Need::ValueAtAnySize } else { Need::Value };
+                let look = |value: &Collection| _ = Hash::of(value).map(|hash| hash.find(field));
+                let database = cx.database_of(&key);
+                let loaded =
+                    database.load_without_pages(&key, need).and_then(|()| database.load_pages(&key, true, &look));
+                loaded.map_err(|error| cx.fail_to_load(error))?;
+            } else {
+                cx.load(&key, Need::Value)?;
+            }
+            new_keys.extend(is_new.then_some(name));
+        }
+        Ok(new_keys)
     }
 }
 

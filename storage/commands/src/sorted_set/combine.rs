@@ -8,7 +8,9 @@ use super::query::{self, Aggregate, AllowedOptions, CombineOptions};
 use super::range::store;
 use super::reply_members;
 use crate::context::Context;
+use crate::pass::Pass;
 use crate::sources;
+use simurgh_keyspace::cold::LoadError;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::format_f64;
 use simurgh_protocol::{Args, CommandError};
@@ -28,11 +30,11 @@ const UNMERGED_MAX: usize = 1 << 16;
 const PROBED_TOGETHER: usize = 16;
 
 /// A member of a result with its score. The text is borrowed, unless it is an integer of a packed source.
-type CombinedMember<'a> = (Cow<'a, [u8]>, f64);
+pub(crate) type CombinedMember<'a> = (Cow<'a, [u8]>, f64);
 
 /// Where members come from.
 #[derive(Clone, Copy)]
-enum CombineSource<'a> {
+pub(crate) enum CombineSource<'a> {
     Absent,
     Sorted(&'a SortedSet),
     Plain(&'a Set),
@@ -50,7 +52,7 @@ impl<'a> CombineSource<'a> {
         }
     }
 
-    fn len(self) -> usize {
+    pub(super) fn len(self) -> usize {
         match self {
             Self::Absent => 0,
             Self::Sorted(set) => set.len(),
@@ -58,7 +60,7 @@ impl<'a> CombineSource<'a> {
         }
     }
 
-    fn members(self) -> Box<dyn Iterator<Item = (Item<'a>, f64)> + 'a> {
+    pub(super) fn members(self) -> Box<dyn Iterator<Item = (Item<'a>, f64)> + 'a> {
         match self {
             Self::Absent => Box::new(std::iter::empty()),
             Self::Sorted(set) => Box::new(set.members(0..set.len())),
@@ -79,7 +81,7 @@ impl<'a> CombineSource<'a> {
         })
     }
 
-    fn score_of(self, probe: &ScoreProbe<'_>) -> Option<f64> {
+    pub(super) fn score_of(self, probe: &ScoreProbe<'_>) -> Option<f64> {
         match self {
             Self::Absent => None,
             Self::Sorted(set) => probe.score_in(set),
@@ -88,7 +90,7 @@ impl<'a> CombineSource<'a> {
     }
 }
 
-fn text<'a>(member: Item<'a>) -> Cow<'a, [u8]> {
+pub(crate) fn text<'a>(member: Item<'a>) -> Cow<'a, [u8]> {
     match member {
         Item::Int(_) => Cow::Owned(member.to_vec()),
         Item::Bytes(bytes) => Cow::Borrowed(bytes),
@@ -97,33 +99,44 @@ fn text<'a>(member: Item<'a>) -> Cow<'a, [u8]> {
 
 /// The operation on the sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum CombineOperation {
+pub(crate) enum CombineOperation {
     Union,
     Intersection,
     Difference,
 }
 
 impl CombineOperation {
+    /// The sources with their weights, in the order in which the operation takes them.
+    pub(super) fn weighted<'a>(self, sources: &[CombineSource<'a>], weights: &[f64]) -> Vec<(CombineSource<'a>, f64)> {
+        let weights = weights.iter().copied().chain(std::iter::repeat(1.0));
+        let mut weighted: Vec<_> = sources.iter().copied().zip(weights).collect();
+        if self != Self::Difference {
+            weighted.sort_by_key(|(source, _)| source.len());
+        }
+        weighted
+    }
+
     /// The members of the result, in order.
-    fn combine<'a>(self, sources: &[CombineSource<'a>], options: &CombineOptions) -> Vec<CombinedMember<'a>> {
-        let mut weighted: Vec<_> = sources.iter().copied().zip(options.weights.iter().copied()).collect();
-        let mut result = match self {
-            Self::Union => {
-                weighted.sort_by_key(|(source, _)| source.len());
-                union(&weighted, options.aggregate)
-            }
-            Self::Intersection => {
-                weighted.sort_by_key(|(source, _)| source.len());
+    fn combine<'a>(
+        self,
+        sources: &[CombineSource<'a>],
+        options: &CombineOptions,
+        pass: Option<&Pass<'_>>,
+    ) -> Result<Vec<CombinedMember<'a>>, LoadError> {
+        let mut result = match (self, pass) {
+            (Self::Union, _) => union(&self.weighted(sources, &options.weights), options.aggregate),
+            (_, Some(pass)) => self.members_in_pass(pass, sources, &options.weights, options.aggregate)?,
+            (Self::Intersection, None) => {
                 let member = |(member, score)| (text(member), score);
-                intersection(&weighted, options.aggregate).map(member).collect()
+                intersection(&self.weighted(sources, &options.weights), options.aggregate).map(member).collect()
             }
-            Self::Difference => difference(sources),
+            (Self::Difference, None) => difference(sources),
         };
         // Not `total_cmp`: a zero below zero is equal to the other. No score is NaN.
         result.sort_by(|(member, score), (other, other_score)| {
             score.partial_cmp(other_score).unwrap_or(Ordering::Equal).then_with(|| member.cmp(other))
         });
-        result
+        Ok(result)
     }
 }
 
@@ -182,24 +195,27 @@ fn with_sources<R>(
     args: &Args<'_>,
     (name, index): (&str, usize),
     allowed: AllowedOptions,
-    with: impl FnOnce(&mut Context<'_>, &[CombineSource<'_>], &CombineOptions) -> R,
+    with: impl FnOnce(&mut Context<'_>, &[CombineSource<'_>], &CombineOptions, Option<&Pass<'_>>) -> Result<R, LoadError>,
 ) -> Result<R, CommandError> {
     let range = query::keys(args, index, name)?;
     let keys = args.from(range.start).take(range.len());
     sources::inspect(cx, keys.clone(), |found| matches!(found, Collection::SortedSet(_) | Collection::Set(_)))?;
     let options = CombineOptions::parse(args, range.end, range.len(), allowed)?;
-    Ok(sources::with_collections(cx, keys, |cx, collections| {
+    let pass = Pass::over(cx, keys.clone());
+    let result = sources::with_collections(cx, keys, |cx, collections| {
         let sources: Vec<_> = collections.iter().copied().map(CombineSource::new).collect();
-        with(cx, &sources, &options)
-    }))
+        with(cx, &sources, &options, pass.as_ref())
+    });
+    result.map_err(|error| cx.fail_to_load(error))
 }
 
 fn answer(cx: &mut Context<'_>, args: &Args<'_>, operation: CombineOperation, name: &str) -> Result<(), CommandError> {
     let allowed = AllowedOptions { weights: operation != CombineOperation::Difference, scores: true, limit: false };
-    with_sources(cx, args, (name, 1), allowed, |cx, sources, options| {
-        let result = operation.combine(sources, options);
+    with_sources(cx, args, (name, 1), allowed, |cx, sources, options, pass| {
+        let result = operation.combine(sources, options, pass)?;
         let members = result.iter().map(|(member, score)| (Item::Bytes(member), *score));
         reply_members(cx.reply, members, options.with_scores);
+        Ok(())
     })
 }
 
@@ -211,8 +227,8 @@ fn combine_and_store(
 ) -> Result<(), CommandError> {
     let allowed = AllowedOptions { weights: operation != CombineOperation::Difference, scores: false, limit: false };
     let limits = limits_of(cx);
-    let (result, aggregate) = with_sources(cx, args, (name, 2), allowed, |_, sources, options| {
-        (SortedSet::of_ordered(&operation.combine(sources, options), &limits), options.aggregate)
+    let (result, aggregate) = with_sources(cx, args, (name, 2), allowed, |_, sources, options, pass| {
+        Ok((SortedSet::of_ordered(&operation.combine(sources, options, pass)?, &limits), options.aggregate))
     })?;
     let key = cx.first_key(args);
     if aggregate == Aggregate::Count {
@@ -268,9 +284,11 @@ pub fn zdiffstore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
 /// `ZINTERCARD numkeys key [key ...] [LIMIT limit]`: the number of members of all, counted up to a limit.
 pub fn zintercard(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let allowed = AllowedOptions { weights: false, scores: false, limit: true };
-    with_sources(cx, args, ("zintercard", 1), allowed, |cx, sources, options| {
-        let mut weighted: Vec<_> = sources.iter().map(|source| (*source, 1.0)).collect();
-        weighted.sort_by_key(|(source, _)| source.len());
-        cx.reply.count(intersection(&weighted, Aggregate::Sum).take(options.limit).count());
-    })
+    let operation = CombineOperation::Intersection;
+    let count = with_sources(cx, args, ("zintercard", 1), allowed, |_, sources, options, pass| match pass {
+        Some(pass) => operation.count_in_pass(pass, sources, options.limit),
+        None => Ok(intersection(&operation.weighted(sources, &[]), Aggregate::Sum).take(options.limit).count()),
+    })?;
+    cx.reply.count(count);
+    Ok(())
 }

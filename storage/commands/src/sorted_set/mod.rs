@@ -15,6 +15,7 @@
 mod add;
 mod combine;
 mod interval;
+mod merge;
 mod pop;
 mod query;
 mod random;
@@ -27,9 +28,10 @@ mod tests;
 
 pub(crate) use add::{ZaddOptions, add_all};
 pub use add::{zadd, zincrby};
-pub(crate) use combine::log_result;
+pub(crate) use combine::{CombineOperation, CombineSource, log_result, text};
 pub use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
 pub use pop::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin};
+pub(crate) use query::Aggregate;
 pub use random::zrandmember;
 pub(crate) use range::{ZrangeQuery, store};
 pub use range::{zrange, zrangebylex, zrangebyscore, zrangestore, zrevrange, zrevrangebylex, zrevrangebyscore};

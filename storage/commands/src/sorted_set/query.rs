@@ -6,7 +6,7 @@ use std::ops::Range;
 
 /// How the scores of a member become one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Aggregate {
+pub(crate) enum Aggregate {
     /// Their sum.
     Sum,
     /// The lowest.

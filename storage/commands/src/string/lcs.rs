@@ -11,6 +11,7 @@
 use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_values::primitives::key_hash::Key;
 
 /// The reply options of LCS.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,22 +48,39 @@ impl LcsOptions {
     }
 }
 
-/// The string under a key, copied; none is empty.
-fn operand(cx: &mut Context<'_>, name: &[u8]) -> Result<Vec<u8>, CommandError> {
-    let key = cx.key(name);
-    let Some(entry) = cx.read(&key) else { return Ok(Vec::new()) };
+/// The length of the string under a key, or 0 without one.
+fn length_of(cx: &mut Context<'_>, key: &Key<'_>) -> Result<usize, CommandError> {
+    let Some(entry) = cx.read(key) else { return Ok(0) };
     let value = entry.string().map_err(|_| CommandError::Text("ERR The specified keys must contain string values"))?;
-    Ok(value.to_vec())
+    Ok(value.text_length())
+}
+
+/// The front of the string under a key, copied.
+fn operand(cx: &mut Context<'_>, key: &Key<'_>, length: usize) -> Result<Vec<u8>, CommandError> {
+    cx.database_of(key).check_copy(key, |_| length)?;
+    let mut text = Vec::with_capacity(length);
+    if let Some(entry) = cx.peek(key) {
+        entry.string()?.each_piece(0..length, |_, piece| {
+            text.extend_from_slice(piece);
+            true
+        })?;
+    }
+    Ok(text)
 }
 
 /// `LCS key1 key2 [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]`: the subsequence, its length, or where it lies.
 pub fn lcs(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (one, other) = (operand(cx, args.at(1))?, operand(cx, args.at(2))?);
+    let keys = [cx.key(args.at(1)), cx.key(args.at(2))];
+    let lengths = [length_of(cx, &keys[0])?, length_of(cx, &keys[1])?];
     let options = LcsOptions::read(args)?;
-    let cells = (one.len() as u128 + 1) * (other.len() as u128 + 1);
+    let cells = (lengths[0] as u128 + 1) * (lengths[1] as u128 + 1);
     if cells * size_of::<u32>() as u128 > u128::from(cx.settings.bulk_max) {
         return Err(CommandError::Text("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"));
     }
+    // Nothing is common with an empty string, so the other one need not fit into memory.
+    let lengths = if lengths.contains(&0) { [0, 0] } else { lengths };
+    let one = operand(cx, &keys[0], lengths[0])?;
+    let other = operand(cx, &keys[1], lengths[1])?;
     if options.length {
         cx.reply.count(common_length(&one, &other));
         return Ok(());

@@ -119,7 +119,8 @@ impl Shard {
         self.resident_keys() == 0
     }
 
-    fn drop_keys<'k>(
+    /// Drops those of these keys in a database that are clean. Returns their number.
+    pub fn drop_keys<'k>(
         &mut self,
         number: usize,
         keys: impl Iterator<Item = &'k [u8]>,

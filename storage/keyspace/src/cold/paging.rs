@@ -54,7 +54,8 @@ impl Tier {
         wanted.decode(read_pieces(view, wanted.home, wanted.page)?).ok_or_else(|| damaged("a page"))
     }
 
-    fn read_page_now(&self, wanted: &WantedPage) -> Result<LoadedPage, Error> {
+    /// Reads a page while its shard is held.
+    pub fn read_page_now(&self, wanted: &WantedPage) -> Result<LoadedPage, Error> {
         self.stalling_reads.fetch_add(1, Relaxed);
         self.read_page(&*self.view(), wanted).inspect_err(|_| _ = self.read_errors.fetch_add(1, Relaxed))
     }

@@ -22,6 +22,7 @@
 //! | `sorting` | sorts the elements of a huge collection in a file |
 //! | `stored` | a tree as the engine has it |
 //! | `walk` | reads all leaves without keeping them |
+//! | `reader` | finds elements for a handler, and keeps only the last pages |
 //! | `form` | a collection that goes over to pages, or comes from them |
 //! | `elements` | the elements of a leaf, as a snapshot writes them |
 //! | `hashed` | the keys of elements that lie in the order of their hashes |
@@ -33,6 +34,7 @@ mod form;
 pub(crate) mod hashed;
 mod leaf;
 mod pin;
+mod reader;
 mod records;
 mod release;
 mod sieve;
@@ -49,6 +51,7 @@ pub use child::{LoadedPage, PageRef, WantedPage};
 pub use elements::{ElementType, write_elements};
 pub use leaf::{Leaf, PageRecord};
 pub use pin::PagePin;
+pub use reader::{PageReader, ReadPage, TakeElement};
 pub use records::PageRecords;
 pub use sieve::{SearchGoal, Sieve, Sifting};
 pub use sorting::{MergeError, RunMerge, SortedRecords, UnsortedRecords};

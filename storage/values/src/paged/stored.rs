@@ -163,11 +163,12 @@ impl Pager {
 /// Another value with the same elements, of which the engine has nothing. All pages must be in memory.
 impl Clone for PageTree {
     fn clone(&self) -> Self {
+        if self.leftovers.is_some() {
+            return crate::sorted_set::leftovers::copy_members(self, &self.pager.source);
+        }
         let (source, root) = (&self.pager.source, self.pager.copy(&self.root, self.height));
         source.note_changed(self.stored_bytes());
-        let mut copy = Self::of_root(self.pager.kind, source, source.new_id(), Ledger::default(), (root, self.height));
-        copy.leftovers.clone_from(&self.leftovers);
-        copy
+        Self::of_root(self.pager.kind, source, source.new_id(), Ledger::default(), (root, self.height))
     }
 }
 

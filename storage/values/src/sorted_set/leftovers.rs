@@ -8,18 +8,19 @@
 //! ```
 
 use super::SortedSet;
-use super::paged::{len, score_in, with_record};
+use super::paged::{len, member_of, score_in, with_record};
 use crate::codec::cursor::Cursor;
 use crate::codec::length::{read_length, write_length};
-use crate::paged::{PageRecord, PageSizes, PageTree, Place, hashed};
+use crate::paged::{ElementType, PageRecord, PageSizes, PageSource, PageTree, Place, hashed};
 use std::ops::Range;
+use std::sync::Arc;
 
 /// A sweep rewrites all pages of names. So it waits until there is a leftover for each so many members.
 const MEMBERS_PER_LEFTOVER: usize = 8;
 /// The names in one step of a sweep. Each may need the page of its twin.
 const NAMES_PER_STEP: usize = 256;
 
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub(crate) struct Leftovers {
     pub count: usize,
     /// A name whose twin would lie outside of these two keys needs no check.
@@ -27,14 +28,30 @@ pub(crate) struct Leftovers {
     highest: Vec<u8>,
 }
 
+/// Whether a key by score lies in a range whose removal has left names behind.
+pub(crate) fn may_be_removed(tree: &PageTree, key: &[u8]) -> bool {
+    tree.leftovers.as_ref().is_some_and(|leftovers| (&leftovers.lowest[..]..=&leftovers.highest[..]).contains(&key))
+}
+
 /// Whether a record by name has no member. Within a plan, a missing page makes it count as a member.
 pub(super) fn is_leftover(tree: &PageTree, record: PageRecord<'_>) -> bool {
-    let Some(Leftovers { lowest, highest, .. }) = tree.leftovers.as_deref() else { return false };
-    with_record(hashed::name_in(&record), score_in(record), |twin| {
-        (&lowest[..]..=&highest[..]).contains(&twin.key)
-            && tree.leaf(Place::Key(twin.key)).is_some()
-            && tree.get(twin.key).is_none()
-    })
+    tree.leftovers.is_some()
+        && with_record(hashed::name_in(&record), score_in(record), |twin| {
+            may_be_removed(tree, twin.key) && tree.leaf(Place::Key(twin.key)).is_some() && tree.get(twin.key).is_none()
+        })
+}
+
+/// A tree with the same members and no leftovers. It needs only the records by score, because the names may not fit into memory.
+pub(crate) fn copy_members(tree: &PageTree, source: &Arc<dyn PageSource>) -> PageTree {
+    let mut copy = PageTree::new(ElementType::SortedSet.tree_kind(), source);
+    let mut members = Vec::with_capacity(len(tree));
+    for record in tree.records(0..len(tree)) {
+        copy.push(record);
+        let (member, score) = member_of(record);
+        members.push((member, score.to_le_bytes()));
+    }
+    copy.push_named(members.iter().map(|(member, score)| PageRecord::new(member, score)));
+    copy
 }
 
 /// Whether removing these ranks leaves their names behind.
@@ -82,6 +99,12 @@ pub struct FoundLeftovers {
 }
 
 impl SortedSet {
+    /// Whether its pages have names that are no members.
+    #[must_use]
+    pub fn has_leftovers(&self) -> bool {
+        self.pages().is_some_and(|tree| tree.leftovers.is_some())
+    }
+
     /// Whether it has so many leftovers that they should be swept.
     #[must_use]
     pub fn needs_sweep(&self) -> bool {

@@ -92,7 +92,7 @@ pub(crate) fn with_record<R>(member: &[u8], score: f64, with: impl FnOnce(PageRe
 }
 
 /// The member and the score in a record by score.
-fn member_of(record: PageRecord<'_>) -> (&[u8], f64) {
+pub(crate) fn member_of(record: PageRecord<'_>) -> (&[u8], f64) {
     let Some(([_, ordered @ ..], member)) = record.key.split_first_chunk::<PREFIX_BYTES>() else { return (b"", 0.0) };
     let ordered = u64::from_be_bytes(*ordered);
     let bits = if ordered & SIGN == 0 { !ordered } else { ordered & !SIGN };
@@ -100,7 +100,7 @@ fn member_of(record: PageRecord<'_>) -> (&[u8], f64) {
 }
 
 /// The score in a record by name.
-pub(super) fn score_in(record: PageRecord<'_>) -> f64 {
+pub(crate) fn score_in(record: PageRecord<'_>) -> f64 {
     record.value.first_chunk().map_or(0.0, |bytes| f64::from_le_bytes(*bytes))
 }
 
