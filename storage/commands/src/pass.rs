@@ -7,6 +7,9 @@ use crate::context::Context;
 use simurgh_keyspace::cold::{LoadError, Tier};
 use simurgh_values::paged::{ElementType, PageReader, PageTree, ReadPage};
 
+/// A result is kept up to this share of `maxmemory` while it may still be refused.
+const TRIAL_SHARE: usize = 8;
+
 pub(crate) struct Pass<'a> {
     tier: &'a Tier,
     read: Box<ReadPage<'a, LoadError>>,
@@ -39,9 +42,42 @@ impl<'a> Pass<'a> {
         PageReader::new(of, tree, &*self.read)
     }
 
+    fn fits(&self, bytes: usize) -> bool {
+        self.large_key.is_none() || self.tier.may_load(bytes as u64)
+    }
+
     /// Refuses a result of so many bytes if it does not fit.
     pub fn check_kept(&self, bytes: usize) -> Result<(), LoadError> {
-        let refused = self.large_key.filter(|_| !self.tier.may_load(bytes as u64));
-        refused.map_or(Ok(()), |key| Err(LoadError::too_large(key, bytes as u64)))
+        if self.fits(bytes) {
+            Ok(())
+        } else {
+            Err(LoadError::too_large(self.large_key.unwrap_or_default(), bytes as u64))
+        }
+    }
+
+    /// Runs `gather` for a result that only grows. A long result is only measured at first, so that a refusal takes little memory.
+    /// If it fits, `gather` runs again, and must begin with an empty result.
+    pub fn gather(
+        &self,
+        gather: &mut dyn FnMut(&mut ResultSize<'_>) -> Result<(), LoadError>,
+    ) -> Result<(), LoadError> {
+        let mut trial = ResultSize { pass: self, bytes: 0, is_trial: true };
+        gather(&mut trial)?;
+        if trial.add(0)? { Ok(()) } else { gather(&mut ResultSize { pass: self, bytes: 0, is_trial: false }) }
+    }
+}
+
+pub(crate) struct ResultSize<'a> {
+    pass: &'a Pass<'a>,
+    bytes: usize,
+    is_trial: bool,
+}
+
+impl ResultSize<'_> {
+    /// Counts a part of the result. Returns whether to keep it.
+    pub fn add(&mut self, bytes: usize) -> Result<bool, LoadError> {
+        self.bytes += bytes;
+        self.pass.check_kept(self.bytes)?;
+        Ok(!self.is_trial || self.pass.fits(self.bytes.saturating_mul(TRIAL_SHARE)))
     }
 }

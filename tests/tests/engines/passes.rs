@@ -44,8 +44,12 @@ fn two_large_keys_are_merged_with_one_read_of_each_page() {
         let pages = info_number(&mut pair.clients[0], "engine_page_reads");
         assert_eq!(pair.ask(command), reply, "{command}");
         let pages = info_number(&mut pair.clients[0], "engine_page_reads") - pages;
-        assert!(pages < 5000, "{command} has read {pages} pages");
+        // A page has at least one member, and a lookup from the root would read several pages for each.
+        assert!(pages < 8000, "{command} has read {pages} pages");
     }
+    // Such a result is measured first, and gathered in a second pass.
+    pair.fill(500, |number| format!("SADD late {}", element(number)));
+    assert_eq!(pair.ask("SINTERSTORE both late all"), "501");
     pair.assert_refused("ZINTERSTORE rest 2 most all");
     pair.assert_equal_after_restart();
 }
@@ -54,7 +58,7 @@ fn two_large_keys_are_merged_with_one_read_of_each_page() {
 fn a_sort_keeps_only_what_its_limit_can_pick() {
     let mut pair = Pair::new(|number| format!("RPUSH list {}", element(number % 3000)));
     pair.fill(300, |number| format!("SET weight:{} {}", element(number * 7), number % 9));
-    for options in ["ALPHA LIMIT 5 3", "ALPHA LIMIT 3997 9 STORE end", "BY nosort DESC LIMIT 2000 2"] {
+    for options in ["ALPHA LIMIT 5 3", "ALPHA LIMIT 3997 9 STORE end", "BY nosort DESC LIMIT 2000 400"] {
         pair.ask(&format!("SORT list {options}"));
     }
     pair.ask("SORT list BY weight:* DESC LIMIT 60 20 GET # GET weight:*");
@@ -79,6 +83,7 @@ fn a_wide_search_keeps_only_the_best_places() {
     let mut pair = Pair::new(|number| format!("GEOADD places {} {} {}", number % 20, number % 30, element(number)));
     let area = "FROMLONLAT 5 5 BYRADIUS 9000 km";
     pair.ask(&format!("GEOSEARCH places {area} COUNT 70 WITHDIST"));
+    assert!(pair.ask("GEOSEARCHSTORE near places FROMLONLAT 5 5 BYRADIUS 800 km").parse::<usize>().unwrap() > 300);
     pair.ask("GEORADIUS places 5 5 9000 km DESC COUNT 3 STOREDIST far");
     pair.assert_refused(&format!("GEOSEARCH places {area}"));
     pair.assert_equal_after_restart();
@@ -86,7 +91,7 @@ fn a_wide_search_keeps_only_the_best_places() {
 
 #[test]
 fn fields_and_values_are_refused_only_by_the_size_of_their_reply() {
-    let mut pair = Pair::new(|number| format!("HSET hash {} same", element(number)));
+    let mut pair = Pair::new(|number| format!("HSET hash {} {}", element(number), value_of(7, 100)));
     assert_eq!(pair.ask("HVALS hash").split(' ').count(), 4000);
     pair.assert_refused("HKEYS hash");
 }

@@ -71,33 +71,37 @@ fn find_in_pass(
     query: &GeoQuery,
 ) -> Result<Vec<GeoMatch<'static>>, LoadError> {
     let (Some(middle), Some(shape)) = (query.middle, &query.shape) else { return Ok(Vec::new()) };
-    let count = query.count.unwrap_or(usize::MAX);
-    let wants_more = |found: &[GeoMatch<'_>]| !query.any || found.len() < count;
+    let wants_more = |found: &[GeoMatch<'_>]| !query.any || Some(found.len()) < query.count;
     let bytes_of = |one: &GeoMatch<'_>| size_of::<GeoMatch<'_>>() + one.member.len();
     let mut reader = pass.reader(ElementType::SortedSet, tree);
     let mut found = Vec::new();
-    let mut bytes = 0;
-    for ranks in ranks_in_boxes(set, query) {
-        if !wants_more(&found) {
-            break;
+    let mut kept_bytes = 0;
+    pass.gather(&mut |size| {
+        found.clear();
+        for ranks in ranks_in_boxes(set, query) {
+            if !wants_more(&found) {
+                break;
+            }
+            reader.each_ranked(ranks, &mut |member, score| {
+                let place = Coordinates::of_score(score);
+                let Some(distance) = shape.distance_within(middle, place) else { return Ok(true) };
+                let one = GeoMatch { member: Cow::Owned(member.to_vec()), score, place, distance };
+                let Some(count) = query.count else {
+                    found.extend(size.add(bytes_of(&one))?.then_some(one));
+                    return Ok(true);
+                };
+                kept_bytes += if found.len() < count { bytes_of(&one) } else { 0 };
+                found.push(one);
+                // A quarter more than COUNT is gathered between two sorts.
+                if found.len() > count.saturating_add(count / 4) {
+                    keep_best(&mut found, query);
+                    kept_bytes = found.iter().map(bytes_of).sum();
+                }
+                pass.check_kept(kept_bytes).map(|()| wants_more(&found))
+            })?;
         }
-        reader.each_ranked(ranks, &mut |member, score| {
-            let place = Coordinates::of_score(score);
-            let Some(distance) = shape.distance_within(middle, place) else { return Ok(true) };
-            let one = GeoMatch { member: Cow::Owned(member.to_vec()), score, place, distance };
-            bytes += bytes_of(&one);
-            found.push(one);
-            // A quarter more than COUNT is gathered between two sorts.
-            if found.len() > count.saturating_add(count / 4) {
-                keep_best(&mut found, query);
-                bytes = found.iter().map(bytes_of).sum();
-            }
-            if found.len() <= count {
-                pass.check_kept(bytes)?;
-            }
-            Ok(wants_more(&found))
-        })?;
-    }
+        Ok(())
+    })?;
     keep_best(&mut found, query);
     Ok(found)
 }

@@ -91,12 +91,20 @@ fn list_in_pass(
     // The client's own buffer would keep its room after a refusal.
     let mut part = reply.for_part();
     let mut count = 0;
-    pass.reader(ElementType::Hash, tree).each_row(&mut |row| {
-        if row.is_live(now_ms) {
-            write(row, &mut part);
-            count += 1;
-        }
-        pass.check_kept(part.len()).map(|()| !part.is_stopped())
+    pass.gather(&mut |size| {
+        part.truncate(0);
+        count = 0;
+        pass.reader(ElementType::Hash, tree).each_row(&mut |row| {
+            let mark = part.len();
+            if row.is_live(now_ms) {
+                write(row, &mut part);
+                count += 1;
+            }
+            if !size.add(part.len() - mark)? {
+                part.truncate(mark);
+            }
+            Ok(!part.is_stopped())
+        })
     })?;
     reply.array(count);
     reply.append(&part);

@@ -6,7 +6,7 @@ use crate::context::Context;
 use crate::pass::Pass;
 use simurgh_keyspace::cold::{LoadError, Need};
 use simurgh_protocol::CommandError;
-use simurgh_values::paged::PageReader;
+use simurgh_values::paged::{ElementType, PageReader, PageTree};
 use std::ops::Range;
 
 /// A batch ends at either limit. The keys that BY names for it are in memory together.
@@ -20,11 +20,12 @@ pub(super) fn copy(
     ranks: Range<usize>,
 ) -> Result<Vec<Vec<u8>>, LoadError> {
     let mut elements = Vec::new();
-    let mut bytes = 0;
-    reader.each_ranked(ranks, &mut |element, _| {
-        elements.push(element.to_vec());
-        bytes += size_of::<Vec<u8>>() + element.len();
-        pass.check_kept(bytes).map(|()| true)
+    pass.gather(&mut |size| {
+        elements.clear();
+        reader.each_ranked(ranks.clone(), &mut |element, _| {
+            elements.extend(size.add(size_of::<Vec<u8>>() + element.len())?.then(|| element.to_vec()));
+            Ok(true)
+        })
     })?;
     Ok(elements)
 }
@@ -33,7 +34,8 @@ pub(super) fn copy(
 pub(super) fn sort(
     cx: &mut Context<'_>,
     pass: &Pass<'_>,
-    reader: &mut PageReader<'_, LoadError>,
+    of: ElementType,
+    tree: &PageTree,
     length: usize,
     options: &SortOptions<'_>,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
@@ -43,10 +45,13 @@ pub(super) fn sort(
     let mut kept_bytes = 0;
     let mut added_bytes = 0;
     let mut next = 0;
-    let mut outcome = Ok(());
+    // Without a limit, the pages tell the size of the result. A sorted set has further records by name.
+    let all_bytes = tree.stored_bytes() as usize / tree.len().max(1) * length;
+    let mut outcome = if picked.len() == length { pass.check_kept(all_bytes) } else { Ok(()) };
+    let mut reader = pass.reader(of, tree);
     // After a refusal the pass goes on only to find a weight that is no number, because Redis answers with that error.
     while next < length && (outcome.is_ok() || options.is_numeric()) {
-        let batch = read_batch(reader, next..length).map_err(|error| cx.fail_to_load(error))?;
+        let batch = read_batch(&mut reader, next..length).map_err(|error| cx.fail_to_load(error))?;
         next += batch.len();
         let batch = weigh(cx, batch, options)?;
         if outcome.is_err() {

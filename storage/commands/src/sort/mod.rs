@@ -93,7 +93,7 @@ fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Resul
     }
     // A frozen tree does not borrow the context, which the weights need.
     if let Some((pass, tree)) = pass.and_then(|pass| Some((pass, collection.pages()?.freeze()))) {
-        return batches::sort(cx, &pass, &mut pass.reader(of, &tree), length, options);
+        return batches::sort(cx, &pass, of, &tree, length, options);
     }
     let all = elements(&collection, 0..length);
     options.by.iter().try_for_each(|pattern| pattern.load(cx, &all).map(drop))?;

@@ -39,12 +39,16 @@ impl CombineOperation {
         weights: &[f64],
         aggregate: Aggregate,
     ) -> Result<Vec<CombinedMember<'static>>, LoadError> {
+        let weighted = self.weighted(sources, weights);
         let mut members = Vec::new();
-        let mut bytes = 0;
-        self.merge(pass, &self.weighted(sources, weights), aggregate, &mut |member, score| {
-            members.push((Cow::Owned(member.to_vec()), score));
-            bytes += size_of::<CombinedMember<'_>>() + member.len();
-            pass.check_kept(bytes).map(|()| true)
+        pass.gather(&mut |size| {
+            members.clear();
+            self.merge(pass, &weighted, aggregate, &mut |member, score| {
+                if size.add(size_of::<CombinedMember<'_>>() + member.len())? {
+                    members.push((Cow::Owned(member.to_vec()), score));
+                }
+                Ok(true)
+            })
         })?;
         Ok(members)
     }
