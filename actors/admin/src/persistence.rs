@@ -110,6 +110,13 @@ pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shar
     Ok(())
 }
 
+/// HASHSEED. It is for administrators only, because whoever has the seed can make keys that collide.
+pub fn hash_seed(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    client.node.store.engine.as_ref().ok_or(CommandError::Text("ERR HASHSEED needs a storage engine"))?;
+    client.reply.integer(client.node.store.hash_seed().cast_signed());
+    Ok(())
+}
+
 /// COMPACT.
 pub fn compact(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let engine = client.node.store.engine.as_ref().ok_or(CommandError::Text("ERR COMPACT needs a storage engine"))?;

@@ -24,6 +24,7 @@ const OWN: &[(&str, &str)] = &[
     ("cluster|overview", "the console and the tools read the whole cluster from one node"),
     ("compact", "gives back the space of a storage engine"),
     ("group", "operating a group"),
+    ("hashseed", "an import sends elements in the order of a storage engine"),
     ("sentinel", "the oracles have it only as Sentinels"),
 ];
 

@@ -248,8 +248,8 @@ fn every_command_of_the_table_is_known_to_redis_or_valkey() {
     let unknown: Vec<&str> = top_level()
         .iter()
         .map(|spec| spec.name)
-        // The first three are our own, and Redis has the last only in a Sentinel.
-        .filter(|name| !["plugin.patch", "compact", "group", "sentinel"].contains(name))
+        // The first four are our own, and Redis has the last only in a Sentinel.
+        .filter(|name| !["plugin.patch", "compact", "group", "hashseed", "sentinel"].contains(name))
         // Only servers send these to each other.
         .filter(|name| !name.contains("._") || *name == "ft._list")
         .filter(|name| {

@@ -21,6 +21,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("bgsave", FILES),
     ("compact", FILES),
     ("save", FILES),
+    ("hashseed", OWN_PROCESS),
     ("lastsave", OWN_PROCESS),
     ("info", OWN_PROCESS),
     ("group", "no other server has it"),

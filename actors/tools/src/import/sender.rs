@@ -155,7 +155,8 @@ impl<'a> KeySender<'a> {
         let address = address.with_context(|| format!("no group owns slot {}", sliced.slot))?;
         // A refusal of SELECT or of the login may end with a failover.
         let mut pipeline = self.take_pipeline(&address).await.map_err(|error| anyhow!("{error:#}"))?;
-        let outcome = self.layout.unless_replaced(self.access, &address, sliced.send(&mut pipeline)).await?;
+        let sent = sliced.send(&mut pipeline, self.whole_bytes_max);
+        let outcome = self.layout.unless_replaced(self.access, &address, sent).await?;
         self.links.push(PrimaryLink { pipeline, awaited: Vec::new() });
         Ok(outcome)
     }

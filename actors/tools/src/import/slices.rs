@@ -2,6 +2,9 @@
 //!
 //! Its elements go to a temporary key in the same slot, which is renamed at the end, so no client sees a part of the value. That key
 //! expires if the import is interrupted. After any trouble the value is sent from its start, because RPUSH must not be repeated.
+//!
+//! The target keeps the elements of a hash, a set or a sorted set in pages, in the order of its secret hash. In any other order each
+//! element would cost it a page. So they are sorted by that hash, if the user may ask for its seed.
 
 use super::job::{JobOutcome, SendMode};
 use super::link::{is_passing, printable};
@@ -15,13 +18,17 @@ use simurgh_kernel::{random, time};
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::resp::encode_command;
+use simurgh_storage::paged::PageSizes;
 use simurgh_storage::rdb::paged::write_first_commands;
 use simurgh_storage::rdb::read::{RawKey, build_value};
-use simurgh_storage::{Collection, EntryRef};
+use simurgh_storage::{Collection, EntryRef, KeyHasher};
 
 /// A command ends at about this size. A server takes it however small its cache is.
 const COMMAND_BYTES: usize = 64 << 10;
 const BATCH_BYTES: usize = 512 << 10;
+/// A [strip](Elements::order) takes half of a checkpoint. A smaller one gains nothing, because one command changes as many pages.
+const STRIP_BYTES_MIN: usize = 2 << 20;
+const STRIP_BYTES_MAX: usize = 32 << 20;
 /// The temporary key expires so many seconds after its last slice.
 const TEMPORARY_SECONDS: &[u8] = b"3600";
 
@@ -65,7 +72,7 @@ pub struct SlicedKey {
     temporary: Vec<u8>,
     expire_at_ms: Option<i64>,
     mode: SendMode,
-    commands: Vec<Vec<u8>>,
+    content: Content,
     /// RENAME was sent, and its reply is lost.
     may_be_renamed: bool,
 }
@@ -79,14 +86,14 @@ impl SlicedKey {
         let value = build_value(key.kind, key.value, key.offset, &codec.loading());
         let entry =
             value.with_context(|| format!("cannot read the key {}", shown(&key.key)))?.into_entry(&temporary, None, 0);
-        let commands = commands_for(entry.view());
+        let content = content_of(entry.view());
         entry.free();
         let (key, expire_at_ms) = (key.key.to_vec(), key.expire_at_ms);
-        Ok(commands.map(|commands| Self { key, slot, temporary, expire_at_ms, mode, commands, may_be_renamed: false }))
+        Ok(content.map(|content| Self { key, slot, temporary, expire_at_ms, mode, content, may_be_renamed: false }))
     }
 
-    /// An error that is no [`Refusal`] may pass, so that this is tried again.
-    pub async fn send(&mut self, pipeline: &mut Pipeline) -> Result<JobOutcome> {
+    /// An error that is no [`Refusal`] may pass, so that this is tried again. `whole_bytes_max` is a quarter of `maxmemory`.
+    pub async fn send(&mut self, pipeline: &mut Pipeline, whole_bytes_max: usize) -> Result<JobOutcome> {
         pipeline.push(&[b"EXISTS", &self.key]);
         pipeline.push(&[b"DEL", &self.temporary]);
         match self.exchange(pipeline).await?[..] {
@@ -94,7 +101,18 @@ impl SlicedKey {
             [Value::Integer(1), _] if self.mode == SendMode::Keep => return Ok(JobOutcome::Existed),
             _ => self.may_be_renamed = false,
         }
-        let (mut commands, mut exists) = (self.commands.iter().peekable(), Value::Integer(0));
+        let sorted;
+        let commands = match &self.content {
+            Content::Commands(commands) => commands,
+            // Each try asks anew, because a new primary has another seed.
+            Content::Elements(elements) => {
+                let hasher = hasher_of(pipeline).await?;
+                let strip_bytes = (whole_bytes_max / 4).clamp(STRIP_BYTES_MIN, STRIP_BYTES_MAX);
+                sorted = elements.commands(&self.temporary, elements.order(hasher.as_ref(), strip_bytes));
+                &sorted
+            }
+        };
+        let (mut commands, mut exists) = (commands.iter().peekable(), Value::Integer(0));
         while commands.peek().is_some() {
             pipeline.push(&[b"EXISTS", &self.temporary]);
             while let Some(command) = commands.next_if(|_| pipeline.queued_bytes() < BATCH_BYTES + self.temporary.len())
@@ -160,22 +178,104 @@ async fn replies_to(pipeline: &mut Pipeline) -> Result<Vec<Value>> {
     Ok(replies)
 }
 
-/// The commands that make a value under the entry's key.
-fn commands_for(entry: EntryRef<'_>) -> Option<Vec<Vec<u8>>> {
-    let mut slices = Slices { key: entry.key(), commands: Vec::new(), words: Vec::new(), bytes: 0 };
+/// `None` if the target is an earlier release, has no storage engine, or does not give this user its seed.
+async fn hasher_of(pipeline: &mut Pipeline) -> Result<Option<KeyHasher>> {
+    pipeline.push(&[b"HASHSEED"]);
+    let [Value::Integer(seed)] = replies_to(pipeline).await?[..] else { return Ok(None) };
+    Ok(Some(KeyHasher::new(seed.cast_unsigned())))
+}
+
+enum Content {
+    /// The commands that make a value which has an order of its own.
+    Commands(Vec<Vec<u8>>),
+    Elements(Elements),
+}
+
+/// The elements of a hash, a set or a sorted set, in one buffer.
+struct Elements {
+    command: &'static [u8],
+    bytes: Vec<u8>,
+    /// For each element: where its name begins, and where its name, its value or score, and its expiry end.
+    bounds: Vec<[usize; 4]>,
+}
+
+impl Elements {
+    fn new(command: &'static [u8], collection: &Collection) -> Self {
+        let (mut bytes, mut bounds) = (Vec::new(), Vec::new());
+        collection.for_each(&mut |words| {
+            let mut ends = [bytes.len(); 4];
+            for (index, end) in ends[1..].iter_mut().enumerate() {
+                bytes.extend_from_slice(words.get(index).copied().unwrap_or_default());
+                *end = bytes.len();
+            }
+            bounds.push(ends);
+        });
+        Self { command, bytes, bounds }
+    }
+
+    fn words(&self, index: usize) -> [&[u8]; 3] {
+        std::array::from_fn(|word| &self.bytes[self.bounds[index][word]..self.bounds[index][word + 1]])
+    }
+
+    /// The indexes of the elements in the order in which the target should get them.
+    ///
+    /// A sorted set has pages by score too, so no order fills all pages in turn. Its members go in *strips* of neighbouring scores,
+    /// each in the order of the hash. A strip writes each page by name once. That helps until there are more such pages than a strip
+    /// has members, so the rest stay in the order of their scores.
+    fn order(&self, hasher: Option<&KeyHasher>, strip_bytes: usize) -> Vec<usize> {
+        /// What a member takes in a page beside its bytes.
+        const MEMBER_BYTES: usize = 12;
+        let mut order = Vec::from_iter(0..self.bounds.len());
+        let Some(hasher) = hasher else { return order };
+        let (strip_members, strips) = if self.command == b"ZADD" {
+            let member_bytes = self.bytes.len() / order.len().max(1) + MEMBER_BYTES;
+            (strip_bytes.div_ceil(member_bytes), PageSizes::USUAL.leaf_bytes / 2 / member_bytes)
+        } else {
+            (usize::MAX, 1)
+        };
+        for strip in order.chunks_mut(strip_members).take(strips) {
+            strip.sort_by_cached_key(|index| hasher.hash(self.words(*index)[0]));
+        }
+        order
+    }
+
+    fn commands(&self, key: &[u8], order: Vec<usize>) -> Vec<Vec<u8>> {
+        let mut slices = Slices::new(key);
+        let mut expiring = Vec::new();
+        for (count, &index) in (1..).zip(&order) {
+            let [name, value, expiry] = self.words(index);
+            match self.command {
+                b"SADD" => slices.add(self.command, &[name]),
+                b"ZADD" => slices.add(self.command, &[value, name]),
+                _ => slices.add(self.command, &[name, value]),
+            }
+            expiring.extend((!expiry.is_empty()).then_some((name, expiry)));
+            if count == order.len() {
+                slices.flush(self.command);
+            }
+            // Expiries follow their fields at once, while the target still has those pages to write.
+            if slices.words.is_empty() {
+                expiring.drain(..).for_each(|(name, at)| slices.write(b"HPEXPIREAT", &[at, b"FIELDS", b"1", name]));
+            }
+        }
+        slices.commands
+    }
+}
+
+/// What makes a value under the entry's key.
+fn content_of(entry: EntryRef<'_>) -> Option<Content> {
+    let mut slices = Slices::new(entry.key());
     let Some(collection) = entry.collection() else {
         entry.string().ok()?.with_text(|text| text.chunks(COMMAND_BYTES).for_each(|it| slices.write(b"APPEND", &[it])));
-        return Some(slices.commands);
+        return Some(Content::Commands(slices.commands));
     };
     match &*collection {
-        Collection::List(list) => slices.write_all(b"RPUSH", |add| list.for_each(add)),
-        Collection::Set(set) => slices.write_all(b"SADD", |add| set.for_each(add)),
-        Collection::SortedSet(set) => slices.write_all(b"ZADD", |add| set.for_each(&mut |it| add(&[it[1], it[0]]))),
-        Collection::Hash(hash) => {
-            slices.write_all(b"HSET", |add| hash.for_each(&mut |row| add(&row[..2])));
-            hash.for_each(&mut |row| {
-                row.get(2).iter().for_each(|at| slices.write(b"HPEXPIREAT", &[at, b"FIELDS", b"1", row[0]]));
-            });
+        Collection::Set(_) => return Some(Content::Elements(Elements::new(b"SADD", &collection))),
+        Collection::SortedSet(_) => return Some(Content::Elements(Elements::new(b"ZADD", &collection))),
+        Collection::Hash(_) => return Some(Content::Elements(Elements::new(b"HSET", &collection))),
+        Collection::List(list) => {
+            list.for_each(&mut |words| slices.add(b"RPUSH", words));
+            slices.flush(b"RPUSH");
         }
         Collection::Stream(stream) => {
             let mut groups = Vec::new();
@@ -186,11 +286,8 @@ fn commands_for(entry: EntryRef<'_>) -> Option<Vec<Vec<u8>>> {
         }
         Collection::Extension(_) => return None,
     }
-    Some(slices.commands)
+    Some(Content::Commands(slices.commands))
 }
-
-/// Takes the words of one element.
-type AddElement<'a> = &'a mut dyn FnMut(&[&[u8]]);
 
 struct Slices<'a> {
     key: &'a [u8],
@@ -200,23 +297,24 @@ struct Slices<'a> {
     bytes: usize,
 }
 
-impl Slices<'_> {
+impl<'a> Slices<'a> {
+    fn new(key: &'a [u8]) -> Self {
+        Self { key, commands: Vec::new(), words: Vec::new(), bytes: 0 }
+    }
+
     fn write(&mut self, name: &[u8], words: &[&[u8]]) {
         let mut command = Vec::new();
         encode_command(&mut command, [&[name, self.key], words].concat().into_iter());
         self.commands.push(command);
     }
 
-    /// Writes commands with as many elements each as fit.
-    fn write_all(&mut self, name: &[u8], each_element: impl FnOnce(AddElement<'_>)) {
-        each_element(&mut |words| {
-            self.bytes += words.iter().map(|word| word.len() + size_of::<usize>()).sum::<usize>();
-            self.words.extend(words.iter().map(|word| word.to_vec()));
-            if self.bytes >= COMMAND_BYTES {
-                self.flush(name);
-            }
-        });
-        self.flush(name);
+    /// Adds the words of an element to the next command, and writes that once it is full.
+    fn add(&mut self, name: &[u8], words: &[&[u8]]) {
+        self.bytes += words.iter().map(|word| word.len() + size_of::<usize>()).sum::<usize>();
+        self.words.extend(words.iter().map(|word| word.to_vec()));
+        if self.bytes >= COMMAND_BYTES {
+            self.flush(name);
+        }
     }
 
     fn flush(&mut self, name: &[u8]) {
