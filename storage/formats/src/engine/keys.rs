@@ -8,8 +8,10 @@ use std::ops::RangeInclusive;
 
 /// It sorts before every space.
 pub(crate) const ROOT: &[u8] = &[0];
-/// It sorts behind every space, and so lies in another block than the root. It is too short to be taken for a space's record.
+/// It sorts behind every space. It is too short to be taken for a space's record.
 pub(crate) const ROOT_COPY: &[u8] = &[u8::MAX];
+/// Records that nobody reads. They sort between the spaces and the root's copy, and are as short.
+pub(crate) const ROOT_SPACERS: [&[u8]; 2] = [&[u8::MAX - 1, 0], &[u8::MAX - 1, 1]];
 /// The lowest number of a space.
 pub const FIRST_SPACE: u64 = 1 << 62;
 /// A longer key is replaced by its SHA-256, and stands in the record's value.

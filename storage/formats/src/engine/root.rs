@@ -59,6 +59,17 @@ fn read_record(view: &dyn View) -> Result<Option<Vec<u8>>, Error> {
     Ok(found?.map(Vec::from))
 }
 
+/// Keeps the root and its copy from sharing a block of the engine or of the disk, however few records lie between them.
+///
+/// The first spacer ends the block before it. The second cannot be compressed, so its own block is longer than one of the disk.
+fn write_spacers(batch: &mut BatchBuilder) {
+    const BLOCK_BYTES: usize = 4096;
+    let (hasher, [first, second]) = (KeyHasher::new(0), keys::ROOT_SPACERS);
+    let noise = (0_u64..).flat_map(|number| hasher.hash(&number.to_le_bytes()).to_le_bytes());
+    batch.put(first, vec![0; BLOCK_BYTES]);
+    batch.put(second, Vec::from_iter(noise.take(BLOCK_BYTES)));
+}
+
 impl Root {
     /// Reads the root. `None` before the first checkpoint.
     pub fn read(view: &dyn View) -> Result<Option<Self>, Error> {
@@ -105,6 +116,7 @@ impl Root {
         write_bytes(&mut out, &self.manifest.format());
         write_bytes(&mut out, &self.header);
         if format > EngineFormat::Six {
+            write_spacers(batch);
             batch.put(keys::ROOT_COPY, out.clone());
         }
         batch.put(keys::ROOT, out);
