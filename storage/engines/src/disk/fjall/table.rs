@@ -27,6 +27,9 @@ const BYTES_PER_INDEX_BYTE: u64 = 80;
 /// A run keeps its filters and indexes in memory if they take at most this share of the cache's size.
 const PINNED_SHARE: u64 = 8;
 
+const BEYOND_REPAIR: &str = "That file has lost both its index and records, so any other key could be an outdated one that it \
+    had replaced. Nothing can be served or salvaged. Restore a backup, or let the node copy another node into an empty folder";
+
 /// The names of the tables in which the opening has found damage.
 #[derive(Clone, Default)]
 pub(super) struct Findings {
@@ -85,7 +88,10 @@ impl Tables {
         }
         findings.damaged.push(name_of(id));
         // Reads can do without a filter that is damaged.
-        self.open(id, true).or_else(|_| self.open(id, false))
+        self.open(id, true).or_else(|_| self.open(id, false)).map_err(|error| match error {
+            Error::Damaged(cause) => Error::Damaged(format!("{cause}. {BEYOND_REPAIR}")),
+            other => other,
+        })
     }
 
     fn explain(&self, error: lsm_tree::Error, id: u64) -> Error {
