@@ -1,7 +1,10 @@
 //! A full disk, and a damaged one.
 
 use super::kit::{assert_filled, checkpoint, engine, fill, for_each, noise, restart, start_engine, value_of};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, tool, wait_for_info};
+use simurgh_tests::failing_disk::shim;
+use simurgh_tests::kit::{
+    ask, ask_ok, assert_has, connect, failing_tool, is_silent, read, send, tool, wait_for_info, wait_until,
+};
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
 
@@ -47,6 +50,32 @@ fn a_stop_is_refused_while_the_log_cannot_be_written() {
     server.make_room().unwrap();
     wait_for_info(&mut client, "aof_last_write_status", "ok");
     assert_filled(&mut restart(&mut server), written, 1000);
+}
+
+#[test]
+fn blocking_pops_keep_their_order_while_writes_wait_for_a_checkpoint() {
+    let options = ["--storage-engine", "fjall", "--maxmemory", "8mb"];
+    let server = Server::start_on_failing_disk(&Program::Ours, &options, &shim().unwrap()).unwrap();
+    let [mut client, mut taker, mut first, mut second] = [(); 4].map(|()| connect(&server));
+    ask_ok(&mut client, "RPUSH ready a b");
+    checkpoint(&mut client);
+    server.fail("sync -1 tables").unwrap();
+    // The first value begins a checkpoint, which hangs. The others make the next one overdue.
+    for key in ["one", "two", "three"] {
+        ask_ok(&mut client, &["SET", key, &"x".repeat(1_200_000)]);
+        wait_until("the hanging checkpoint", || server.has_logged("hangs"));
+    }
+    for (count, consumer) in [("1", &mut first), ("2", &mut second)] {
+        send(consumer, "BLPOP jobs 0");
+        wait_for_info(&mut client, "blocked_clients", count);
+    }
+    // A pop that finds an item runs too, but its client cannot go on changing data.
+    assert_eq!(ask(&mut taker, "BLPOP ready 0"), "ready a");
+    send(&mut taker, "BLPOP ready 0");
+    assert!(is_silent(&mut taker));
+    server.fail("").unwrap();
+    ask_ok(&mut client, "RPUSH jobs 1 2");
+    assert_eq!([first, second, taker].map(|mut it| read(&mut it)), ["jobs 1", "jobs 2", "ready b"]);
 }
 
 /// Flips a bit wherever a file below `folder` has the mark. Returns how many files do.

@@ -97,7 +97,12 @@ impl Client {
                     let (raw, first_hash) = (incoming.raw(next), next.placement.first_hash());
                     return view::begin(self, &HandlerCall { command, args: &args, raw, first_hash }, shards);
                 }
-                Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
+                Ok(command) => {
+                    self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards);
+                    if self.node.store.layout.tier.is_some() {
+                        Residence::wait_after_pop(self, command);
+                    }
+                }
                 Err(refusal) => {
                     self.pending.fetched = None;
                     note_refusal(&self.session, next.found, &args, &refusal);

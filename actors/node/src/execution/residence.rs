@@ -5,7 +5,7 @@
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::session::Session;
-use crate::client::wait::Attendant;
+use crate::client::wait::{Attendant, GivenUp};
 use crate::execution::dropping::drop_everything;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup, OtherDatabases};
 use simurgh_protocol::number::parse_i64;
@@ -22,6 +22,7 @@ use simurgh_store::shard::hold::{HeldShards, ShardHold};
 use simurgh_store::shard::pages::WantedPages;
 use simurgh_store::shard::placement::Placement;
 use std::collections::BTreeSet;
+use std::pin::pin;
 
 /// A run may end after any request, and the rest of it is then checked again.
 const CHECKED_AHEAD_MAX: usize = 16;
@@ -42,6 +43,10 @@ pub(super) fn database_after(command: Command, args: &Args<'_>, database: usize,
 
 fn replaces_databases(command: Command) -> bool {
     matches!(command.spec().name, "flushall" | "flushdb" | "swapdb")
+}
+
+fn is_blocking_write(command: Command) -> bool {
+    matches!(command, Command::Data(_)) && command.spec().flags.contains(CommandFlags::BLOCKING | CommandFlags::WRITE)
 }
 
 fn counts_keys(command: Command) -> bool {
@@ -135,8 +140,9 @@ impl<'a> Residence<'a> {
         &requests[..requests.iter().take(CHECKED_AHEAD_MAX).take_while(is_due).count()]
     }
 
-    fn may_write(&self, command: Command, args: &Args<'_>) -> bool {
-        let of_command = || may_write(&self.0.node.scripting, command, args);
+    /// Whether the request waits for an overdue checkpoint before it runs. A blocking one [waits afterwards](Self::wait_after_pop).
+    fn yields_to_checkpoint(&self, command: Command, args: &Args<'_>) -> bool {
+        let of_command = || !is_blocking_write(command) && may_write(&self.0.node.scripting, command, args);
         self.0.transaction_run_by(command).map_or_else(of_command, |transaction| transaction.may_write())
     }
 
@@ -146,7 +152,7 @@ impl<'a> Residence<'a> {
         let Some(engine) = &self.0.node.store.engine else { return false };
         let uses_keys = matches!(command, Command::Data(_) | Command::EXEC) || command.spec().has_keys();
         (config.engine_drops_keys && uses_keys)
-            || (engine.delays_writes(config) && !engine.is_failing() && self.may_write(command, args))
+            || (engine.delays_writes(config) && !engine.is_failing() && self.yields_to_checkpoint(command, args))
             || !self.is_resident(command, args, shards)
     }
 
@@ -207,8 +213,8 @@ impl<'a> Residence<'a> {
         let node = client.node.clone();
         let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
         let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return Some(()) };
-        let is_delayed =
-            engine.delays_writes(&client.session.live.config) && Residence(&client.session).may_write(command, &args);
+        let is_delayed = engine.delays_writes(&client.session.live.config)
+            && Residence(&client.session).yields_to_checkpoint(command, &args);
         let wanted = Residence(&client.session).wanted_keys(&client.incoming, command);
         if is_delayed {
             engine.catch_up(&node.store).await;
@@ -246,6 +252,27 @@ impl<'a> Residence<'a> {
             client.pending.wait_and_repeat(|connection| Box::pin(Residence::wait(connection)));
         }
         must_wait
+    }
+
+    /// Lets a client wait for an overdue checkpoint once its blocking command has run.
+    ///
+    /// The writes that wait for a checkpoint go on in no order. So a pop that waited first could lose its item to a later pop.
+    #[inline(never)]
+    pub(super) fn wait_after_pop(client: &mut Client, command: Command) {
+        let is_overdue = |engine: &StorageEngine| engine.delays_writes(&client.session.live.config);
+        if !is_blocking_write(command)
+            || client.pending.blocked.is_some()
+            || !client.node.store.engine.as_ref().is_some_and(is_overdue)
+        {
+            return;
+        }
+        let store = client.node.store.clone();
+        client.pending.wait(move |connection| {
+            Box::pin(async move {
+                let caught_up = pin!(store.engine.as_ref()?.catch_up(&store));
+                connection.attend(caught_up, GivenUp::WhenOutputFails).await
+            })
+        });
     }
 
     /// Loads the keys that the client's transaction names, so that a failed read or a lack of memory stops it before its first change.
