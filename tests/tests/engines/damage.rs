@@ -111,8 +111,8 @@ fn start_plain() -> Server {
     start(&["--appendonly", "no", "--save", "", "--enable-debug-command", "yes"])
 }
 
-/// Makes each kind of record. Returns the keys of database 0.
-fn write_stock(client: &mut TestClient) -> Vec<String> {
+/// Makes each kind of record.
+fn write_stock(client: &mut TestClient) {
     write_every_type(client);
     for_each(client, TEXTS, |number| format!("SET text:{number} {} PXAT 9{number:012}", noise(number, 40)));
     for_each(client, 20, |number| format!("SET apart:{number} {}", noise(number, 1000)));
@@ -123,6 +123,26 @@ fn write_stock(client: &mut TestClient) -> Vec<String> {
     });
     ask_ok(client, "JSON.SET document $ [1,2]");
     ask_ok(client, "BF.ADD filter a");
+}
+
+/// Changes keys of most kinds, in many of their pages. Returns the keys of database 0.
+fn change_stock(client: &mut TestClient) -> Vec<String> {
+    for_each(client, TEXTS / 4, |number| format!("{} text:{}", ["PERSIST", "GETDEL", "DEL"][number % 3], 4 * number));
+    for_each(client, TEXTS / 4, |number| format!("APPEND text:{} more", 4 * number + 1));
+    for_each(client, 10, |number| format!("APPEND apart:{number} more"));
+    for_each(client, 20, |number| format!("HSET wide field:{number} changed field:{} too", 100 + number));
+    for_each(client, 5, |number| format!("ZADD board 2 {}", noise(4 * number + 2, 100)));
+    for command in [
+        "LPOP queue",
+        "SADD members one more",
+        "SUNIONSTORE union numbers members",
+        "XADD log * f v",
+        "SETRANGE large 7 changed",
+        "JSON.ARRAPPEND document $ 3",
+        "BF.ADD filter b",
+    ] {
+        ask_ok(client, command);
+    }
     ask(client, "KEYS *").split(' ').map(str::to_owned).collect()
 }
 
@@ -134,10 +154,10 @@ fn digests(client: &mut TestClient, keys: &[String]) -> Vec<String> {
 fn sweep(damages: impl FnOnce(usize) -> Vec<Damage>) {
     let (mut keys, mut sound) = (Vec::new(), Vec::new());
     let write = |client: &mut TestClient| {
-        keys = write_stock(client);
+        keys = change_stock(client);
         sound = digests(client, &keys);
     };
-    let (mut folder, mut plain) = (Folder::new(write, |_| ()), start_plain());
+    let (mut folder, mut plain) = (Folder::new(write_stock, write), start_plain());
     let changed = |client: &mut TestClient| -> Vec<(&String, String)> {
         let found = keys.iter().zip(digests(client, &keys)).zip(&sound);
         found.filter(|((_, digest), sound)| digest != *sound).map(|(found, _)| found).collect()
@@ -170,8 +190,14 @@ fn sweep(damages: impl FnOnce(usize) -> Vec<Damage>) {
         checkpoint(&mut client);
         compact(&mut client);
         assert_eq!(info(&mut client, "engine_last_checkpoint_status"), "ok", "{damage:?}");
-        let replies = for_each(&mut restart(&mut folder.server), 2 * TEXTS, |number| format!("GET text:{number}"));
+        // The log is gone by now. Even a sector that can be read again must bring no outdated value back.
+        folder.server.fail("").unwrap();
+        let mut client = restart(&mut folder.server);
+        let replies = for_each(&mut client, 2 * TEXTS, |number| format!("GET text:{number}"));
         assert!(replies.iter().all(|reply| reply == "new"), "{damage:?}: {replies:?}");
+        let mut lost = changed(&mut client);
+        lost.retain(|(key, digest)| !key.starts_with("text:") && !digest.starts_with("IOERR"));
+        assert_eq!(lost, [], "{damage:?}");
     }
     assert!(lost_in_all > TEXTS / 2, "the damage has cost only {lost_in_all} keys");
 }
@@ -229,6 +255,100 @@ fn a_salvage_names_the_keys_whose_logged_commands_need_damaged_data() {
         for name in [if is_halfway { "via" } else { "from" }, "to"] {
             assert_has(&report, &format!("damaged: \"{name}:{number}\" in database 0"));
         }
+    }
+}
+
+#[test]
+fn a_start_leaves_out_the_commands_that_need_damaged_keys_and_serves_none_of_the_keys_they_write() {
+    let stored = |client: &mut TestClient| {
+        for_each(client, TEXTS, |number| format!("SET from:{number} {} PXAT 9000000000000", noise(number, 60)));
+        for_each(client, TEXTS, |number| format!("SET to:{number} old"));
+    };
+    let logged = |client: &mut TestClient| {
+        for_each(client, TEXTS, |number| format!("APPEND from:{number} +"));
+        for_each(client, TEXTS, |number| format!("BITOP OR to:{number} from:{number}"));
+    };
+    let mut folder = Folder::new(stored, logged);
+    folder.reset(Damage::FlippedByte(folder.table_bytes() / 2));
+    let mut lost = Vec::new();
+    // The first start replays the log, and the second finds a checkpoint.
+    for _ in 0..2 {
+        let mut client = restart(&mut folder.server);
+        let [from, to] = ["from", "to"].map(|name| for_each(&mut client, TEXTS, |it| format!("GET {name}:{it}")));
+        for number in 0..TEXTS {
+            for reply in [&from[number], &to[number]] {
+                assert!(reply.starts_with("IOERR") || *reply == noise(number, 60) + "+", "{number}: {reply}");
+            }
+        }
+        lost = (0..TEXTS).filter(|number| to[*number].starts_with("IOERR")).collect();
+        assert!((1..2 * BLOCK_KEYS_MAX).contains(&lost.len()), "{lost:?}");
+        for question in ["EXISTS", "TYPE", "TTL", "STRLEN", "INCR"] {
+            assert_has(&ask(&mut client, &format!("{question} to:{}", lost[0])), "IOERR");
+        }
+        checkpoint(&mut client);
+    }
+    assert_has(&folder.server.whole_log(), &format!("The key 'to:{}' in database 0 gets IOERR", lost[0]));
+    let mut client = restart(&mut folder.server);
+    for_each(&mut client, lost.len(), |index| format!("SET to:{} new", lost[index]));
+    checkpoint(&mut client);
+    let replies = for_each(&mut restart(&mut folder.server), lost.len(), |index| format!("GET to:{}", lost[index]));
+    assert!(replies.iter().all(|reply| reply == "new"), "{replies:?}");
+}
+
+#[test]
+fn a_hash_that_lacks_a_logged_change_serves_no_field_and_keeps_its_sound_ones_for_a_salvage() {
+    let stored =
+        |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("HSET hash {it} {}", noise(it, 200)));
+    let pairs: String = (0..TEXTS).map(|number| format!(" {number} new")).collect();
+    let mut folder = Folder::new(stored, |client| _ = ask_ok(client, &format!("HSET hash{pairs}")));
+    folder.reset(Damage::LostSector(folder.table_bytes() / SECTOR_BYTES / 2));
+    for _ in 0..2 {
+        let mut client = restart(&mut folder.server);
+        let replies = for_each(&mut client, TEXTS, |number| format!("HGET hash {number}"));
+        assert_eq!(replies.iter().find(|reply| !reply.starts_with("IOERR")), None);
+        // An outdated value must not get into a snapshot when the sector can be read again.
+        folder.server.fail("").unwrap();
+        assert_ne!(ask(&mut client, "SAVE"), "OK");
+        checkpoint(&mut client);
+    }
+    folder.server.kill();
+    let mut plain = start_plain();
+    let (mut salvaged, report) = folder.salvage_into(&mut plain);
+    assert_has(&report, "damaged: \"hash\" in database 0");
+    assert_eq!(ask(&mut salvaged, "HLEN hash"), TEXTS.to_string());
+    let mut client = restart(&mut folder.server);
+    assert_eq!(["DEL hash", "DBSIZE", "HSET hash a 1", "SAVE"].map(|it| ask(&mut client, it)), ["1", "0", "1", "OK"]);
+    checkpoint(&mut client);
+    assert_eq!(ask(&mut restart(&mut folder.server), "HGETALL hash"), "a 1");
+}
+
+#[test]
+fn no_block_of_the_smallest_checkpoint_has_both_copies_of_the_root() {
+    let mut folder = Folder::new(|client| _ = ask_ok(client, "SET stored 1"), |_| ());
+    let flips = (0..folder.table_bytes()).step_by(40).filter(|at| !(400..SECTOR_BYTES).contains(at));
+    for damage in flips.map(Damage::FlippedByte).chain([Damage::LostSector(0)]) {
+        folder.reset(damage);
+        let mut client = restart(&mut folder.server);
+        let reply = ask(&mut client, "GET stored");
+        assert!(reply == "1" || reply.starts_with("IOERR"), "{damage:?}: {reply}");
+        ask_ok(&mut client, "SET stored 2");
+        checkpoint(&mut client);
+        assert_eq!(info(&mut client, "engine_last_checkpoint_status"), "ok", "{damage:?}");
+    }
+}
+
+#[test]
+fn a_table_without_its_index_and_some_records_is_refused_with_the_reason() {
+    let mut folder =
+        Folder::new(|client| _ = for_each(client, TEXTS, |it| format!("SET {it} {}", noise(it, 60))), |_| ());
+    folder.reset(Damage::FlippedByte(0));
+    let bytes = std::fs::read(&folder.table).unwrap();
+    std::fs::write(&folder.table, &bytes[..bytes.len() - 100]).unwrap();
+    let (is_done, report) = folder.tool(&["convert", "--skip-damaged"], &[&folder.server.folder().join("saved.rdb")]);
+    assert!(!is_done, "{report}");
+    for text in [report, folder.server.launch().unwrap_err().to_string()] {
+        assert_has(&text, "has lost both its index and records");
+        assert_has(&text, "Restore a backup");
     }
 }
 

@@ -128,6 +128,7 @@ impl ColdKeys {
     pub fn note_removal(&mut self, key: &[u8]) {
         self.large.remove(key);
         self.paged.remove(key);
+        self.outdated.remove(key);
     }
 
     /// Notes that an entry is about to be added under a key that is known to be absent, or that is overwritten without a read.

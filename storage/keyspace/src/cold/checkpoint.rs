@@ -87,7 +87,7 @@ impl ColdKeys {
         change.is_encoded = true;
         let (key, before) = (change.key.clone(), change.before);
         self.frozen.unencoded -= 1;
-        let after = entry.map(|entry| with_head(entry, |head| self.encode_value(head, entry)));
+        let after = entry.map(|entry| with_head(entry, |head| self.encode_value(self.mark(head), entry)));
         let bytes = key.len() + after.as_ref().map_or(0, EncodedKey::bytes);
         let space = self.space.as_ref().expect("the cut has given the database a space").id;
         let labels = entry.and_then(labels_of);

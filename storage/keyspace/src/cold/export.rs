@@ -3,6 +3,7 @@
 //! At the cut, memory has the keys that have changed since the last checkpoint, and the engine's view has all others. The visit of
 //! the tables writes only the former. This writes the latter afterwards, with no shard held, while checkpoints go on.
 
+use super::outdated::{OUTDATED, outdated};
 use super::paged_export::{PageReader, PagedExport};
 use super::values::head_of_stub;
 use super::{ChangedKeys, ScanPlace, Stub, Tier};
@@ -47,14 +48,15 @@ struct FrozenKey {
     of: ElementType,
     tree: PageTree,
     annex: Vec<u8>,
+    is_outdated: bool,
 }
 
 impl FrozenKey {
-    fn of(entry: EntryRef<'_>) -> Option<Self> {
+    fn of(entry: EntryRef<'_>, is_outdated: bool) -> Option<Self> {
         let collection = entry.collection()?;
         let (tree, of) = (collection.pages()?.freeze(), ElementType::named(collection.type_name())?);
         let (key, expires_at, access) = (entry.key().to_vec(), entry.expires_at(), entry.access());
-        Some(Self { key, expires_at, access, of, tree, annex: annex_of(&collection) })
+        Some(Self { key, expires_at, access, of, tree, annex: annex_of(&collection), is_outdated })
     }
 }
 
@@ -87,7 +89,7 @@ impl ExportPart {
         });
         let paged = cold.paged.iter().map(|bytes| cold.tier.hasher.key(bytes));
         let paged = paged.filter(|key| changed.contains(key) && covers(plan, key.slot()));
-        let paged = paged.filter_map(|key| FrozenKey::of(database.get(&key)?)).collect();
+        let paged = paged.filter_map(|key| FrozenKey::of(database.get(&key)?, cold.is_outdated(key.bytes))).collect();
         let (stubs, slots) = (stubs.collect(), database.slots());
         let range = |first: usize, last: usize| keys::heads(space, &ScanPlace::of_slot(first).hashes_until(last));
         let ranges = if plan.slots.is_some() {
@@ -139,10 +141,13 @@ impl ColdExport {
         let (tier, view) = (&self.tier, &*self.view);
         if let Some((key, head)) = part.stubs.pop() {
             writer.write(&key, tier.build_entry(view, space, &Head::decode(&key, &head)?))?;
-        } else if let Some(FrozenKey { key, expires_at, access, of, tree, annex }) = part.paged.pop() {
+        } else if let Some(FrozenKey { key, expires_at, access, of, tree, annex, is_outdated }) = part.paged.pop() {
             let collection: Collection =
                 tier.collection_of(of, tree, &annex).expect("this process has written the annex");
             writer.write(&key, Ok(Entry::of_collection(&key, collection, expires_at, access)))?;
+            if is_outdated {
+                writer.write(&key, Err(outdated()))?;
+            }
         } else if let Some(range) = part.ranges.pop() {
             // Heads that this step does not reach are read again, and most values lie apart from them.
             let heads_bytes = bytes_max / 8;
@@ -158,6 +163,10 @@ impl ColdExport {
                     continue;
                 }
                 writer.write(head.key, tier.build_entry(view, space, &head))?;
+                // A salvage keeps the sound elements of such a key, and names it. Any other snapshot fails.
+                if head.rdb_type == OUTDATED && head.parts.is_none() {
+                    writer.write(head.key, Err(outdated()))?;
+                }
                 if writer.open.is_some() || writer.piece.bytes.len() >= bytes_max {
                     let next =
                         found.records.get(index + 1).map(|next| KeyRange::new(next.key.clone(), range.end().clone()));

@@ -18,6 +18,7 @@
 //! | `large`, `stream_notes` | a value in memory that the engine has in parts, and its journal |
 //! | `residence`, `dropping` | keys that come into memory; keys that leave it |
 //! | `unread` | keys that were overwritten without a read |
+//! | `outdated` | keys that lack a change, because its command in the log needed damaged data |
 //! | `paging` | collections that go over to pages; loading and dropping those |
 //! | `strings` | strings that go over to pages |
 //! | `leftovers` | deletes the names that the removal of a range has left in a sorted set |
@@ -43,6 +44,7 @@ mod garbage;
 mod large;
 mod leftovers;
 mod listing;
+mod outdated;
 mod paged_export;
 mod paging;
 mod recent_uses;
@@ -123,7 +125,9 @@ pub struct ColdKeys {
     last_paged: Box<[u8]>,
     /// The hash of the key whose changes the running command will add to its journal.
     journaling: Option<u64>,
-    /// There is or was a stub among the entries.
+    /// The outdated keys that are or were in memory.
+    outdated: BTreeSet<Box<[u8]>>,
+    /// There is or was a stub or an outdated key among the entries.
     has_stubs: bool,
     /// The engine may have damaged keys that `counts` lacks, so only a read can tell that a key is absent.
     has_uncounted_keys: bool,
@@ -148,6 +152,7 @@ impl ColdKeys {
             fetching: BTreeMap::new(),
             large: BTreeMap::new(),
             journaling: None,
+            outdated: BTreeSet::new(),
             has_stubs: false,
             has_uncounted_keys: false,
         })

@@ -4,6 +4,7 @@
 //! once, so its shard waits for the disk.
 
 use super::changes::Before;
+use super::outdated::{OUTDATED, outdated};
 use super::stub::lost_parts;
 use super::values::{Value, head_of_stub};
 use super::{ColdKeys, LargeValue, Stub, Tier};
@@ -95,6 +96,8 @@ enum Source {
     Key { ticket: u64 },
     /// The key has a stub with this head. The engine may still have its parts under another key.
     Stub { head: Bytes, parts: Parts },
+    /// The key is in memory, and must not be read.
+    Outdated,
 }
 
 /// The result of a [`Fetch`].
@@ -112,6 +115,7 @@ struct Found {
     facts: KeyFacts,
     /// The parts and the RDB type of a large value that is not a stub.
     large: Option<(Parts, u8)>,
+    is_outdated: bool,
 }
 
 impl Fetch {
@@ -137,6 +141,7 @@ impl Fetch {
         match &self.source {
             Source::Stub { head, .. } => Ok(Some(head.clone())),
             Source::Key { .. } => self.read_records(view),
+            Source::Outdated => Err(outdated()),
         }
     }
 
@@ -175,17 +180,17 @@ impl Fetch {
 
     /// The stub for a head, if that meets the need.
     fn stub_for(&self, head: &Head<'_>) -> Option<Stub> {
-        Stub::for_head(head).filter(|_| self.need == Need::Head)
+        Stub::for_head(head).filter(|_| self.need == Need::Head || head.rdb_type == OUTDATED)
     }
 
     fn build(&self, view: &dyn View, record: &[u8]) -> Result<Found, LoadError> {
         let head = Head::decode(&self.key, record)?;
-        let (access, facts) = (head.access, head.facts);
+        let (access, facts, is_outdated) = (head.access, head.facts, head.rdb_type == OUTDATED);
         if !facts.bin.is_none_or(is_bin) {
             return Err(damaged("the head of a key").into());
         }
         if let Some(stub) = self.stub_for(&head) {
-            return Ok(Found { value: Value::Collection(stub.into()), access, facts, large: None });
+            return Ok(Found { value: Value::Collection(stub.into()), access, facts, large: None, is_outdated });
         }
         if let Some(Parts { memory_bytes, .. }) = head.parts.filter(|_| self.need == Need::Value)
             && (1..memory_bytes).contains(&self.tier.limits().memory_max)
@@ -193,7 +198,7 @@ impl Fetch {
             return Err(LoadError::too_large(&self.key, memory_bytes));
         }
         let value = self.tier.build(view, self.space, &head)?;
-        Ok(Found { value, access, facts, large: head.parts.map(|parts| (parts, head.rdb_type)) })
+        Ok(Found { value, access, facts, large: head.parts.map(|parts| (parts, head.rdb_type)), is_outdated })
     }
 }
 
@@ -207,7 +212,7 @@ impl Fetched {
     /// The key, if its read has failed.
     #[must_use]
     pub fn failed_key(&self) -> Option<&[u8]> {
-        self.found.is_err().then_some(&self.fetch.key)
+        matches!(self.found, Err(_) | Ok(Some(Found { is_outdated: true, .. }))).then_some(&self.fetch.key)
     }
 
     /// The length of the key's head, which includes a small value.
@@ -269,6 +274,7 @@ impl Database {
             return true;
         }
         match self.get(key) {
+            _ if cold.is_outdated(key.bytes) => false,
             Some(entry) => !cold.has_stubs || need == Need::Head || Stub::of(entry).is_none(),
             None => cold.unread.may_add(key.hash) || cold.is_known_absent(key),
         }
@@ -300,6 +306,9 @@ impl Database {
             return None;
         }
         let stub = self.get(key).and_then(|entry| {
+            if self.is_outdated(key) {
+                return Some(Source::Outdated);
+            }
             Stub::of(entry)
                 .map(|stub| Source::Stub { head: head_of_stub(entry, &stub).encode().into(), parts: stub.parts })
         });
@@ -331,15 +340,24 @@ impl Database {
         if need == Need::Head { Ok(()) } else { self.load_pages(key, need == Need::ValueAtAnySize, &all) }
     }
 
-    /// Puts a stub in the place of a key whose head is damaged, for a command that deletes or replaces it.
+    /// Puts a stub in the place of a key that is outdated or whose head is damaged, for a command that deletes or replaces it.
     pub fn give_up(&mut self, key: &Key<'_>) {
         if self.get(key).is_none() {
             self.cold.iter_mut().for_each(|cold| _ = cold.absent.insert(key.hash, key.bytes.into()));
-            self.insert_entry(key, Entry::of_collection(key.bytes, Stub::for_lost_key().into(), None, 0));
+            self.replace_by_lost_stub(key);
             let Some(cold) = &mut self.cold else { return };
+            cold.outdated.remove(key.bytes);
             let change = cold.changed.find(key).ok().and_then(|place| cold.changed.changes.get_mut(&place));
             change.into_iter().for_each(|change| change.before = Before::Lost);
+        } else if self.is_outdated(key) {
+            self.replace_by_lost_stub(key);
         }
+    }
+
+    /// The key is in memory, or known to be absent.
+    pub(super) fn replace_by_lost_stub(&mut self, key: &Key<'_>) {
+        self.resident(key).into_iter().for_each(Occupied::remove);
+        self.insert_entry(key, Entry::of_collection(key.bytes, Stub::for_lost_key().into(), None, 0));
     }
 
     /// Makes the key resident now. The caller loads the pages that it needs.
@@ -375,7 +393,8 @@ impl Database {
             (Source::Stub { parts, .. }, Some((Some(stub), expires_at, access))) if stub.parts == parts => {
                 Some((expires_at, access))
             }
-            (Source::Key { .. } | Source::Stub { .. }, _) => return Ok(()),
+            _ if cold.is_outdated(key.bytes) => return Err(outdated().into()),
+            (Source::Key { .. } | Source::Stub { .. } | Source::Outdated, _) => return Ok(()),
         };
         let Some(found) = found? else {
             cold.absent_bytes += fetch.key.len() + ABSENT_KEY_BYTES;
@@ -397,11 +416,15 @@ impl Database {
         }
         cold.has_stubs |= Stub::of(entry.view()).is_some();
         cold.note_pages(entry.view());
+        if found.is_outdated {
+            cold.note_outdated(key.bytes);
+        }
         self.unlisted(|database| {
             stub_state.and_then(|_| database.occupied(&key)).into_iter().for_each(Occupied::remove);
             database.insert_entry(&key, entry);
         });
-        Ok(())
+        // An outdated key comes into memory all the same, so that deleting it keeps the counts exact.
+        if found.is_outdated { Err(outdated().into()) } else { Ok(()) }
     }
 
     /// Changes the tables without listing the keys as changed.

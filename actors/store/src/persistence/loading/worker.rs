@@ -6,7 +6,7 @@ use super::skipped::RecordPlace;
 use super::{LoadContext, RecoveryError};
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::{core, time};
-use simurgh_protocol::command::{Command, DataCommand, Origin};
+use simurgh_protocol::command::{Command, CommandTraits, DataCommand, KeyFlags, Origin, each_key};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::cold::{LoadError, Need, SortedKey};
@@ -300,16 +300,18 @@ impl LoadWorker {
         }
     }
 
-    /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read, unless a salvage
-    /// finds it damaged.
+    /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read, unless it is
+    /// damaged and the record can be left out.
     pub fn run_record(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) -> Result<(), RecoveryError> {
         let (mut reply, mut is_left_out) = (std::mem::take(&mut self.reply), false);
         if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
             match (self.effects.failed_load.take(), &self.context.outdated_keys) {
                 (Some(error), Some(_)) if error.is_damage() => is_left_out = true,
-                (Some(error), _) => {
-                    return Err(RecoveryError::ColdKey { path: path.to_owned(), offset: record.offset, error: *error });
-                }
+                (Some(error), _) => self.leave_out(record, args, *error).map_err(|error| RecoveryError::ColdKey {
+                    path: path.to_owned(),
+                    offset: record.offset,
+                    error,
+                })?,
                 (None, _) => {
                     let place = RecordPlace { path, offset: record.offset, database: record.database };
                     self.context.skipped.command(record.command.spec().name, args, place, reply.bytes());
@@ -320,6 +322,44 @@ impl LoadWorker {
         reply.truncate(0);
         self.reply = reply;
         self.context.layout.tier.iter().for_each(|tier| self.cache.trim(tier, &mut self.share.shards));
+        Ok(())
+    }
+
+    /// Goes on without a record that has met `error`, by making the keys that it writes unreadable.
+    ///
+    /// Fails unless the error is damage. It also fails if that would cost a sound value, or if the record may write keys that it
+    /// does not name in its own database.
+    fn leave_out(&mut self, record: &BatchedRecord, args: &Args<'_>, error: LoadError) -> Result<(), LoadError> {
+        let (spec, layout, number) = (record.command.spec(), &self.context.layout, record.database as usize);
+        let mut named = Vec::new();
+        let are_all_named = each_key(spec, args, |key| named.push(key)).is_ok()
+            && spec.other_databases.words(args).next().is_none()
+            && !Command::Data(record.command).has(CommandTraits::REACHES_PARTNERS);
+        let is_alone = named.len() == 1;
+        named.retain(|key| !key.flags.contains(KeyFlags::RO));
+        if !error.is_damage() || !are_all_named || named.is_empty() {
+            return Err(error);
+        }
+        for position in named {
+            let key = layout.hasher.key(args.at(position.index));
+            let database = self.share.shard(layout.shard_of(&key)).database_mut(number);
+            let replaces = position.flags.contains(KeyFlags::OW);
+            if !is_alone
+                && !replaces
+                && database.load_without_pages(&key, Need::ValueAtAnySize).is_ok()
+                && database.get(&key).is_some()
+            {
+                return Err(error);
+            }
+            if database.set_outdated(&key, replaces)? {
+                tracing::warn!(
+                    "The key '{}' in database {number} gets IOERR until it is deleted or replaced, because its {} in the log \
+                     cannot be replayed: {error}",
+                    key.bytes[..key.bytes.len().min(128)].escape_ascii(),
+                    spec.name.to_uppercase()
+                );
+            }
+        }
         Ok(())
     }
 
