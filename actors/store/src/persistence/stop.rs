@@ -225,7 +225,12 @@ impl Store {
             }
         };
         let outcome = unless(held_up_for_long, self.checkpoint()).await;
-        let is_kept = outcome.is_some_and(|is_stored| is_stored || self.log.stage() == AofStage::On);
+        let is_kept = match outcome {
+            // A full sync that has ended meanwhile cancels the checkpoint, and begins another log.
+            Some(false) if self.log.stage().lacks_base() && !self.log.is_stalled() => self.finish_base().await,
+            Some(is_stored) => is_stored || self.log.stage() == AofStage::On,
+            None => false,
+        };
         if !is_kept && !self.shutdown.is_asked() {
             self.pause.lift_fence(WriteFence::FinalSnapshot);
             tracing::error!(
