@@ -102,7 +102,7 @@ impl Contents {
                 let pending = group
                     .pending()
                     .iter()
-                    .map(|(id, pending)| (id, group.holder_name(pending), pending.deliveries, pending.delivered_ms));
+                    .map(|(id, pending)| (id, group.holder_name(&pending), pending.deliveries, pending.delivered_ms));
                 let consumers: BTreeSet<_> = group.consumers().map(|consumer| &consumer.name).collect();
                 let parts = [
                     ("last id", format!("{:?}", group.last_id)),

@@ -34,7 +34,7 @@ impl<'a> Pass<'a> {
                 large_key = large_key.or(tree.is_too_large_to_keep().then_some(bytes));
             });
         }
-        let large_key = large_key.filter(|_| !cx.is_repeating());
+        let large_key = large_key.filter(|_| !cx.takes_any_size());
         lacks_pages.then(|| Self { tier, read: Box::new(|page| Ok(tier.read_page_now(page)?)), large_key })
     }
 

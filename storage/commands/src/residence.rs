@@ -56,7 +56,7 @@ pub fn each_needed_key(
 impl Context<'_> {
     /// Makes a key resident in the client's database. A handler calls this for a key that its command does not name.
     pub fn load(&mut self, key: &Key<'_>, need: Need) -> Result<(), CommandError> {
-        let need = if need == Need::Value && self.is_repeating() { Need::ValueAtAnySize } else { need };
+        let need = if need == Need::Value && self.takes_any_size() { Need::ValueAtAnySize } else { need };
         self.database_of(key).load(key, need).map_err(|error| self.fail_to_load(error))
     }
 
@@ -73,7 +73,12 @@ impl Context<'_> {
     #[must_use]
     pub fn page_terms(&self) -> PageTerms {
         let node_entries = self.settings.packing.stream_node_entries;
-        PageTerms { now_ms: self.now_ms, is_repeating: self.is_repeating(), node_entries }
+        PageTerms {
+            now_ms: self.now_ms,
+            is_repeating: self.is_repeating(),
+            takes_any_size: self.takes_any_size(),
+            node_entries,
+        }
     }
 
     /// Makes the keys that a command names resident, with the pages that it needs. Returns the word of its key if it names only one.
@@ -126,7 +131,7 @@ pub fn is_ready(database: &Database, key: &Key<'_>, need: Need, request: &PageRe
 /// Refuses a request that would copy more of a string in pages than fits into memory.
 #[inline]
 pub fn check_copy(database: &Database, key: &Key<'_>, request: &PageRequest<'_>) -> Result<(), LoadError> {
-    database.check_copy(key, |string| if request.terms.is_repeating { 0 } else { request.copied_bytes(string) })
+    database.check_copy(key, |string| if request.terms.takes_any_size { 0 } else { request.copied_bytes(string) })
 }
 
 /// Loads a key with the pages that a request needs of it, so the shard waits for the disk.
@@ -136,7 +141,7 @@ pub fn load_for(
     need: Need,
     request: &PageRequest<'_>,
 ) -> Result<(), LoadError> {
-    let is_any_size = request.terms.is_repeating;
+    let is_any_size = request.terms.takes_any_size;
     match database.load_without_pages(key, if need == Need::Value && is_any_size { Need::ValueAtAnySize } else { need })
     {
         Err(LoadError::Engine(Error::Damaged(_))) if request.command.spec().needs.is_blind(&request.args) => {
@@ -198,12 +203,18 @@ fn load_and_run(
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
     let has_room = |tier: &Tier| tier.unread_keys.load(Relaxed) < 2 * UNREAD_KEYS_MAX;
-    if !(may_overwrite_unread(command, args, cx.settings) && cx.layout.tier.as_deref().is_some_and(has_room)) {
-        return run_loaded(command, cx, args, run);
+    let is_overwriting =
+        may_overwrite_unread(command, args, cx.settings) && cx.layout.tier.as_deref().is_some_and(has_room);
+    if is_overwriting {
+        set_overwriting(command, cx, args, true);
     }
-    set_overwriting(command, cx, args, true);
+    // EXEC has refused all that it could foresee. What a write needs beyond that costs memory, and not the transaction's atomicity.
+    cx.effects.must_run = cx.origin == Origin::Transaction && command.spec().flags.contains(CommandFlags::WRITE);
     let result = run_loaded(command, cx, args, run);
-    set_overwriting(command, cx, args, false);
+    cx.effects.must_run = false;
+    if is_overwriting {
+        set_overwriting(command, cx, args, false);
+    }
     result
 }
 

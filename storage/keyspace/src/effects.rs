@@ -84,6 +84,8 @@ pub struct Effects {
     pub lazy_free: LazyFree,
     /// During CLIENT PAUSE, expired keys are hidden but not removed.
     pub keeps_expired: bool,
+    /// With a storage engine: the running command is a write of a transaction, which must not be left out for a lack of memory.
+    pub must_run: bool,
     /// The rules that commands follow only under some settings.
     pub rules: CommandRules,
     /// While a command runs under [`CommandRules::stamps_changes`]: the access field that a changed key gets.

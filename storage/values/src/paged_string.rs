@@ -12,7 +12,7 @@ use crate::codec::cursor::Cursor;
 use crate::codec::length::{read_length, write_length};
 use crate::entry::LENGTH_MAX;
 use crate::paged::{PageRecord, PageSizes, PageSource, PageTree, TreeKind};
-use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
+use simurgh_extension::{ChunkTree, Extension, ExtensionType, Frozen, StoredForm};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::data_types::STRING;
 use simurgh_protocol::shared_bytes::SharedBytes;
@@ -199,6 +199,14 @@ impl Extension for PagedString {
 
     fn free_effort(&self) -> usize {
         self.tree.free_effort()
+    }
+
+    fn chunk_tree(&self) -> Option<&dyn ChunkTree> {
+        Some(&self.tree)
+    }
+
+    fn chunk_tree_mut(&mut self) -> Option<&mut dyn ChunkTree> {
+        Some(&mut self.tree)
     }
 
     fn duplicate(&self) -> Box<dyn Extension> {

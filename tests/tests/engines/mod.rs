@@ -6,6 +6,7 @@ mod cold_keys;
 mod damage;
 mod disk_faults;
 mod folders;
+mod growing;
 mod json;
 mod kit;
 mod large_values;

@@ -231,3 +231,15 @@ fn a_damaged_page_fails_a_pass_and_changes_nothing() {
     }
     assert_eq!(ask(&mut client, "GET out"), "old");
 }
+
+#[test]
+fn a_write_of_a_transaction_runs_even_if_its_result_does_not_fit() {
+    let mut pair = Pair::new(|number| format!("SADD all {}", element(number)));
+    pair.assert_refused("SDIFFSTORE rest all absent");
+    let commands =
+        ["MULTI", "SET marker 1", "SDIFFSTORE rest all absent", "RENAME rest kept", "COPY kept copy", "EXEC"];
+    for client in &mut pair.clients {
+        assert_eq!(for_each(client, commands.len(), |at| commands[at].to_owned())[5], "OK 4000 OK 1");
+    }
+    pair.assert_equal_after_restart();
+}

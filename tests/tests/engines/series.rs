@@ -20,14 +20,13 @@ fn labels_find_series_that_are_only_on_the_disk() {
 }
 
 #[test]
-fn a_rule_between_cold_series_survives_the_journal() {
+fn a_rule_between_cold_series_in_pages_survives_a_restart() {
     let (mut server, mut client) = start_engine(&["--rdbcompression", "no"]);
     for request in
         ["TS.CREATE raw UNCOMPRESSED", "TS.CREATE sums LABELS k v", "TS.CREATERULE raw sums AGGREGATION sum 5000"]
     {
         ask_ok(&mut client, request);
     }
-    // So many samples are stored in parts, and further ones in a journal.
     for_each(&mut client, 50, |round| {
         (0..100).fold("TS.MADD".to_owned(), |all, at| format!("{all} raw {} 1", round * 100 + at))
     });

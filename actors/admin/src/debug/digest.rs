@@ -87,9 +87,9 @@ fn push_groups(bytes: &mut Vec<u8>, stream: &Stream) {
     for (name, group) in stream.groups.iter() {
         push(bytes, name);
         push(bytes, &group.last_id.to_text());
-        for (id, pending) in group.pending() {
+        for (id, pending) in group.pending().iter() {
             push(bytes, &id.to_text());
-            push(bytes, group.holder_name(pending));
+            push(bytes, group.holder_name(&pending));
         }
         group.released().iter().for_each(|id| push(bytes, &id.to_bytes()));
     }

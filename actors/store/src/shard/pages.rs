@@ -174,9 +174,8 @@ impl<'a> PageRound<'a> {
         let new = Vec::from_iter(pages.iter().filter(|page| search.loaded.insert(page.page.number)));
         let bytes = search.loaded_bytes + new.iter().map(|page| page.wanted_bytes).sum::<u64>();
         let own_bytes: u64 = new.into_iter().map(WantedPage::own_bytes).sum();
-        let list_bytes = database.with_pages(key, |_, tree| tree.stored_bytes())?;
         let should_sift = match search.stage {
-            SearchStage::Loading => self.tier.should_sift(list_bytes, bytes),
+            SearchStage::Loading => database.with_pages(key, |_, tree| tree.should_not_keep(bytes))?,
             // Another client may have removed the match at which the sifting had ended.
             SearchStage::Sifted => !self.tier.may_load(bytes),
             SearchStage::SiftedAgain => false,

@@ -113,6 +113,11 @@ impl<'a> Context<'a> {
         matches!(self.origin, Origin::Replay | Origin::Primary | Origin::Import)
     }
 
+    /// Whether the command gets its values and pages even beyond `maxmemory`.
+    pub(crate) fn takes_any_size(&self) -> bool {
+        self.is_repeating() || self.effects.must_run
+    }
+
     /// Argument 1 as a key, hashed at most once.
     #[must_use]
     #[inline]

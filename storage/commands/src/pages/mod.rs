@@ -21,6 +21,7 @@ use crate::scan::found::STEPS_PER_ELEMENT;
 use crate::scan::options::COUNT;
 use crate::scan::parse_cursor;
 use simurgh_protocol::command::{Command, DataCommand, ValueNeed};
+use simurgh_series::Series;
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::paged::PageTree;
 use simurgh_values::paged_string::PagedString;
@@ -32,6 +33,9 @@ impl PageRequest<'_> {
     pub fn touch(&self, collection: &Collection) {
         if let Some((string, tree)) = PagedString::of(collection).zip(collection.pages()) {
             return self.touch_string(string, tree);
+        }
+        if let (Some(series), Command::Data(command)) = (Series::of(collection), self.command) {
+            series.touch_request(command, &self.args, self.word);
         }
         // A command of another type answers WRONGTYPE.
         if let Some(tree) = collection.pages().filter(|_| is_for(self.command.spec().docs.group, collection)) {

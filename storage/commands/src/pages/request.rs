@@ -12,6 +12,8 @@ pub struct PageTerms {
     pub now_ms: i64,
     /// Whether the request comes from a file or a primary.
     pub is_repeating: bool,
+    /// Whether it gets its pages even beyond `maxmemory`.
+    pub takes_any_size: bool,
     /// `stream-node-max-entries`.
     pub node_entries: u64,
 }

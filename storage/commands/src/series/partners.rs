@@ -7,6 +7,7 @@ use simurgh_keyspace::cold::Need;
 use simurgh_keyspace::database::Database;
 use simurgh_protocol::{CommandError, HashSlot, ShardSet, planted};
 use simurgh_series::{Defaults, RedisRelease, Series, SeriesContext};
+use simurgh_values::collection::CollectionKind;
 use simurgh_values::primitives::key_hash::Key;
 
 /// Only a caller that cannot get more shards passes this on.
@@ -44,7 +45,7 @@ impl SeriesContext for Adapter<'_, '_> {
         if let Some(own) = dependent {
             self.cx.database_of(&own).cold.iter_mut().for_each(|cold| cold.forgo_journal());
         }
-        // A head brings a whole series, and leaves a large value of another type on the disk.
+        // A head brings a series without its pages, and leaves a large value of another type on the disk.
         keys.iter().try_for_each(|key| self.cx.load(key, Need::Head))
     }
 
@@ -58,6 +59,18 @@ impl SeriesContext for Adapter<'_, '_> {
 
     fn exists(&mut self, key: &[u8]) -> bool {
         self.cx.touch(&self.key(key))
+    }
+
+    fn has_pages(&self) -> bool {
+        self.cx.layout.tier.is_some()
+    }
+
+    fn load_pages(&mut self, key: &[u8], look: &dyn Fn(&Series)) -> Result<(), CommandError> {
+        let (key, is_any_size) = (self.key(key), self.cx.takes_any_size());
+        let database = self.cx.database_of(&key);
+        database.page_in_place(&key);
+        let loaded = database.load_pages(&key, is_any_size, &|value| Series::of(value).into_iter().for_each(look));
+        loaded.map_err(|error| self.cx.fail_to_load(error))
     }
 
     fn relabeled(&mut self, key: &[u8]) {

@@ -71,7 +71,7 @@ impl Selection {
         let (key, number, mut open) = (cx.key(name), cx.database, None);
         if query.shows_open_buckets() {
             // Only the series itself names its source.
-            cx.load(&key, Need::Value)?;
+            cx.load(&key, Need::Head)?;
             open = open_sample(&mut Adapter::without_key(cx), name)?;
         }
         let database = cx.shard_of(&key).database(number);
@@ -86,6 +86,7 @@ impl Selection {
         let is_alive = entry.expires_at().is_none_or(|at| at > self.now_ms);
         if is_alive && let Some(capture) = with_series(entry, |series| query.capture(name.clone(), series, open)) {
             self.steps = self.steps.saturating_add(query.steps(&capture));
+            self.is_cold |= capture.has_pages();
             self.matches.push((name.clone(), Selected::Resident(capture)));
         }
         Ok(is_alive)

@@ -52,7 +52,7 @@ impl<'a> SortPattern<'a> {
             let key = cx.key(&name);
             let is_new = cx.database_of(&key).get(&key).is_none();
             if let Some(field) = field {
-                let need = if cx.is_repeating() { Need::ValueAtAnySize } else { Need::Value };
+                let need = if cx.takes_any_size() { Need::ValueAtAnySize } else { Need::Value };
                 let look = |value: &Collection| _ = Hash::of(value).map(|hash| hash.find(field));
                 let database = cx.database_of(&key);
                 let loaded =

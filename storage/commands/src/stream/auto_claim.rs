@@ -10,8 +10,8 @@ use super::edit_replying;
 use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
-use simurgh_values::stream::group::{ConsumerGroup, PendingEntry};
 use simurgh_values::stream::id::StreamId;
+use simurgh_values::stream::{ConsumerGroup, PendingEntry};
 use simurgh_values::stream::{Entries, Stream};
 
 /// How many entries are looked at for each that may be claimed.

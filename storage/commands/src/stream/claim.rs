@@ -11,8 +11,8 @@ use simurgh_keyspace::notify::Class;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::stream::group::{ConsumerGroup, ConsumerId, PendingEntry};
 use simurgh_values::stream::id::StreamId;
+use simurgh_values::stream::{ConsumerGroup, ConsumerId, PendingEntry};
 use simurgh_values::stream::{Entries, Stream, StreamEntry};
 
 /// XCLAIM's options.
@@ -242,7 +242,7 @@ fn claim(
         // Redis 6.2 claims a deleted entry like any other. Later servers drop it, and record that under its old consumer.
         let was_claimed =
             |pending: PendingEntry| options.is_record && pending.consumer.is_some_and(|old| old != member.id);
-        let before = match group.pending().get(id).copied() {
+        let before = match group.pending().get(*id) {
             Some(pending) if entry.is_none() && !was_claimed(pending) => {
                 claims.note(group, *id, pending);
                 group.forget(*id);

@@ -120,7 +120,7 @@ fn reply_full(stream: &Stream, count: usize, reply: &mut Reply) {
         for (id, pending) in group.pending().iter().take(count) {
             reply.array(4);
             id.write_to(reply);
-            reply.bulk(group.holder_name(pending));
+            reply.bulk(group.holder_name(&pending));
             reply.integer(pending.delivered_ms);
             reply.integer(i64::try_from(pending.deliveries).unwrap_or(i64::MAX));
         }
@@ -141,7 +141,7 @@ fn reply_consumer(group: &ConsumerGroup, consumer: &StreamConsumer, count: usize
     reply_count(reply, "pel-count", consumer.pending().len() as u64);
     reply.bulk(b"pending");
     reply.array(consumer.pending().len().min(count));
-    let held = consumer.pending().iter().filter_map(|id| Some((id, group.pending().get(id)?)));
+    let held = consumer.pending().iter().filter_map(|id| Some((id, group.pending().get(*id)?)));
     for (id, pending) in held.take(count) {
         reply.array(3);
         id.write_to(reply);

@@ -5,8 +5,8 @@ use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::stream::Stream;
-use simurgh_values::stream::group::{ConsumerGroup, PendingEntry};
 use simurgh_values::stream::id::StreamId;
+use simurgh_values::stream::{ConsumerGroup, PendingEntry};
 
 /// The most arguments that XPENDING takes.
 const ARGUMENTS_MAX: usize = 9;
@@ -62,8 +62,7 @@ pub fn xpending(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
 fn reply_summary(group: &ConsumerGroup, reply: &mut Reply) {
     reply.array(4);
     reply.count(group.pending().len());
-    let (Some((first, _)), Some((last, _))) = (group.pending().first_key_value(), group.pending().last_key_value())
-    else {
+    let Some((first, last)) = group.pending().bounds() else {
         reply.null();
         reply.null();
         reply.null_array();

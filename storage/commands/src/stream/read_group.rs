@@ -14,8 +14,8 @@ use super::read_limits::ReadBudget;
 use crate::context::Context;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_values::primitives::key_hash::Key;
-use simurgh_values::stream::group::{ConsumerGroup, ConsumerId, PendingEntry};
 use simurgh_values::stream::id::StreamId;
+use simurgh_values::stream::{ConsumerGroup, ConsumerId, PendingEntry};
 use simurgh_values::stream::{Entries, Stream, StreamEntry};
 
 /// A read that waits to claim entries looks for new deliveries to other consumers at most this often.

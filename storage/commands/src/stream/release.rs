@@ -79,7 +79,7 @@ pub fn xnack(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let mut released = 0;
     groups.edit(name, |group| {
         for id in options.ids {
-            let before = match group.pending().get(&id) {
+            let before = match group.pending().get(id) {
                 Some(pending) => pending.deliveries,
                 None if options.is_forced && entries.get(id).is_some() => 0,
                 None => continue,

@@ -62,22 +62,22 @@ impl fmt::Display for ModuleType {
 
 /// Skips the pieces of a value, and their end.
 pub(super) fn skip_pieces(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<(), RdbFault> {
-    loop {
-        match read_length(cursor)? {
-            END => return Ok(()),
-            SIGNED | UNSIGNED => {
-                read_length(cursor)?;
-            }
-            FLOAT => {
-                cursor.take(4)?;
-            }
-            DOUBLE => {
-                cursor.take(8)?;
-            }
-            STRING => skip_string(cursor, string_bytes_max)?,
-            _ => return Err(RdbFault::Module),
-        }
+    while skip_piece(cursor, string_bytes_max)? != END {}
+    Ok(())
+}
+
+/// Skips one piece, or the end. Returns its tag.
+pub(super) fn skip_piece(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<u64, RdbFault> {
+    let tag = read_length(cursor)?;
+    match tag {
+        END => {}
+        SIGNED | UNSIGNED => _ = read_length(cursor)?,
+        FLOAT => _ = cursor.take(4)?,
+        DOUBLE => _ = cursor.take(8)?,
+        STRING => skip_string(cursor, string_bytes_max)?,
+        _ => return Err(RdbFault::Module),
     }
+    Ok(tag)
 }
 
 /// What a module keeps beside the keys.

@@ -1,19 +1,21 @@
-//! What stands around the elements of a collection in pages: in a file, in a stream of commands, and in a stream's annex.
+//! What stands around the elements of a collection in pages: in a file, in a stream of commands, and in its annex.
 
 use super::dump::seal;
-use super::value::stream::{kind_of_form, read_groups, read_id, write_groups};
-use super::value::{LoadOptions, kind, kind_of, version_of};
+use super::value::extension::CursorInput;
+use super::value::stream::{kind_of_form, read_groups, read_id, write_groups, write_groups_as};
+use super::value::{self, LoadOptions, kind, kind_of, version_of};
 use super::write::{Access, write_head};
 use simurgh_protocol::resp::encode_command;
+use simurgh_series::Series;
 use simurgh_values::codec::cursor::Cursor;
 use simurgh_values::codec::length::{read_length, write_length};
-use simurgh_values::codec::string::Sink;
-use simurgh_values::collection::Collection;
+use simurgh_values::codec::string::{Sink, read_string};
+use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::EntryRef;
 use simurgh_values::handover::RdbDialect;
-use simurgh_values::paged::PageTree;
+use simurgh_values::paged::{ElementType, PageTree};
 use simurgh_values::stream::encode::{StreamForm, write_counters, write_counters_after};
-use simurgh_values::stream::{Entries, Stream};
+use simurgh_values::stream::{ConsumerGroup, Entries, Stream};
 
 /// How much of a collection is written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,19 +27,61 @@ pub struct PagedSize {
 /// What a value has beside its tree. A stream has its RDB type, and all that follows the nodes in that form.
 #[must_use]
 pub fn annex_of(collection: &Collection) -> Vec<u8> {
-    let Collection::Stream(stream) = collection else { return collection.annex() };
-    let form = StreamForm::of(stream);
-    let mut bytes = vec![kind_of_form(form)];
-    let out = &mut Sink::new(&mut bytes, false);
-    write_counters(out, &stream.entries);
-    write_groups(out, stream, form);
+    annex_with(collection, |_| None)
+}
+
+/// The same without what its side trees hold. For each of those, the name and the notes of its group follow.
+#[must_use]
+pub fn annex_beside_sides(collection: &Collection) -> Vec<u8> {
+    let mut bytes = annex_with(collection, ConsumerGroup::without_paged);
+    let groups = Stream::of(collection).into_iter().flat_map(|stream| stream.groups.iter());
+    for (name, group) in groups.filter(|(_, group)| group.pending().pages().is_some()) {
+        Sink::new(&mut bytes, false).string(name);
+        group.write_page_notes(&mut bytes);
+    }
     bytes
 }
 
-/// Returns `None` if the annex is malformed, or is not that of the tree.
+fn annex_with(collection: &Collection, stand_in: fn(&ConsumerGroup) -> Option<ConsumerGroup>) -> Vec<u8> {
+    let mut bytes = collection.annex();
+    let out = &mut Sink::new(&mut bytes, false);
+    if let Some(series) = Series::of(collection) {
+        series.write_annex(out);
+    } else if let Some(stream) = Stream::of(collection) {
+        let form = StreamForm::of(stream);
+        out.push(kind_of_form(form));
+        write_counters(out, &stream.entries);
+        write_groups_as(out, stream, form, stand_in);
+    }
+    bytes
+}
+
+/// The value of a tree. Its sides are whole in memory. Returns `None` if the annex is malformed, or is not that of the trees.
 #[must_use]
-pub fn stream_of(tree: PageTree, annex: &[u8], loading: &LoadOptions<'_>) -> Option<Stream> {
+pub fn value_of(
+    of: ElementType,
+    (tree, sides): (PageTree, Vec<PageTree>),
+    annex: &[u8],
+    loading: &LoadOptions<'_>,
+) -> Option<Collection> {
     let cursor = &mut Cursor::new(annex);
+    if of == ElementType::Stream {
+        let mut stream = stream_of(tree, cursor, loading)?;
+        for side in sides {
+            let name = read_string(cursor, loading.string_bytes_max).ok()?;
+            stream.groups.edit(&name, |group| group.attach_pages(side, cursor))??;
+        }
+        Some(Collection::Stream(Box::new(stream)))
+    } else if of == ElementType::Series {
+        let series =
+            CursorInput::run(cursor, loading.string_bytes_max, |input| Series::of_annex(input, Box::new(tree)));
+        series.ok().map(Collection::from)
+    } else {
+        Collection::of_pages(of, tree, annex).filter(|collection| !collection.is_empty())
+    }
+}
+
+fn stream_of(tree: PageTree, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Option<Stream> {
     let (kind, length, last_id) = (cursor.byte().ok()?, read_length(cursor).ok()?, read_id(cursor).ok()?);
     let mut entries = Entries::of_pages(tree, read_id(cursor).ok()?);
     (entries.last_id, entries.max_deleted_id, entries.added) =
@@ -45,6 +89,32 @@ pub fn stream_of(tree: PageTree, annex: &[u8], loading: &LoadOptions<'_>) -> Opt
     let mut stream = Stream::default();
     stream.entries = Some(entries).filter(|entries| entries.len() == length)?;
     read_groups(kind, cursor, loading, stream).ok()
+}
+
+/// Appends what stands before the chunks of a series' pages: with its key for a file, or with `None` for RESTORE. Returns what stands
+/// behind those chunks.
+pub fn write_series_front(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Option<Access>, size: PagedSize) -> Vec<u8> {
+    let (collection, mut tail) = (entry.collection(), Vec::new());
+    let Some((collection, series)) = collection.as_deref().and_then(|it| Some((it, Series::of(it)?))) else {
+        return tail;
+    };
+    match access {
+        Some(access) => _ = write_head(out, entry, kind_of(entry), access, false),
+        None => out.push(kind_of(entry)),
+    }
+    value::write_front(out, collection);
+    series.write_description(&mut Sink::new(out, false), size.elements, size.leaves);
+    series.write_recent_chunks(&mut Sink::new(&mut tail, false));
+    value::write_tail(&mut tail, entry);
+    tail
+}
+
+/// Appends the RESTORE of a series, from all that [`write_series_front`] has begun.
+pub fn write_series_command(out: &mut Vec<u8>, key: &[u8], expires_at: Option<i64>, mut payload: Vec<u8>) {
+    seal(&mut payload, 0, version_of(kind::MODULE_2));
+    // RESTORE takes 0 for no expiry.
+    let at = expires_at.map_or(0, |at| at.max(1)).to_string();
+    encode_command(out, [&b"RESTORE"[..], key, at.as_bytes(), &payload, b"REPLACE", b"ABSTTL"].into_iter());
 }
 
 /// Appends a key and what stands before its elements in a file. Returns what stands behind them.

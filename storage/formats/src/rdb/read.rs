@@ -16,8 +16,8 @@ pub use item::{RawItem, RawKey, RdbItem, build_value};
 
 use super::missing::MissingKey;
 use super::module::{self, ModuleType};
-use super::skip::{has_items, skip_value};
-use super::slice::Slicer;
+use super::skip::skip_value;
+use super::slice::{Slicer, Slicing};
 use super::value::{LoadOptions, ValueRefusal, extension, kind, kind_in, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
@@ -79,8 +79,7 @@ struct RdbReaderState {
     access: Access,
     ended: bool,
     /// Set if huge collections come in slices.
-    /// A collection with more bytes comes in slices.
-    whole_bytes_max: Option<usize>,
+    slicing: Option<Slicing>,
     /// The key whose slices are being read.
     sliced: Option<(RawKey<'static>, Slicer)>,
 }
@@ -104,8 +103,8 @@ impl RdbReader {
     }
 
     /// Lets [`RdbReader::next_raw`] return a collection in slices if it is huge.
-    pub fn slice_values(&mut self, whole_bytes_max: usize) {
-        self.state.whole_bytes_max = Some(whole_bytes_max);
+    pub fn slice_values(&mut self, slicing: Slicing) {
+        self.state.slicing = Some(slicing);
     }
 
     /// Takes the buffer up to the end of the last entry, so that a huge value need not be copied.
@@ -230,8 +229,8 @@ impl RdbReaderState {
         version: u16,
         string_bytes_max: usize,
     ) -> Result<RdbProgress<'a>, ValueRefusal> {
-        if let Some(((key, slicer), whole_bytes_max)) = self.sliced.as_mut().zip(self.whole_bytes_max) {
-            let (slice, value) = slicer.next(cursor, whole_bytes_max, string_bytes_max)?;
+        if let Some(((key, slicer), slicing)) = self.sliced.as_mut().zip(self.slicing) {
+            let (slice, value) = slicer.next(cursor, slicing.whole_bytes_max, string_bytes_max)?;
             let raw = RawKey { value, unpacked_bytes: slice.unpacked_bytes, slice: Some(slice), ..key.clone() };
             self.sliced.take_if(|(_, slicer)| slicer.is_done());
             return Ok(RdbProgress::Item(RawItem::Key(raw)));
@@ -296,8 +295,8 @@ impl RdbReaderState {
         let mut end = cursor.clone();
         let skipped = skip_value(kind, &mut end, bytes_max);
         let known_bytes = (end.consumed() - cursor.consumed()).saturating_add(end.saved_bytes);
-        if self.whole_bytes_max.is_some_and(|max| known_bytes > max) && has_items(kind) {
-            let slicer = Slicer::begin(kind, cursor)?;
+        let begin = |slicing| Slicer::begin(kind, cursor, slicing, (known_bytes, bytes_max));
+        if let Some(slicer) = self.slicing.map_or(Ok(None), begin)? {
             let (database, key, expire_at_ms) = (self.database, Cow::Owned(key.into_owned()), self.expire_at_ms.take());
             let access = std::mem::replace(&mut self.access, Access::Unknown);
             let raw = RawKey {

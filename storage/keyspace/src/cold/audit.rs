@@ -39,7 +39,7 @@ pub fn audit_space(view: &dyn View, space: u64) -> Result<(), Error> {
             ValuePlace::Apart(_) => _ = expected.insert(keys::value(space, &key)),
             ValuePlace::Pages(_) => {
                 let root = StoredRoot::decode(head.value).map_err(|_| damaged("the root of a value"))?;
-                pages.extend(root.subtrees().map(|subtree| (root.home(space), subtree)));
+                pages.extend(root.all_subtrees(space));
             }
         }
         let group = groups.entry(keys::counts(space, key.slot() / GROUP_SLOTS));

@@ -10,7 +10,7 @@ use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
 use simurgh_formats::engine::head::{APART_BYTES_MIN, Head, KeyFacts, Parts, ValuePlace};
 use simurgh_formats::engine::{damaged, keys, labels};
-use simurgh_values::paged::StoredRoot;
+use simurgh_values::paged::{PageWrites, StoredRoot};
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -129,18 +129,18 @@ impl<'a> CheckpointBatch<'a> {
     fn put(&mut self, space: u64, key: &Key<'_>, new: EncodedKey) {
         self.batch.put(keys::head(space, key), new.head);
         new.apart.into_iter().for_each(|record| self.batch.put(keys::value(space, key), record));
-        if let Some(pages) = new.pages {
-            self.garbage.keep(pages.value, &pages.kept);
-            pages
-                .pieces
-                .into_iter()
-                .for_each(|(number, piece)| self.batch.put(keys::part(space, pages.value, number), piece));
-        }
+        new.pages.into_iter().for_each(|pages| self.put_pages(space, *pages));
         let Some(parts) = new.parts else { return };
         self.kept_values.insert(parts.id);
         for (number, part) in (parts.count - new.new_parts.len() as u32..).zip(new.new_parts) {
             self.batch.put(keys::part(space, parts.id, number.into()), part);
         }
+    }
+
+    fn put_pages(&mut self, space: u64, PageWrites { value, pieces, kept, sides, .. }: PageWrites) {
+        self.garbage.keep(value, &kept);
+        pieces.into_iter().for_each(|(number, piece)| self.batch.put(keys::part(space, value, number), piece));
+        sides.into_iter().for_each(|side| self.put_pages(space, side));
     }
 
     /// `old` and `new` are a key's facts and its share of the data's bytes.

@@ -19,7 +19,7 @@ use bytes::Bytes;
 use simurgh_engines::Error;
 use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts};
 use simurgh_formats::engine::head::{Head, KeyFacts, Parts, ValuePlace};
-use simurgh_formats::rdb::paged::annex_of;
+use simurgh_formats::rdb::paged::annex_beside_sides;
 use simurgh_formats::rdb::value::write_value;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::{planted, sometimes};
@@ -99,10 +99,15 @@ impl ColdKeys {
         if head.parts.is_some() {
             return EncodedKey::new(&head, Vec::new());
         }
-        if let Some(encoded) = self.encode_pages(head, entry).or_else(|| self.encode_journal(head, entry)) {
+        let paged = self.encode_pages(head, entry);
+        if let Some(encoded) = paged.is_none().then(|| self.encode_journal(head, entry)).flatten() {
             return encoded;
         }
+        // This checkpoint deletes the value's parts.
         self.large.remove(head.key);
+        if let Some(encoded) = paged {
+            return encoded;
+        }
         match entry.string() {
             Ok(text) => text.with_text(|bytes| self.encode_whole(head, Cow::Borrowed(bytes), entry)),
             Err(_) => {
@@ -116,7 +121,8 @@ impl ColdKeys {
     /// Takes the changed pages of a collection. Returns `None` unless it is in pages.
     fn encode_pages(&self, head: Head<'_>, entry: EntryRef<'_>) -> Option<EncodedKey> {
         let collection = entry.collection()?;
-        let writes = collection.pages()?.store(self.space.as_ref()?.cuts(), annex_of(&collection));
+        let (tree, cuts) = (collection.pages()?, self.space.as_ref()?.cuts());
+        let writes = tree.store(cuts, annex_beside_sides(&collection), &collection.side_trees());
         let encoded = EncodedKey::new(
             &Head { place: ValuePlace::Pages(writes.stored_bytes), value: &writes.root, ..head },
             Vec::new(),

@@ -14,6 +14,7 @@ use simurgh_engines::{Error, KeyRange, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
 use simurgh_formats::rdb::paged::annex_of;
+use simurgh_protocol::data_types::SERIES;
 use simurgh_protocol::planted;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Entry, EntryRef};
@@ -54,7 +55,7 @@ struct FrozenKey {
 impl FrozenKey {
     fn of(entry: EntryRef<'_>, is_outdated: bool) -> Option<Self> {
         let collection = entry.collection()?;
-        let (tree, of) = (collection.pages()?.freeze(), ElementType::named(collection.type_name())?);
+        let (tree, of) = (collection.pages()?.freeze(), ElementType::of_paged(collection.type_name())?);
         let (key, expires_at, access) = (entry.key().to_vec(), entry.expires_at(), entry.access());
         Some(Self { key, expires_at, access, of, tree, annex: annex_of(&collection), is_outdated })
     }
@@ -143,7 +144,7 @@ impl ColdExport {
             writer.write(&key, tier.build_entry(view, space, &Head::decode(&key, &head)?))?;
         } else if let Some(FrozenKey { key, expires_at, access, of, tree, annex, is_outdated }) = part.paged.pop() {
             let collection: Collection =
-                tier.collection_of(of, tree, &annex).expect("this process has written the annex");
+                tier.collection_of(of, (tree, Vec::new()), &annex).expect("this process has written the annex");
             writer.write(&key, Ok(Entry::of_collection(&key, collection, expires_at, access)))?;
             if is_outdated {
                 writer.write(&key, Err(outdated()))?;
@@ -216,7 +217,8 @@ impl KeyWriter<'_> {
             self.plan.count(1);
             return Ok(());
         };
-        if size.elements > 0 || elements == 0 {
+        // A series has its last chunk beside its pages.
+        if size.elements > 0 || elements == 0 || entry.type_name() == SERIES.name {
             *self.open = PagedExport::begin(entry, size, self.plan, &mut self.piece.bytes);
         }
         match elements.saturating_sub(size.elements) {

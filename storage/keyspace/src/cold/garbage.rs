@@ -23,7 +23,7 @@ pub(super) struct Garbage {
 
 impl Garbage {
     pub fn add_old(&mut self, space: u64, root: &StoredRoot) {
-        self.old.extend(root.subtrees().map(|subtree| (root.home(space), subtree)));
+        self.old.extend(root.all_subtrees(space));
     }
 
     pub fn keep(&mut self, value: u64, numbers: &[u64]) {

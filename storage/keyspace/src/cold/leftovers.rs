@@ -2,10 +2,12 @@
 
 use crate::edit::Edit;
 use crate::shard::Shard;
+use simurgh_protocol::sometimes;
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::EntryRef;
 use simurgh_values::paged::{LoadedPage, PagePin, WantedPage};
 use simurgh_values::sorted_set::SortedSet;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// One pass over the names of a sorted set. After a restart, it begins anew at the key's next use.
 #[derive(Debug)]
@@ -33,8 +35,13 @@ impl Shard {
     /// Adds a sweep for each sorted set that needs one. This is shard number `shard`.
     pub fn list_leftovers(&self, shard: usize, sweeps: &mut Vec<LeftoverSweep>) {
         for (_, database) in self.used_databases() {
-            let Some((cold, space)) = database.cold.as_ref().zip(database.space()) else { continue };
+            let Some(cold) = &database.cold else { continue };
             for key in cold.paged.iter().filter(|key| database.get(&self.hasher.key(key)).is_some_and(needs_sweep)) {
+                let Some(space) = database.space() else {
+                    // A sweep finds its database by the space, which the first checkpoint gives it.
+                    cold.tier.has_leftovers_due.store(true, Relaxed);
+                    break;
+                };
                 let (wanted, arrived, pins, is_waiting, is_done) = Default::default();
                 let (space, key) = (space.id, key.clone());
                 sweeps.push(LeftoverSweep { shard, space, key, cursor: 0, wanted, arrived, pins, is_waiting, is_done });
@@ -63,6 +70,7 @@ impl Shard {
         if let Some(mut set) =
             database.resident(&key).filter(|_| !found.names.is_empty()).and_then(Edit::<SortedSet>::new)
         {
+            sometimes!(LeftoversSwept);
             set.delete_leftovers(&found);
         }
         (sweep.cursor, sweep.is_done) = (found.cursor, found.cursor == 0);

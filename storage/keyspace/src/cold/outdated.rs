@@ -8,6 +8,7 @@ use crate::database::Database;
 use simurgh_engines::Error;
 use simurgh_formats::engine::head::Head;
 use simurgh_values::primitives::key_hash::Key;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The RDB type in a marked head. Neither a value in pages nor a lost one is read by its RDB type.
 pub(super) const OUTDATED: u8 = u8::MAX;
@@ -53,7 +54,11 @@ impl Database {
             }
             Ok(()) => self.replace_by_lost_stub(key),
         }
-        self.cold.iter_mut().for_each(|cold| cold.note_outdated(key.bytes));
+        if let Some(cold) = &mut self.cold {
+            // An earlier release would ignore the mark, and serve the outdated value.
+            cold.tier.uses_format_12.store(true, Relaxed);
+            cold.note_outdated(key.bytes);
+        }
         Ok(true)
     }
 }

@@ -4,7 +4,11 @@ use super::Tier;
 use super::string_export::StringExport;
 use crate::snapshot::{SnapshotFormat, SnapshotPlan, access_of};
 use simurgh_engines::{Error, View};
-use simurgh_formats::rdb::paged::{PagedSize, write_first_commands, write_front};
+use simurgh_formats::engine::damaged;
+use simurgh_formats::rdb::paged::{
+    PagedSize, write_first_commands, write_front, write_series_command, write_series_front,
+};
+use simurgh_series::Series;
 use simurgh_values::codec::string::Sink;
 use simurgh_values::entry::EntryRef;
 use simurgh_values::handover::{ElementFormat, RdbDialect};
@@ -31,8 +35,10 @@ impl PageReader<'_> {
     pub fn measure(&self, entry: EntryRef<'_>) -> Result<Option<(PagedSize, u64)>, Error> {
         let collection = entry.collection();
         let tree = collection.as_deref().and_then(|collection| Some((collection, collection.pages()?)));
-        let Some(((collection, tree), of)) = tree.zip(ElementType::named(entry.type_name())) else { return Ok(None) };
-        let elements = collection.len() as u64;
+        let Some(((collection, tree), of)) = tree.zip(ElementType::of_paged(entry.type_name())) else {
+            return Ok(None);
+        };
+        let elements = if of == ElementType::Series { tree.len() } else { collection.len() } as u64;
         if !self.skips_damage {
             return Ok(Some((PagedSize { elements, leaves: tree.leaf_count() }, elements)));
         }
@@ -55,20 +61,43 @@ pub(super) struct PagedExport {
     form: ElementFormat,
     tail: Vec<u8>,
     string: Option<StringExport>,
+    restore: Option<Restore>,
+}
+
+/// The one command that makes a series. No other can add samples without running its rules.
+struct Restore {
+    key: Box<[u8]>,
+    expires_at: Option<i64>,
+    payload: Vec<u8>,
 }
 
 impl PagedExport {
     /// Writes what stands before the elements. Returns `None` unless the entry is in pages.
     pub fn begin(entry: EntryRef<'_>, size: PagedSize, plan: &SnapshotPlan, out: &mut Vec<u8>) -> Option<Self> {
-        let (collection, of) = (entry.collection()?, ElementType::named(entry.type_name())?);
+        let (collection, of) = (entry.collection()?, ElementType::of_paged(entry.type_name())?);
         let walk = collection.pages()?.walk();
+        let mut restore = None;
         let (key, tail) = match plan.format {
+            SnapshotFormat::Rdb if of == ElementType::Series => {
+                (None, write_series_front(out, entry, Some(access_of(plan, entry)), size))
+            }
+            SnapshotFormat::Commands if of == ElementType::Series => {
+                let new = Restore { key: entry.key().into(), expires_at: entry.expires_at(), payload: Vec::new() };
+                (None, write_series_front(&mut restore.insert(new).payload, entry, None, size))
+            }
             SnapshotFormat::Rdb => (None, write_front(out, entry, access_of(plan, entry), plan.dialect, size)),
             SnapshotFormat::Commands => (Some(entry.key().into()), write_first_commands(out, entry)),
         };
         let (soonest, is_for_valkey) = (collection.next_field_expiry(), plan.dialect == RdbDialect::Valkey);
         let string = entry.paged_string().map(|string| StringExport::begin(string, key.clone(), out));
-        Some(Self { walk, of, form: ElementFormat { key, soonest, is_for_valkey, passed: None }, tail, string })
+        Some(Self {
+            walk,
+            of,
+            form: ElementFormat { key, soonest, is_for_valkey, passed: None },
+            tail,
+            string,
+            restore,
+        })
     }
 
     /// Writes leaves until `out` has about `bytes_max`. Returns whether there are more. This may block.
@@ -89,15 +118,24 @@ impl PagedExport {
             let leaf = self.walk.next_leaf(|wanted| reader.tier.read_page(reader.view, wanted))?;
             string.add(leaf.as_ref().map(|(_, leaf)| &**leaf));
         }
+        let end = self.restore.as_ref().map_or(0, |restore| restore.payload.len()).saturating_add(bytes_max);
+        let body = self.restore.as_mut().map_or(&mut *out, |restore| &mut restore.payload);
         while let Some((key, leaf)) = reader.next_leaf(&mut self.walk)? {
-            if !write_elements(&mut Sink::new(out, plan.compresses), self.of, (&key, &leaf), &self.form) {
+            let sink = &mut Sink::new(body, plan.compresses);
+            if self.of == ElementType::Series {
+                let (count, bytes) = leaf.chunk();
+                Series::write_paged_chunk(sink, count, bytes).ok_or_else(|| damaged("a chunk of a series"))?;
+            } else if !write_elements(sink, self.of, (&key, &leaf), &self.form) {
                 break;
             }
-            if out.len() >= bytes_max {
+            if body.len() >= end {
                 return Ok(true);
             }
         }
-        out.append(&mut self.tail);
+        body.append(&mut self.tail);
+        if let Some(Restore { key, expires_at, payload }) = self.restore.take() {
+            write_series_command(out, &key, expires_at, payload);
+        }
         Ok(false)
     }
 }

@@ -9,23 +9,26 @@ use crate::shard::Shard;
 use simurgh_engines::{Error, View};
 use simurgh_formats::engine::{damaged, keys};
 use simurgh_protocol::knobs::Knob;
-use simurgh_values::collection::Collection;
+use simurgh_series::Series;
+use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::paged::{
-    LoadedPage, PageHome, PageRef, PageSizes, PageSource, PageTree, SearchGoal, Sieve, WantedPage,
+    LoadedPage, PageHome, PageRef, PageSizes, PageSource, PageTree, PinnedReader, SearchGoal, Sieve, TreeKind,
+    WantedPage,
 };
 use simurgh_values::primitives::key_hash::{Key, KeyHasher};
 use simurgh_values::primitives::random::Random;
+use simurgh_values::stream::Stream;
 use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// A collection with this much memory goes over to pages.
 const PAGED_BYTES_MIN: usize = 16 << 10;
+/// Pending entries go over to pages once they are one for each so many of those bytes: 1,024 of them.
+const BYTES_PER_PENDING: usize = 16;
 /// A command may always load so many bytes of pages, however small `maxmemory` is.
 const REFUSED_BYTES_MIN: u64 = 1 << 20;
-/// A search keeps pages up to this share of `maxmemory`, if its whole list does not fit.
-const SEARCHED_SHARE: u64 = 8;
 /// With small pages, a collection of this size is searched in memory. Its pages must merge there, if it is to become packed again.
 const KEPT_IN_TESTS_BYTES: u64 = 32;
 /// A step asks at most so many collections for pages to drop.
@@ -67,10 +70,12 @@ impl Tier {
         max == 0 || bytes <= max.max(REFUSED_BYTES_MIN)
     }
 
-    /// Whether a search that needs so many bytes of a list should go on without keeping its pages.
-    #[must_use]
-    pub fn should_sift(&self, list_bytes: u64, needed_bytes: u64) -> bool {
-        self.is_too_large_to_keep(list_bytes) && self.is_too_large_to_keep(needed_bytes.saturating_mul(SEARCHED_SHARE))
+    /// Reads pages from a view, with no shard held.
+    pub(super) fn reader_of(self: &Arc<Self>, view: Arc<dyn View>) -> PinnedReader {
+        let tier = self.clone();
+        Arc::new(move |wanted| {
+            tier.read_page(&*view, wanted).inspect_err(|_| _ = tier.read_errors.fetch_add(1, Relaxed)).ok()
+        })
     }
 
     fn paged_bytes_min(&self) -> usize {
@@ -86,6 +91,10 @@ impl Tier {
 impl PageSource for Tier {
     fn read(&self, wanted: &WantedPage) -> Option<LoadedPage> {
         self.read_page_now(wanted).ok()
+    }
+
+    fn present_reader(self: Arc<Self>) -> PinnedReader {
+        self.reader_of(self.view())
     }
 
     fn note_changed(&self, bytes: u64) {
@@ -205,7 +214,7 @@ impl Database {
         is_any_size: bool,
         look: &dyn Fn(&Collection),
     ) -> Result<(), LoadError> {
-        self.load_pages_within(key, &|tier, bytes| is_any_size || tier.may_load(bytes), look)
+        self.load_pages_within(key, &|tier, _, bytes| is_any_size || tier.may_load(bytes), look)
     }
 
     /// Reads the pages of a list that the search `look` needs. If those are too many it sifts the list, so the shard waits for that.
@@ -215,8 +224,7 @@ impl Database {
         goal: SearchGoal<'_>,
         look: &dyn Fn(&Collection),
     ) -> Result<(), LoadError> {
-        let Some(list_bytes) = self.with_pages(key, |_, tree| tree.stored_bytes()) else { return Ok(()) };
-        let loaded = self.load_pages_within(key, &|tier, bytes| !tier.should_sift(list_bytes, bytes), look);
+        let loaded = self.load_pages_within(key, &|_, tree, bytes| !tree.should_not_keep(bytes), look);
         let (Err(LoadError::TooLarge { .. }), Some(cold)) = (&loaded, &self.cold) else { return loaded };
         let Some(sifting) = self.with_pages(key, |_, tree| tree.begin_sifting(goal)) else { return loaded };
         let sieve = sifting.run(&|page| cold.tier.read_page_now(page))?;
@@ -232,13 +240,13 @@ impl Database {
     fn load_pages_within(
         &mut self,
         key: &Key<'_>,
-        fits: &dyn Fn(&Tier, u64) -> bool,
+        fits: &dyn Fn(&Tier, &PageTree, u64) -> bool,
         look: &dyn Fn(&Collection),
     ) -> Result<(), LoadError> {
         let (mut wanted, mut loaded_bytes) = (self.plan_pages(key, Vec::new(), look), 0);
         while let Some(cold) = self.cold.as_ref().filter(|_| !wanted.is_empty()) {
             let bytes = loaded_bytes + wanted.iter().map(|page| page.wanted_bytes).sum::<u64>();
-            if !fits(&cold.tier, bytes) {
+            if self.with_pages(key, |_, tree| fits(&cold.tier, tree, bytes)) == Some(false) {
                 return Err(LoadError::too_large(key.bytes, bytes));
             }
             loaded_bytes += wanted.iter().map(WantedPage::own_bytes).sum::<u64>();
@@ -250,7 +258,46 @@ impl Database {
 
     /// Lets a value that has grown go over to pages. Returns the old form of a collection.
     pub fn page_if_large(&mut self, key: &Key<'_>) -> Option<Discarded> {
-        self.page_whole_string(key, false);
+        self.page(key, false)
+    }
+
+    fn page(&mut self, key: &Key<'_>, is_loaded: bool) -> Option<Discarded> {
+        self.page_whole_string(key, is_loaded);
+        let old_form = self.page_elements(key);
+        self.page_in_place(key);
+        old_form
+    }
+
+    /// Lets the closed chunks of a series go over to pages, or the pending entries of a stream in pages.
+    pub fn page_in_place(&mut self, key: &Key<'_>) -> Option<()> {
+        let (cold, collection) = (self.cold.as_ref()?, self.get(key)?.collection()?);
+        let is_due = match (Stream::of(&collection), Series::of(&collection)) {
+            (Some(stream), _) => {
+                collection.pages().is_some()
+                    && stream.groups.unpaged() > cold.tier.paged_bytes_min() / BYTES_PER_PENDING
+            }
+            (_, Some(series)) => {
+                collection.pages().is_none() && series.closed_bytes() > cold.tier.paged_bytes_min() / 4
+            }
+            (None, None) => false,
+        };
+        if !is_due || !cold.tier.allows_format_12() {
+            return None;
+        }
+        cold.tier.uses_format_12.store(true, Relaxed);
+        let source: Arc<dyn PageSource> = cold.tier.clone();
+        let mut entry = self.resident(key)?;
+        let mut collection = entry.borrow_collection()?;
+        Stream::of_mut(&mut collection).into_iter().for_each(|stream| stream.groups.page_pending(&source));
+        if let Some(series) = Series::of_mut(&mut collection) {
+            series.page(Box::new(PageTree::new(TreeKind::Chunks, &source)));
+        }
+        entry.put_collection(collection);
+        self.cold.as_mut()?.paged.insert(key.bytes.into());
+        Some(())
+    }
+
+    fn page_elements(&mut self, key: &Key<'_>) -> Option<Discarded> {
         let (cold, collection) = (self.cold.as_ref()?, self.get(key)?.collection()?);
         if !collection.may_be_paged() || collection.bytes() < cold.tier.paged_bytes_min() {
             return None;
@@ -273,6 +320,7 @@ impl Database {
         let is_foreign = entry.view().collection().is_some_and(|collection| collection.pages().is_some_and(is_foreign));
         if let Some(mut collection) = is_foreign.then(|| entry.take_collection()).flatten() {
             collection.pages_mut().into_iter().for_each(|tree| *tree = tree.clone());
+            Stream::of_mut(&mut collection).into_iter().for_each(|stream| stream.groups = stream.groups.clone());
             entry.put_collection(collection);
         }
     }
@@ -313,8 +361,7 @@ impl Shard {
         for number in self.used_databases().map(|(number, _)| number).collect::<Vec<_>>() {
             let Some(changed) = self.database(number).cold.as_ref().map(|cold| cold.changed_keys()) else { continue };
             for key in changed.iter() {
-                self.database_mut(number).page_whole_string(&key, true);
-                drop(self.database_mut(number).page_if_large(&key));
+                drop(self.database_mut(number).page(&key, true));
             }
         }
     }

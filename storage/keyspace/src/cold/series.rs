@@ -77,7 +77,13 @@ impl ColdSeries {
     /// Builds the series and passes it to `read`, unless it has expired at `now_ms`. This may block.
     pub fn read<R>(&self, now_ms: i64, read: impl FnOnce(&Series) -> R) -> Result<Option<R>, LoadError> {
         self.with_head(now_ms, |head| match self.tier.build(&*self.view, self.space, head)? {
-            Value::Collection(collection) => Ok(Series::of(&collection).map(read)),
+            Value::Collection(mut collection) => {
+                collection
+                    .pages_mut()
+                    .into_iter()
+                    .for_each(|tree| tree.read_with(self.tier.reader_of(self.view.clone())));
+                Ok(Series::of(&collection).map(read))
+            }
             Value::Text(..) => Ok(None),
         })
     }

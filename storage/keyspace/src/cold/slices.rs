@@ -4,11 +4,13 @@ use super::{LoadError, Need};
 use crate::database::Database;
 use crate::edit::Edit;
 use simurgh_formats::rdb::value::LoadOptions;
-use simurgh_values::collection::Collection;
+use simurgh_series::Series;
+use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::entry::Expiry;
 use simurgh_values::hash::{Hash, HashLimits};
 use simurgh_values::list::{List, ListEnd, ListLimit};
 use simurgh_values::paged::PageTree;
+use simurgh_values::paged_string::PagedString;
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::set::{Set, SetLimits};
 use simurgh_values::sorted_set::{SortedSet, SortedSetLimits};
@@ -25,10 +27,25 @@ impl Database {
         self.load_without_pages(key, Need::ValueAtAnySize)?;
         self.page_if_large(key);
         // The other types come this way only while all data stays in memory. Otherwise they are sorted (`runs`).
-        let is_in_order = matches!(slice, Collection::List(_) | Collection::Stream(_));
+        let is_in_order = matches!(slice, Collection::List(_) | Collection::Stream(_) | Collection::Extension(_));
         let touch = if is_in_order { PageTree::touch_last } else { PageTree::touch_all };
         self.load_pages(key, true, &|value| value.pages().into_iter().for_each(touch))?;
         Ok(self.append_resident(key, slice, loading) == Some(true))
+    }
+
+    /// Adds bytes to a key that has a string.
+    pub fn append_text(&mut self, key: &Key<'_>, bytes: &[u8]) -> Result<(), LoadError> {
+        self.load_without_pages(key, Need::ValueAtAnySize)?;
+        let end = self.get(key).and_then(|entry| entry.string().ok().map(|text| text.text_length())).unwrap_or(0);
+        let touch =
+            |value: &Collection| PagedString::of(value).into_iter().for_each(|it| it.touch(end..end + bytes.len()));
+        self.load_pages(key, true, &touch)?;
+        if let Some(mut entry) = self.occupied(key) {
+            entry.edit_string(end + bytes.len(), |mut string| {
+                string.change(end..end + bytes.len(), |part| part.copy_from_slice(bytes))
+            });
+        }
+        Ok(())
     }
 
     fn append_resident(&mut self, key: &Key<'_>, slice: &Collection, loading: &LoadOptions<'_>) -> Option<bool> {
@@ -66,7 +83,7 @@ impl Database {
                 stream.entries.last_id = stream.entries.last_id.max(slice.entries.last_id);
                 stream.entries.added += slice.entries.added;
             }
-            Collection::Extension(_) => return None,
+            Collection::Extension(_) => are_new = Edit::<Series>::new(entry)?.append_slice(Series::of(slice)?),
         }
         Some(are_new)
     }

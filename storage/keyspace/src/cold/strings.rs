@@ -8,6 +8,7 @@ use super::{LoadError, Tier};
 use crate::database::Database;
 use crate::occupied::Occupied;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::sometimes;
 use simurgh_values::collection::{Collection, CollectionKind};
 use simurgh_values::compressed_string::HYPERLOGLOG_MAGIC;
 use simurgh_values::paged::PageSource;
@@ -64,6 +65,7 @@ impl Occupied<'_> {
         if !tier.pages_edited(text, length) {
             return None;
         }
+        sometimes!(StringPaged);
         tier.uses_format_12.store(true, Relaxed);
         let (source, key): (Arc<dyn PageSource>, _) = (tier.clone(), self.view().key().into());
         let paged = Collection::from(text.with_text(|text| PagedString::new(text, length, &source)));

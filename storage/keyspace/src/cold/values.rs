@@ -8,14 +8,15 @@ use simurgh_engines::{Error, View};
 use simurgh_formats::engine::head::{Form, Head, InnerExpiry, KeyFacts, Parts, ValuePlace, data_bytes};
 use simurgh_formats::engine::{damaged, keys};
 use simurgh_formats::rdb::TYPE_STRING;
-use simurgh_formats::rdb::paged::stream_of;
+use simurgh_formats::rdb::paged::value_of;
 use simurgh_formats::rdb::value::{LoadOptions, LoadedValue, kind_of, read_packed_set, read_value, write_value};
 use simurgh_protocol::config::Packing;
+use simurgh_protocol::sometimes;
 use simurgh_values::codec::cursor::Cursor;
 use simurgh_values::collection::Collection;
 use simurgh_values::entry::{Encoding, Entry, EntryRef, LENGTH_MAX};
 use simurgh_values::list::ListLimit;
-use simurgh_values::paged::{ElementType, PageHome, PageRef, PageSource, PageTree, StoredRoot};
+use simurgh_values::paged::{ElementType, PageHome, PageRef, PageSource, PageTree, StoredRoot, TreeKind};
 use simurgh_values::primitives::key_hash::KeyHasher;
 use simurgh_values::string::StringValue;
 use std::borrow::Cow;
@@ -161,24 +162,34 @@ impl Tier {
         }
     }
 
-    /// A collection in pages, with none of them in memory.
+    /// A collection in pages, with none of them in memory but those of its sides.
     fn build_root(self: &Arc<Self>, view: &dyn View, space: u64, head: &Head<'_>) -> Result<Collection, Error> {
         let malformed = || damaged("the root of a value");
         let (mut root, of) =
-            StoredRoot::decode(head.value).ok().zip(ElementType::named(head.type_name)).ok_or_else(malformed)?;
+            StoredRoot::decode(head.value).ok().zip(ElementType::of_paged(head.type_name)).ok_or_else(malformed)?;
         let annex = match root.annex_page {
             Some(page) => read_pieces(view, root.home(space), page)?,
             None => std::mem::take(&mut root.inline_annex),
         };
         let source: Arc<dyn PageSource> = self.clone();
-        self.collection_of(of, root.into_tree(of.tree_kind(), space, &source), &annex).ok_or_else(malformed)
+        let mut sides = Vec::new();
+        for side in std::mem::take(&mut root.sides) {
+            let mut side = side.into_tree(TreeKind::Map, space, &source);
+            side.load_with(&|| side.touch_all(), &|page| self.read_page(view, page))?;
+            side.settle();
+            sometimes!(PendingPagesLoaded);
+            sides.push(side);
+        }
+        self.collection_of(of, (root.into_tree(of.tree_kind(), space, &source), sides), &annex).ok_or_else(malformed)
     }
 
-    pub(super) fn collection_of(&self, of: ElementType, tree: PageTree, annex: &[u8]) -> Option<Collection> {
-        if of != ElementType::Stream {
-            return Collection::of_pages(of, tree, annex).filter(|collection| !collection.is_empty());
-        }
-        Some(Collection::Stream(Box::new(stream_of(tree, annex, &self.load_options(&self.limits().packing))?)))
+    pub(super) fn collection_of(
+        &self,
+        of: ElementType,
+        trees: (PageTree, Vec<PageTree>),
+        annex: &[u8],
+    ) -> Option<Collection> {
+        value_of(of, trees, annex, &self.load_options(&self.limits().packing))
     }
 
     /// Gives a collection the form in its head. A journal leads to another one if the limits of packing have changed.

@@ -4,12 +4,14 @@
 //! memory counts, COPY, DUMP, snapshots in steps and digests. The crates beside this one are families of such types.
 //! A family can hold its own handlers too, written against [`FamilyContext`].
 
+mod chunk_tree;
 mod context;
 mod pages;
 mod pieces;
 mod size_class;
 mod stored;
 
+pub use chunk_tree::{ChunkPlace, ChunkSpan, ChunkTree, NewChunk};
 pub use context::{ClientLimits, Editor, FamilyContext, Reader};
 pub use pages::{Pages, split_up};
 pub use pieces::{PieceReader, PieceWriter, tag};
@@ -52,6 +54,16 @@ pub trait Extension: Any + Debug + Send + Sync {
 
     /// A hash of the contents, for a type whose stored form has parts that may differ between two nodes with the same data.
     fn digest(&self) -> Option<u128> {
+        None
+    }
+
+    /// The chunks that it keeps in the pages of a storage engine.
+    fn chunk_tree(&self) -> Option<&dyn ChunkTree> {
+        None
+    }
+
+    /// The same, to load or drop pages.
+    fn chunk_tree_mut(&mut self) -> Option<&mut dyn ChunkTree> {
         None
     }
 

@@ -29,6 +29,12 @@ pub trait SeriesContext: FamilyContext {
     /// Whether the key exists, with any type.
     fn exists(&mut self, key: &[u8]) -> bool;
 
+    /// Whether a series may be in the pages of a storage engine.
+    fn has_pages(&self) -> bool;
+
+    /// Before a write: lets a series that has grown go over to pages, and brings those into memory that `look` uses in a plan.
+    fn load_pages(&mut self, key: &[u8], look: &dyn Fn(&Series)) -> Result<(), CommandError>;
+
     /// Notes that an edit has changed the labels of the key's series.
     fn relabeled(&mut self, key: &[u8]);
 }
@@ -76,7 +82,12 @@ impl dyn SeriesContext + '_ {
         key: &[u8],
         read: impl FnOnce(&Series, &mut Reply) -> Result<R, CommandError>,
     ) -> Result<R, CommandError> {
-        self.family().look(key, |series, reply| read(series.ok_or(NO_KEY)?, reply)).map_err(with_code)
+        self.family()
+            .look(key, |series: Option<&Series>, reply| {
+                let series = series.ok_or(NO_KEY)?;
+                series.samples.checked(|| read(series, reply))
+            })
+            .map_err(with_code)
     }
 
     /// Edits a series that must exist.

@@ -29,14 +29,14 @@ pub(crate) fn request_steps(series: &Series, command: DataCommand, args: &Args<'
             joined.map_or(0, |(query, lists)| query.steps(&series.samples).saturating_mul(lists.len())).max(args.len())
         }
         DataCommand::TsRead => TailRead::parse(args).map_or(0, |read| read.steps(series)),
-        DataCommand::TsInfo => series.samples.chunks().len() * 8,
+        DataCommand::TsInfo => series.samples.chunk_count() * 8,
         _ => 0,
     }
 }
 
 /// Decoding a chunk and encoding it again takes about a step for each sample.
 fn chunk_steps(series: &Series) -> usize {
-    series.samples.stored().div_ceil(series.samples.chunks().len().max(1))
+    series.samples.per_chunk()
 }
 
 /// Only a sample that is not the latest takes long.
@@ -52,11 +52,11 @@ fn insertion_steps(series: &Series, time: &[u8]) -> usize {
 /// Each rule reads the bucket of a changed sample again.
 fn rule_steps(series: &Series, time: u64) -> usize {
     let buckets = series.rules.iter().map(|rule| rule.grid.bucket(time));
-    let chunks: usize = buckets.map(|bucket| series.samples.overlapping(bucket.start, bucket.end - 1).len()).sum();
+    let chunks: usize = buckets.map(|bucket| series.samples.chunks_near(bucket.start, bucket.end - 1)).sum();
     chunks * chunk_steps(series) / 4
 }
 
 fn removal_steps(series: &Series, from: u64, to: u64) -> usize {
-    let freed = series.samples.overlapping(from, to).len() * 4;
+    let freed = series.samples.chunks_near(from, to) * 4;
     freed + 2 * chunk_steps(series) + rule_steps(series, from) + rule_steps(series, to)
 }

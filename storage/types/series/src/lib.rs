@@ -5,6 +5,7 @@
 //!  label_query ─ labels    filters, and the index that a database keeps
 //!       └─────── range     a query of one series ─── aggregation
 //!                series ── rule, samples ─── chunk   Gorilla or plain, shared between copies
+//!  needs ─────────────────────────── └── history   with a storage engine, the closed chunks in pages
 //! ```
 //!
 //! No result depends on where chunks begin and end, so nodes agree even if they have cut a series differently.
@@ -15,9 +16,11 @@ mod chunk;
 pub mod commands;
 mod context;
 mod effort;
+mod history;
 mod label_query;
 mod labels;
 pub mod links;
+mod needs;
 mod range;
 mod redis_rules;
 mod rule;

@@ -1,57 +1,121 @@
 //! The samples of a series: a list of chunks that copies share until one of them changes.
+//!
+//! With a storage engine, a long series has only its *recent* chunks in that list, mostly one. The others are its history.
 
-use crate::chunk::{Chunk, SAMPLES_MAX, pack};
+use crate::chunk::{Chunk, repack, samples_of};
+use crate::history::History;
 use crate::sample::{Sample, TIME_MAX};
 use crate::settings::{Encoding, Settings};
 use simurgh_extension::size_class;
+use simurgh_protocol::CommandError;
 use std::collections::VecDeque;
 use std::ops::Range;
 use triomphe::Arc;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Samples {
+    /// Empty only if the history is.
     chunks: VecDeque<Arc<Chunk>>,
-    /// Earlier samples have passed their retention, and are *hidden*. Only the first chunk has such samples. It keeps at least the
-    /// latest, which tells whether Redis would show some again.
+    history: Option<Box<History>>,
+    /// Earlier samples have passed their retention, and are *hidden*. Of the recent chunks only the first has such samples. At least the
+    /// latest is kept, which tells whether Redis would show some again.
     floor: u64,
-    /// The samples in the chunks, including those.
+    /// The samples in the recent chunks, including those.
     stored: usize,
     chunk_bytes: usize,
 }
 
 impl Samples {
-    pub fn chunks(&self) -> &VecDeque<Arc<Chunk>> {
+    pub fn recent_chunks(&self) -> &VecDeque<Arc<Chunk>> {
         &self.chunks
+    }
+
+    #[inline]
+    pub fn history(&self) -> Option<&History> {
+        self.history.as_deref()
+    }
+
+    pub fn history_mut(&mut self) -> Option<&mut History> {
+        self.history.as_deref_mut()
+    }
+
+    /// Gives samples that have no history one.
+    pub fn set_history(&mut self, history: History) {
+        self.history = Some(Box::new(history));
+    }
+
+    /// The history, if it may have samples from this time on.
+    #[inline]
+    fn history_from(&self, time: u64) -> Option<&History> {
+        let is_before_recent = || self.chunks.front().is_none_or(|first| time < first.first().time);
+        self.history().filter(|history| is_before_recent() && history.tree.elements() > 0)
+    }
+
+    /// Runs reads that may need chunks from the disk, and reports one that cannot be read.
+    pub fn checked<R>(&self, reads: impl FnOnce() -> Result<R, CommandError>) -> Result<R, CommandError> {
+        let (mut reads, mut outcome) = (Some(reads), None);
+        let run: &mut dyn FnMut() = &mut || outcome = reads.take().map(|reads| reads());
+        match self.history() {
+            Some(history) => history.checked(run)?,
+            None => run(),
+        }
+        outcome.expect("the reads have run")
     }
 
     pub fn floor(&self) -> u64 {
         self.floor
     }
 
-    pub fn stored(&self) -> usize {
+    pub fn recent_count(&self) -> usize {
         self.stored
     }
 
+    pub fn chunk_count(&self) -> usize {
+        self.chunks.len() + self.history().map_or(0, |history| history.tree.chunks())
+    }
+
+    /// The average number of samples in a chunk.
+    pub fn per_chunk(&self) -> usize {
+        (self.stored + self.history().map_or(0, |history| history.tree.elements())).div_ceil(self.chunk_count().max(1))
+    }
+
+    /// About how many chunks have samples from `from` to `to`. This reads nothing.
+    pub fn chunks_near(&self, from: u64, to: u64) -> usize {
+        let earlier = self.history_from(from).map(|it| it.tree.ranks_near(from, to).len().div_ceil(self.per_chunk()));
+        self.overlapping(from, to).len() + earlier.unwrap_or(0)
+    }
+
+    /// At most the time of the first sample. This reads nothing.
+    pub fn start(&self) -> u64 {
+        self.chunks.front().filter(|_| self.history_from(0).is_none()).map_or(self.floor, |first| first.first().time)
+    }
+
     pub fn bytes(&self) -> usize {
-        self.chunk_bytes + size_class(self.chunks.capacity() * size_of::<Arc<Chunk>>())
+        let history = self.history().map_or(0, |history| size_class(size_of::<History>()) + history.tree.memory());
+        history + self.chunk_bytes + size_class(self.chunks.capacity() * size_of::<Arc<Chunk>>())
+    }
+
+    /// The memory of the recent chunks before the last.
+    pub fn closed_bytes(&self) -> usize {
+        self.chunk_bytes - self.chunks.back().map_or(0, |last| last.bytes())
     }
 
     pub fn count(&self) -> usize {
-        let hidden = |first: &Arc<Chunk>| first.iter().take_while(|sample| sample.time < self.floor).count();
-        self.stored - self.chunks.front().map_or(0, hidden)
+        let earlier = self.history_from(self.floor).map_or(0, |history| history.count_from(self.floor));
+        earlier + self.stored - self.chunks.front().map_or(0, |first| first.count_before(self.floor))
     }
 
     /// The number of samples from `from` on, up to `most`. Only one chunk is decoded.
     pub fn count_from(&self, from: u64, most: usize) -> usize {
         let from = from.max(self.floor);
-        let mut count = 0;
+        let mut count = self.history_from(from).map_or(0, |history| history.count_from(from));
         for chunk in self.chunks.range(self.overlapping(from, TIME_MAX)) {
-            count += chunk.count() - chunk.iter().take_while(|sample| sample.time < from).count();
+            count += chunk.count() - chunk.count_before(from);
             if count >= most {
                 return most;
             }
         }
-        count
+        count.min(most)
     }
 
     pub fn first(&self) -> Option<Sample> {
@@ -68,31 +132,77 @@ impl Samples {
         if last.time == time { Some(last.value) } else { self.forward(time, time).next().map(|sample| sample.value) }
     }
 
-    /// The indexes of the chunks that may have samples from `from` to `to`.
-    pub fn overlapping(&self, from: u64, to: u64) -> Range<usize> {
+    /// The indexes of the recent chunks that may have samples from `from` to `to`.
+    fn overlapping(&self, from: u64, to: u64) -> Range<usize> {
         let start = self.chunks.partition_point(|chunk| chunk.last().time < from);
         start..self.chunks.partition_point(|chunk| chunk.first().time <= to).max(start)
+    }
+
+    /// The chunks that may have samples from `from` to `to`.
+    pub fn chunks(&self, from: u64, to: u64, is_reverse: bool) -> Chunks<'_> {
+        let earlier = self.history_from(from).map(|history| history.chunks(from, to, is_reverse));
+        Chunks { earlier, recent: self.chunks.range(self.overlapping(from, to)), is_reverse }
     }
 
     /// The samples from `from` to `to`, the earliest first.
     pub fn forward(&self, from: u64, to: u64) -> impl Iterator<Item = Sample> + '_ {
         let from = from.max(self.floor);
-        let samples = self.chunks.range(self.overlapping(from, to)).flat_map(|chunk| chunk.iter());
+        let samples = self.chunks(from, to, false).flat_map(samples_of);
         samples.skip_while(move |sample| sample.time < from).take_while(move |sample| sample.time <= to)
     }
 
     /// The samples from `from` to `to`, the latest first.
     pub fn backward(&self, from: u64, to: u64) -> impl Iterator<Item = Sample> + '_ {
         let from = from.max(self.floor);
-        let decode = move |chunk: &Arc<Chunk>| Vec::from_iter(chunk.iter().take_while(|sample| sample.time <= to));
-        let chunks = self.chunks.range(self.overlapping(from, to)).rev();
+        let decode = move |chunk: Arc<Chunk>| Vec::from_iter(chunk.iter().take_while(|sample| sample.time <= to));
+        let chunks = self.chunks(from, to, true);
         chunks.flat_map(move |chunk| decode(chunk).into_iter().rev()).take_while(move |sample| sample.time >= from)
+    }
+
+    /// Within a plan, asks for the chunks from `from` to `to` and for their neighbours.
+    pub fn touch(&self, from: u64, to: u64) {
+        self.history_from(from).into_iter().for_each(|history| history.touch(from, to));
+    }
+
+    /// The same for the first `count` of those samples, or the last, unless they are too many to keep.
+    pub fn touch_read(&self, (from, to): (u64, u64), count: usize, is_reverse: bool) -> Option<()> {
+        let (from, count) = (from.max(self.floor), count.saturating_add(self.per_chunk()));
+        let history = self.history_from(from).filter(|_| from <= to)?;
+        let all = history.ranks(from, to)?;
+        let count = count.min(all.len());
+        let ranks = if is_reverse { all.end - count..all.end } else { all.start..all.start + count };
+        (!history.tree.are_too_many(count)).then(|| history.tree.touch(ranks))
+    }
+
+    /// The same for what [`Samples::move_floor`] reads.
+    pub fn touch_floor(&self) {
+        if let Some(hidden) = self.floor.checked_sub(1) {
+            [0, hidden].into_iter().for_each(|time| self.touch(time, time));
+        }
+    }
+
+    /// The same for what [`Samples::remove`] reads.
+    pub fn touch_removal(&self, from: u64, to: u64) {
+        self.touch_floor();
+        // The last chunk of the history takes the place of the recent ones, if those are removed.
+        self.history()
+            .into_iter()
+            .for_each(|history| [from, to].into_iter().for_each(|time| history.touch(time, time)));
     }
 
     /// A copy that has at least the samples from `from` to `to`.
     pub fn share(&self, from: u64, to: u64) -> Self {
-        let mut copy = Self { floor: self.floor, ..Self::default() };
+        let history = self.history_from(from).map(|history| Box::new(history.share(history.tree.ranks_near(from, to))));
+        let mut copy = Self { floor: self.floor, history, ..Self::default() };
         self.chunks.range(self.overlapping(from, to)).for_each(|chunk| copy.push_chunk(chunk.clone()));
+        copy
+    }
+
+    /// A copy that has all chunks in its list. Those of the history must be in memory.
+    pub fn without_history(&self) -> Self {
+        let mut copy = Self { floor: self.floor, ..Self::default() };
+        self.chunks(0, TIME_MAX, false).for_each(|chunk| copy.push_chunk(chunk));
+        copy.apply_floor();
         copy
     }
 
@@ -142,6 +252,9 @@ impl Samples {
             self.push_chunk(Arc::new(Chunk::new(sample, settings.encoding)));
         }
         self.apply_retention(settings.retention);
+        if self.history.is_some() {
+            self.tidy();
+        }
     }
 
     #[inline]
@@ -156,25 +269,29 @@ impl Samples {
     }
 
     fn put_inside(&mut self, sample: Sample, settings: &Settings) {
-        let index = self.chunks.partition_point(|chunk| chunk.last().time < sample.time);
-        let mut samples = Vec::from_iter(self.chunks[index].iter());
-        match samples.binary_search_by_key(&sample.time, |old| old.time) {
-            Ok(place) => samples[place] = sample,
-            Err(place) => samples.insert(place, sample),
+        if self.history_from(sample.time).is_some() {
+            return self.history.iter_mut().for_each(|history| history.put(sample, settings));
         }
-        self.replace_chunks(index..index + 1, &samples, settings);
+        let index = self.chunks.partition_point(|chunk| chunk.last().time < sample.time);
+        self.replace_chunks(index..index + 1, &self.chunks[index].samples_with(sample), settings);
     }
 
-    /// A chunk that overflows is split evenly. Otherwise each further insertion would split off a tiny one.
     fn replace_chunks(&mut self, indexes: Range<usize>, samples: &[Sample], settings: &Settings) {
-        let mut chunks = pack(&mut samples.iter().copied(), SAMPLES_MAX, settings);
-        if chunks.len() == 2 {
-            chunks = pack(&mut samples.iter().copied(), samples.len().div_ceil(2), settings);
-        }
         self.remove_chunks(indexes.clone());
-        for (index, chunk) in (indexes.start..).zip(chunks) {
+        for (index, chunk) in (indexes.start..).zip(repack(samples, settings)) {
             self.insert_chunk(index, Arc::new(chunk));
         }
+    }
+
+    /// Moves the closed chunks into the history, and frees those that have passed their retention. No result depends on that, so a
+    /// page that cannot be read only puts it off.
+    #[inline(never)]
+    pub fn tidy(&mut self) {
+        let Some(mut history) = self.history.take() else { return };
+        let closed = self.chunks.iter().take(self.chunks.len().saturating_sub(1));
+        self.remove_chunks(0..closed.take_while(|chunk| history.push(chunk)).count());
+        self.chunks.front().into_iter().for_each(|first| _ = history.trim(self.floor, first.first().time));
+        self.history = Some(history);
     }
 
     /// Removes the samples from `from` to `to`, and returns their number.
@@ -192,14 +309,23 @@ impl Samples {
     }
 
     fn cut_out(&mut self, from: u64, to: u64, settings: &Settings) {
+        if self.history_from(from).is_some() {
+            self.history.iter_mut().for_each(|history| history.cut_out(from, to, settings));
+        }
         let indexes = self.overlapping(from, to);
-        let earlier = self.chunks[indexes.start].iter().take_while(|sample| sample.time < from);
-        let later = self.chunks[indexes.end - 1].iter().skip_while(|sample| sample.time <= to);
-        self.replace_chunks(indexes, &Vec::from_iter(earlier.chain(later)), settings);
+        if !indexes.is_empty() {
+            let earlier = self.chunks[indexes.start].iter().take_while(|sample| sample.time < from);
+            let later = self.chunks[indexes.end - 1].iter().skip_while(|sample| sample.time <= to);
+            self.replace_chunks(indexes, &Vec::from_iter(earlier.chain(later)), settings);
+        }
+        if let Some(last) = self.history.as_mut().filter(|_| self.chunks.is_empty()).and_then(|history| history.pop()) {
+            self.push_chunk(last);
+        }
     }
 
     fn last_hidden(&self) -> Option<Sample> {
-        self.chunks.front()?.iter().take_while(|sample| sample.time < self.floor).last()
+        let chunk = self.chunks(0, self.floor.checked_sub(1)?, true).next()?;
+        chunk.iter().take_while(|sample| sample.time < self.floor).last()
     }
 
     /// Whether this retention, counted from this time, would cover a sample that is hidden.
@@ -215,6 +341,7 @@ impl Samples {
         }
         self.floor = 0;
         self.apply_retention(settings.retention);
+        self.tidy();
     }
 
     /// Raises the floor to what the last sample allows.
@@ -225,12 +352,32 @@ impl Samples {
         self.apply_floor();
     }
 
-    /// Frees the chunks before the last one with a hidden sample.
+    /// Frees the recent chunks before the last one with a hidden sample.
     #[inline]
     fn apply_floor(&mut self) {
         let expired = self.chunks.iter().skip(1).take_while(|chunk| chunk.first().time < self.floor).count();
         if expired > 0 {
             self.remove_chunks(0..expired);
+        }
+    }
+}
+
+/// Chunks of the history and recent ones, in the order of their times or against it.
+pub(crate) struct Chunks<'a> {
+    earlier: Option<Box<dyn Iterator<Item = Arc<Chunk>> + 'a>>,
+    recent: std::collections::vec_deque::Iter<'a, Arc<Chunk>>,
+    is_reverse: bool,
+}
+
+impl Iterator for Chunks<'_> {
+    type Item = Arc<Chunk>;
+
+    fn next(&mut self) -> Option<Arc<Chunk>> {
+        let mut earlier = || self.earlier.as_mut()?.next();
+        if self.is_reverse {
+            self.recent.next_back().cloned().or_else(earlier)
+        } else {
+            earlier().or_else(|| self.recent.next().cloned())
         }
     }
 }

@@ -1,12 +1,13 @@
 //! The value of a key: samples, settings, labels, and the names of the series that rules link it with.
 
 use crate::aggregation::Accumulator;
+use crate::history::History;
 use crate::labels::Labels;
 use crate::rule::{Output, Rule};
 use crate::sample::{Sample, with_one_nan};
 use crate::samples::Samples;
 use crate::settings::{DuplicatePolicy, Settings};
-use simurgh_extension::size_class;
+use simurgh_extension::{ChunkTree, size_class};
 use simurgh_protocol::CommandError;
 
 /// A time series.
@@ -65,6 +66,17 @@ impl Series {
     /// The keys that its rules name.
     pub fn named_destinations(&self) -> impl Iterator<Item = &[u8]> {
         self.rules.iter().map(|rule| &*rule.destination)
+    }
+
+    /// The memory of the chunks that [`Series::page`] would move.
+    pub fn closed_bytes(&self) -> usize {
+        self.samples.closed_bytes()
+    }
+
+    /// From here on it keeps its closed chunks in this tree, which is empty.
+    pub fn page(&mut self, tree: Box<dyn ChunkTree>) {
+        self.samples.set_history(History::new(tree, 0));
+        self.samples.tidy();
     }
 
     pub(crate) fn rule_to(&self, destination: &[u8]) -> Option<&Rule> {

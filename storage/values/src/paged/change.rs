@@ -4,7 +4,6 @@ use super::TreeKind;
 use super::child::{Child, Page, Summary, Weight};
 use super::leaf::{Leaf, RecordPage};
 use super::tree::{PageTree, Pager, Place};
-use crate::packed::listpack::Listpack;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -110,7 +109,7 @@ impl Pager {
     fn shrink(&self, children: &mut Vec<Child>, index: usize, height: u8) -> bool {
         // A later key of the same command may belong in the empty page. The neighbour that gets its keys must then be in memory.
         let heir = children.get(index.checked_sub(1).unwrap_or(1));
-        if children[index].summary.count == 0 && (self.kind != TreeKind::Map || heir.and_then(leaf_of).is_some()) {
+        if children[index].summary.count == 0 && (!self.kind.is_map() || heir.and_then(leaf_of).is_some()) {
             self.remove_children(children, index..index + 1);
             return true;
         }
@@ -137,7 +136,7 @@ impl Pager {
         match (&mut *page, later.page.into_inner()) {
             (Page::Branch(below), Some(Page::Branch(mut more))) => {
                 // A first child may have keys below its own. Behind another child it may not. A node's key is its id, and stays.
-                if self.kind == TreeKind::Map {
+                if self.kind.is_map() {
                     let before = more[0].weight();
                     more[0].key = later.key;
                     self.reweigh(before, more[0].weight());
@@ -181,17 +180,20 @@ impl Pager {
         self.remove_children(children, whole.unwrap_or_default());
     }
 
-    fn push_node(&self, children: &mut Vec<Child>, height: u8, node: Child) {
-        let Some(last) = children.len().checked_sub(1).filter(|_| height > 0) else {
-            self.reweigh(Weight::default(), node.weight());
-            return children.push(node);
-        };
-        let (Page::Branch(below), summary) = self.open_to_change(&mut children[last], height) else {
+    fn add_leaf(&self, children: &mut Vec<Child>, height: u8, leaf: Child) {
+        let is_last = self.kind == TreeKind::Nodes;
+        if height == 0 {
+            let index = if is_last { children.len() } else { children.partition_point(|child| child.key < leaf.key) };
+            self.reweigh(Weight::default(), leaf.weight());
+            return children.insert(index, leaf);
+        }
+        let index = if is_last { children.len() - 1 } else { Place::Key(&leaf.key).among(children).0 };
+        let (Page::Branch(below), summary) = self.open_to_change(&mut children[index], height) else {
             unreachable!("all leaves have the same depth")
         };
-        self.push_node(below, height - 1, node);
+        self.add_leaf(below, height - 1, leaf);
         *summary = Summary::of(below);
-        self.split(children, last);
+        self.split(children, index);
     }
 }
 
@@ -207,7 +209,7 @@ impl PageTree {
         result
     }
 
-    /// Removes elements. It reads only the leaves that keep some. A stream's ranks must be those of whole nodes.
+    /// Removes elements. It reads only the leaves that keep some. Nodes and chunks are removed only whole.
     pub(crate) fn remove_ranks(&mut self, ranks: Range<usize>) {
         if !ranks.is_empty() {
             self.pager.remove_ranks(&mut self.root, self.height, ranks);
@@ -222,13 +224,9 @@ impl PageTree {
         edges.for_each(|rank| self.touch(rank..rank + 1));
     }
 
-    /// Puts a node behind the last of a stream.
-    pub(crate) fn push_node(&mut self, id: &[u8], node: Listpack) {
-        self.pager.push_node(
-            &mut self.root,
-            self.height,
-            Child::new(id.into(), Page::Leaf(Arc::new(Leaf::Node(node)))),
-        );
+    /// Puts a node behind the last of a stream, or a chunk in the place of its key.
+    pub(crate) fn add_leaf(&mut self, key: &[u8], leaf: Leaf) {
+        self.pager.add_leaf(&mut self.root, self.height, Child::new(key.into(), Page::Leaf(Arc::new(leaf))));
         self.follow(Sums::Outdated);
     }
 

@@ -148,8 +148,8 @@ impl Child {
             let key_length = usize::try_from(read_length(cursor)?).map_err(|_| RdbFault::TooLong)?;
             let (key, stored) = (cursor.take(key_length)?, PageRef::read(cursor)?);
             let (count, bytes, leaves) = (read_length(cursor)?, read_length(cursor)?, read_length(cursor)?);
-            sum = bytes.saturating_add(sum);
-            if leaves == 0 || count < leaves || bytes < count || sum > SUMMED_MAX {
+            sum = bytes.max(count).saturating_add(sum);
+            if leaves == 0 || count < leaves || sum > SUMMED_MAX {
                 return Err(RdbFault::Packed);
             }
             let soonest = (cursor.byte()? != 0).then(|| cursor.array().map(i64::from_le_bytes)).transpose()?;
@@ -194,7 +194,10 @@ impl WantedPage {
     pub fn decode(&self, bytes: Vec<u8>) -> Option<LoadedPage> {
         let page = match (self.height, self.kind) {
             (1.., _) => Page::Branch(Child::read_all(&mut Cursor::new(&bytes)).ok()?),
-            (0, TreeKind::Sequence | TreeKind::Map) => Page::Leaf(Arc::new(Leaf::Records(RecordPage::decode(bytes)?))),
+            (0, TreeKind::Sequence | TreeKind::Map | TreeKind::Ranking) => {
+                Page::Leaf(Arc::new(Leaf::Records(RecordPage::decode(bytes)?)))
+            }
+            (0, TreeKind::Chunks) => Page::Leaf(Arc::new(Leaf::Chunk(bytes.into()))),
             (0, TreeKind::Nodes) => {
                 let node = Listpack::from_bytes(&bytes).ok()?;
                 node::check(StreamId::from_bytes((*self.key).try_into().ok()?), &node).ok()?;

@@ -9,9 +9,10 @@ use crate::sorted_set::paged::members_in;
 use crate::stream::encode::write_node;
 use crate::stream::id_of;
 use crate::stream::node::NodeEntries;
+use simurgh_protocol::data_types::SERIES;
 use simurgh_protocol::number::format_f64;
 
-const HAS_NO_ELEMENTS: &str = "a string is written by its offsets";
+const HAS_NO_ELEMENTS: &str = "a string is written by its offsets, and a series by its chunks";
 
 /// The types that can be in pages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,10 +23,17 @@ pub enum ElementType {
     Set,
     SortedSet,
     Stream,
+    Series,
 }
 
 impl ElementType {
-    /// The type that TYPE gives this name.
+    /// The type of a value in pages that TYPE gives this name.
+    #[must_use]
+    pub fn of_paged(name: &str) -> Option<Self> {
+        Self::named(name).or((name == SERIES.name).then_some(Self::Series))
+    }
+
+    /// The same for the types that are no extensions.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name {
@@ -49,7 +57,9 @@ impl ElementType {
     pub fn tree_kind(self) -> TreeKind {
         match self {
             Self::List => TreeKind::Sequence,
-            Self::String | Self::Hash | Self::Set | Self::SortedSet => TreeKind::Map,
+            Self::String | Self::Hash | Self::Set => TreeKind::Map,
+            Self::SortedSet => TreeKind::Ranking,
+            Self::Series => TreeKind::Chunks,
             Self::Stream => TreeKind::Nodes,
         }
     }
@@ -67,7 +77,7 @@ pub fn write_elements(out: &mut Sink<'_>, of: ElementType, (key, leaf): (&[u8], 
 fn write_as_in_file(out: &mut Sink<'_>, of: ElementType, (key, leaf): (&[u8], &Leaf), form: &ElementFormat) {
     let records = || leaf.records().iter();
     match of {
-        ElementType::String => unreachable!("{HAS_NO_ELEMENTS}"),
+        ElementType::String | ElementType::Series => unreachable!("{HAS_NO_ELEMENTS}"),
         ElementType::List => records().for_each(|record| out.string(record.value)),
         ElementType::Hash if form.is_for_valkey && form.soonest.is_some() => {
             records().for_each(|record| write_valkey_row(out, row_of(record)));
@@ -87,7 +97,7 @@ fn write_commands(out: &mut Vec<u8>, of: ElementType, name: &[u8], (key, leaf): 
     };
     let records = || leaf.records().iter();
     match of {
-        ElementType::String => unreachable!("{HAS_NO_ELEMENTS}"),
+        ElementType::String | ElementType::Series => unreachable!("{HAS_NO_ELEMENTS}"),
         ElementType::List => write(b"RPUSH", records().map(|record| record.value.to_vec()).collect()),
         ElementType::Set => write(b"SADD", records().map(|record| hashed::name_in(&record).to_vec()).collect()),
         ElementType::SortedSet => {

@@ -8,6 +8,7 @@ use crate::paged_string::PagedString;
 use crate::set::Set;
 use crate::sorted_set::SortedSet;
 use crate::stream::Stream;
+use std::any::Any;
 use std::sync::Arc;
 
 impl Collection {
@@ -21,7 +22,7 @@ impl Collection {
             Self::Set(set) => set.pages(),
             Self::SortedSet(set) => set.pages(),
             Self::Stream(stream) => stream.entries.pages(),
-            Self::Extension(_) => PagedString::of(self).map(|string| &string.tree),
+            Self::Extension(value) => (value.get().chunk_tree()? as &dyn Any).downcast_ref(),
         }
     }
 
@@ -33,8 +34,15 @@ impl Collection {
             Self::Set(set) => set.pages_mut(),
             Self::SortedSet(set) => set.0.pages_mut(),
             Self::Stream(stream) => stream.entries.pages_mut(),
-            Self::Extension(_) => PagedString::of_mut(self).map(|string| &mut string.tree),
+            Self::Extension(value) => (value.get_mut().chunk_tree_mut()? as &mut dyn Any).downcast_mut(),
         }
+    }
+
+    /// The trees that are stored beside its pages, and are whole in memory: the pending entries of a stream's groups.
+    #[must_use]
+    pub fn side_trees(&self) -> Vec<&PageTree> {
+        let groups = Stream::of(self).into_iter().flat_map(|stream| stream.groups.iter());
+        groups.filter_map(|(_, group)| group.pending().pages()).collect()
     }
 
     /// Whether it could go over to pages. A packed collection keeps its form, because OBJECT ENCODING shows that.
@@ -59,14 +67,15 @@ impl Collection {
         })
     }
 
-    /// What a string or a sorted set in pages has beside its tree. A stream's annex has the form of a file, so it is not made here.
+    /// What a string or a sorted set in pages has beside its tree. The annex of a stream or a series has the form of a file, so it is
+    /// not made here.
     #[must_use]
     pub fn annex(&self) -> Vec<u8> {
         let of_set = || SortedSet::of(self).map(SortedSet::annex);
         PagedString::of(self).map(PagedString::annex).or_else(of_set).unwrap_or_default()
     }
 
-    /// The collection that a tree holds. `None` for a malformed annex, and for a stream.
+    /// The collection that a tree holds. `None` for a malformed annex, and for a stream or a series.
     #[must_use]
     pub fn of_pages(element_type: ElementType, tree: PageTree, annex: &[u8]) -> Option<Self> {
         match element_type {
@@ -75,7 +84,7 @@ impl Collection {
             ElementType::Hash => Some(Self::Hash(Hash::of_pages(tree))),
             ElementType::Set => Some(Self::Set(Set::of_pages(tree))),
             ElementType::SortedSet => SortedSet::of_stored(tree, annex).map(Self::SortedSet),
-            ElementType::Stream => None,
+            ElementType::Stream | ElementType::Series => None,
         }
     }
 }

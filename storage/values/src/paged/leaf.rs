@@ -1,7 +1,8 @@
-//! A leaf: records in their order, or one node of a stream. Memory and the disk have the same bytes.
+//! A leaf: records in their order, one node of a stream, or one chunk. Memory and the disk have the same bytes.
 //!
 //! ```text
 //! a record: twice the key's length, plus one if it expires; the value's length; [expiry, 8 bytes]; key; value
+//! a chunk:  the number of its elements (4 bytes); what its extension has written
 //! ```
 
 use super::PageSizes;
@@ -166,6 +167,7 @@ impl RecordPage {
 pub enum Leaf {
     Records(RecordPage),
     Node(Listpack),
+    Chunk(Box<[u8]>),
 }
 
 impl Leaf {
@@ -173,6 +175,7 @@ impl Leaf {
         match self {
             Self::Records(page) => &page.bytes,
             Self::Node(node) => node.as_bytes(),
+            Self::Chunk(bytes) => bytes,
         }
     }
 
@@ -181,6 +184,7 @@ impl Leaf {
             + match self {
                 Self::Records(page) => page.bytes.capacity() + page.starts.capacity() * size_of::<u32>(),
                 Self::Node(node) => node.bytes(),
+                Self::Chunk(bytes) => bytes.len(),
             }
     }
 
@@ -190,6 +194,7 @@ impl Leaf {
             Self::Records(page) => (page.len(), None),
             Self::Node(node) if node.is_empty() => (0, None),
             Self::Node(node) => (node::counts(node).valid as usize, None),
+            Self::Chunk(_) => (self.chunk().0, None),
         };
         if count == 0 {
             Summary::default()
@@ -198,15 +203,27 @@ impl Leaf {
         }
     }
 
-    /// The records of a leaf that is no stream's.
+    pub(super) fn of_chunk(count: u32, bytes: &[u8]) -> Self {
+        Self::Chunk([&count.to_le_bytes(), bytes].concat().into())
+    }
+
+    /// The number of a chunk's elements, and its bytes.
+    #[must_use]
+    pub fn chunk(&self) -> (usize, &[u8]) {
+        self.as_bytes()
+            .split_first_chunk()
+            .map_or((0, &[]), |(count, rest)| (u32::from_le_bytes(*count) as usize, rest))
+    }
+
+    /// The records of a map's leaf or of a sequence's.
     #[must_use]
     pub fn records(&self) -> &RecordPage {
-        let Self::Records(page) = self else { unreachable!("only a stream has nodes") };
+        let Self::Records(page) = self else { unreachable!("maps and sequences have only records") };
         page
     }
 
     pub(crate) fn records_mut(&mut self) -> &mut RecordPage {
-        let Self::Records(page) = self else { unreachable!("only a stream has nodes") };
+        let Self::Records(page) = self else { unreachable!("maps and sequences have only records") };
         page
     }
 

@@ -17,6 +17,7 @@
 //! | `tree` | finds leaves, and notes the pages that are missing |
 //! | `change` | changes leaves, and splits and merges pages |
 //! | `records` | the tree as an ordered map, or as a sequence |
+//! | `chunks` | the tree as the chunks of a time series |
 //! | `release`, `pin` | drops pages from memory; keeps those of a request |
 //! | `sieve` | finds the pages of a list that have an element, and keeps none |
 //! | `sorting` | sorts the elements of a huge collection in a file |
@@ -29,6 +30,7 @@
 
 mod change;
 mod child;
+mod chunks;
 mod elements;
 mod form;
 pub(crate) mod hashed;
@@ -61,6 +63,7 @@ pub(crate) use tree::{Leaves, Place};
 pub use walk::{PageWalk, WalkedLeaf};
 
 use crate::primitives::key_hash::KeyHasher;
+use std::sync::Arc;
 
 /// How a tree's elements are found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,14 +72,32 @@ pub enum TreeKind {
     Sequence,
     /// By their keys or their ranks.
     Map,
+    /// The same for a sorted set. A new score changes three leaves, so those are small.
+    Ranking,
     /// Each leaf is a node of a stream, and its key is that node's id.
     Nodes,
+    /// Each leaf is a chunk of an extension, and its key is that of the chunk's first element.
+    Chunks,
+}
+
+impl TreeKind {
+    fn is_map(self) -> bool {
+        matches!(self, Self::Map | Self::Ranking)
+    }
+
+    fn leaf_bytes(self, of_map: usize) -> usize {
+        match self {
+            Self::Sequence => of_map * 2,
+            Self::Ranking => of_map / 4,
+            Self::Map | Self::Nodes | Self::Chunks => of_map,
+        }
+    }
 }
 
 /// How large pages get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PageSizes {
-    /// The bytes of a map's leaf. Those of a sequence have twice as many.
+    /// The bytes of a map's leaf. Those of a sequence have more, and those of a sorted set fewer.
     pub leaf_bytes: usize,
     pub leaf_records: usize,
     pub children: usize,
@@ -97,10 +118,15 @@ pub struct PageHome {
     pub value: u64,
 }
 
+/// Reads pages as the engine had them at one moment. Returns `None` if that fails.
+pub type PinnedReader = Arc<dyn Fn(&WantedPage) -> Option<LoadedPage> + Send + Sync>;
+
 /// What a tree needs of the storage engine.
 pub trait PageSource: Send + Sync {
     /// Reads a page while the shard is held. Returns `None` if that fails.
     fn read(&self, wanted: &WantedPage) -> Option<LoadedPage>;
+    /// A reader of the pages that the engine has now.
+    fn present_reader(self: Arc<Self>) -> PinnedReader;
     /// The next checkpoint has so many more bytes to write.
     fn note_changed(&self, bytes: u64);
     /// A number that nothing else in the engine has.

@@ -115,7 +115,9 @@ impl<'a, E> PageReader<'a, E> {
                 with(member, score)
             }
             ElementType::Set | ElementType::Hash => with(hashed::name_in(&record), 1.0),
-            ElementType::List | ElementType::String | ElementType::Stream => with(record.value, 1.0),
+            ElementType::List | ElementType::String | ElementType::Stream | ElementType::Series => {
+                with(record.value, 1.0)
+            }
         })
     }
 

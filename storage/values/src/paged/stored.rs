@@ -1,12 +1,13 @@
 //! A tree as the engine has it: pages under their numbers, and a root in the key's head.
 //!
 //! ```text
-//! root: the value's id, the next page number, the height, the annex, the children as in a branch
-//! annex: 0, its length and its bytes; or 1, its length and its page
+//! root:  the value's id, the next page number, the height, the annex, [the sides], the children as in a branch
+//! annex: 0, its length and its bytes; or 1, its length and its page. The first byte is 2 more if there are sides
+//! sides: their number, then for each its length and its root
 //! ```
 //!
-//! The *annex* is whatever a value has beside its elements: the counters and groups of a stream, the length of a string, or
-//! the leftovers of a sorted set.
+//! The *annex* is whatever a value has beside its elements: the counters and groups of a stream, the length of a string, the
+//! leftovers of a sorted set, or the rules and the last chunk of a series. A *side* is a further tree of the value.
 
 use super::child::{Child, Page, PageRef};
 use super::leaf::Leaf;
@@ -21,6 +22,8 @@ use std::sync::Arc;
 const INLINE_ANNEX_BYTES_MAX: usize = 512;
 /// With the fewest children in each branch, this many levels hold any number of elements.
 const HEIGHT_MAX: u8 = 64;
+const HAS_ANNEX_PAGE: u8 = 1;
+const HAS_SIDES: u8 = 2;
 
 /// The checkpoints of a space, counted from the start of the process.
 #[derive(Clone, Copy, Debug, Default)]
@@ -69,6 +72,7 @@ pub struct PageWrites {
     pub pieces: Vec<(u64, Bytes)>,
     /// The old pages that the root or a new page names. All else of the old tree is dead.
     pub kept: Vec<u64>,
+    pub sides: Vec<Self>,
 }
 
 struct SharedLeaf(Arc<Leaf>);
@@ -122,15 +126,18 @@ impl Storing {
 
 impl PageTree {
     /// Gives the changed pages their numbers, for the checkpoint that has last begun.
-    pub fn store(&self, cuts: Cuts, annex: Vec<u8>) -> PageWrites {
+    pub fn store(&self, cuts: Cuts, annex: Vec<u8>, sides: &[&Self]) -> PageWrites {
+        let sides = Vec::from_iter(sides.iter().map(|side| side.store(cuts, Vec::new(), &[])));
         let mut ledger = lock(&self.pager.ledger);
         assert_eq!(*ledger.space.get_or_insert(cuts.space), cuts.space, "a tree that changes its space is copied");
         let (durable_below, next_number) = (ledger.durable_below(cuts), ledger.next_number);
-        let (value, stored_bytes) = (self.pager.id, self.stored_bytes() + annex.len() as u64);
+        let beside_bytes = annex.len() as u64 + sides.iter().map(|side| side.stored_bytes).sum::<u64>();
+        let (value, stored_bytes) = (self.pager.id, self.stored_bytes() + beside_bytes);
         let writes = PageWrites { value, stored_bytes, ..PageWrites::default() };
         let mut storing = Storing { durable_below, next_number, piece_bytes: self.pager.sizes.piece_bytes, writes };
         let is_inline = annex.len() <= INLINE_ANNEX_BYTES_MAX.min(storing.piece_bytes);
-        let mut rest = vec![if self.is_empty() { 0 } else { self.height }, u8::from(!is_inline)];
+        let parts = if is_inline { 0 } else { HAS_ANNEX_PAGE } | if sides.is_empty() { 0 } else { HAS_SIDES };
+        let mut rest = vec![if self.is_empty() { 0 } else { self.height }, parts];
         write_length(&mut rest, annex.len() as u64);
         if is_inline {
             rest.extend_from_slice(&annex);
@@ -139,6 +146,14 @@ impl PageTree {
             page.write(&mut rest);
             storing.write(page, annex.into());
         }
+        if !sides.is_empty() {
+            write_length(&mut rest, sides.len() as u64);
+        }
+        for side in &sides {
+            write_length(&mut rest, side.root.len() as u64);
+            rest.extend_from_slice(&side.root);
+        }
+        storing.writes.sides = sides;
         storing.store(&self.root, &mut rest);
         (ledger.next_number, ledger.taken_by) = (storing.next_number, cuts.begun);
         [value, storing.next_number].into_iter().for_each(|number| write_length(&mut storing.writes.root, number));
@@ -181,7 +196,7 @@ pub struct StoredRoot {
     /// Empty if the annex is a page.
     pub inline_annex: Vec<u8>,
     pub annex_page: Option<PageRef>,
-    pub annex_bytes: u64,
+    pub sides: Vec<Self>,
     children: Vec<Child>,
 }
 
@@ -207,21 +222,39 @@ impl StoredSubtree {
 
 impl StoredRoot {
     pub fn decode(bytes: &[u8]) -> Result<Self, RdbFault> {
-        let cursor = &mut Cursor::new(bytes);
-        let (value, next_number, [height, has_page]) = (read_length(cursor)?, read_length(cursor)?, cursor.array()?);
-        let (annex_bytes, annex_page) =
-            (read_length(cursor)?, (has_page != 0).then(|| PageRef::read(cursor)).transpose()?);
-        let inline_bytes = if annex_page.is_some() { Ok(0) } else { usize::try_from(annex_bytes) };
-        let inline_annex = cursor.take(inline_bytes.map_err(|_| RdbFault::TooLong)?)?.to_vec();
-        let children = Child::read_all(cursor)?;
-        if height > HEIGHT_MAX || (height > 0 && children.is_empty()) {
-            return Err(RdbFault::Packed);
-        }
-        Ok(Self { value, next_number, height, inline_annex, annex_page, annex_bytes, children })
+        Self::decode_with(bytes, HAS_ANNEX_PAGE | HAS_SIDES)
     }
 
-    /// The pages that it names.
-    pub fn subtrees(&self) -> impl Iterator<Item = StoredSubtree> {
+    fn decode_with(bytes: &[u8], allowed_parts: u8) -> Result<Self, RdbFault> {
+        let cursor = &mut Cursor::new(bytes);
+        let read_size = |cursor: &mut Cursor<'_>| usize::try_from(read_length(cursor)?).map_err(|_| RdbFault::TooLong);
+        let (value, next_number, [height, parts]) = (read_length(cursor)?, read_length(cursor)?, cursor.array()?);
+        if height > HEIGHT_MAX || parts & !allowed_parts != 0 {
+            return Err(RdbFault::Packed);
+        }
+        let annex_bytes = read_size(cursor)?;
+        let annex_page = (parts & HAS_ANNEX_PAGE != 0).then(|| PageRef::read(cursor)).transpose()?;
+        let inline_annex = cursor.take(if annex_page.is_some() { 0 } else { annex_bytes })?.to_vec();
+        let mut sides = Vec::new();
+        for _ in 0..if parts & HAS_SIDES == 0 { 0 } else { read_length(cursor)? } {
+            let length = read_size(cursor)?;
+            sides.push(Self::decode_with(cursor.take(length)?, 0)?);
+        }
+        let children = Child::read_all(cursor)?;
+        if height > 0 && children.is_empty() {
+            return Err(RdbFault::Packed);
+        }
+        Ok(Self { value, next_number, height, inline_annex, annex_page, sides, children })
+    }
+
+    /// The pages that it and its sides name.
+    pub fn all_subtrees(&self, space: u64) -> impl Iterator<Item = (PageHome, StoredSubtree)> {
+        let roots = std::iter::once(self).chain(&self.sides);
+        roots.flat_map(move |root| root.subtrees().map(move |subtree| (root.home(space), subtree)))
+    }
+
+    /// The pages that it names itself.
+    pub(super) fn subtrees(&self) -> impl Iterator<Item = StoredSubtree> {
         subtrees_of(&self.children, self.height).chain(self.annex_page.map(|page| StoredSubtree { page, height: 0 }))
     }
 

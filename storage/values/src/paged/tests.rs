@@ -42,6 +42,10 @@ impl PageSource for Disk {
         wanted.decode(self.bytes_of(wanted.page))
     }
 
+    fn present_reader(self: Arc<Self>) -> PinnedReader {
+        Arc::new(move |wanted| self.read(wanted))
+    }
+
     fn note_changed(&self, _: u64) {}
 
     fn new_id(&self) -> u64 {
@@ -170,7 +174,7 @@ impl Subject {
 
     fn checkpoint(&mut self, is_stored: bool) {
         self.cuts.begun += 1;
-        let writes = self.tree.store(self.cuts, vec![7; self.model.len()]);
+        let writes = self.tree.store(self.cuts, vec![7; self.model.len()], &[]);
         if !is_stored {
             return;
         }

@@ -8,7 +8,7 @@ use super::leaf::Leaf;
 use super::pin::PinCounts;
 use super::sieve::Sieve;
 use super::stored::Ledger;
-use super::{PageHome, PageSizes, PageSource, TreeKind};
+use super::{PageHome, PageSizes, PageSource, PinnedReader, TreeKind};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::sorted_set::leftovers::Leftovers;
@@ -42,6 +42,8 @@ pub struct PageTree {
 /// Brings the pages of one tree into memory, and counts them.
 pub(super) struct Pager {
     pub source: Arc<dyn PageSource>,
+    /// Only a copy has one. Checkpoints may delete its pages from the engine's newest view.
+    pub reader: Option<PinnedReader>,
     pub kind: TreeKind,
     pub sizes: PageSizes,
     pub id: u64,
@@ -137,6 +139,14 @@ impl Pager {
         WantedPage { home, page: *page, wanted_bytes, kind: self.kind, height, key, summary }
     }
 
+    pub fn read(&self, wanted: &WantedPage) -> Option<LoadedPage> {
+        self.reader.as_ref().map_or_else(|| self.source.read(wanted), |read| read(wanted))
+    }
+
+    pub fn is_planning(&self) -> bool {
+        lock(&self.plan).is_some()
+    }
+
     /// The page of a child. Returns `None` only within a plan.
     #[inline]
     pub fn open<'a>(&self, child: &'a Child, height: u8) -> Option<&'a Page> {
@@ -156,7 +166,7 @@ impl Pager {
             arrived?
         } else {
             debug_assert!(false, "a command uses a page that its plan has missed");
-            let loaded = self.source.read(&wanted);
+            let loaded = self.read(&wanted);
             loaded.expect("the server stops in the middle of a command, because a page cannot be read").page
         };
         let before = child.weight();
@@ -219,8 +229,9 @@ impl PageTree {
         let (usual, weight) = (source.sizes(), Child::weight_of_all(&root));
         let pager = Pager {
             source: source.clone(),
+            reader: None,
             kind,
-            sizes: PageSizes { leaf_bytes: usual.leaf_bytes << u32::from(kind == TreeKind::Sequence), ..usual },
+            sizes: PageSizes { leaf_bytes: kind.leaf_bytes(usual.leaf_bytes), ..usual },
             id,
             ledger: Mutex::new(ledger),
             plan: Mutex::default(),
@@ -366,12 +377,21 @@ impl PageTree {
     /// Reads the pages that `look` needs, while the shard is held. Returns false if one cannot be read.
     #[must_use]
     pub(crate) fn load(&self, look: impl Fn()) -> bool {
-        let mut wanted = self.plan(Vec::new(), &look);
+        self.load_with(&look, &|page| self.pager.read(page).ok_or(())).is_ok()
+    }
+
+    /// Brings the pages that `look` needs into memory, each by `read`.
+    pub fn load_with<E>(&self, look: &dyn Fn(), read: &dyn Fn(&WantedPage) -> Result<LoadedPage, E>) -> Result<(), E> {
+        let mut wanted = self.plan(Vec::new(), look);
         while !wanted.is_empty() {
-            let Some(arrived) = wanted.iter().map(|page| self.pager.source.read(page)).collect() else { return false };
-            wanted = self.plan(arrived, &look);
+            wanted = self.plan(wanted.iter().map(read).collect::<Result<_, _>>()?, look);
         }
-        true
+        Ok(())
+    }
+
+    /// For a tree that no key has: its missing pages come from this reader.
+    pub fn read_with(&mut self, reader: PinnedReader) {
+        self.pager.reader = Some(reader);
     }
 
     /// Uses the leaves with these ranks.

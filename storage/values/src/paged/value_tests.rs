@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// Stores a value, and returns it as a start would find it, with the pages that `look` uses.
 fn reloaded<T: CollectionKind>(disk: &Arc<Disk>, value: &Collection, look: impl Fn(&T)) -> Collection {
-    let writes = value.pages().unwrap().store(Cuts { space: 0, begun: 1, stored: 0 }, Vec::new());
+    let writes = value.pages().unwrap().store(Cuts { space: 0, begun: 1, stored: 0 }, Vec::new(), &[]);
     disk.pieces.lock().unwrap().extend(writes.pieces.iter().map(|(number, bytes)| (*number, bytes.to_vec())));
     let source: Arc<dyn PageSource> = disk.clone();
     let tree = StoredRoot::decode(&writes.root).unwrap().into_tree(TreeKind::Map, 0, &source);

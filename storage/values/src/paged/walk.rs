@@ -3,6 +3,7 @@
 use super::child::{Child, LoadedPage, Page, WantedPage};
 use super::leaf::{Leaf, PageRecord};
 use super::tree::{PageTree, Pager, Place, lock};
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -22,17 +23,19 @@ struct Ahead {
 /// A leaf with its lowest key, which for a stream is its node's id.
 pub type WalkedLeaf = (Box<[u8]>, Arc<Leaf>);
 
-/// Shares the leaves that the engine lacks, and names the other pages.
-fn freeze(children: &[Child], durable_below: u64) -> Vec<Child> {
-    let frozen = children.iter().filter_map(|child| {
-        let key = child.key.clone();
-        Some(match child.page.get().filter(|_| !child.is_below(durable_below)) {
+/// Shares the pages that the engine lacks or that have some of the `kept` ranks, and names the others.
+fn share(children: &[Child], durable_below: u64, kept: &Range<usize>, mut rank: usize) -> Vec<Child> {
+    let shared = children.iter().filter_map(|child| {
+        let (key, first_rank) = (child.key.clone(), rank);
+        rank += child.summary.count;
+        let is_shared = (first_rank < kept.end && kept.start < rank) || !child.is_below(durable_below);
+        Some(match child.page.get().filter(|_| is_shared) {
             Some(Page::Leaf(leaf)) => Child::new(key, Page::Leaf(leaf.clone())),
-            Some(Page::Branch(below)) => Child::new(key, Page::Branch(freeze(below, durable_below))),
+            Some(Page::Branch(below)) => Child::new(key, Page::Branch(share(below, durable_below, kept, first_rank))),
             None => Child::on_disk(key, child.summary, *child.stored.get()?),
         })
     });
-    frozen.filter(|child| child.summary.count > 0).collect()
+    shared.filter(|child| child.summary.count > 0).collect()
 }
 
 impl Pager {
@@ -71,8 +74,13 @@ impl PageTree {
     /// The tree as it is now, to be read. Its missing pages are those of the engine's newest view, so it must not outlive that view.
     #[must_use]
     pub fn freeze(&self) -> Self {
+        self.freeze_with(&(0..0))
+    }
+
+    /// The same, sharing the pages with the `kept` ranks that are in memory.
+    pub(super) fn freeze_with(&self, kept: &Range<usize>) -> Self {
         let ledger = *lock(&self.pager.ledger);
-        let root = (freeze(&self.root, ledger.known_durable_below), self.height);
+        let root = (share(&self.root, ledger.known_durable_below, kept, 0), self.height);
         Self::of_root(self.pager.kind, &self.pager.source, self.pager.id, ledger, root)
     }
 

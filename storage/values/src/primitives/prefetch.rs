@@ -29,3 +29,10 @@ pub fn prefetch_slice<T>(items: &[T]) {
     let start = items.as_ptr().cast::<u8>();
     (0..size_of_val(items)).step_by(CACHE_LINE).for_each(|offset| prefetch(start.wrapping_add(offset)));
 }
+
+/// For a B-tree that has grown in the order of its keys: its next nodes mostly follow the one with this item in memory.
+#[inline]
+pub fn prefetch_later_nodes<T>(item: &T) {
+    const BYTES_AHEAD: usize = 3584;
+    prefetch(std::ptr::from_ref(item).cast::<u8>().wrapping_add(BYTES_AHEAD));
+}

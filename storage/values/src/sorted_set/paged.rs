@@ -35,7 +35,7 @@ impl SortedSet {
     /// `None` unless it is a table.
     pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Option<PageTree> {
         let PackedForm::Large(ranked) = self.0.get() else { return None };
-        let mut tree = PageTree::new(TreeKind::Map, source);
+        let mut tree = PageTree::new(TreeKind::Ranking, source);
         let members: Vec<_> = ranked.range(0..ranked.len()).map(|it| (it.member(), it.score().to_le_bytes())).collect();
         for (member, score) in &members {
             with_record(member, f64::from_le_bytes(*score), |record| tree.push(record));

@@ -11,7 +11,7 @@ use super::radix;
 use crate::handover::HandoverSlot;
 use crate::packed::block::Malformed;
 use crate::packed::listpack::{Item, Listpack};
-use crate::paged::{PageTree, Place};
+use crate::paged::{Leaf, PageTree, Place};
 use crate::relocation::Relocation;
 use simurgh_protocol::config::Packing;
 use std::collections::BTreeMap;
@@ -119,7 +119,7 @@ impl Entries {
 
     fn insert_node(&mut self, id: StreamId, node: Listpack) {
         if let Some(tree) = &mut self.pages {
-            return tree.push_node(&id.to_bytes(), node);
+            return tree.add_leaf(&id.to_bytes(), Leaf::Node(node));
         }
         self.bytes += node.bytes();
         if !self.nodes.contains_key(&id) {

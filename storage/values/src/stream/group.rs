@@ -6,42 +6,15 @@
 use super::group_handover::PendingHandover;
 use super::handover::StepProgress;
 use super::id::StreamId;
+use super::pending_list::{ConsumerId, PendingEntry, PendingList};
 use super::released::Released;
+use crate::codec::cursor::Cursor;
+use crate::codec::length::{read_length, write_length};
 use crate::handover::{Handover, HandoverSlot, SnapshotPiece};
+use crate::paged::{PageSource, PageTree};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
-
-/// A consumer's number in its group. It is never given again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct ConsumerId(u32);
-
-/// An entry that was delivered and not acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PendingEntry {
-    /// The consumer that it was delivered to; none after XNACK.
-    pub consumer: Option<ConsumerId>,
-    /// When it was last delivered, in milliseconds of Unix time.
-    pub delivered_ms: i64,
-    /// How often it was delivered.
-    pub deliveries: u64,
-}
-
-impl PendingEntry {
-    /// The greatest count of deliveries. `XNACK FATAL` sets it, and further deliveries keep it.
-    pub const DELIVERIES_MAX: u64 = i64::MAX as u64;
-
-    /// The count of deliveries after one more.
-    #[must_use]
-    pub fn one_more_delivery(&self) -> u64 {
-        self.deliveries.saturating_add(1).min(Self::DELIVERIES_MAX)
-    }
-
-    /// Whether XCLAIM and XAUTOCLAIM may take it. A released entry is idle for longer than any `min_idle`.
-    #[must_use]
-    pub fn is_idle_for(&self, min_idle: i64, now_ms: i64) -> bool {
-        min_idle <= 0 || self.consumer.is_none() || now_ms.saturating_sub(self.delivered_ms) >= min_idle
-    }
-}
+use std::sync::Arc;
 
 /// A consumer of a group.
 #[derive(Clone, Debug)]
@@ -63,8 +36,8 @@ impl StreamConsumer {
     }
 }
 
-/// The bytes of a pending entry in two B-trees.
-const PENDING_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<PendingEntry>()) * 3 / 2;
+/// The bytes of a pending entry in its consumer's B-tree.
+const HELD_BYTES: usize = size_of::<StreamId>() * 3 / 2;
 /// The bytes of a pending entry in one more B-tree.
 const INDEXED_BYTES: usize = size_of::<(i64, StreamId)>() * 3 / 2;
 /// A consumer's bytes besides its name.
@@ -78,7 +51,7 @@ pub struct ConsumerGroup {
     pub last_id: StreamId,
     /// How many entries it was given, those deleted counted too; not always known.
     pub entries_read: Option<u64>,
-    pending: BTreeMap<StreamId, PendingEntry>,
+    pending: PendingList,
     released: Released,
     /// The entries that have a consumer, by their last delivery. The first read with `CLAIM` builds it.
     by_delivery: Option<BTreeSet<(i64, StreamId)>>,
@@ -101,7 +74,8 @@ impl ConsumerGroup {
     #[must_use]
     pub fn bytes(&self) -> usize {
         size_of::<Self>()
-            + self.pending.len() * PENDING_BYTES
+            + self.pending.bytes()
+            + self.pending.len() * HELD_BYTES
             + (self.released.len() * 2 + self.by_delivery.as_ref().map_or(0, BTreeSet::len)) * INDEXED_BYTES
             + self.consumers.len() * CONSUMER_BYTES
             + self.names_length * 2
@@ -109,7 +83,7 @@ impl ConsumerGroup {
 
     /// The entries that are pending, by id.
     #[must_use]
-    pub fn pending(&self) -> &BTreeMap<StreamId, PendingEntry> {
+    pub fn pending(&self) -> &PendingList {
         &self.pending
     }
 
@@ -130,16 +104,19 @@ impl ConsumerGroup {
         let pending = &self.pending;
         let by_delivery = self.by_delivery.get_or_insert_with(|| {
             let held = pending.iter().filter(|(_, pending)| pending.consumer.is_some());
-            held.map(|(id, pending)| (pending.delivered_ms, *id)).collect()
+            held.map(|(id, pending)| (pending.delivered_ms, id)).collect()
         });
-        self.released.iter().chain(by_delivery.iter().map(|(_, id)| *id)).map(move |id| (id, pending[&id]))
+        self.released
+            .iter()
+            .chain(by_delivery.iter().map(|(_, id)| *id))
+            .filter_map(move |id| Some((id, pending.get(id)?)))
     }
 
     /// The ids of [`ConsumerGroup::claim_order`]. This sorts them unless that order has been used before.
     pub fn ids_in_claim_order(&self) -> impl Iterator<Item = StreamId> {
-        let held = self.by_delivery.is_none().then_some(&self.pending).into_iter().flatten();
+        let held = self.by_delivery.is_none().then(|| self.pending.iter()).into_iter().flatten();
         let held = held.filter(|(_, pending)| pending.consumer.is_some());
-        let sorted: BTreeSet<_> = held.map(|(id, pending)| (pending.delivered_ms, *id)).collect();
+        let sorted: BTreeSet<_> = held.map(|(id, pending)| (pending.delivered_ms, id)).collect();
         self.released.iter().chain(self.by_delivery.iter().flatten().copied().chain(sorted).map(|(_, id)| id))
     }
 
@@ -161,7 +138,7 @@ impl ConsumerGroup {
     /// Keeps a pending entry for the snapshot before it changes.
     fn hand_over(&mut self, entry: StreamId) {
         if let Some(unsaved) = &mut *self.unsaved {
-            unsaved.keep(entry, self.pending.get(&entry).copied());
+            unsaved.keep(entry, self.pending.get(entry));
         }
     }
 
@@ -214,7 +191,7 @@ impl ConsumerGroup {
         let consumer = self.consumers.remove(&id)?;
         for entry in &consumer.pending {
             self.hand_over(*entry);
-            if let (Some(pending), Some(by_delivery)) = (self.pending.remove(entry), &mut self.by_delivery) {
+            if let (Some(pending), Some(by_delivery)) = (self.pending.remove(*entry), &mut self.by_delivery) {
                 by_delivery.remove(&(pending.delivered_ms, *entry));
             }
         }
@@ -237,7 +214,7 @@ impl ConsumerGroup {
     /// The entry is pending no more. Whether it was.
     pub fn forget(&mut self, entry: StreamId) -> bool {
         self.hand_over(entry);
-        let Some(pending) = self.pending.remove(&entry) else { return false };
+        let Some(pending) = self.pending.remove(entry) else { return false };
         self.unindex(entry, pending);
         true
     }
@@ -256,9 +233,7 @@ impl ConsumerGroup {
 
     /// The pending entries in an interval, with their consumers.
     pub fn pending_in(&self, interval: RangeInclusive<StreamId>) -> impl Iterator<Item = (StreamId, PendingEntry)> {
-        // An interval that ends before it starts is no range to a B-tree.
-        let interval = (!interval.is_empty()).then_some(interval);
-        interval.into_iter().flat_map(|interval| self.pending.range(interval)).map(|(id, pending)| (*id, *pending))
+        self.pending.range(interval)
     }
 
     /// The entries in an interval that one consumer holds.
@@ -272,7 +247,50 @@ impl ConsumerGroup {
         interval
             .into_iter()
             .flat_map(|interval| held.range(interval))
-            .filter_map(|id| Some((*id, *self.pending.get(id)?)))
+            .filter_map(|id| Some((*id, self.pending.get(*id)?)))
+    }
+
+    pub(super) fn page_pending(&mut self, source: &Arc<dyn PageSource>) {
+        self.pending.page(source);
+    }
+
+    /// If its pending entries are in pages: a copy without them.
+    #[must_use]
+    pub fn without_paged(&self) -> Option<Self> {
+        self.pending.pages()?;
+        let bare = |it: &StreamConsumer| StreamConsumer { name: it.name.clone(), pending: BTreeSet::new(), ..*it };
+        let consumers = self.consumers.iter().map(|(id, consumer)| (*id, bare(consumer))).collect();
+        Some(Self { consumers, names: self.names.clone(), ..Self::new(self.last_id, self.entries_read) })
+    }
+
+    /// Writes what neither that copy nor the pages hold: the numbers of the consumers, and the order of the released entries.
+    pub fn write_page_notes(&self, out: &mut Vec<u8>) {
+        self.names.values().for_each(|id| write_length(out, id.0.into()));
+        write_length(out, self.released.len() as u64);
+        self.released.iter().for_each(|id| out.extend_from_slice(&id.to_bytes()));
+    }
+
+    /// Gives such a copy its pages, which are all in memory. Returns `None` if they do not match the notes.
+    pub fn attach_pages(&mut self, tree: PageTree, notes: &mut Cursor<'_>) -> Option<()> {
+        let mut consumers = BTreeMap::new();
+        for id in self.names.values_mut() {
+            let stored = ConsumerId(read_length(notes).ok()?.try_into().ok()?);
+            consumers.insert(stored, self.consumers.remove(id)?);
+            (*id, self.next) = (stored, self.next.max(stored.0.checked_add(1)?));
+        }
+        let (pending, mut unheld) = (PendingList::of_pages(tree)?, BTreeSet::new());
+        for (id, entry) in pending.iter() {
+            match entry.consumer {
+                Some(consumer) => consumers.get_mut(&consumer)?.pending.insert(id),
+                None => unheld.insert(id),
+            };
+        }
+        for _ in 0..read_length(notes).ok()? {
+            self.released.push(unheld.take(&StreamId::from_bytes(notes.array().ok()?))?);
+        }
+        let is_sound = unheld.is_empty() && consumers.len() == self.names.len() && !pending.is_empty();
+        (self.consumers, self.pending) = (consumers, pending);
+        is_sound.then_some(())
     }
 }
 
@@ -299,7 +317,7 @@ mod tests {
         assert!(group.forget(id(3)) && !group.forget(id(3)));
         assert_eq!(group.remove_consumer(b"other"), Some(1));
         assert_eq!(group.remove_consumer(b"other"), None);
-        assert_eq!(group.pending().keys().copied().collect::<Vec<_>>(), [id(1)]);
+        assert_eq!(group.pending().iter().map(|(id, _)| id).collect::<Vec<_>>(), [id(1)]);
     }
 
     #[test]
@@ -308,7 +326,7 @@ mod tests {
         let before = group.bytes();
         let consumer = group.create_consumer(b"name", 0).unwrap();
         group.assign(id(1), PendingEntry { consumer: Some(consumer), delivered_ms: 1, deliveries: 1 });
-        assert!(group.bytes() > before + PENDING_BYTES);
+        assert!(group.bytes() > before + HELD_BYTES);
         group.remove_consumer(b"name");
         assert_eq!(group.bytes(), before);
     }

@@ -5,10 +5,11 @@
 //! Before a pending entry changes, its state at the cut (or its absence) is kept; all others are unchanged. A removed
 //! group is kept whole.
 
-use super::group::{ConsumerGroup, ConsumerId, PendingEntry, StreamConsumer};
+use super::group::{ConsumerGroup, StreamConsumer};
 use super::groups::Groups;
 use super::handover::StepProgress;
 use super::id::StreamId;
+use super::pending_list::{ConsumerId, PendingEntry};
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
 use crate::handover::{Handover, HandoverSlot, SnapshotMemory, SnapshotPiece, SnapshotPlan};
@@ -74,7 +75,7 @@ impl PendingHandover {
             bytes += front.len();
             consumers.push_back((id, front));
         }
-        let last = group.pending().last_key_value().map_or(StreamId::MIN, |(id, _)| *id);
+        let last = group.pending().bounds().map_or(StreamId::MIN, |(_, last)| last);
         let mut released_head = Vec::new();
         if form == StreamForm::Newest {
             write_length(&mut released_head, group.released().len() as u64);
@@ -128,7 +129,9 @@ impl PendingHandover {
         if !self.is_listed {
             self.held.write(&mut self.head, piece);
             let (from, to) = (after(self.passed), Bound::Included(self.last));
-            let here = group.pending().range((from, to)).map(|(id, pending)| (*id, Some(*pending)));
+            let next = self.passed.map_or(Some(StreamId::MIN), StreamId::next);
+            let here = next.into_iter().flat_map(|next| group.pending_in(next..=self.last));
+            let here = here.map(|(id, pending)| (id, Some(pending)));
             let kept = self.kept.range((from, to)).map(|(id, pending)| (*id, *pending));
             let written = write_list(merge(here, kept), &mut self.passed, pace, piece, |id, pending, piece| {
                 record.write(piece, |_, out| {

@@ -16,7 +16,7 @@ pub(super) struct Marks {
 impl Marks {
     /// The marks of a group. The default stands for no group.
     pub fn of(group: &ConsumerGroup) -> Self {
-        Self { last_id: Some(group.last_id), first_pending: group.pending().first_key_value().map(|(id, _)| *id) }
+        Self { last_id: Some(group.last_id), first_pending: group.pending().bounds().map(|(first, _)| first) }
     }
 }
 

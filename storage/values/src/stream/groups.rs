@@ -5,7 +5,9 @@ use super::group_handover::GroupsHandover;
 use super::group_index::{GroupIndex, Marks};
 use super::id::StreamId;
 use crate::handover::HandoverSlot;
+use crate::paged::PageSource;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// A stream gets an index when it has more groups than this.
 const UNINDEXED_MAX: usize = 16;
@@ -22,6 +24,8 @@ pub struct Groups {
     pending: usize,
     /// How many of those have no consumer.
     released: usize,
+    /// How many of those are not in pages.
+    unpaged: usize,
     index: Option<Box<GroupIndex>>,
     /// The state of a snapshot that has not finished this structure.
     pub(super) unsaved: HandoverSlot<GroupsHandover>,
@@ -58,6 +62,22 @@ impl Groups {
         self.released
     }
 
+    /// How many pending entries are not in pages.
+    #[must_use]
+    pub fn unpaged(&self) -> usize {
+        self.unpaged
+    }
+
+    /// Moves all pending entries into pages.
+    pub fn page_pending(&mut self, source: &Arc<dyn PageSource>) {
+        for group in self.by_name.values_mut() {
+            self.bytes -= group.bytes();
+            group.page_pending(source);
+            self.bytes += group.bytes();
+        }
+        self.unpaged = 0;
+    }
+
     /// Each with its name, by name.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&[u8], &ConsumerGroup)> {
         self.by_name.iter().map(|(name, group)| (&**name, group))
@@ -73,6 +93,7 @@ impl Groups {
     pub fn edit<R>(&mut self, name: &[u8], change: impl FnOnce(&mut ConsumerGroup) -> R) -> Option<R> {
         let group = self.by_name.get_mut(name)?;
         let (bytes, pending, released) = (group.bytes(), group.pending().len(), group.released().len());
+        self.unpaged -= group.pending().unpaged();
         let indexed = self.index.as_mut().map(|index| (index, Marks::of(group)));
         let result = change(group);
         if let Some((index, before)) = indexed {
@@ -81,6 +102,7 @@ impl Groups {
         self.bytes = self.bytes - bytes + group.bytes();
         self.pending = self.pending - pending + group.pending().len();
         self.released = self.released - released + group.released().len();
+        self.unpaged += group.pending().unpaged();
         Some(result)
     }
 
@@ -92,6 +114,7 @@ impl Groups {
         self.bytes += group.bytes() + name.len();
         self.pending += group.pending().len();
         self.released += group.released().len();
+        self.unpaged += group.pending().unpaged();
         if self.index.is_none() && self.len() == UNINDEXED_MAX {
             let index = self.index.insert(Box::default());
             self.by_name.iter().for_each(|(name, group)| index.update(name, Marks::default(), Marks::of(group)));
@@ -109,6 +132,7 @@ impl Groups {
         self.bytes -= group.bytes() + name.len();
         self.pending -= group.pending().len();
         self.released -= group.released().len();
+        self.unpaged -= group.pending().unpaged();
         if let Some(index) = &mut self.index {
             index.update(name, Marks::of(&group), Marks::default());
         }
@@ -161,10 +185,10 @@ impl Groups {
 /// Those of the ascending `ids` that are pending in a group. Each side skips ahead to the other, so the shorter one sets the cost.
 fn held_among(group: &ConsumerGroup, mut ids: &[StreamId]) -> Vec<StreamId> {
     let mut held = Vec::new();
-    while let Some((pending, _)) = ids.first().and_then(|first| group.pending().range(first..).next()) {
+    while let Some((pending, _)) = ids.first().and_then(|first| group.pending_in(*first..=StreamId::MAX).next()) {
         let passed;
-        (passed, ids) = ids.split_at(ids.partition_point(|id| id <= pending));
-        held.extend(passed.last().filter(|id| *id == pending));
+        (passed, ids) = ids.split_at(ids.partition_point(|id| *id <= pending));
+        held.extend(passed.last().filter(|id| **id == pending));
     }
     held
 }
@@ -192,16 +216,17 @@ mod tests {
                 2 => _ = groups.remove(&name),
                 3 => _ = groups.edit(&name, |group| group.last_id = id(ms + 15)),
                 4 => {
-                    let pending = groups.iter().flat_map(|(_, group)| group.pending().keys());
-                    let others = pending.filter(|id| !ids.contains(id)).count();
+                    let pending = groups.iter().flat_map(|(_, group)| group.pending().iter());
+                    let others = pending.filter(|(id, _)| !ids.contains(id)).count();
                     groups.forget(&ids);
                     assert_eq!(groups.pending(), others);
                 }
                 _ => _ = groups.edit(&name, |group| hold(group, id(ms))),
             }
             let mut expected = ids.clone();
-            expected
-                .retain(|id| groups.iter().all(|(_, group)| group.last_id >= *id && !group.pending().contains_key(id)));
+            expected.retain(|id| {
+                groups.iter().all(|(_, group)| group.last_id >= *id && group.pending().get(*id).is_none())
+            });
             groups.retain_unreferenced(&mut ids);
             assert_eq!(ids, expected);
         }

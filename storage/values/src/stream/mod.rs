@@ -3,7 +3,7 @@
 //! | file | holds |
 //! | --- | --- |
 //! | `id`, `node`, `entries` | ids, the packed nodes, the entries as a whole |
-//! | `group`, `groups`, `group_index`, `lag` | consumer groups, their pending entries and their lag |
+//! | `group`, `groups`, `group_index`, `pending_list`, `lag` | consumer groups, their pending entries and their lag |
 //! | `paged` | the nodes as pages of a storage engine |
 //! | `released` | pending entries without a consumer (XNACK) |
 //! | `producers` | the records by which `XADD IDMP` finds duplicates |
@@ -19,17 +19,19 @@ pub mod id;
 pub(crate) mod lag;
 pub mod node;
 mod paged;
+mod pending_list;
 mod producer_handover;
 pub(crate) mod producers;
 mod radix;
 mod released;
 
 pub use entries::{Entries, EntryRange, NodeLimits};
-pub use group::{ConsumerGroup, ConsumerId, PendingEntry, StreamConsumer};
+pub use group::{ConsumerGroup, StreamConsumer};
 pub use groups::Groups;
 pub use id::{NewId, StreamId};
 pub use node::StreamEntry;
 pub use paged::{Nodes, id_of};
+pub use pending_list::{ConsumerId, PendingEntry, PendingList, PendingRange};
 pub use producers::{Producer, ProducerLimits, Producers};
 pub use released::Released;
 

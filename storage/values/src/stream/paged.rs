@@ -2,7 +2,7 @@
 
 use super::{Entries, StreamId, radix};
 use crate::packed::listpack::Listpack;
-use crate::paged::{Leaves, PageSource, PageTree, Place, TreeKind};
+use crate::paged::{Leaf, Leaves, PageSource, PageTree, Place, TreeKind};
 use std::collections::{BTreeMap, btree_map};
 use std::ops::Range;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Entries {
     /// The same entries and counters, in pages.
     pub(crate) fn to_pages(&self, source: &Arc<dyn PageSource>) -> Self {
         let mut tree = PageTree::new(TreeKind::Nodes, source);
-        self.nodes().for_each(|(id, node)| tree.push_node(&id.to_bytes(), node.clone()));
+        self.nodes().for_each(|(id, node)| tree.add_leaf(&id.to_bytes(), Leaf::Node(node.clone())));
         let mut entries = Self::of_pages(tree, self.first_id);
         (entries.last_id, entries.max_deleted_id, entries.added) = (self.last_id, self.max_deleted_id, self.added);
         entries

@@ -36,6 +36,7 @@ impl<'a> WantedValues<'a> {
 /// The time and the settings for a request that is about to run.
 pub fn page_terms(config: &Config, is_repeating: bool) -> PageTerms {
     PageTerms {
+        takes_any_size: is_repeating,
         now_ms: simurgh_kernel::time::wall_ms(),
         is_repeating,
         node_entries: config.packing.stream_node_entries,

@@ -27,6 +27,7 @@ use simurgh_storage::cold::EngineMarker;
 use simurgh_storage::json::Author;
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
+use simurgh_storage::rdb::slice::Slicing;
 use simurgh_storage::rdb::{CATALOG_FIELD, TYPE_MODULE};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -135,7 +136,8 @@ impl<'a> Loader<'a> {
 
     /// Waits for the workers and returns the result.
     pub async fn finish(mut self) -> Result<LoadedData, RecoveryError> {
-        let shards = self.pool.gather().await?;
+        let mut shards = self.pool.gather().await?;
+        shards.iter_mut().for_each(simurgh_storage::Shard::page_changed_keys);
         let verdict = self.context.skipped.judge(Accepted::by(&self.context.live.settings))?;
         self.context.copy.complete();
         let warnings = self.context.skipped.warnings();
@@ -272,7 +274,9 @@ impl<'a> Loader<'a> {
         if self.context.live.config.rdb_any_version {
             reader.take_any_version();
         }
-        reader.slice_values(self.paged_bytes_min().unwrap_or(WHOLE_BYTES_MAX));
+        let (paged, tier) = (self.paged_bytes_min(), self.context.layout.tier.as_ref());
+        let has_strings_and_series = paged.is_some() && tier.is_some_and(|tier| tier.allows_format_12());
+        reader.slice_values(Slicing { whole_bytes_max: paged.unwrap_or(WHOLE_BYTES_MAX), has_strings_and_series });
         Ok(reader)
     }
 

@@ -11,12 +11,12 @@ use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::cold::{LoadError, Need, SortedKey};
 use simurgh_storage::paged::SortedRecords;
-use simurgh_storage::rdb::TYPE_MODULE;
 use simurgh_storage::rdb::read::{RawKey, ReadError, build_value, refused};
 use simurgh_storage::rdb::slice::ValueSlice;
 use simurgh_storage::rdb::value::huge::read_huge_value;
 use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
+use simurgh_storage::rdb::{TYPE_MODULE, TYPE_STRING};
 use simurgh_storage::residence::each_needed_key;
 use simurgh_storage::values::codec::cursor::RdbFault;
 use simurgh_storage::{Context, Database, Edit, Effects, Key, Random, Shard, Shards};
@@ -285,10 +285,21 @@ impl LoadWorker {
         let (key, failed) = (hasher.key(&raw.key), |error| RecoveryError::ColdKey { path: path(), offset, error });
         let database = self.share.shard(context.layout.shard_of(&key)).database_mut(raw.database as usize);
         database.load(&key, Need::Head).map_err(failed)?;
+        let access = access_field(context, raw.access, time::wall_ms());
+        if raw.kind == TYPE_STRING {
+            if slice.is_first {
+                database.insert_loaded(&key, LoadedValue::String([][..].into()), raw.expire_at_ms, access);
+            }
+            return database.append_text(&key, raw.value).map_err(failed);
+        }
         let Some(elements) = slice.elements(raw.kind, raw.value, &loading).map_err(malformed)? else { return Ok(()) };
         if database.get(&key).is_none() {
-            let access = access_field(context, raw.access, time::wall_ms());
             database.insert_loaded(&key, LoadedValue::Collection(elements), raw.expire_at_ms, access);
+            if let Some((ties, entry)) =
+                context.skipped.ties.as_ref().filter(|_| raw.kind == TYPE_MODULE).zip(database.get(&key))
+            {
+                ties.lock().note(raw.database, entry);
+            }
         } else if !database.append_slice(&key, &elements, &loading).map_err(failed)? {
             return Err(malformed(RdbFault::Repeated.into()));
         }

@@ -16,7 +16,7 @@ use super::{LoadOptions, ValueRefusal, kind, read_listpack};
 use simurgh_values::codec::cursor::{Cursor, RdbFault};
 use simurgh_values::codec::length::{read_length, write_length};
 use simurgh_values::codec::string::{Sink, read_string};
-use simurgh_values::primitives::prefetch::prefetch;
+use simurgh_values::primitives::prefetch::prefetch_later_nodes;
 use simurgh_values::stream::encode::{
     StreamForm, UNKNOWN, write_consumer_head, write_counters, write_group_head, write_id, write_node, write_pending,
     write_producer, write_producers_head, write_producers_tail,
@@ -52,8 +52,21 @@ pub(crate) fn write_as(out: &mut Sink<'_>, stream: &Stream, form: StreamForm) {
 
 /// Writes all that follows the counters.
 pub(crate) fn write_groups(out: &mut Sink<'_>, stream: &Stream, form: StreamForm) {
+    write_groups_as(out, stream, form, |_| None);
+}
+
+/// The same, with the `stand_in` of each group that has one.
+pub(crate) fn write_groups_as(
+    out: &mut Sink<'_>,
+    stream: &Stream,
+    form: StreamForm,
+    stand_in: fn(&ConsumerGroup) -> Option<ConsumerGroup>,
+) {
     write_length(out, stream.groups.len() as u64);
-    stream.groups.iter().for_each(|(name, group)| write_group(out, name, group, form));
+    stream
+        .groups
+        .iter()
+        .for_each(|(name, group)| write_group(out, name, stand_in(group).as_ref().unwrap_or(group), form));
     if form == StreamForm::Newest {
         write_producers(out, stream.producers.as_deref().unwrap_or(&Producers::default()));
     }
@@ -91,11 +104,7 @@ fn write_group(out: &mut Sink<'_>, name: &[u8], group: &ConsumerGroup, form: Str
 }
 
 fn write_group_body(out: &mut Sink<'_>, group: &ConsumerGroup, has_active: bool) {
-    for (id, pending) in group.pending() {
-        prefetch_later_nodes(id);
-        prefetch_later_nodes(pending);
-        write_pending(out, *id, pending);
-    }
+    group.pending().iter().for_each(|(id, pending)| write_pending(out, id, &pending));
     write_length(out, group.consumers().len() as u64);
     for consumer in group.consumers() {
         write_consumer_head(out, consumer, has_active);
@@ -104,13 +113,6 @@ fn write_group_body(out: &mut Sink<'_>, group: &ConsumerGroup, has_active: bool)
             out.extend_from_slice(&id.to_bytes());
         }
     }
-}
-
-/// Entries become pending in the order of their ids, so the next nodes of a B-tree mostly follow this one in memory.
-#[inline]
-fn prefetch_later_nodes<T>(item: &T) {
-    const BYTES_AHEAD: usize = 3584;
-    prefetch(std::ptr::from_ref(item).cast::<u8>().wrapping_add(BYTES_AHEAD));
 }
 
 pub(crate) fn read_id(cursor: &mut Cursor<'_>) -> Result<StreamId, RdbFault> {

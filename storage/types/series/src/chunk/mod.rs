@@ -7,6 +7,7 @@ use crate::sample::{Sample, TIME_MAX};
 use crate::settings::{Encoding, Settings};
 pub(crate) use gorilla::Coder;
 use simurgh_extension::size_class;
+use std::ops::Deref;
 
 /// A change in the middle decodes a whole chunk, so a large `CHUNK_SIZE` must not make that arbitrarily slow.
 pub(crate) const SAMPLES_MAX: usize = 1 << 15;
@@ -53,6 +54,45 @@ impl Chunk {
         bits::truncate(&mut chunk.words, chunk.end.position);
         chunk.words.shrink_to_fit();
         (chunk.end.time <= TIME_MAX).then_some(chunk)
+    }
+
+    /// Its form in a page: whether it is compressed, the first sample, and the words.
+    pub fn to_page(&self) -> Vec<u8> {
+        let words = [self.first.time, self.first.value.to_bits()].into_iter().chain(self.words.iter().copied());
+        std::iter::once((self.encoding == Encoding::Compressed).into())
+            .chain(words.flat_map(u64::to_le_bytes))
+            .collect()
+    }
+
+    pub fn of_page(count: usize, page: &[u8]) -> Option<Self> {
+        let (is_compressed, rest) = page.split_first()?;
+        let (time, rest) = rest.split_first_chunk()?;
+        let (value, words) = rest.split_first_chunk()?;
+        let encoding = if *is_compressed == 0 { Encoding::Uncompressed } else { Encoding::Compressed };
+        Self::load(
+            words,
+            encoding,
+            Sample { time: u64::from_le_bytes(*time), value: f64::from_le_bytes(*value) },
+            count,
+        )
+    }
+
+    pub fn encoding(&self) -> Encoding {
+        self.encoding
+    }
+
+    pub fn count_before(&self, time: u64) -> usize {
+        self.iter().take_while(|sample| sample.time < time).count()
+    }
+
+    /// Its samples with one more, which replaces any that has its time.
+    pub fn samples_with(&self, sample: Sample) -> Vec<Sample> {
+        let mut samples = Vec::from_iter(self.iter());
+        match samples.binary_search_by_key(&sample.time, |old| old.time) {
+            Ok(place) => samples[place] = sample,
+            Err(place) => samples.insert(place, sample),
+        }
+        samples
     }
 
     pub fn count(&self) -> usize {
@@ -131,15 +171,20 @@ impl Chunk {
     }
 
     pub fn iter(&self) -> impl Iterator<Item = Sample> + '_ {
-        let start = if self.encoding == Encoding::Compressed { 0 } else { PLAIN_BITS };
-        let mut coder = Coder { position: start, ..Coder::after_first(self.first) };
-        (0..self.count).map(move |index| {
-            if index > 0 {
-                advance(&mut coder, &self.words, self.encoding);
-            }
-            coder.sample()
-        })
+        samples_of(self)
     }
+}
+
+/// The samples of a chunk that is borrowed or shared.
+pub(crate) fn samples_of(chunk: impl Deref<Target = Chunk>) -> impl Iterator<Item = Sample> {
+    let start = if chunk.encoding == Encoding::Compressed { 0 } else { PLAIN_BITS };
+    let mut coder = Coder { position: start, ..Coder::after_first(chunk.first) };
+    (0..chunk.count).map(move |index| {
+        if index > 0 {
+            advance(&mut coder, &chunk.words, chunk.encoding);
+        }
+        coder.sample()
+    })
 }
 
 #[inline]
@@ -160,4 +205,10 @@ pub(crate) fn pack(samples: &mut dyn Iterator<Item = Sample>, count_max: usize, 
         }
     }
     chunks
+}
+
+/// Packs the samples of changed chunks. One that overflows is split evenly, or each further insertion would split off a tiny one.
+pub(crate) fn repack(samples: &[Sample], settings: &Settings) -> Vec<Chunk> {
+    let chunks = pack(&mut samples.iter().copied(), SAMPLES_MAX, settings);
+    if chunks.len() == 2 { pack(&mut samples.iter().copied(), samples.len().div_ceil(2), settings) } else { chunks }
 }

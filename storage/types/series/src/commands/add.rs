@@ -4,6 +4,7 @@ use super::compaction::create_with_sample;
 use super::options::Options;
 use crate::context::{SeriesContext, with_code};
 use crate::links::{Links, deliver, reach_all};
+use crate::needs::{Span, load_change};
 use crate::redis_rules::{self, Change, RedisRelease};
 use crate::sample::{Sample, parse_time, parse_value};
 use crate::series::{Delivery, Series};
@@ -38,6 +39,7 @@ enum Attempt {
     Done(Written, Vec<Delivery>),
     /// Nothing has changed.
     NeedsLinks,
+    NeedsPages,
 }
 
 impl Write {
@@ -58,10 +60,13 @@ impl Write {
     }
 
     #[inline]
-    fn attempt(&self, series: &mut Series, links: Option<&Links>) -> Result<Attempt, CommandError> {
+    fn attempt(&self, series: &mut Series, links: Option<&Links>, has_pages: bool) -> Result<Attempt, CommandError> {
         let (sample, policy) = (self.sample_for(series)?, self.policy.unwrap_or(series.settings.policy));
         if links.is_none() && series.needs_partners(sample, policy) {
             return Ok(Attempt::NeedsLinks);
+        }
+        if !has_pages && !series.takes_without_pages(sample.time) {
+            return Ok(Attempt::NeedsPages);
         }
         let unchanged = |time| Ok(Attempt::Done(Written { time, is_stored: false }, Vec::new()));
         if series.ignores(sample, policy) && links.is_none_or(|links| links.source.is_none()) {
@@ -84,6 +89,7 @@ impl Write {
         key: &[u8],
         release: RedisRelease,
     ) -> Result<Option<CommandError>, CommandError> {
+        load_change(cx, key, None, Span::Sample(self.sample.time))?;
         let Some(Ok(sample)) = cx.peek(key, |series| self.sample_for(series)) else { return Ok(None) };
         let doubt = cx.doubt(key, Change::Put(sample, release))?;
         cx.defer(doubt)
@@ -98,12 +104,17 @@ impl Write {
         event: &'static str,
     ) -> Result<Option<Written>, CommandError> {
         let doubt = self.redis.map_or(Ok(None), |release| self.check_doubt(cx, key, release))?;
-        let mut links = None;
+        let (mut links, mut has_pages) = (None, false);
         loop {
-            let attempt = |series: Option<&mut Series>| series.map(|it| self.attempt(it, links.as_ref())).transpose();
+            let attempt =
+                |series: Option<&mut Series>| series.map(|it| self.attempt(it, links.as_ref(), has_pages)).transpose();
             match cx.family().edit(key, |series, _| attempt(series))? {
                 None => return Ok(None),
-                Some(Attempt::NeedsLinks) => links = Some(Links::of(cx, key)?),
+                Some(need @ (Attempt::NeedsLinks | Attempt::NeedsPages)) => {
+                    links = matches!(need, Attempt::NeedsLinks).then(|| Links::of(cx, key)).transpose()?;
+                    load_change(cx, key, links.as_ref(), Span::Sample(self.sample.time))?;
+                    has_pages = true;
+                }
                 Some(Attempt::Done(written, deliveries)) => {
                     if written.is_stored {
                         deliver(cx, deliveries)?;
@@ -180,6 +191,7 @@ pub fn madd(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
         return Err(CommandError::WrongArity("ts.madd"));
     }
     reach_all(cx, &mut args.from(1).step_by(3))?;
+    load_all(cx, args)?;
     cx.reply().array(args.len() / 3);
     let mut stored = Vec::with_capacity(args.len() / 3);
     let mut failure = None;
@@ -203,6 +215,17 @@ pub fn madd(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandEr
     }
     // A record has only samples that were stored, and nobody reads its reply. So the whole record reports a lost one.
     failure.filter(|_| cx.client_limits().is_none()).map_or(Ok(()), Err)
+}
+
+/// Brings the pages of all samples into memory. A record that is tried again after a failed read must not have added any.
+fn load_all(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandError> {
+    for at in (1..if cx.has_pages() { args.len() } else { 0 }).step_by(3) {
+        let (key, Ok(time)) = (args.at(at), time_of(cx, args.at(at + 1))) else { continue };
+        let has_rules = cx.peek(key, |series| !series.rules.is_empty()) == Some(true);
+        let links = has_rules.then(|| Links::of(cx, key)).transpose()?;
+        load_change(cx, key, links.as_ref(), Span::Sample(time))?;
+    }
+    Ok(())
 }
 
 fn add_one(cx: &mut dyn SeriesContext, args: &Args<'_>, at: usize) -> Result<Written, CommandError> {

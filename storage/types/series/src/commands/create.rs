@@ -25,6 +25,7 @@ pub fn alter(cx: &mut dyn SeriesContext, args: &Args<'_>) -> Result<(), CommandE
     let labels = options.labels(cx)?;
     // A wrong option is reported before a missing key.
     options.settings(Settings::default())?;
+    cx.load_pages(key, &|series| series.samples.touch_floor())?;
     let revives = |series: &Series| {
         options.settings(series.settings).is_ok_and(|settings| revives_by_retention(series, settings.retention))
     };

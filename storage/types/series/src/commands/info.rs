@@ -4,6 +4,7 @@ use crate::chunk::Chunk;
 use crate::context::SeriesContext;
 use crate::labels::reply_pairs;
 use crate::links::Links;
+use crate::sample::TIME_MAX;
 use crate::series::Series;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -46,7 +47,7 @@ fn reply_figures(reply: &mut Reply, series: &Series) {
     number(reply, "firstTimestamp", samples.first().unwrap_or_default().time);
     number(reply, "lastTimestamp", samples.last().unwrap_or_default().time);
     number(reply, "retentionTime", settings.retention);
-    field(reply, "chunkCount").count(samples.chunks().len().max(1));
+    field(reply, "chunkCount").count(samples.chunk_count().max(1));
     field(reply, "chunkSize").count(settings.chunk_bytes);
     field(reply, "chunkType").simple(settings.encoding.name());
     field(reply, "duplicatePolicy").simple(settings.policy.name());
@@ -80,12 +81,14 @@ fn reply_links(reply: &mut Reply, series: &Series, links: &Links) {
 
 /// An empty series shows one empty chunk, as in Redis.
 fn reply_chunks(reply: &mut Reply, series: &Series) {
-    let (chunks, size) = (series.samples.chunks(), series.settings.chunk_bytes);
-    reply.array(chunks.len().max(1));
-    if chunks.is_empty() {
+    let (count, size) = (series.samples.chunk_count(), series.settings.chunk_bytes);
+    reply.array(count.max(1));
+    if count == 0 {
         reply_chunk(reply, None, size);
     }
-    chunks.iter().for_each(|chunk| reply_chunk(reply, Some(chunk), size.max(chunk.words().len() * 8)));
+    for chunk in series.samples.chunks(0, TIME_MAX, false) {
+        reply_chunk(reply, Some(&chunk), size.max(chunk.words().len() * 8));
+    }
 }
 
 fn reply_chunk(reply: &mut Reply, chunk: Option<&Chunk>, size: usize) {

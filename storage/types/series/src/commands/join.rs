@@ -45,10 +45,12 @@ fn join(cx: &mut dyn SeriesContext, args: &Args<'_>, is_reverse: bool) -> Result
         let open = if query.shows_open_bucket { open_sample(cx, key)? } else { None };
         let samples = cx.read(key, |series, _| Ok(query.share(&series.samples, open)))?;
         let mut column = Column { width: query.width(), ..Column::default() };
-        query.run(&samples, &mut empty, &mut |time, values| {
-            column.times.push(time);
-            column.values.extend_from_slice(values);
-            column.values.len() <= room
+        samples.checked(|| {
+            query.run(&samples, &mut empty, &mut |time, values| {
+                column.times.push(time);
+                column.values.extend_from_slice(values);
+                column.values.len() <= room
+            })
         })?;
         if column.values.len() > room && values_max < VALUES_MAX {
             cx.reply().stop();

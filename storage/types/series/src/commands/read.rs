@@ -40,7 +40,10 @@ fn answer_range(cx: &mut dyn SeriesContext, args: &Args<'_>, is_reverse: bool) -
     cx.read(key, |series, reply| {
         let query = query?;
         match open {
-            Some(_) => reply_rows(reply, &query, &query.share(&series.samples, open)),
+            Some(_) => {
+                let samples = query.share(&series.samples, open);
+                samples.checked(|| reply_rows(reply, &query, &samples))
+            }
             None => reply_rows(reply, &query, &series.samples),
         }
     })

@@ -4,7 +4,7 @@ use crate::context::SeriesContext;
 use crate::sample::{TIME_MAX, parse_time, reply_row};
 use crate::samples::Samples;
 use crate::series::Series;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, Reply};
 
 /// The time after the latest possible sample, which `$` may stand for.
 const AFTER_ALL: &[u8] = b"9223372036854775808";
@@ -92,20 +92,24 @@ impl<'a> TailRead<'a> {
         let none = Samples::default();
         cx.family().look(self.key, |series: Option<&Series>, reply| {
             let samples = series.map_or(&none, |series| &series.samples);
-            let from = self.start.time(samples);
-            let count = samples.count_from(from, self.most);
-            if count < self.least {
-                return Ok(Some(self.wait_from(from)));
-            }
-            reply.array(count);
-            for sample in samples.forward(from, TIME_MAX).take(count) {
-                reply_row(reply, sample.time, &[sample.value]);
-                if reply.is_stopped() {
-                    break;
-                }
-            }
-            Ok(None)
+            samples.checked(|| Ok(self.answer(samples, reply)))
         })
+    }
+
+    fn answer(&self, samples: &Samples, reply: &mut Reply) -> Option<TailWait> {
+        let from = self.start.time(samples);
+        let count = samples.count_from(from, self.most);
+        if count < self.least {
+            return Some(self.wait_from(from));
+        }
+        reply.array(count);
+        for sample in samples.forward(from, TIME_MAX).take(count) {
+            reply_row(reply, sample.time, &[sample.value]);
+            if reply.is_stopped() {
+                break;
+            }
+        }
+        None
     }
 
     fn wait_from(&self, from: u64) -> TailWait {
@@ -115,6 +119,16 @@ impl<'a> TailRead<'a> {
     }
 
     pub(crate) fn steps(&self, series: &Series) -> usize {
-        2 * series.samples.count_from(self.start.time(&series.samples), self.most)
+        let (samples, from) = (&series.samples, self.start.time(&series.samples));
+        let count = match samples.history() {
+            Some(_) => (samples.chunks_near(from, TIME_MAX) * samples.per_chunk()).min(self.most),
+            None => samples.count_from(from, self.most),
+        };
+        2 * count
+    }
+
+    /// Within a plan, asks for its pages.
+    pub(crate) fn touch(&self, series: &Series) {
+        series.samples.touch_read((self.start.time(&series.samples), TIME_MAX), self.most, false);
     }
 }

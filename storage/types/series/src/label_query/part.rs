@@ -37,6 +37,11 @@ impl Capture {
     pub fn of_index(key: Arc<[u8]>, labels: Labels) -> Self {
         Self { key, labels, last: None, samples: Samples::default() }
     }
+
+    /// Whether its query may have to read from the disk.
+    pub fn has_pages(&self) -> bool {
+        self.samples.history().is_some()
+    }
 }
 
 impl LabelQuery {
@@ -150,7 +155,7 @@ impl Part {
             self.value_count <= values_max
         };
         if let Subject::Range(range, _) = &query.subject {
-            range.run(&capture.samples, &mut self.empty, &mut add_row)?;
+            capture.samples.checked(|| range.run(&capture.samples, &mut self.empty, &mut add_row))?;
         } else if let Some(last) = capture.last {
             add_row(last.time, &[last.value]);
         }

@@ -96,6 +96,13 @@ impl RangeQuery {
         copy
     }
 
+    /// Within a plan, asks for the pages that it will probably read.
+    pub fn touch(&self, samples: &Samples) {
+        let is_plain = self.aggregation.is_none() && self.filter.passes_all();
+        let count = if is_plain { self.count } else { usize::MAX };
+        samples.touch_read(self.filter.narrow(self.from, self.to), count, self.is_reverse);
+    }
+
     /// Passes the rows to `sink`, in the order of the reply.
     pub fn run(&self, samples: &Samples, empty: &mut EmptyCount, sink: RowSink<'_>) -> Result<(), CommandError> {
         let scan = Scan { samples, filter: &self.filter };
@@ -115,11 +122,11 @@ impl RangeQuery {
     /// Estimates the work from the chunks in reach, taking them for equally full.
     pub fn steps(&self, samples: &Samples) -> usize {
         let (from, to) = if self.filter.passes_all() { (self.from, self.to) } else { self.reach() };
-        let per_chunk = samples.stored().div_ceil(samples.chunks().len().max(1));
-        let mut read = samples.overlapping(from, to).len() * per_chunk;
+        let per_chunk = samples.per_chunk();
+        let mut read = samples.chunks_near(from, to) * per_chunk;
         let rows = match &self.aggregation {
             Some(aggregation) => {
-                let first = samples.chunks().front().map_or(0, |chunk| chunk.first().time).max(self.from);
+                let first = samples.start().max(self.from);
                 let span = samples.last().map_or(0, |last| last.time).min(self.to).saturating_sub(first);
                 let most = read + if aggregation.shows_empty { EMPTY_BUCKETS_MAX } else { 0 };
                 most.min((span / aggregation.grid.duration) as usize + 1)

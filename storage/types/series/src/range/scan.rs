@@ -22,7 +22,7 @@ impl SampleFilter {
             && (self.times.is_empty() || self.times.binary_search(&sample.time).is_ok())
     }
 
-    fn narrow(&self, from: u64, to: u64) -> (u64, u64) {
+    pub fn narrow(&self, from: u64, to: u64) -> (u64, u64) {
         (from.max(self.times.first().copied().unwrap_or(0)), to.min(self.times.last().copied().unwrap_or(TIME_MAX)))
     }
 }

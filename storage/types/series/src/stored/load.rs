@@ -1,28 +1,63 @@
 //! Reads a series from hostile input. Every chunk is decoded once, and what follows from the samples is not taken from the input.
 
-use super::{NO_BUCKET, UNCOMPRESSED};
+use super::{NO_BUCKET, SERIES, UNCOMPRESSED};
 use crate::aggregation::{Accumulator, Aggregator, Bucket, Grid, State, Weighted};
 use crate::chunk::{Chunk, SAMPLES_MAX, pack};
+use crate::history::History;
 use crate::labels::Labels;
 use crate::rule::{OpenBucket, Rule};
 use crate::sample::{Sample, TIME_MAX};
 use crate::samples::Samples;
 use crate::series::Series;
 use crate::settings::{DuplicatePolicy, Encoding, Settings};
-use simurgh_extension::{Extension, LoadError, PieceReader, ValueInput};
+use simurgh_extension::{ChunkTree, LoadError, PieceReader, ValueInput};
 use simurgh_protocol::planted;
+use std::ops::RangeInclusive;
 use triomphe::Arc;
 
 type Name = Box<[u8]>;
 
-pub(super) fn load(input: &mut dyn ValueInput, version: u16) -> Result<Box<dyn Extension>, LoadError> {
-    let input = &mut PieceReader(input);
-    let name = read_name(input)?;
-    let (settings, source) = read_settings(input, version)?;
-    let labels = read_labels(input)?;
-    let rules = (0..input.unsigned()?).map(|_| read_rule(input, version)).collect::<Result<_, _>>()?;
-    let samples = if version >= 2 { read_samples(input, &settings)? } else { read_plain_samples(input, &settings)? };
-    Ok(Box::new(Series { samples, settings, rules, source, labels, name }))
+impl Series {
+    /// The versions of the stored form in which the description is followed by a count and by that many chunks.
+    pub const VERSIONS_WITH_CHUNKS: RangeInclusive<u16> = 2..=9;
+
+    /// Reads all that stands before the samples.
+    pub fn of_description(input: &mut dyn ValueInput, version: u16) -> Result<Self, LoadError> {
+        let input = &mut PieceReader(input);
+        let name = read_name(input)?;
+        let (settings, source) = read_settings(input, version)?;
+        let labels = read_labels(input)?;
+        let rules = (0..input.unsigned()?).map(|_| read_rule(input, version)).collect::<Result<_, _>>()?;
+        Ok(Self { samples: Samples::default(), settings, rules, source, labels, name })
+    }
+
+    /// Adds the chunks of the next slice of a file. Returns false if they are out of order.
+    pub fn append_slice(&mut self, slice: &Self) -> bool {
+        let chunks = slice.samples.recent_chunks();
+        if !chunks.front().is_none_or(|first| self.is_append(first.first().time)) {
+            return false;
+        }
+        chunks.iter().for_each(|chunk| self.samples.push_chunk(chunk.clone()));
+        self.samples.apply_retention(self.settings.retention);
+        self.samples.tidy();
+        true
+    }
+
+    /// The series that has written this annex, and whose closed chunks are in `tree`.
+    pub fn of_annex(input: &mut dyn ValueInput, tree: Box<dyn ChunkTree>) -> Result<Self, LoadError> {
+        let next_trim = input.length()?;
+        let mut series = load(input, SERIES.form.written_version())?;
+        require(tree.elements() == 0 || series.samples.last().is_some())?;
+        series.samples.set_history(History::new(tree, next_trim));
+        Ok(series)
+    }
+}
+
+pub(super) fn load(input: &mut dyn ValueInput, version: u16) -> Result<Series, LoadError> {
+    let mut series = Series::of_description(input, version)?;
+    let read = if Series::VERSIONS_WITH_CHUNKS.contains(&version) { read_samples } else { read_plain_samples };
+    series.samples = read(&mut PieceReader(input), &series.settings)?;
+    Ok(series)
 }
 
 fn require(holds: bool) -> Result<(), LoadError> {

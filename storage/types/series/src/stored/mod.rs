@@ -10,6 +10,8 @@
 //!   uncompressed: first time, samples, bytes, data
 //! ```
 //!
+//! With a storage engine, the *annex* of a series in pages is the time of its next trim, and then this form with the recent chunks.
+//!
 //! These versions are read:
 //!
 //! | version | its change |
@@ -28,7 +30,7 @@ mod load;
 mod save;
 
 use crate::series::Series;
-use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
+use simurgh_extension::{ChunkTree, Extension, ExtensionType, Frozen, StoredForm};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::data_types;
@@ -38,7 +40,7 @@ pub static SERIES: ExtensionType = ExtensionType {
     row: data_types::SERIES,
     encoding: "raw",
     form: StoredForm::Module { written: 8, oldest: 0, newest: 9 },
-    load: load::load,
+    load: |input, version| Ok(Box::new(load::load(input, version)?)),
 };
 
 /// The flags of the encodings.
@@ -57,7 +59,8 @@ impl Extension for Series {
     }
 
     fn free_effort(&self) -> usize {
-        2 * self.samples.chunks().len() + self.rules.len() + 4
+        let pages = self.chunk_tree().map_or(0, |tree| tree.memory() / self.settings.chunk_bytes);
+        2 * (self.samples.recent_chunks().len() + pages) + self.rules.len() + 4
     }
 
     fn request_steps(&self, command: DataCommand, args: &Args<'_>) -> usize {
@@ -68,12 +71,23 @@ impl Extension for Series {
         Some(save::digest(self))
     }
 
+    fn chunk_tree(&self) -> Option<&dyn ChunkTree> {
+        Some(&*self.samples.history()?.tree)
+    }
+
+    fn chunk_tree_mut(&mut self) -> Option<&mut dyn ChunkTree> {
+        Some(&mut *self.samples.history_mut()?.tree)
+    }
+
     /// A copy has no links, since a destination has only one source.
     fn duplicate(&self) -> Box<dyn Extension> {
-        Box::new(Self { samples: self.samples.clone(), ..Self::new(&self.name, self.settings, self.labels.clone()) })
+        Box::new(Self {
+            samples: self.samples.without_history(),
+            ..Self::new(&self.name, self.settings, self.labels.clone())
+        })
     }
 
     fn freeze(&self) -> Box<dyn Frozen> {
-        Box::new(save::FrozenSeries::new(self.clone()))
+        Box::new(save::FrozenSeries::new(self))
     }
 }

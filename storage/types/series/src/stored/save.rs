@@ -18,24 +18,54 @@ pub(super) struct FrozenSeries {
 }
 
 impl FrozenSeries {
-    pub fn new(series: Series) -> Self {
-        Self { series, next_chunk: None }
+    pub fn new(series: &Series) -> Self {
+        let Series { rules, source, labels, name, .. } = series;
+        let (rules, source, labels, name) = (rules.clone(), source.clone(), labels.clone(), name.clone());
+        let samples = series.samples.without_history();
+        Self { series: Series { samples, settings: series.settings, rules, source, labels, name }, next_chunk: None }
     }
 }
 
 impl Frozen for FrozenSeries {
     fn write_some(&mut self, out: &mut dyn ValueOutput) -> bool {
-        let (series, out) = (&self.series, &mut PieceWriter(out));
-        let chunks = series.samples.chunks();
+        let (series, chunks) = (&self.series, self.series.samples.recent_chunks());
         let index = *self.next_chunk.get_or_insert_with(|| {
-            write_description(out, series, series.samples.stored());
-            // Redis expects an empty series to have one empty chunk.
-            out.unsigned(chunks.len().max(1) as u64);
+            series.write_description(out, 0, 0);
             0
         });
-        write_chunk(out, chunks.get(index).map(|chunk| &**chunk), series.settings.encoding);
+        write_chunk(&mut PieceWriter(out), chunks.get(index).map(|chunk| &**chunk), series.settings.encoding);
         self.next_chunk = Some(index + 1);
         index + 1 >= chunks.len()
+    }
+}
+
+impl Series {
+    /// Writes all that stands before the chunks. So many samples in so many chunks will come before the recent ones.
+    pub fn write_description(&self, out: &mut dyn ValueOutput, earlier_samples: u64, earlier_chunks: u64) {
+        let out = &mut PieceWriter(out);
+        write_description(out, self, earlier_samples + self.samples.recent_count() as u64);
+        // Redis expects an empty series to have one empty chunk.
+        out.unsigned(earlier_chunks + self.samples.recent_chunks().len().max(1) as u64);
+    }
+
+    /// Writes the chunk of a page, which has `count` samples. Returns `None` if it is malformed.
+    pub fn write_paged_chunk(out: &mut dyn ValueOutput, count: usize, page: &[u8]) -> Option<()> {
+        Chunk::of_page(count, page).map(|chunk| write_chunk(&mut PieceWriter(out), Some(&chunk), chunk.encoding()))
+    }
+
+    /// Writes the chunks that are not in pages.
+    pub fn write_recent_chunks(&self, out: &mut dyn ValueOutput) {
+        let chunks = self.samples.recent_chunks();
+        for index in 0..chunks.len().max(1) {
+            write_chunk(&mut PieceWriter(out), chunks.get(index).map(|chunk| &**chunk), self.settings.encoding);
+        }
+    }
+
+    /// Writes all that a series in pages has beside those.
+    pub fn write_annex(&self, out: &mut dyn ValueOutput) {
+        out.length(self.samples.history().map_or(0, |history| history.next_trim));
+        self.write_description(out, 0, 0);
+        self.write_recent_chunks(out);
     }
 }
 
@@ -47,13 +77,13 @@ fn write_doubles(out: &mut PieceWriter<'_>, numbers: &[f64]) {
     numbers.iter().for_each(|number| out.double(with_one_nan(*number)));
 }
 
-fn write_description(out: &mut PieceWriter<'_>, series: &Series, sample_count: usize) {
+fn write_description(out: &mut PieceWriter<'_>, series: &Series, sample_count: u64) {
     let (settings, last) = (&series.settings, series.samples.last().unwrap_or_default());
     let encoding = if settings.encoding == Encoding::Compressed { COMPRESSED } else { UNCOMPRESSED };
     out.string(&series.name);
     write_numbers(out, &[settings.retention, settings.chunk_bytes as u64, encoding, last.time]);
     out.double(last.value);
-    write_numbers(out, &[sample_count as u64, settings.policy as u64, series.source.is_some().into()]);
+    write_numbers(out, &[sample_count, settings.policy as u64, series.source.is_some().into()]);
     series.source.iter().for_each(|source| out.string(source));
     out.unsigned(settings.ignored_time);
     out.double(settings.ignored_value);

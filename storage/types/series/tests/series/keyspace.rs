@@ -78,6 +78,14 @@ impl SeriesContext for Keyspace {
         self.values.contains_key(key)
     }
 
+    fn has_pages(&self) -> bool {
+        false
+    }
+
+    fn load_pages(&mut self, _key: &[u8], _look: &dyn Fn(&Series)) -> Result<(), CommandError> {
+        Ok(())
+    }
+
     fn relabeled(&mut self, _key: &[u8]) {}
 }
 
