@@ -4,7 +4,6 @@
 use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::{Context, HandlerSettings};
 use crate::pages::{PageRequest, PageTerms, probes};
-use simurgh_engines::Error;
 use simurgh_keyspace::cold::{Backlog, LoadError, Need, Tier};
 use simurgh_keyspace::database::Database;
 use simurgh_keyspace::notify::Class;
@@ -110,11 +109,16 @@ impl Context<'_> {
             keys.push((database, self.key(args.at(word)), need, word));
         });
         keys.iter().for_each(|(database, key, ..)| self.shard_of(key).database_mut(*database).trim_absent_keys());
+        let mut damaged = Vec::new();
         for (database, key, need, word) in keys {
             let request = PageRequest { command, args: *args, word, terms: self.page_terms() };
-            let loaded = load_for(self.shard_of(&key).database_mut(database), &key, need, &request);
-            loaded.map_err(|error| self.fail_to_load(error))?;
+            match load_for(self.shard_of(&key).database_mut(database), &key, need, &request) {
+                Err(error) if error.is_damage() && request.ends_any_value() => damaged.push((database, key)),
+                loaded => loaded.map_err(|error| self.fail_to_load(error))?,
+            }
         }
+        // A salvage finds nothing of a key that is given up, so this waits until nothing can stop the command.
+        damaged.iter().for_each(|(database, key)| self.shard_of(key).database_mut(*database).give_up(key));
         Ok(())
     }
 }
@@ -142,20 +146,14 @@ pub fn load_for(
     request: &PageRequest<'_>,
 ) -> Result<(), LoadError> {
     let is_any_size = request.terms.takes_any_size;
-    match database.load_without_pages(key, if need == Need::Value && is_any_size { Need::ValueAtAnySize } else { need })
-    {
-        Err(LoadError::Engine(Error::Damaged(_))) if request.command.spec().needs.is_blind(&request.args) => {
-            database.give_up(key);
-            Ok(())
-        }
-        Ok(()) if need != Need::Head => {
-            check_copy(database, key, request)?;
-            let look = |value: &Collection| request.touch(value);
-            request.search_goal().map_or(Ok(()), |goal| database.sift_if_too_large(key, goal, &look))?;
-            database.load_pages(key, is_any_size, &look)
-        }
-        other => other,
+    database.load_without_pages(key, if need == Need::Value && is_any_size { Need::ValueAtAnySize } else { need })?;
+    if need == Need::Head {
+        return Ok(());
     }
+    check_copy(database, key, request)?;
+    let look = |value: &Collection| request.touch(value);
+    request.search_goal().map_or(Ok(()), |goal| database.sift_if_too_large(key, goal, &look))?;
+    database.load_pages(key, is_any_size, &look)
 }
 
 /// Whether the request may overwrite its keys without reading them. Keyspace events and counters of use depend on the old keys.
@@ -233,9 +231,13 @@ fn run_loaded(
     args: &Args<'_>,
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
+    let may_amplify = may_amplify(command, args);
+    if !may_amplify {
+        check_growth(command, cx, args, 0)?;
+    }
     let only = cx.load_named(Command::Data(command), args)?;
-    let memory = may_amplify(command, args).then(|| named_memory(command, cx, args));
-    check_growth(command, cx, args, memory.unwrap_or(0))?;
+    let memory = may_amplify.then(|| named_memory(command, cx, args));
+    memory.map_or(Ok(()), |memory| check_growth(command, cx, args, memory))?;
     let key = only
         .filter(|_| command.spec().needs != ValueNeed::Search)
         .map(|word| if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) });

@@ -241,6 +241,8 @@ fn a_salvage_names_the_keys_whose_logged_commands_need_damaged_data() {
     let logged = |client: &mut TestClient| {
         logged(client);
         for_each(client, TEXTS, |number| format!("RENAME via:{number} to:{number}"));
+        // A start cannot leave out a command that writes to another database.
+        for_each(client, TEXTS, |number| format!("COPY to:{number} kept:{number} DB 1"));
     };
     let (mut folder, mut plain) = (Folder::new(stored, logged), start_plain());
     folder.reset(Damage::FlippedByte(folder.table_bytes() / 2));
@@ -296,6 +298,20 @@ fn a_start_leaves_out_the_commands_that_need_damaged_keys_and_serves_none_of_the
 }
 
 #[test]
+fn a_start_gives_the_sound_series_of_a_batch_their_samples() {
+    let stored = |client: &mut TestClient| {
+        for_each(client, TEXTS, |number| format!("TS.ADD {}:{number} 1 1", noise(number, 60)));
+    };
+    let samples: String = (0..TEXTS).map(|number| format!(" {}:{number} 2 7", noise(number, 60))).collect();
+    let mut folder = Folder::new(stored, |client| _ = ask_ok(client, &format!("TS.MADD{samples}")));
+    folder.reset(Damage::FlippedByte(folder.table_bytes() / 2));
+    let replies = for_each(&mut restart(&mut folder.server), TEXTS, |it| format!("TS.GET {}:{it}", noise(it, 60)));
+    let lost = Vec::from_iter(replies.iter().filter(|reply| *reply != "2 7"));
+    assert!((1..2 * BLOCK_KEYS_MAX).contains(&lost.len()), "{lost:?}");
+    lost.iter().for_each(|reply| assert_has(reply, "IOERR"));
+}
+
+#[test]
 fn a_hash_that_lacks_a_logged_change_serves_no_field_and_keeps_its_sound_ones_for_a_salvage() {
     let stored =
         |client: &mut TestClient| _ = for_each(client, TEXTS, |it| format!("HSET hash {it} {}", noise(it, 200)));
@@ -304,6 +320,9 @@ fn a_hash_that_lacks_a_logged_change_serves_no_field_and_keeps_its_sound_ones_fo
     folder.reset(Damage::LostSector(folder.table_bytes() / SECTOR_BYTES / 2));
     for _ in 0..2 {
         let mut client = restart(&mut folder.server);
+        // None of these replaces the key, so none may cost a salvage its fields.
+        let refused = ["SET hash v EX 0", "WATCH other", "SET other 1", "MULTI", "DEL hash", "HSET hash a b", "EXEC"];
+        assert_eq!(for_each(&mut client, refused.len(), |at| refused[at].to_owned())[6], "NilArray");
         let replies = for_each(&mut client, TEXTS, |number| format!("HGET hash {number}"));
         assert_eq!(replies.iter().find(|reply| !reply.starts_with("IOERR")), None);
         // An outdated value must not get into a snapshot when the sector can be read again.

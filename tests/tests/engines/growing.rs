@@ -186,3 +186,18 @@ fn a_replica_loads_a_series_and_a_bitmap_beyond_its_memory() {
     let peak = peak_megabytes(&mut replica);
     assert!(peak < 73, "{peak} MB were resident");
 }
+
+#[test]
+fn a_late_sample_needs_only_its_own_bucket_and_its_neighbours() {
+    let (_server, mut client) = start_engine(&[]);
+    add_samples(&mut client, "raw", 200);
+    for request in ["TS.CREATE sums", "TS.DEL raw 2 199999", "TS.CREATERULE raw sums AGGREGATION sum 200000"] {
+        ask_ok(&mut client, request);
+    }
+    let row = |row: usize| String::from_iter((0..500).map(|at| format!(" raw {} 1", 200_000 + row * 500 + at)));
+    for_each(&mut client, 300, |number| format!("TS.MADD{}", row(number)));
+    ask_ok(&mut client, "CONFIG SET maxmemory 2mb");
+    cool(&mut client);
+    assert_eq!([ask(&mut client, "TS.ADD raw 5 2"), ask(&mut client, "TS.RANGE sums - +")], ["5", "0 3"]);
+    assert_has(&ask(&mut client, "TS.RANGE raw - +"), "OOM the value's range has more rows");
+}

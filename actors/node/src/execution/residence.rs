@@ -277,17 +277,20 @@ impl<'a> Residence<'a> {
 
     /// Loads the keys that the client's transaction names, so that a failed read or a lack of memory stops it before its first change.
     ///
-    /// A value may be too large if an earlier command deletes, replaces or trims it.
+    /// A value may be too large if an earlier command deletes, replaces or trims it. It may be damaged if its first command ends it.
     #[inline(never)]
     pub fn load_transaction(&self, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-        let (mut outcome, mut replaced) = (Ok(()), BTreeSet::new());
+        let (mut outcome, mut replaced, mut ended) = (Ok(()), BTreeSet::new(), BTreeSet::new());
         let mut commands = self.0.transaction.iter().flat_map(|transaction| transaction.commands());
         let may_replace_all = commands.any(|(command, _)| replaces_databases(command));
         self.each_key(Command::EXEC, args, &mut |database, key, need, request| {
             let index = self.0.node.store.layout.shard_of(&key);
-            if outcome.is_ok() && shards.held().has(index) {
+            if outcome.is_ok() && shards.held().has(index) && !ended.contains(&(database, key.bytes)) {
                 match load_for(shards.shard(index).database_mut(database), &key, need, &request) {
                     Err(LoadError::TooLarge { .. }) if may_replace_all || replaced.contains(&(database, key.bytes)) => {
+                    }
+                    Err(error) if error.is_damage() && request.ends_any_value() => {
+                        _ = ended.insert((database, key.bytes))
                     }
                     loaded => outcome = loaded.map_err(CommandError::from),
                 }

@@ -1,9 +1,11 @@
 //! Memory that requests take from a pool, so that many large ones take turns. Loads of cold values and queries each have a pool.
 
 use simurgh_kernel::sync::{Mutex, Notify};
+use simurgh_kernel::time;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 #[derive(Debug, Default)]
 pub struct MemoryPool {
@@ -11,6 +13,8 @@ pub struct MemoryPool {
     /// Held by the first of those who wait, so that a large reservation is not overtaken for ever.
     line: Mutex<()>,
     released: Notify,
+    /// What was reserved when a patient waiter last gave up on its holders, or less.
+    stuck: AtomicU64,
 }
 
 impl MemoryPool {
@@ -47,6 +51,21 @@ impl Reservation {
             pool.released.notified().await;
         }
         self.grow(amount);
+    }
+
+    /// The same, but what is held for `patience` without any release no longer counts. Its holder may wait for this request.
+    pub async fn grow_patiently(&mut self, amount: u64, size: u64, patience: Duration) {
+        let pool = self.pool.clone();
+        let _first = if self.amount > 0 || amount == 0 { return self.grow(amount) } else { pool.line.lock().await };
+        loop {
+            let reserved = pool.reserved();
+            if reserved.saturating_sub(pool.stuck.fetch_min(reserved, Relaxed)) <= size.saturating_sub(amount) {
+                return self.grow(amount);
+            }
+            if time::timeout(patience, pool.released.notified()).await.is_err() {
+                pool.stuck.store(reserved, Relaxed);
+            }
+        }
     }
 
     /// Grows at once, also beyond the size of the pool.

@@ -21,6 +21,7 @@ use simurgh_store::verdict::{LossKind, Verdict};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::Write;
+use xxhash_rust::xxh3::xxh3_128_with_seed;
 
 pub const CAVEAT: &str = "SCAN is no snapshot: a key that is written during the reading may be missing or outdated, and keys may not fit \
 each other. Later writes are not copied. Stop the source's writers first.";
@@ -35,6 +36,8 @@ struct Scan<'a> {
     writer: RdbWriter,
     unwritten: Vec<u8>,
     losses: Verdict,
+    /// A hash of each key with its database, because SCAN may give a key twice.
+    seen: BTreeSet<u128>,
 }
 
 /// Reads the server at the entry of `access`, or all primaries of its cluster. The losses are what DUMP does not give.
@@ -53,7 +56,15 @@ pub async fn snapshot_of_server(access: &GroupAccess, filter: &KeyFilter) -> Res
     let origin = RdbOrigin { version, created_s: 0, used_memory_bytes: 0, is_aof_base: false, replicated: None };
     let mut unwritten = Vec::new();
     let writer = RdbWriter::begin(&mut unwritten, &origin);
-    let mut scan = Scan { filter, codec: ValueCodec::new(), file, writer, unwritten, losses: Verdict::default() };
+    let mut scan = Scan {
+        filter,
+        codec: ValueCodec::new(),
+        file,
+        writer,
+        unwritten,
+        losses: Verdict::default(),
+        seen: BTreeSet::new(),
+    };
     for address in addresses {
         scan.add_server(access.connect(&address).await?).await?;
     }
@@ -91,7 +102,9 @@ impl Scan<'_> {
                 let keys = items_of(keys)
                     .iter()
                     .filter_map(|key| if let Value::Bulk(key) = key { Some(&key[..]) } else { None });
-                let keys = Vec::from_iter(keys.filter(|key| self.filter.matches(key)));
+                let keys = Vec::from_iter(keys.filter(|key| {
+                    self.filter.matches(key) && self.seen.insert(xxh3_128_with_seed(key, database.into()))
+                }));
                 let series = self.add_keys(&mut pipeline, database, &keys, has_absolute_expiry).await?;
                 // Simurgh's own DUMP has the rules.
                 for key in series.into_iter().filter(|_| !info.is_simurgh()) {

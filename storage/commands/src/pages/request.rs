@@ -1,8 +1,9 @@
 //! One key of a request, as the search for its pages sees it.
 
 use crate::list::search::search_goal;
+use crate::string::will_set;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandFlags, KeyFlags, ValueNeed, each_key};
+use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, ValueNeed, each_key};
 use simurgh_values::paged::SearchGoal;
 
 /// What the pages of a request depend on beside its words.
@@ -42,6 +43,14 @@ impl<'a> PageRequest<'a> {
     /// Whether the command replaces the key, so that it reads nothing of it.
     pub(crate) fn overwrites_key(&self) -> bool {
         self.has_key_flag(KeyFlags::OW)
+    }
+
+    /// Whether the command will delete or replace the key whatever it holds, so that it can run on a damaged one.
+    #[must_use]
+    pub fn ends_any_value(&self) -> bool {
+        let Command::Data(command) = self.command else { return false };
+        let is_deletion = matches!(command, DataCommand::Del | DataCommand::Unlink);
+        command.spec().needs.is_blind(&self.args) && (is_deletion || will_set(command, &self.args, self.terms.now_ms))
     }
 
     /// Whether the command may take most of the key's value away, as DEL, SET, RENAME, EXPIRE and LTRIM do.

@@ -40,6 +40,7 @@ pub use increment_within::increx;
 pub use lcs::lcs;
 pub(crate) use read::range;
 pub use read::{get, getrange, mget, strlen, substr};
+pub(crate) use set::will_set;
 pub use set::{psetex, set, setex, setnx};
 pub use several::{mset, msetex, msetnx};
 pub use take::{getdel, getex, getset};

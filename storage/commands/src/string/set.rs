@@ -5,6 +5,7 @@ use super::expiration::{Expiration, ExpirationForm, Lifetime};
 use super::reply_value_or_null;
 use crate::context::Context;
 use simurgh_keyspace::notify::Class;
+use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::entry::Expiry;
 use simurgh_values::primitives::key_hash::Key;
@@ -176,4 +177,20 @@ pub fn setnx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     }
     cx.reply.integer(i64::from(is_new));
     Ok(())
+}
+
+/// Whether SET, SETEX, PSETEX or MSET has valid arguments, so that it will replace its keys. Conditions are not looked at.
+#[expect(clippy::wildcard_enum_match_arm, reason = "no other command sets a string blindly")]
+pub(crate) fn will_set(command: DataCommand, args: &Args<'_>, now_ms: i64) -> bool {
+    let is_valid = |form| Expiration { form, amount: args.at(2) }.instant(now_ms, "set").is_ok();
+    match command {
+        DataCommand::Set => SetOptions::read(args).is_ok_and(|options| match options.lifetime {
+            Lifetime::Expires(expiration) => expiration.instant(now_ms, "set").is_ok(),
+            Lifetime::Unsaid | Lifetime::Keep => true,
+        }),
+        DataCommand::Setex => is_valid(ExpirationForm::Seconds),
+        DataCommand::Psetex => is_valid(ExpirationForm::Milliseconds),
+        DataCommand::Mset => args.len() % 2 == 1,
+        _ => false,
+    }
 }

@@ -66,8 +66,7 @@ impl Tier {
     /// Whether one command may load so many bytes of pages.
     #[must_use]
     pub fn may_load(&self, bytes: u64) -> bool {
-        let max = self.limits().memory_max;
-        max == 0 || bytes <= max.max(REFUSED_BYTES_MIN)
+        bytes <= self.loaded_bytes_max()
     }
 
     /// Reads pages from a view, with no shard held.
@@ -108,6 +107,13 @@ impl PageSource for Tier {
     /// Tests with small pages have no large data, and must reach the ways that spare pages too.
     fn is_too_large_to_keep(&self, bytes: u64) -> bool {
         !self.may_load(bytes) || (bytes > KEPT_IN_TESTS_BYTES && self.sizes() != PageSizes::USUAL)
+    }
+
+    fn loaded_bytes_max(&self) -> u64 {
+        match self.limits().memory_max {
+            0 => u64::MAX,
+            max => max.max(REFUSED_BYTES_MIN),
+        }
     }
 
     fn allows_leftovers(&self) -> bool {

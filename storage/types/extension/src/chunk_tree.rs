@@ -65,6 +65,9 @@ pub trait ChunkTree: Any + Debug + Send + Sync {
     /// Whether so many elements should rather be read one chunk at a time than be kept in memory.
     fn are_too_many(&self, elements: usize) -> bool;
 
+    /// The most bytes that a result from its chunks may have. There is a limit only if those are larger than memory.
+    fn result_bytes_max(&self) -> u64;
+
     /// Puts new chunks in the place of those with these ranks. If a page cannot be read, it changes nothing and returns false.
     fn replace(&mut self, ranks: Range<usize>, chunks: Vec<NewChunk>) -> bool;
 

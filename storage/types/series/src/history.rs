@@ -14,6 +14,11 @@ use std::sync::atomic::Ordering::Relaxed;
 use triomphe::Arc;
 
 const UNREADABLE: CommandError = CommandError::Text("IOERR cannot read a page of the series from the disk");
+pub(crate) const TOO_MANY_ROWS: CommandError = CommandError::Text(
+    "OOM the value's range has more rows than fit into 'maxmemory'. Use COUNT, AGGREGATION or a shorter range",
+);
+/// A value with its time in a reply, about.
+pub(crate) const VALUE_BYTES: u64 = 24;
 const STOPS: &str = "the server stops in the middle of a command, because a page cannot be read";
 
 #[derive(Debug)]
@@ -65,8 +70,17 @@ impl History {
     /// The chunks that may have samples from `from` to `to`.
     pub fn chunks(&self, from: u64, to: u64, is_reverse: bool) -> Box<dyn Iterator<Item = Arc<Chunk>> + '_> {
         let mut next = (from <= to).then_some(ChunkPlace::Key(if is_reverse { to } else { from }));
+        let mut passed = 0;
         Box::new(std::iter::from_fn(move || {
-            let (ranks, chunk) = self.read(next.take()?)?;
+            let place = next.take()?;
+            let Some((ranks, chunk)) = self.read(place) else {
+                // A plan asks for as much again as it has passed, so that a long search takes few rounds.
+                if let (ChunkPlace::Rank(rank), true) = (place, self.tree.is_planning()) {
+                    self.tree.touch(if is_reverse { rank.saturating_sub(passed)..rank } else { rank..rank + passed });
+                }
+                return None;
+            };
+            passed += ranks.len();
             let rank = if is_reverse {
                 ranks.start.checked_sub(1).filter(|_| chunk.first().time > from)
             } else {

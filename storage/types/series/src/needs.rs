@@ -34,14 +34,17 @@ impl Series {
 
     /// A time in each bucket that the rule may compute again, or change in its destination.
     fn times_for(&self, rule: &Rule, span: Span) -> Vec<u64> {
-        let mut times = Vec::from_iter(rule.open.map(|open| open.bucket.start));
-        match span {
-            Span::Sample(time) if self.is_in_order(time) => {}
-            Span::Sample(time) => times.push(time),
-            Span::Removal(from, to) => {
-                let before = from.checked_sub(1).and_then(|end| self.samples.backward(0, end).next());
-                times.extend([before, self.samples.last()].into_iter().flatten().map(|it| it.time).chain([from, to]));
-            }
+        let (open, last) = (rule.open.map(|open| open.bucket.start), self.samples.last().map(|last| last.time));
+        let (from, to) = match span {
+            Span::Sample(time) if self.is_in_order(time) => return Vec::from_iter(open),
+            Span::Sample(time) => (time, time),
+            Span::Removal(from, to) => (from, to),
+        };
+        let mut times = vec![from, to];
+        if open.into_iter().chain(last).any(|latest| rule.grid.bucket(latest).start <= to) {
+            let end = from.checked_sub(1).filter(|_| matches!(span, Span::Removal(..)));
+            let before = end.and_then(|end| self.samples.backward(0, end).next());
+            times.extend([open, last, before.map(|before| before.time)].into_iter().flatten());
         }
         times
     }
@@ -77,10 +80,11 @@ impl Series {
                 self.touch_change(parse_bounds(args, 2).map(|(from, to)| Span::Removal(from, to)).ok()?)
             }
             DataCommand::TsRange | DataCommand::TsRevrange => {
-                RangeParser::parse(args, command == DataCommand::TsRevrange).ok()?.touch(&self.samples);
+                RangeParser::parse(args, command == DataCommand::TsRevrange).ok()?.touch(&self.samples, 1);
             }
             DataCommand::TsNrange | DataCommand::TsNrevrange => {
-                RangeParser::parse_joined(args, command == DataCommand::TsNrevrange).ok()?.0.touch(&self.samples);
+                let (query, lists) = RangeParser::parse_joined(args, command == DataCommand::TsNrevrange).ok()?;
+                query.touch(&self.samples, lists.len());
             }
             DataCommand::TsRead => TailRead::parse(args).ok()?.touch(self),
             _ => {}

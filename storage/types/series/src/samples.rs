@@ -3,7 +3,7 @@
 //! With a storage engine, a long series has only its *recent* chunks in that list, mostly one. The others are its history.
 
 use crate::chunk::{Chunk, repack, samples_of};
-use crate::history::History;
+use crate::history::{History, VALUE_BYTES};
 use crate::sample::{Sample, TIME_MAX};
 use crate::settings::{Encoding, Settings};
 use simurgh_extension::size_class;
@@ -60,6 +60,12 @@ impl Samples {
             None => run(),
         }
         outcome.expect("the reads have run")
+    }
+
+    /// The most values in a reply. A series beyond memory could otherwise fill it with one.
+    pub fn values_max(&self) -> usize {
+        let bytes_max = self.history().map_or(u64::MAX, |history| history.tree.result_bytes_max());
+        usize::try_from(bytes_max / VALUE_BYTES).unwrap_or(usize::MAX / 2)
     }
 
     pub fn floor(&self) -> u64 {
@@ -164,14 +170,14 @@ impl Samples {
         self.history_from(from).into_iter().for_each(|history| history.touch(from, to));
     }
 
-    /// The same for the first `count` of those samples, or the last, unless they are too many to keep.
-    pub fn touch_read(&self, (from, to): (u64, u64), count: usize, is_reverse: bool) -> Option<()> {
+    /// The same for the first `count` of those samples, or the last, unless so many of each of `keys` series are too many to keep.
+    pub fn touch_read(&self, (from, to): (u64, u64), count: usize, is_reverse: bool, keys: usize) -> Option<()> {
         let (from, count) = (from.max(self.floor), count.saturating_add(self.per_chunk()));
         let history = self.history_from(from).filter(|_| from <= to)?;
         let all = history.ranks(from, to)?;
         let count = count.min(all.len());
         let ranks = if is_reverse { all.end - count..all.end } else { all.start..all.start + count };
-        (!history.tree.are_too_many(count)).then(|| history.tree.touch(ranks))
+        (!history.tree.are_too_many(count.saturating_mul(keys))).then(|| history.tree.touch(ranks))
     }
 
     /// The same for what [`Samples::move_floor`] reads.
@@ -184,6 +190,9 @@ impl Samples {
     /// The same for what [`Samples::remove`] reads.
     pub fn touch_removal(&self, from: u64, to: u64) {
         self.touch_floor();
+        if self.last().is_some_and(|last| last.time <= to) {
+            self.touch(0, 0);
+        }
         // The last chunk of the history takes the place of the recent ones, if those are removed.
         self.history()
             .into_iter()

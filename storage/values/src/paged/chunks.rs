@@ -2,7 +2,7 @@
 
 use super::child::{Child, Page};
 use super::leaf::Leaf;
-use super::tree::{PageTree, Place};
+use super::tree::{KEPT_SHARE, PageTree, Place};
 use simurgh_extension::{ChunkPlace, ChunkSpan, ChunkTree, NewChunk};
 use std::ops::Range;
 use std::sync::atomic::Ordering::Relaxed;
@@ -98,7 +98,11 @@ impl ChunkTree for PageTree {
 
     fn are_too_many(&self, elements: usize) -> bool {
         let bytes = u128::from(self.stored_bytes()) * elements as u128 / self.len().max(1) as u128;
-        self.should_not_keep(bytes.try_into().unwrap_or(u64::MAX))
+        self.source().is_too_large_to_keep((bytes * u128::from(KEPT_SHARE)).try_into().unwrap_or(u64::MAX))
+    }
+
+    fn result_bytes_max(&self) -> u64 {
+        if self.is_too_large_to_keep() { self.source().loaded_bytes_max() } else { u64::MAX }
     }
 
     fn replace(&mut self, ranks: Range<usize>, chunks: Vec<NewChunk>) -> bool {

@@ -56,6 +56,10 @@ impl PageSource for Disk {
         true
     }
 
+    fn loaded_bytes_max(&self) -> u64 {
+        u64::MAX
+    }
+
     fn allows_leftovers(&self) -> bool {
         true
     }

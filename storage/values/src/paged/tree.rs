@@ -19,7 +19,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Of a tree beyond `maxmemory`, a command keeps pages up to this share of that, if it has another way.
-const KEPT_SHARE: u64 = 8;
+pub(super) const KEPT_SHARE: u64 = 8;
 
 pub struct PageTree {
     pub(super) root: Vec<Child>,

@@ -5,12 +5,11 @@
 
 use super::{ExactCounts, StorageEngine};
 use crate::memory::reservation::Reservation;
-use simurgh_kernel::time;
 use simurgh_storage::cold::{LoadError, ValuePin};
 use std::time::Duration;
 
 const MEMORY_SHARE: u64 = 8;
-/// A request waits no longer for its turn, because the one before it may be held up by a pause or a script.
+/// A request waits no longer for one before it, because that may be held up by a pause or a script.
 const PATIENCE: Duration = Duration::from_secs(1);
 
 impl StorageEngine {
@@ -57,8 +56,6 @@ impl Loads {
     }
 
     pub(super) async fn reserve(&mut self, bytes: u64) {
-        if time::timeout(PATIENCE, self.reservation.grow_in_turn(bytes, self.bytes_max)).await.is_err() {
-            self.reservation.grow(bytes);
-        }
+        self.reservation.grow_patiently(bytes, self.bytes_max, PATIENCE).await;
     }
 }

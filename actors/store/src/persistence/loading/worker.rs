@@ -18,6 +18,7 @@ use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
 use simurgh_storage::rdb::write::Access;
 use simurgh_storage::rdb::{TYPE_MODULE, TYPE_STRING};
 use simurgh_storage::residence::each_needed_key;
+use simurgh_storage::series::may_have_partners;
 use simurgh_storage::values::codec::cursor::RdbFault;
 use simurgh_storage::{Context, Database, Edit, Effects, Key, Random, Shard, Shards};
 use std::sync::Arc;
@@ -318,6 +319,9 @@ impl LoadWorker {
         if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
             match (self.effects.failed_load.take(), &self.context.outdated_keys) {
                 (Some(error), Some(_)) if error.is_damage() => is_left_out = true,
+                (Some(error), _) if error.is_damage() && record.command == DataCommand::TsMadd && args.len() > 4 => {
+                    self.run_each_sample(record, args, path)?;
+                }
                 (Some(error), _) => self.leave_out(record, args, *error).map_err(|error| RecoveryError::ColdKey {
                     path: path.to_owned(),
                     offset: record.offset,
@@ -336,16 +340,31 @@ impl LoadWorker {
         Ok(())
     }
 
+    /// Runs a TS.MADD that has failed before its first sample as one command for each, so that its sound series get theirs.
+    fn run_each_sample(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) -> Result<(), RecoveryError> {
+        let single = BatchedRecord { first_hash: None, arguments: 0..0, ..*record };
+        for at in (1..args.len().saturating_sub(2)).step_by(3) {
+            let (words, mut start) = ([0, at, at + 1, at + 2].map(|index| args.at(index)), 0);
+            let ranges = words.map(|word| {
+                let length = word.len() as u32;
+                start += length;
+                Range { start: start - length, length }
+            });
+            self.run_record(&single, &Args::new(&words.concat(), &ranges), path)?;
+        }
+        Ok(())
+    }
+
     /// Goes on without a record that has met `error`, by making the keys that it writes unreadable.
     ///
-    /// Fails unless the error is damage. It also fails if that would cost a sound value, or if the record may write keys that it
-    /// does not name in its own database.
+    /// Fails unless the error is damage. It also fails if that would cost a sound value, or if the record writes keys that it
+    /// does not name in its own database, as far as that can be known.
     fn leave_out(&mut self, record: &BatchedRecord, args: &Args<'_>, error: LoadError) -> Result<(), LoadError> {
         let (spec, layout, number) = (record.command.spec(), &self.context.layout, record.database as usize);
         let mut named = Vec::new();
-        let are_all_named = each_key(spec, args, |key| named.push(key)).is_ok()
-            && spec.other_databases.words(args).next().is_none()
-            && !Command::Data(record.command).has(CommandTraits::REACHES_PARTNERS);
+        let are_all_named =
+            each_key(spec, args, |key| named.push(key)).is_ok() && spec.other_databases.words(args).next().is_none();
+        let follows_rules = Command::Data(record.command).has(CommandTraits::REACHES_PARTNERS);
         let is_alone = named.len() == 1;
         named.retain(|key| !key.flags.contains(KeyFlags::RO));
         if !error.is_damage() || !are_all_named || named.is_empty() {
@@ -355,6 +374,12 @@ impl LoadWorker {
             let key = layout.hasher.key(args.at(position.index));
             let database = self.share.shard(layout.shard_of(&key)).database_mut(number);
             let replaces = position.flags.contains(KeyFlags::OW);
+            if follows_rules
+                && database.load_without_pages(&key, Need::Head).is_ok()
+                && may_have_partners(database, &key)
+            {
+                return Err(error);
+            }
             if !is_alone
                 && !replaces
                 && database.load_without_pages(&key, Need::ValueAtAnySize).is_ok()
@@ -365,9 +390,14 @@ impl LoadWorker {
             if database.set_outdated(&key, replaces)? {
                 tracing::warn!(
                     "The key '{}' in database {number} gets IOERR until it is deleted or replaced, because its {} in the log \
-                     cannot be replayed: {error}",
+                     cannot be replayed: {error}{}",
                     key.bytes[..key.bytes.len().min(128)].escape_ascii(),
-                    spec.name.to_uppercase()
+                    spec.name.to_uppercase(),
+                    if follows_rules {
+                        ". If it is a series with rules, their destinations lack its latest samples"
+                    } else {
+                        ""
+                    }
                 );
             }
         }

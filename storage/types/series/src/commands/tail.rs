@@ -1,6 +1,7 @@
 //! TS.READ: the samples from a time on. Its caller does the waiting.
 
 use crate::context::SeriesContext;
+use crate::history::TOO_MANY_ROWS;
 use crate::sample::{TIME_MAX, parse_time, reply_row};
 use crate::samples::Samples;
 use crate::series::Series;
@@ -92,15 +93,18 @@ impl<'a> TailRead<'a> {
         let none = Samples::default();
         cx.family().look(self.key, |series: Option<&Series>, reply| {
             let samples = series.map_or(&none, |series| &series.samples);
-            samples.checked(|| Ok(self.answer(samples, reply)))
+            samples.checked(|| self.answer(samples, reply))
         })
     }
 
-    fn answer(&self, samples: &Samples, reply: &mut Reply) -> Option<TailWait> {
+    fn answer(&self, samples: &Samples, reply: &mut Reply) -> Result<Option<TailWait>, CommandError> {
         let from = self.start.time(samples);
         let count = samples.count_from(from, self.most);
         if count < self.least {
-            return Some(self.wait_from(from));
+            return Ok(Some(self.wait_from(from)));
+        }
+        if count > samples.values_max() {
+            return Err(TOO_MANY_ROWS);
         }
         reply.array(count);
         for sample in samples.forward(from, TIME_MAX).take(count) {
@@ -109,7 +113,7 @@ impl<'a> TailRead<'a> {
                 break;
             }
         }
-        None
+        Ok(None)
     }
 
     fn wait_from(&self, from: u64) -> TailWait {
@@ -129,6 +133,6 @@ impl<'a> TailRead<'a> {
 
     /// Within a plan, asks for its pages.
     pub(crate) fn touch(&self, series: &Series) {
-        series.samples.touch_read((self.start.time(&series.samples), TIME_MAX), self.most, false);
+        series.samples.touch_read((self.start.time(&series.samples), TIME_MAX), self.most, false, 1);
     }
 }

@@ -7,6 +7,7 @@ mod scan;
 pub(crate) use parse::{RangeParser, parse_aggregators, parse_bounds};
 
 use crate::aggregation::{Aggregator, Grid};
+use crate::history::TOO_MANY_ROWS;
 use crate::sample::{Sample, TIME_MAX};
 use crate::samples::Samples;
 use buckets::Buckets;
@@ -96,17 +97,19 @@ impl RangeQuery {
         copy
     }
 
-    /// Within a plan, asks for the pages that it will probably read.
-    pub fn touch(&self, samples: &Samples) {
+    /// Within a plan, asks for the pages that it will probably read of one of so many `keys`.
+    pub fn touch(&self, samples: &Samples, keys: usize) {
         let is_plain = self.aggregation.is_none() && self.filter.passes_all();
         let count = if is_plain { self.count } else { usize::MAX };
-        samples.touch_read(self.filter.narrow(self.from, self.to), count, self.is_reverse);
+        samples.touch_read(self.filter.narrow(self.from, self.to), count, self.is_reverse, keys);
     }
 
     /// Passes the rows to `sink`, in the order of the reply.
     pub fn run(&self, samples: &Samples, empty: &mut EmptyCount, sink: RowSink<'_>) -> Result<(), CommandError> {
         let scan = Scan { samples, filter: &self.filter };
-        let mut left = self.count;
+        let rows_max = samples.values_max() / self.width();
+        let wanted = self.count.min(rows_max + 1);
+        let mut left = wanted;
         let mut counted = |time: u64, values: &[f64]| {
             left -= 1;
             sink(time, values) && left > 0
@@ -116,7 +119,7 @@ impl RangeQuery {
             None if self.is_reverse => _ = scan.backward(self.from, self.to).all(|it| counted(it.time, &[it.value])),
             None => _ = scan.forward(self.from, self.to).all(|it| counted(it.time, &[it.value])),
         }
-        Ok(())
+        if wanted - left > rows_max { Err(TOO_MANY_ROWS) } else { Ok(()) }
     }
 
     /// Estimates the work from the chunks in reach, taking them for equally full.
