@@ -18,7 +18,7 @@ use crate::options::{LastingChoice, LastingFault, Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
-use crate::tally::TimelineTally;
+use crate::tally::{STOCK, TimelineTally};
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
@@ -216,6 +216,8 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     if plan.scenario == Scenario::Node {
         println!("{}", coverage.missed());
     }
+    let cells = sum.reached.iter().filter_map(|(point, times)| Some(format!("{} {times}", point.strip_prefix(STOCK)?)));
+    println!("items of the stock that were compared: {}", cells.collect::<Vec<_>>().join(", "));
     println!("marks that never came: {:?}", coverage.missing_marks(plan.scenario));
     let is_whole_mix = plan.without.is_empty() && plan.lasting == LastingChoice::Share;
     if is_whole_mix && coverage.fails_on_marks(plan.scenario) && worst == TimelineResult::Passed {

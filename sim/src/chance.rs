@@ -1,6 +1,5 @@
 //! What happens by chance inside a sound server: cores are preempted, commands take time, and rare outcomes come true.
 
-use crate::options::Scenario;
 use crate::random::SeededRandom;
 
 /// The chances of one timeline. Each is off at 0.
@@ -15,11 +14,8 @@ pub struct Chances {
 }
 
 impl Chances {
-    /// Only the mixed scenarios have them, so a regression seed or a planted mistake keeps its timeline.
-    pub fn draw(seed: u64, scenario: Scenario) -> Self {
-        if !scenario.is_mixed() {
-            return Self::default();
-        }
+    /// Draws each independently.
+    pub fn draw(seed: u64) -> Self {
         let mut random = SeededRandom::of(seed, "chances");
         Self {
             preemption_one_in: *random.pick(&[0, 0, 0, 0, 16, 128]),

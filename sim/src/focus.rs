@@ -20,6 +20,11 @@ pub fn mishap_regressions() -> impl Iterator<Item = u64> {
     stories().filter(|(_, parts)| *parts == "mishaps").map(|(seed, _)| seed)
 }
 
+/// Whether the seed is one of those.
+pub fn has_story(seed: u64) -> bool {
+    stories().any(|(known, _)| known == seed)
+}
+
 fn stories() -> impl Iterator<Item = (u64, &'static str)> {
     include_str!("../seeds.txt").lines().filter_map(|line| {
         let (seed, rest) = line.split_once(" [")?;

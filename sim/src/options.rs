@@ -194,7 +194,7 @@ impl TimelineOptions {
             lasting: None,
             swarm: SwarmPlan::default(),
             has_knobs: is_node && !SeededRandom::of(seed, "knobs").chance(3),
-            chances: Chances::draw(seed, scenario),
+            chances: Chances::default(),
             is_planted: true,
             is_disk_quick: is_node && SeededRandom::of(seed, "quick disk").chance(5),
             is_disk_blocking: is_node && SeededRandom::of(seed, "blocking disk").chance(4),
@@ -214,7 +214,15 @@ impl TimelineOptions {
             operations_max: u64::MAX,
         };
         options.crashes = options.draw_crashes();
+        if options.is_ordinary() || scenario.is_mixed() {
+            options.chances = Chances::draw(seed);
+        }
         options
+    }
+
+    /// Whether it gets all that new timelines get. A planted mistake and a regression seed get only what their stories name.
+    pub fn is_ordinary(&self) -> bool {
+        self.scenario.is_sound() && !focus::has_story(self.seed)
     }
 
     /// Damage can be distinguished from a torn write only if the disk let the node write its seals.

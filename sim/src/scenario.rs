@@ -163,7 +163,12 @@ impl Scenario {
         rehearsal::Leak::ALL.iter().map(|(leak, _)| Self::Leaking(*leak))
     }
 
-    /// Whether its timelines get added features and chances.
+    /// Whether whole nodes run under the simulator's own workloads, with no mistake planted.
+    pub fn is_sound(self) -> bool {
+        Self::PRESETS.contains(&self) || self.is_mixed() || self == Self::Mishaps
+    }
+
+    /// Whether its timelines get added features.
     pub fn is_mixed(self) -> bool {
         matches!(self, Self::Mixed | Self::Search(None))
     }

@@ -11,6 +11,9 @@ use simurgh_protocol::marks::Mark;
 use crate::options::Scenario;
 use crate::world::promises::PromiseKind;
 
+/// What the points of the stock begin with.
+pub const STOCK: &str = "stock: ";
+
 /// The classes of faults of one node, by the names of the project's reliability notes.
 pub const CLASSES: [(&str, &str); 24] = [
     ("N2", "a packet was delayed or carried slowly"),
@@ -237,6 +240,11 @@ pub fn promise_judged(kind: PromiseKind) {
         PromiseKind::Token => "the promise of a token was judged",
         PromiseKind::ExitCode => "the promise of an exit code was judged",
     });
+}
+
+/// An item of the stock was compared with itself. `cell` names its type, and what has happened in between.
+pub fn compared(cell: &str) {
+    TALLY.with_borrow_mut(|tally| *tally.reached.entry(format!("{STOCK}{cell}")).or_default() += 1);
 }
 
 /// The swarm has used a command or a directive.

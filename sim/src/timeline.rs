@@ -19,7 +19,7 @@ use crate::options::{Course, Scenario, TimelineOptions};
 use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
 use crate::workload::{
-    self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, search, series, swap,
+    self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, search, series, stock, swap,
 };
 use crate::world::{Finding, SimWorld};
 use crate::{cluster, group, operator, recording, replication, swarm, tally, trouble};
@@ -128,6 +128,7 @@ impl ClientMachine {
         }
         let mut last_look = self.machine.spawn(last_look(world.clone(), self.histories.appends.clone()));
         self.end = last_look.output().await.flatten();
+        self.machine.spawn(stock::look(world.clone(), self.histories.stock.clone())).output().await;
         let gauges = series::look(world.clone(), self.histories.series.clone());
         let (world, searches) = (world.clone(), self.histories.searches.clone());
         self.machine.spawn(async move { search::look(&world, &searches).await }).output().await;

@@ -78,6 +78,9 @@ pub fn judge(world: &SimWorld, histories: &Histories, end: Option<&LastLook>) {
         if let Some(what) = histories.series.judge(&|from_ns, to_ns| period.contains(from_ns, Some(to_ns))) {
             world.find(Finding::Broken, format!("X7: {what}"));
         }
+        if let Some(what) = histories.stock.judge(&|from_ns, to_ns| period.contains(from_ns, Some(to_ns))) {
+            world.find(Finding::Broken, what);
+        }
     }
     if let Some(end) = end.filter(|_| world.options.course == Course::Faults && world.options.nothing_may_be_lost()) {
         judge_end(world, histories, end);

@@ -69,6 +69,10 @@ impl TimelineOptions {
         }
         self.draw_search();
         self.draw_series();
+        // The operator's judge owns the whole folder, and a mishap may lose any key.
+        if self.is_ordinary() && self.course != Course::Operator && !self.has_mishaps() {
+            self.clients.insert("stock", 1);
+        }
         self
     }
 

@@ -10,16 +10,16 @@ use std::any::Any;
 use simurgh_kernel::rehearsal;
 use simurgh_system::facts::Demoted;
 
-use crate::options::{Course, Scenario};
+use crate::options::Course;
 use crate::world::{Finding, SimNode, SimWorld};
 use elections::Elections;
 
 type Verdict = Result<(), String>;
 
-/// Judges what the world's nodes testify from now on, in the mixed scenario. A planted mistake must show to the clients.
+/// Judges what the world's nodes testify from now on, unless a mistake is planted: that must show to the clients.
 pub fn watch(world: &SimWorld) {
     // The operator also starts servers from other disks on the node's machine.
-    if world.options.scenario != Scenario::Mixed || world.options.course == Course::Operator {
+    if !world.options.scenario.is_sound() || world.options.course == Course::Operator {
         return;
     }
     let world = world.clone();

@@ -21,6 +21,7 @@
 //! | [`detours`] | keys that expire, are renamed or come from another database | WATCH and blocked clients notice it |
 //! | [`search`] | queries of hashes and JSON documents that transactions change | each answer equals a scan at one moment |
 //! | [`series`] | samples of time series with rules | each destination equals the aggregation of its source; no sample is lost |
+//! | [`stock`] | changes of keys of every type and form | each is found as it was, wherever it has been copied to |
 //! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
@@ -47,6 +48,7 @@ pub mod search;
 pub mod series;
 mod session;
 pub mod slow;
+pub mod stock;
 pub mod swap;
 pub mod tracking;
 pub mod witness;
@@ -89,6 +91,8 @@ pub struct Histories {
     pub searches: search::SearchRecorder,
     /// Of [`series`].
     pub series: series::SeriesRecorder,
+    /// Of [`stock`].
+    pub stock: stock::StockRecorder,
 }
 
 /// A client's whole life.
@@ -329,6 +333,14 @@ pub const ALL: &[Workload] = &[
         draw: |_| 0,
         is_for_toy: false,
         run: |world, histories, index| Box::pin(series::inspect(world, histories.series.clone(), index)),
+    },
+    Workload {
+        name: "stock",
+        group: "stock",
+        // `options/course.rs` gives it to every course that can take it.
+        draw: |_| 0,
+        is_for_toy: false,
+        run: |world, histories, _| Box::pin(stock::run(world, histories.stock.clone())),
     },
 ];
 
