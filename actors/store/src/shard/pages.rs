@@ -195,8 +195,13 @@ impl<'a> PageRound<'a> {
             return Some(PageRead::Sifting(Box::new(sifting), self.tier.view()));
         } else if self.tier.may_load(bytes) {
             search.pins.extend(database.with_pages(key, |_, tree| ValuePin::Pages(tree.pin(&pages))));
-            let is_large = search.loaded_bytes + own_bytes > Knob::CheckpointBytes.or(UNRESERVED_BYTES_MAX);
-            self.reserved_bytes += if is_large { own_bytes } else { 0 };
+            let unreserved_max = Knob::CheckpointBytes.or(UNRESERVED_BYTES_MAX);
+            // Only a request's first reservation waits for its turn, and a search may go on to need all of its list.
+            let is_first_of_search = search.loaded_bytes <= unreserved_max && request.search_goal().is_some();
+            let expected = database.with_pages(key, |_, tree| tree.stored_bytes()).filter(|_| is_first_of_search);
+            if search.loaded_bytes + own_bytes > unreserved_max {
+                self.reserved_bytes += expected.unwrap_or(own_bytes);
+            }
         } else {
             self.refusal = Some(LoadError::too_large(key.bytes, bytes));
             return None;

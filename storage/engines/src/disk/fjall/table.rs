@@ -88,10 +88,10 @@ impl Tables {
         }
         findings.damaged.push(name_of(id));
         // Reads can do without a filter that is damaged.
-        self.open(id, true).or_else(|_| self.open(id, false)).map_err(|error| match error {
-            Error::Damaged(cause) => Error::Damaged(format!("{cause}. {BEYOND_REPAIR}")),
-            other => other,
-        })
+        match self.open(id, true).or_else(|_| self.open(id, false)) {
+            Err(Error::Damaged(cause)) => Err(Error::Damaged(format!("{cause}. {BEYOND_REPAIR}"))),
+            opened => opened,
+        }
     }
 
     fn explain(&self, error: lsm_tree::Error, id: u64) -> Error {
