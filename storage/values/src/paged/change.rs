@@ -3,7 +3,7 @@
 use super::TreeKind;
 use super::child::{Child, Page, Summary, Weight};
 use super::leaf::{Leaf, RecordPage};
-use super::tree::{PageTree, Pager, Place};
+use super::tree::{PageTree, Pager, Place, index_of_key};
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -54,7 +54,8 @@ impl Pager {
         (height, place): (u8, Place<'_>),
         edit: impl FnOnce(&mut Leaf, usize) -> R,
     ) -> (R, Sums) {
-        let (index, elements_before) = place.among(children);
+        let (index, elements_before) =
+            if let Place::Key(key) = place { (index_of_key(children, key), 0) } else { place.among(children) };
         let place = place.below(elements_before);
         let (result, sums) = match self.open_to_change(&mut children[index], height) {
             (Page::Branch(below), summary) => {
@@ -187,7 +188,7 @@ impl Pager {
             self.reweigh(Weight::default(), leaf.weight());
             return children.insert(index, leaf);
         }
-        let index = if is_last { children.len() - 1 } else { Place::Key(&leaf.key).among(children).0 };
+        let index = if is_last { children.len() - 1 } else { index_of_key(children, &leaf.key) };
         let (Page::Branch(below), summary) = self.open_to_change(&mut children[index], height) else {
             unreachable!("all leaves have the same depth")
         };

@@ -7,7 +7,7 @@ use std::ops::Range;
 impl PageTree {
     #[inline]
     pub(crate) fn get(&self, key: &[u8]) -> Option<PageRecord<'_>> {
-        let page = self.leaf(Place::Key(key))?.leaf.records();
+        let page = self.leaf_of_key(key)?.records();
         page.search(key).ok().map(|index| page.get(index))
     }
 
@@ -34,7 +34,7 @@ impl PageTree {
 
     /// Removes a record. Returns whether it was there.
     pub(crate) fn remove(&mut self, key: &[u8]) -> bool {
-        let Some(Ok(index)) = self.leaf(Place::Key(key)).map(|found| found.leaf.records().search(key)) else {
+        let Some(Ok(index)) = self.leaf_of_key(key).map(|leaf| leaf.records().search(key)) else {
             return false;
         };
         self.change_leaf(Place::Key(key), |leaf, _| leaf.records_mut().remove(index..index + 1));

@@ -72,6 +72,12 @@ pub(crate) enum Place<'a> {
     Soonest,
 }
 
+/// The index of the child in which a key would be. `children` is not empty.
+#[inline]
+pub(super) fn index_of_key(children: &[Child], key: &[u8]) -> usize {
+    children[1..].partition_point(|child| *child.key <= *key)
+}
+
 impl Place<'_> {
     /// The index of the child that leads there, and the elements before that child. `children` is not empty.
     #[inline]
@@ -88,7 +94,7 @@ impl Place<'_> {
                 }
                 return (later.len(), before);
             }
-            Self::Key(key) => later.partition_point(|child| *child.key <= *key),
+            Self::Key(key) => index_of_key(children, key),
             Self::Behind(is_before) => later.partition_point(|child| is_before(&child.key)),
             Self::Soonest => {
                 let times =
@@ -434,6 +440,19 @@ impl PageTree {
         let (child, first_rank) = self.child_at(place)?;
         let Page::Leaf(leaf) = self.pager.open(child, 0)? else { unreachable!("all leaves have the same depth") };
         Some(FoundLeaf { first_rank, count: child.summary.count, key: &child.key, leaf })
+    }
+
+    /// The same for a key, without the leaf's rank. Adding up the counts before it would take longer than the search.
+    #[inline]
+    pub(super) fn leaf_of_key(&self, key: &[u8]) -> Option<&Leaf> {
+        let mut children = Some(&self.root).filter(|root| !root.is_empty())?;
+        for height in (0..=self.height).rev() {
+            match self.pager.open(&children[index_of_key(children, key)], height)? {
+                Page::Leaf(leaf) => return Some(leaf),
+                Page::Branch(below) => children = below,
+            }
+        }
+        unreachable!("all leaves have the same depth")
     }
 
     /// The leaves that have these ranks.
