@@ -23,10 +23,11 @@ pub fn watch(world: &SimWorld) {
         return;
     }
     let world = world.clone();
-    let mut elections = Elections::default();
+    // After a mishap the nodes may start from older copies of their folders, and hold an epoch's election again.
+    let mut elections = (!world.options.has_mishaps()).then(Elections::default);
     rehearsal::set_common_judge(move |fact| {
         let Some(node) = world.nodes.iter().find(|node| node.machine.is_current()) else { return };
-        if let Err(what) = judge(node, fact, &mut elections)
+        if let Err(what) = judge(node, fact, elections.as_mut())
             && world.findings().is_empty()
         {
             world.find(Finding::Broken, format!("node {}: {what}", node.index));
@@ -34,7 +35,7 @@ pub fn watch(world: &SimWorld) {
     });
 }
 
-fn judge(node: &SimNode, fact: &dyn Any, elections: &mut Elections) -> Verdict {
+fn judge(node: &SimNode, fact: &dyn Any, elections: Option<&mut Elections>) -> Verdict {
     if fact.is::<Demoted>() {
         return node.server().map_or(Ok(()), |server| roles::judge_demotion(&server));
     }
@@ -42,6 +43,6 @@ fn judge(node: &SimNode, fact: &dyn Any, elections: &mut Elections) -> Verdict {
         return files::judge(&node.platter, fact);
     }
     let Some(fact) = fact.downcast_ref() else { return Ok(()) };
-    elections.judge(node, fact)?;
+    elections.map_or(Ok(()), |elections| elections.judge(node, fact))?;
     roles::judge_group(fact)
 }

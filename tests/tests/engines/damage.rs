@@ -321,8 +321,8 @@ fn a_hash_that_lacks_a_logged_change_serves_no_field_and_keeps_its_sound_ones_fo
     for _ in 0..2 {
         let mut client = restart(&mut folder.server);
         // None of these replaces the key, so none may cost a salvage its fields.
-        let refused = ["SET hash v EX 0", "WATCH other", "SET other 1", "MULTI", "DEL hash", "HSET hash a b", "EXEC"];
-        assert_eq!(for_each(&mut client, refused.len(), |at| refused[at].to_owned())[6], "NilArray");
+        let refused = ["SET hash v EX 0", "WATCH a", "SET a 1", "DEL a", "MULTI", "DEL hash", "HSET hash a b", "EXEC"];
+        assert_eq!(for_each(&mut client, refused.len(), |at| refused[at].to_owned())[7], "NilArray");
         let replies = for_each(&mut client, TEXTS, |number| format!("HGET hash {number}"));
         assert_eq!(replies.iter().find(|reply| !reply.starts_with("IOERR")), None);
         // An outdated value must not get into a snapshot when the sector can be read again.

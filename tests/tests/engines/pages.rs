@@ -89,7 +89,8 @@ fn a_command_reads_only_its_pages_and_holds_no_shard_meanwhile() {
         ("LMOVE list list LEFT RIGHT", 5),
         ("LTRIM list 100 -100", 4),
         ("ZRANGE scores 5000 +inf BYSCORE LIMIT 0 2", 5),
-        ("ZPOPMAX scores", 6),
+        // Three leaves, each below two branches.
+        ("ZPOPMAX scores", 9),
     ] {
         cool(&mut client);
         let mut figures = |name| info_number(&mut client, name);

@@ -50,7 +50,7 @@ impl Peer {
 
     #[track_caller]
     pub fn info(&mut self, name: &str) -> String {
-        info_field(&self.ask("INFO stats replication persistence"), name).to_owned()
+        info_field(&self.ask("INFO"), name).to_owned()
     }
 
     #[track_caller]

@@ -14,7 +14,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `leaf`, `child` | the two kinds of page |
-//! | `tree` | finds leaves, and notes the pages that are missing |
+//! | `tree`, `leaves` | finds leaves, and notes the pages that are missing |
 //! | `change` | changes leaves, and splits and merges pages |
 //! | `records` | the tree as an ordered map, or as a sequence |
 //! | `chunks` | the tree as the chunks of a time series |
@@ -35,6 +35,7 @@ mod elements;
 mod form;
 pub(crate) mod hashed;
 mod leaf;
+mod leaves;
 mod pin;
 mod reader;
 mod records;
@@ -52,6 +53,7 @@ mod walk;
 pub use child::{LoadedPage, PageRef, WantedPage};
 pub use elements::{ElementType, write_elements};
 pub use leaf::{Leaf, PageRecord};
+pub(crate) use leaves::Leaves;
 pub use pin::PagePin;
 pub use reader::{PageReader, ReadPage, TakeElement};
 pub use records::PageRecords;
@@ -59,7 +61,7 @@ pub use sieve::{SearchGoal, Sieve, Sifting};
 pub use sorting::{MergeError, RunMerge, SortedRecords, UnsortedRecords};
 pub use stored::{Cuts, PageWrites, StoredRoot, StoredSubtree};
 pub use tree::PageTree;
-pub(crate) use tree::{Leaves, Place};
+pub(crate) use tree::Place;
 pub use walk::{PageWalk, WalkedLeaf};
 
 use crate::primitives::key_hash::KeyHasher;

@@ -1,7 +1,8 @@
 //! A tree of records as an ordered map, and as a sequence.
 
 use super::leaf::{PageRecord, RecordPage};
-use super::tree::{Leaves, PageTree, Place};
+use super::leaves::Leaves;
+use super::tree::{PageTree, Place};
 use std::ops::Range;
 
 impl PageTree {
