@@ -10,7 +10,6 @@ use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, ValueNeed, each_key};
 use simurgh_values::collection::Collection;
 use simurgh_values::paged::{PageSizes, PageTree};
-use simurgh_values::primitives::key_hash::Key;
 
 pub(crate) fn is_probing(needs: ValueNeed) -> bool {
     matches!(needs, ValueNeed::Intersection | ValueNeed::Difference)
@@ -29,9 +28,9 @@ pub(crate) fn load(cx: &mut Context<'_>, command: Command, args: &Args<'_>) -> R
         return Ok(());
     }
     let candidates = if command.spec().needs == ValueNeed::Difference { &sources[..1] } else { &sources[..] };
-    let length = |key: &&Key<'_>| cx.database_of(key).get(key).and_then(|entry| Some(entry.collection()?.len()));
-    let Some(walked) = candidates.iter().min_by_key(length) else { return Ok(()) };
-    let count = cx.database_of(walked).get(walked).and_then(|entry| Some(entry.collection()?.len())).unwrap_or(0);
+    let length = |key| cx.database_of(key).get(key).and_then(|entry| Some(entry.collection()?.len())).unwrap_or(0);
+    let counted = candidates.iter().zip(candidates.iter().map(length));
+    let Some((walked, count)) = counted.min_by_key(|(_, count)| *count) else { return Ok(()) };
     let bytes = (count as u64).saturating_mul(PageSizes::USUAL.leaf_bytes as u64);
     for key in &sources {
         let is_costly =
