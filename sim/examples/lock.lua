@@ -10,7 +10,7 @@ sim.clients(4, function(db)
   local ends = sim.now() + LEASE_MS
   if db:call("SET", key, db.name, "NX", "PX", LEASE_MS) then
     local other = leases[key]
-    if other and sim.now() < math.min(ends, other.ends) then
+    if other and other.holder ~= db.name and sim.now() < math.min(ends, other.ends) then
       error(db.name .. " got `" .. key .. "`, which " .. other.holder .. " still holds")
     end
     leases[key] = { holder = db.name, ends = ends }

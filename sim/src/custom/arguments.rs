@@ -4,8 +4,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 
-use super::topology::Topology;
-
 /// The simulator's other options that a workload obeys.
 const SHARED: [&str; 7] = ["--", "--seeds", "--jobs", "--without", "--trace", "--html", "--scenario"];
 
@@ -13,7 +11,7 @@ const SHARED: [&str; 7] = ["--", "--seeds", "--jobs", "--without", "--trace", "-
 #[derive(Debug, Clone)]
 pub struct CustomArguments {
     pub(super) workload: PathBuf,
-    pub(super) topology: Topology,
+    pub(super) topology: String,
     pub(super) config: Option<PathBuf>,
 }
 
@@ -29,14 +27,14 @@ impl CustomArguments {
         if let Some(other) = words.iter().find(|word| word.starts_with("--") && !SHARED.contains(&word.as_str())) {
             bail!("{other} does not go with --workload");
         }
-        let topology = topology.map_or(Ok(Topology::Node), |text| text.parse())?;
+        let topology = topology.unwrap_or_else(|| "node".to_owned());
         Ok(Some(Self { workload: workload.into(), topology, config: config.map(PathBuf::from) }))
     }
 
     fn words(&self) -> Vec<String> {
         let option = |name: &str, path: &Path| [name.to_owned(), path.display().to_string()];
         let mut words = option("--workload", &self.workload).to_vec();
-        words.extend(["--topology".to_owned(), self.topology.to_string()]);
+        words.extend(["--topology".to_owned(), self.topology.clone()]);
         words.extend(self.config.iter().flat_map(|path| option("--config", path)));
         words
     }
@@ -45,7 +43,7 @@ impl CustomArguments {
     pub(super) fn for_any_folder(&self) -> anyhow::Result<Vec<String>> {
         let workload = std::path::absolute(&self.workload)?;
         let config = self.config.as_ref().map(std::path::absolute).transpose()?;
-        Ok(Self { workload, config, topology: self.topology }.words())
+        Ok(Self { workload, config, topology: self.topology.clone() }.words())
     }
 
     /// A command for the user to paste into a shell.

@@ -45,9 +45,9 @@ impl CustomDirector {
         for fault in faults {
             self.random = SeededRandom::of(self.world.options.seed, &format!("fault {}", fault.number));
             self.steps.random = SeededRandom::of(self.random.bits(), "steps");
+            report::count(format!("{}{}", report::FAULTS, fault.name), 1);
             wires::set_faults(self.world.options.network.clone());
             self.steps.work(BURST_MS_MAX).await;
-            report::count(format!("faults: {}", fault.name), 1);
             self.strike(fault.kind).await;
             self.steps.work(BURST_MS_MAX).await;
             // The next fault often meets a migration that is under way.

@@ -38,6 +38,7 @@ pub use arguments::CustomArguments;
 use configuration::Configuration;
 use plan::CustomPlan;
 use report::{Failure, FailureKind};
+use topology::Topology;
 
 /// Does the task with the user's workload, and returns the exit code.
 pub fn run(custom: &CustomArguments, arguments: &SimArguments, campaign: CampaignPlan) -> u8 {
@@ -59,10 +60,11 @@ fn do_task(custom: &CustomArguments, arguments: &SimArguments, campaign: Campaig
         SimTask::Replay(seed) | SimTask::Shrink(seed) => *seed,
         _ => bail!("--workload goes with run, replay, shrink and check-replay"),
     };
-    let configuration = Configuration::read(custom.config.as_deref(), custom.topology)?;
+    let topology = Topology::named(&custom.topology)?;
+    let configuration = Configuration::read(custom.config.as_deref(), topology)?;
     configuration.notes.iter().for_each(|note| eprintln!("{note}"));
     let declared = lua::load(&custom.workload, seed)?;
-    let plan = CustomPlan::draw(seed, custom.topology, declared, &campaign.without)?;
+    let plan = CustomPlan::draw(seed, topology, declared, &campaign.without)?;
     let campaign = CampaignPlan { scenario: Scenario::Custom, passed_on: custom.for_any_folder()?, ..campaign };
     match &arguments.task {
         SimTask::Run(seeds) => campaign::run(seeds.clone(), custom, &campaign),

@@ -13,6 +13,8 @@ use crate::world::{Finding, SimWorld};
 
 /// Begins the label that counts the clients' calls with one outcome.
 pub const CALLS: &str = "calls: ";
+/// Begins the label that counts the faults of one kind.
+pub const FAULTS: &str = "faults: ";
 /// Begins the label that counts how often a `sim.sometimes` was true.
 pub const SOMETIMES: &str = "sometimes: ";
 const COUNTS_HEADING: &str = "\nCounts:\n";
@@ -108,8 +110,9 @@ pub fn count(label: String, times: u64) {
     COUNTS.with_borrow_mut(|counts| counts.add(label, times));
 }
 
-pub fn has_served_clients() -> bool {
-    COUNTS.with_borrow(|counts| counts.0.contains_key(&format!("{CALLS}ok")))
+/// Whether anything has been counted under a label that begins with `start`.
+pub fn has_counted(start: &str) -> bool {
+    COUNTS.with_borrow(|counts| counts.0.keys().any(|label| label.starts_with(start)))
 }
 
 /// Splits a timeline's output into its story and its counts.

@@ -78,7 +78,7 @@ async fn direct(world: SimWorld, plan: CustomPlan, configuration: Configuration)
     for mut task in tasks {
         task.output().await;
     }
-    if !report::has_served_clients() {
+    if !report::has_counted(&format!("{}ok", report::CALLS)) {
         return world.find(Finding::Stuck, "no call of a client has succeeded, so nothing was tested".to_owned());
     }
     nodes.until_level().await;

@@ -1,14 +1,9 @@
 //! The nodes that a workload runs on, as `--topology` names them.
 
-use std::fmt;
-use std::str::FromStr;
-
 use anyhow::{Context, ensure};
 
 /// Every pair of nodes talks, so more would take minutes for each timeline.
 const NODES_MAX: usize = 12;
-
-const WITH_ARBITER: &str = "group:2+arbiter";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Topology {
@@ -25,6 +20,14 @@ pub enum Topology {
 }
 
 impl Topology {
+    pub fn named(text: &str) -> anyhow::Result<Self> {
+        let topology = Self::parse(text).with_context(|| {
+            format!("no topology {text:?}: examples are node, replicas:2, group:3, group:2+arbiter and cluster:3x2")
+        })?;
+        ensure!(topology.nodes() <= NODES_MAX, "{text} has more than {NODES_MAX} nodes");
+        Ok(topology)
+    }
+
     /// The number of primaries.
     pub fn groups(self) -> usize {
         if let Self::Cluster { groups, .. } = self { groups } else { 1 }
@@ -57,7 +60,7 @@ impl Topology {
         let count = |text: &str, least| text.parse::<u16>().ok().filter(|count| *count >= least).map(usize::from);
         match text.split_once(':') {
             _ if text == "node" => Some(Self::Node),
-            _ if text == WITH_ARBITER => Some(Self::WithArbiter),
+            _ if text == "group:2+arbiter" => Some(Self::WithArbiter),
             Some(("replicas", replicas)) => count(replicas, 1).map(Self::Replicas),
             Some(("group", size)) => count(size, 2).map(Self::Group),
             Some(("cluster", shape)) => {
@@ -65,30 +68,6 @@ impl Topology {
                 Some(Self::Cluster { groups: count(groups, 2)?, size: count(size, 1)? })
             }
             _ => None,
-        }
-    }
-}
-
-impl FromStr for Topology {
-    type Err = anyhow::Error;
-
-    fn from_str(text: &str) -> anyhow::Result<Self> {
-        let topology = Self::parse(text).with_context(|| {
-            format!("no topology {text:?}: examples are node, replicas:2, group:3, {WITH_ARBITER} and cluster:3x2")
-        })?;
-        ensure!(topology.nodes() <= NODES_MAX, "{text} has more than {NODES_MAX} nodes");
-        Ok(topology)
-    }
-}
-
-impl fmt::Display for Topology {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Node => f.write_str("node"),
-            Self::Replicas(count) => write!(f, "replicas:{count}"),
-            Self::Group(size) => write!(f, "group:{size}"),
-            Self::WithArbiter => f.write_str(WITH_ARBITER),
-            Self::Cluster { groups, size } => write!(f, "cluster:{groups}x{size}"),
         }
     }
 }

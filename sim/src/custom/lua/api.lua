@@ -2,6 +2,7 @@
 
 local host, sandbox = ...
 local need = sandbox.need
+local break_invariant = sandbox.env.error
 
 local CLIENTS_MAX = 200
 local FAULTS_MAX = 50
@@ -99,7 +100,11 @@ local function try(how, commands)
   return wait(how, requests)
 end
 
+-- An error before any fault shows a wrong file. A later one, such as NOSCRIPT, is what the application must handle.
 local function unless_error(reply, outcome, why)
+  if outcome == "error" and host.has_had_fault() then
+    break_invariant("after a fault, the server answered: " .. why)
+  end
   need(outcome ~= "error", "the server answered: %s", why)
   return reply, outcome, why
 end

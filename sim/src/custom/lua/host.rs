@@ -36,6 +36,7 @@ pub fn functions(lua: &Lua, workload: PathBuf) -> mlua::Result<Table> {
     host.set("read", lua.create_function(read)?)?;
     host.set("now", lua.create_function(now_ms)?)?;
     host.set("running", lua.create_function(is_running)?)?;
+    host.set("has_had_fault", lua.create_function(|_, ()| Ok(report::has_counted(report::FAULTS)))?)?;
     host.set("random", lua.create_function(fraction)?)?;
     host.set("print", lua.create_function(print)?)?;
     host.set("sometimes", lua.create_function(sometimes)?)?;
