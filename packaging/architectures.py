@@ -48,10 +48,10 @@ class Architecture:
         numbers = dict(re.findall(r"#define (__GLIBC__|__GLIBC_MINOR__) (\d+)", macros))
         return f"{numbers['__GLIBC__']}.{numbers['__GLIBC_MINOR__']}"
 
-    def needed_packages(self, program: Path, folder: Path) -> str:
-        """The Debian packages of the program's shared libraries. `folder` must have a file debian/control."""
+    def needed_packages(self, programs: list[Path], folder: Path) -> str:
+        """The Debian packages of the programs' shared libraries. `folder` must have a file debian/control."""
         search = [] if self.is_native else [f"-l/usr/{self.machine}-linux-gnu/lib"]
-        command = ["dpkg-shlibdeps", "-O", *search, str(program)]
+        command = ["dpkg-shlibdeps", "-O", *search, *map(str, programs)]
         line = subprocess.check_output(command, cwd=folder, env=os.environ | {"DEB_HOST_ARCH": self.name}, text=True)
         # The cross-compiler's copies of the libraries have other names than those on the target.
         return re.sub(f":{self.name}|-{self.name}-cross", "", line.strip().partition("=")[2])

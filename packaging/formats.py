@@ -12,7 +12,7 @@ import time
 from pathlib import Path
 
 import sbom
-from workspace import ROOT, maintainer, run, timestamp, version
+from workspace import ROOT, SERVER, SIMULATOR, maintainer, run, timestamp, version
 
 HERE = ROOT / "packaging"
 UNITS = ["simurgh.service", "simurgh.socket"]
@@ -20,7 +20,8 @@ UNITS = ["simurgh.service", "simurgh.socket"]
 APACHE_CHOICE = """
 At your option, you may instead use Simurgh under the Apache License 2.0, in
 /usr/share/common-licenses/Apache-2.0. THIRD-PARTY.gz in this folder has the
-licences of the libraries in the binary.
+licences of the libraries in the server. If the simulator is installed, its
+list is simulator/THIRD-PARTY.gz.
 """
 
 
@@ -43,21 +44,38 @@ def is_static(binary):
     return "INTERP" not in run("readelf", "--program-headers", binary.resolve())
 
 
-def put_program(arch, binary, prefix):
-    """The binary, with its licence and bill of materials."""
-    program, documents, static = prefix / "bin/simurgh", prefix / "share/doc/simurgh", is_static(binary)
-    put(program, binary, 0o755)
-    run(arch.tool("strip"), "--remove-section=.comment", program)
+def put_program(arch, program, binary, prefix, documents):
+    """The binary, with the licences of its libraries and its bill of materials."""
+    installed = prefix / "bin" / program.name
+    static = is_static(binary)
+    put(installed, binary, 0o755)
+    run(arch.tool("strip"), "--remove-section=.comment", installed)
+    put(documents / "THIRD-PARTY.gz", sbom.notices(arch, program, static))
+    put(documents / "sbom.cdx.json", sbom.bill(arch, program, installed, static))
+
+
+def put_server(arch, binary, prefix):
+    documents = prefix / "share/doc/simurgh"
+    put_program(arch, SERVER, binary, prefix, documents)
     put(documents / "copyright", (ROOT / "LICENSE-MIT").read_text() + APACHE_CHOICE)
-    put(documents / "THIRD-PARTY.gz", sbom.notices(arch, static))
-    put(documents / "sbom.cdx.json", sbom.bill(arch, program, static))
+
+
+def put_simulator(arch, binary, prefix):
+    documents = prefix / "share/doc/simurgh"
+    put_program(arch, SIMULATOR, binary, prefix, documents / "simulator")
+    put(prefix / "share/man/man1/simurgh-sim.1.gz", dated((HERE / "simurgh-sim.1").read_text()))
+    for example in ROOT.glob("sim/examples/*.*"):
+        put(documents / "examples/workloads" / example.name, example)
+
+
+def dated(manual):
+    return manual.replace('""', time.strftime("%Y-%m-%d", time.gmtime(timestamp())), 1)
 
 
 def put_documentation(arch, prefix, zsh_folder):
     program, share = [*arch.launcher(), prefix / "bin/simurgh"], prefix / "share"
-    date = time.strftime("%Y-%m-%d", time.gmtime(timestamp()))
     for name, section in ("simurgh", 1), ("simurgh.conf", 5):
-        put(share / f"man/man{section}/{name}.{section}.gz", run(*program, "manual", name).replace('""', date, 1))
+        put(share / f"man/man{section}/{name}.{section}.gz", dated(run(*program, "manual", name)))
     put(share / "bash-completion/completions/simurgh", run(*program, "completions", "bash"))
     put(share / f"zsh/{zsh_folder}/_simurgh", run(*program, "completions", "zsh"))
     put(share / "fish/vendor_completions.d/simurgh.fish", run(*program, "completions", "fish"))
@@ -77,18 +95,20 @@ def put_control_files(arch, tree, fields):
         put(tree / "DEBIAN" / script, HERE / "debian" / script, 0o755)
     # dpkg-shlibdeps runs only beside this file.
     put(tree.parent / "debian/control", "")
-    libraries = arch.needed_packages(tree / "usr/bin/simurgh", tree.parent)
+    libraries = arch.needed_packages(sorted(tree.glob("usr/bin/*")), tree.parent)
     size = sum((tree / path).stat().st_size // 1024 + 1 for path in files)
     control = string.Template((HERE / "debian/control").read_text())
     put(tree / "DEBIAN/control", control.substitute(fields, size=size, libraries=libraries).replace(", \n", "\n"))
 
 
-def deb(arch, binary, revision, output):
+def deb(arch, binary, simulator, revision, output):
     # A tilde sorts a pre-release before its release.
     number = f"{version().replace('-', '~')}-{revision}"
     package = output / f"simurgh_{number}_{arch.name}.deb"
     with staging(output, "simurgh") as tree:
-        put_program(arch, binary, tree / "usr")
+        put_server(arch, binary, tree / "usr")
+        if simulator:
+            put_simulator(arch, simulator, tree / "usr")
         put_documentation(arch, tree / "usr", "vendor-completions")
         for unit in UNITS:
             put(tree / "usr/lib/systemd/system" / unit, HERE / "systemd" / unit)
@@ -107,11 +127,13 @@ def deb(arch, binary, revision, output):
     return package
 
 
-def tarball(arch, binary, output):
+def tarball(arch, binary, simulator, output):
     name = f"simurgh-{version()}-linux-{arch.machine}"
     archive = output / f"{name}.tar.gz"
     with staging(output, name) as tree:
-        put_program(arch, binary, tree)
+        put_server(arch, binary, tree)
+        if simulator:
+            put_simulator(arch, simulator, tree)
         put_documentation(arch, tree, "site-functions")
         for example in *UNITS, "simurgh.conf":
             text = (HERE / "systemd" / example).read_text()
@@ -123,10 +145,10 @@ def tarball(arch, binary, output):
 
 
 def image(arch, binary, output):
-    """The files that container/Dockerfile copies."""
+    """The files that container/Dockerfile copies. The simulator is left out: it needs a shared C library."""
     folder = output / "simurgh-image"
     with staging(output, "image") as tree:
-        put_program(arch, binary, tree / "usr")
+        put_server(arch, binary, tree / "usr")
         (tree / "data").mkdir()
         shutil.rmtree(folder, ignore_errors=True)
         tree.rename(folder)

@@ -1,4 +1,4 @@
-"""Lists the code in the binary: a CycloneDX bill of materials, and the licence texts that must accompany it."""
+"""Lists the code in a binary: a CycloneDX bill of materials, and the licence texts that must accompany it."""
 
 import functools
 import hashlib
@@ -7,7 +7,7 @@ import re
 import tomllib
 from pathlib import Path
 
-from workspace import JEMALLOC_SOURCES, ROOT, metadata, run, version
+from workspace import ROOT, environment_of, metadata, run, version
 
 # Crates that compile a C library into the binary: the library and its licence.
 BUNDLED = {"tikv-jemalloc-sys": ("jemalloc", "BSD-2-Clause"), "lua-src": ("lua", "MIT")}
@@ -24,11 +24,12 @@ def reference(name, number):
 
 
 @functools.cache
-def graph(arch, edges):
-    """Each crate with those that it uses. `cargo metadata` would add the features of the tests and the simulator."""
+def graph(arch, program, edges):
+    """Each crate with those that it uses. `cargo metadata` would add the features of the tests and the other program."""
     uses, path = {}, []
-    server = ["-p", "simurgh", "--features", f"wasm,{JEMALLOC_SOURCES}", "--target", arch.rust_target]
-    tree = run("cargo", "tree", "--locked", *server, "--edges", edges, "--prefix=depth", "--color=never")
+    build = ["-p", program.name, *program.features, *program.configuration, "--target", arch.rust_target]
+    form = ["--edges", edges, "--prefix=depth", "--color=never"]
+    tree = run("cargo", "tree", "--locked", *build, *form, env=environment_of(program))
     for depth, name, number in re.findall(r"^(\d+)(\S+) v(\S+)", tree, re.M):
         path[int(depth) :] = [reference(name, number)]
         uses.setdefault(path[-1], set())
@@ -37,15 +38,16 @@ def graph(arch, edges):
     return uses
 
 
-def crates(arch):
+def crates(arch, program):
     """Each crate of the build: its reference, its metadata, and whether its code is in the binary."""
-    packages = {reference(package["name"], package["version"]): package for package in metadata(arch.rust_target)["packages"]}
-    for key in sorted(graph(arch, "normal,build")):
-        yield key, packages[key], key in graph(arch, "normal,no-proc-macro") or packages[key]["name"] in BUNDLED
+    known = metadata(arch.rust_target, program=program)["packages"]
+    packages = {reference(package["name"], package["version"]): package for package in known}
+    for key in sorted(graph(arch, program, "normal,build")):
+        yield key, packages[key], key in graph(arch, program, "normal,no-proc-macro") or packages[key]["name"] in BUNDLED
 
 
 def library(name, number, licence):
-    return {"type": "library", "name": name, "version": number, "licenses": [{"expression": licence.replace("/", " OR ")}]}
+    return {"type": "library", "name": name, "version": number, "licenses": [{"expression": re.sub(" ?/ ?", " OR ", licence)}]}
 
 
 def lua_folder(package):
@@ -58,13 +60,13 @@ def bundled_library(package):
     return library(name, number, licence)
 
 
-def bill(arch, binary, static):
+def bill(arch, program, binary, static):
     locked = tomllib.loads((ROOT / "Cargo.lock").read_text())["package"]
     sums = {reference(package["name"], package["version"]): package.get("checksum") for package in locked}
-    server = reference("simurgh", version())
-    sums[server] = hashlib.sha256(binary.read_bytes()).hexdigest()
+    root = reference(program.name, version())
+    sums[root] = hashlib.sha256(binary.read_bytes()).hexdigest()
     components = {}
-    for key, package, is_linked in crates(arch):
+    for key, package, is_linked in crates(arch, program):
         component = components[key] = library(package["name"], package["version"], package["license"])
         component |= {"bom-ref": key, "scope": "required" if is_linked else "excluded"}
         # Our own crates are in no registry, where the same name may mean other code.
@@ -82,9 +84,9 @@ def bill(arch, binary, static):
         "bomFormat": "CycloneDX",
         "specVersion": "1.5",
         "version": 1,
-        "metadata": {"component": components.pop(server) | {"type": "application"}},
+        "metadata": {"component": components.pop(root) | {"type": "application"}},
         "components": [*components.values(), *runtime],
-        "dependencies": [{"ref": key, "dependsOn": sorted(used)} for key, used in sorted(graph(arch, "normal,build").items())],
+        "dependencies": [{"ref": key, "dependsOn": sorted(used)} for key, used in sorted(graph(arch, program, "normal,build").items())],
     }
     return json.dumps(document, indent=1) + "\n"
 
@@ -98,9 +100,9 @@ def licence_texts(package):
         yield header[header.rindex("/****") : header.rindex("*/") + 2]
 
 
-def notices(arch, static):
+def notices(arch, program, static):
     users = {}
-    for _, package, is_linked in crates(arch):
+    for _, package, is_linked in crates(arch, program):
         if is_linked and package["source"]:
             for text in list(licence_texts(package)) or ["These crates name their licence but do not include its text."]:
                 users.setdefault(text, set()).add(f"{package['name']} {package['version']} ({package['license']})")

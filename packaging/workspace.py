@@ -1,10 +1,11 @@
-"""What cargo and git know about the checkout, and the compiled server."""
+"""What cargo and git know about the checkout, and the compiled programs."""
 
 import functools
 import json
 import os
 import subprocess
 import sys
+from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
@@ -12,15 +13,29 @@ ROOT = Path(__file__).resolve().parent.parent
 JEMALLOC_SOURCES = "simurgh-jemalloc/sources"
 
 
+@dataclass(frozen=True)
+class Program:
+    # The name of both the crate and its binary.
+    name: str
+    # The options that decide which crates it has.
+    features: tuple[str, ...] = ()
+    configuration: tuple[str, ...] = ()
+
+
+SERVER = Program("simurgh", features=("--features", f"wasm,{JEMALLOC_SOURCES}"))
+SIMULATOR = Program("simurgh-sim", configuration=("--config", "tests/gate/simulator.toml"))
+
+
 def run(*words, cwd=ROOT, **options):
     return subprocess.run([str(word) for word in words], cwd=cwd, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
 @functools.cache
-def metadata(*targets):
+def metadata(*targets, program=SERVER):
     """About the crates for this machine, which build scripts use, and for `targets`."""
     platforms = [f"--filter-platform={name}" for name in (run("rustc", "--print", "host-tuple").strip(), *targets)]
-    return json.loads(run("cargo", "metadata", "--locked", "--format-version=1", "--features", JEMALLOC_SOURCES, *platforms))
+    options = ["--features", JEMALLOC_SOURCES, *program.configuration, *platforms]
+    return json.loads(run("cargo", "metadata", "--locked", "--format-version=1", *options, env=environment_of(program)))
 
 
 def version():
@@ -57,5 +72,22 @@ def compile_server(arch, profile, static, quick=False):
         command += ["--target-dir", f"{metadata()['target_directory']}/static", "--", "-C", "target-feature=+crt-static"]
         if quick:
             command += ["-C", "opt-level=0"]
-    messages = run(*command, env=os.environ | {"CARGO_BUILD_BUILD_DIR": metadata()["build_directory"]})
+    return executable_in(run(*command, env=os.environ | {"CARGO_BUILD_BUILD_DIR": metadata()["build_directory"]}))
+
+
+def compile_simulator(arch):
+    """The gate's own build, whatever the server's profile: the simulator's judges need its debug assertions."""
+    command = ["cargo", "build", "--locked", "-p", SIMULATOR.name, *SIMULATOR.configuration, *arch.cargo_options()]
+    command += ["--target-dir", f"{metadata()['target_directory']}/sim", "--message-format=json-render-diagnostics"]
+    return executable_in(run(*command, env=environment_of(SIMULATOR)))
+
+
+def environment_of(program):
+    """RUSTFLAGS replaces the flags of a configuration file, so it must repeat the flag that makes a simulator."""
+    if program == SIMULATOR and "RUSTFLAGS" in os.environ:
+        return os.environ | {"RUSTFLAGS": f"{os.environ['RUSTFLAGS']} --cfg madsim"}
+    return os.environ
+
+
+def executable_in(messages):
     return Path(next(path for line in messages.splitlines() if (path := json.loads(line).get("executable"))))

@@ -69,6 +69,7 @@ jobs:
       - run: rustup toolchain install
       - run: packaging/build --profile release deb tarball image
       - run: tests/platforms/first_keys target/release/simurgh
+      - run: target/sim/debug/simurgh-sim check-replay 0..2 --workload sim/examples/lock.lua --topology group:3
       - run: cargo test --locked
       # An emulator on x86-64 keeps that processor's order of memory accesses. Only real cores can show a missing barrier.
       - run: target/debug/stress --seed 1 --seconds 120

@@ -36,6 +36,7 @@ jobs:
           sudo apt-get install --yes ./target/packages/*.deb
           sudo systemctl stop simurgh
           tests/platforms/first_keys /usr/bin/simurgh
+          simurgh-sim check-replay 0..2 --workload /usr/share/doc/simurgh/examples/workloads/lock.lua --topology group:3
       - name: Build the image
         run: |
           version=${GITHUB_REF_NAME#v}

@@ -40,7 +40,8 @@ def test_the_sums_cover_every_file(packages):
 
 
 def test_the_same_binary_gives_the_same_tarball(packages, prefix, tmp_path):
-    run(PACKAGING / "build", "tarball", "--static-binary", prefix / "bin/simurgh", "--output", tmp_path, umask=0o077)
+    programs = ["--static-binary", prefix / "bin/simurgh", "--simulator", prefix / "bin/simurgh-sim"]
+    run(PACKAGING / "build", "tarball", *programs, "--output", tmp_path, umask=0o077)
     run("sha256sum", "--check", tmp_path / "SHA256SUMS", cwd=packages)
 
 
@@ -49,8 +50,14 @@ def test_a_dynamic_binary_is_refused_for_the_tarball(tmp_path):
     assert refusal.returncode == 1 and "needs shared libraries" in refusal.stdout
 
 
-def test_the_bill_of_materials_is_valid_and_names_what_the_binary_holds(prefix):
-    text, binary = (prefix / "share/doc/simurgh/sbom.cdx.json").read_text(), (prefix / "bin/simurgh").read_bytes()
+@pytest.mark.parametrize(
+    ("program", "folder", "libraries"),
+    [("simurgh", ".", {"jemalloc", "lua", "glibc"}), ("simurgh-sim", "simulator", {"lua", "madsim"})],
+)
+def test_the_bill_of_materials_is_valid_and_names_what_the_binary_holds(program, folder, libraries, prefix):
+    documents = prefix / "share/doc/simurgh" / folder
+    text = (documents / "sbom.cdx.json").read_text()
+    binary = (prefix / "bin" / program).read_bytes()
     assert JsonStrictValidator(SchemaVersion.V1_5).validate_str(text) is None
     bill = json.loads(text)
     assert bill["metadata"]["component"]["hashes"][0]["content"] == hashlib.sha256(binary).hexdigest()
@@ -58,9 +65,9 @@ def test_the_bill_of_materials_is_valid_and_names_what_the_binary_holds(prefix):
     # Panic messages carry the folders of the crates.
     traces = {name.decode() for name in re.findall(rb"/registry/src/[\w.-]+/([\w.+-]+)/src/", binary)}
     assert len(traces) > 10 and traces <= linked
-    assert all(f'"name": "{name}"' in text for name in ("jemalloc", "lua", "glibc")) and "proptest" not in text
-    notices = gzip.decompress((prefix / "share/doc/simurgh/THIRD-PARTY.gz").read_bytes())
-    assert b"PUC-Rio" in notices and b"Jason Evans" in notices
+    assert set(re.findall('"name": "(jemalloc|lua|glibc|madsim|proptest)"', text)) == libraries
+    notices = gzip.decompress((documents / "THIRD-PARTY.gz").read_bytes())
+    assert b"PUC-Rio" in notices and (b"Jason Evans" in notices) == ("jemalloc" in libraries)
 
 
 def test_the_static_binary_reads_clocks_with_as_few_system_calls_as_other_programs(prefix, spawn, tmp_path):

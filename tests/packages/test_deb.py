@@ -19,7 +19,8 @@ def deb(packages):
 def next_deb(deb, tmp_path_factory):
     folder = tmp_path_factory.mktemp("next")
     run("dpkg", "--extract", deb, folder)
-    run(PACKAGING / "build", "deb", "--binary", folder / "usr/bin/simurgh", "--revision", 2, "--output", folder)
+    programs = ["--binary", folder / "usr/bin/simurgh", "--simulator", folder / "usr/bin/simurgh-sim"]
+    run(PACKAGING / "build", "deb", *programs, "--revision", 2, "--output", folder)
     return only(folder.glob("*.deb"))
 
 
